@@ -59,7 +59,10 @@ export class PageStore {
   /** As {@link PageStore.create}. */
   delete(address: KeyAddress, names: readonly string[]): PageChanges {
     const actor = this.actorFor(address);
-    return { ...address, changes: names.map((name) => this.write(address, actor, name, undefined)), isGrowth: false };
+    const replica = this.deps.replicas.of(address.partition);
+    // Another owner may have swept the key as well.
+    const stored = names.filter((name) => replica.container(pageKeyOf(address.key, name)).siblings.length > 0);
+    return { ...address, changes: stored.map((name) => this.write(address, actor, name, undefined)), isGrowth: false };
   }
 
   /** Merges another owner's changes. Errors: as {@link PageStore.create}, and storage-failed. */

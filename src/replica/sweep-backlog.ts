@@ -53,7 +53,8 @@ export class SweepBacklog {
   add(partition: Partition, key: ObjectKey, pages: number): void {
     let candidate = this.candidates.get(key);
     if (pages <= 0) {
-      if (candidate !== undefined) candidate.garbage = Math.max(0, candidate.garbage + pages);
+      // Another owner may delete pages that were never counted here. So a key without a head is always swept.
+      if (candidate !== undefined) candidate.garbage = Math.max(1, candidate.garbage + pages);
       return;
     }
     if (candidate === undefined) {

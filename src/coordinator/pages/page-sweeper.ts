@@ -1,11 +1,12 @@
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, timestampMs } from '../../core/causality/timestamp.ts';
+import type { ObjectKey } from '../../core/ids.ts';
 import { pagedHeadIn } from '../../core/kinds/version.ts';
 import { pageKeyOf, pageNameIn } from '../../core/pages/page.ts';
 import { type Ballot, ballotOf, compareBallots, maxBallot, NO_BALLOT } from '../../core/paxos/ballot.ts';
 import { StoreError } from '../../errors.ts';
 import { PeriodicTask } from '../../periodic-task.ts';
-import { sleep } from '../../ports.ts';
+import { type StoredObject, sleep } from '../../ports.ts';
 import { decodeStored } from '../../replica/damaged-records.ts';
 import { pageIn } from '../../replica/page-store.ts';
 import { type SweepBacklog, type SweepCandidate, summaryIn } from '../../replica/sweep-backlog.ts';
@@ -32,9 +33,23 @@ const SCHEDULED_MAX = 50_000;
 interface Scheduled {
   readonly candidate: SweepCandidate;
   readonly dueMs: number;
-  /** The pages that the last sweep could not judge are born by this ballot. */
-  readonly undecided?: Ballot;
+  readonly undecided?: Undecided;
+  /** The last sweep did not finish, so the estimate says nothing. */
+  readonly isForced?: true;
 }
+
+/** The pages that a sweep did not reach, but that a proposal may still refer to. */
+interface Undecided {
+  readonly pages: number;
+  /** Of their births. */
+  readonly latest: Ballot;
+}
+
+/**
+ * An equal ballot is not enough: a read between two writes of one round returns a version with the round's ballot,
+ * which does not reach the pages of the second write.
+ */
+const isDecided = (birth: Ballot, chosen: Ballot): boolean => compareBallots(birth, chosen) < 0;
 
 interface Doomed {
   readonly candidate: SweepCandidate;
@@ -46,7 +61,7 @@ interface Doomed {
  * Deletes the pages that no version can reach any more, by mark and sweep (rule L14).
  *
  * All later versions derive from a chosen one, and add only pages that are born with their own ballots. So a page is
- * garbage if a chosen version does not reach it, although it has at least the page's ballot. The same rule serves
+ * garbage if a chosen version does not reach it, although it has a higher ballot than the page. The same rule serves
  * replaced pages, deleted keys, and proposals that were never chosen.
  */
 export class PageSweeper {
@@ -106,35 +121,50 @@ export class PageSweeper {
       await work();
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      this.scheduled.set(candidate.key, { candidate, dueMs: this.nowMs + GRACE_MS, undecided: NO_BALLOT });
+      this.scheduled.set(candidate.key, { candidate, dueMs: this.nowMs + GRACE_MS, isForced: true });
     }
   }
 
-  private async sweep({ candidate, undecided }: Scheduled): Promise<void> {
-    const { self, replicas, peerClocks } = this.deps;
+  private async sweep({ candidate, undecided, isForced }: Scheduled): Promise<void> {
+    const { self, replicas } = this.deps;
     const { partition, key } = candidate;
     if (!requireView(this.deps).owns(self, partition)) return this.backlog.forget(candidate);
     const [accepted] = replicas.of(partition).container(key).siblings;
-    const isWorthwhile = candidate.garbage > GARBAGE_SHARE * (summaryIn(accepted)?.pages ?? 0);
+    const isOpen = undecided !== undefined && !isDecided(undecided.latest, ballotOf(accepted));
     // On an idle key, only a new ballot can rule out the proposal that such pages were written for.
-    const needsBallot = undecided !== undefined && compareBallots(undecided, ballotOf(accepted)) > 0;
-    if (!isWorthwhile && undecided === undefined) return;
+    const needsBallot = isOpen && this.msUntil(undecided.latest) === 0;
+    const pagesKept = Math.max(summaryIn(accepted)?.pages ?? 0, undecided?.pages ?? 0);
+    if (isForced || needsBallot || candidate.garbage > GARBAGE_SHARE * pagesKept)
+      await this.markAndSweep(candidate, needsBallot);
+    else if (isOpen) this.sweepAgain(candidate, undecided);
+    else if (undecided !== undefined) this.backlog.add(partition, key, undecided.pages);
+  }
+
+  private async markAndSweep(candidate: SweepCandidate, needsBallot: boolean): Promise<void> {
+    const { partition, key } = candidate;
     this.backlog.forget(candidate);
-    const chosen = await this.readChosen(
-      candidate,
-      needsBallot && timestampMs(undecided.timestamp) < peerClocks.nowMs(),
-    );
+    if (this.pagesAfter(candidate, pageKeyOf(key, ''), 1).length === 0) return;
+    const chosen = await this.readChosen(candidate, needsBallot);
     const dueMs = this.nowMs + GRACE_MS;
-    const { names, latest } = await this.unreached(
-      candidate,
-      await this.reachedFrom(candidate, chosen),
-      ballotOf(chosen),
-    );
-    if (names.length > 0) this.doomed.set(key, { candidate, names, dueMs });
-    this.doomedCount += names.length;
-    const waitMs = Math.max(0, timestampMs(latest.timestamp) - peerClocks.nowMs());
-    if (latest !== NO_BALLOT) this.scheduled.set(key, { candidate, dueMs: dueMs + waitMs, undecided: latest });
-    else if (names.length >= DOOMED_MAX) this.scheduled.set(key, { candidate, dueMs, undecided: NO_BALLOT });
+    const reached = await this.reachedFrom(candidate, chosen);
+    const { names, undecided } = await this.unreached(candidate, reached, ballotOf(chosen));
+    if (names.length > 0) {
+      this.doomed.set(key, { candidate, names, dueMs });
+      this.doomedCount += names.length;
+      // Their deletion lowers the estimate, and must not cancel the garbage that arises until then.
+      this.backlog.add(partition, key, names.length);
+    }
+    if (names.length >= DOOMED_MAX) this.scheduled.set(key, { candidate, dueMs, isForced: true });
+    else if (undecided.pages > 0) this.sweepAgain(candidate, undecided);
+  }
+
+  private sweepAgain(candidate: SweepCandidate, undecided: Undecided): void {
+    const dueMs = this.nowMs + GRACE_MS + this.msUntil(undecided.latest);
+    this.scheduled.set(candidate.key, { candidate, dueMs, undecided });
+  }
+
+  private msUntil({ timestamp }: Ballot): number {
+    return Math.max(0, timestampMs(timestamp) + 1 - this.deps.peerClocks.nowMs());
   }
 
   private readChosen({ partition, key }: SweepCandidate, needsBallot: boolean): Promise<Sibling | undefined> {
@@ -163,30 +193,34 @@ export class PageSweeper {
     return reached;
   }
 
-  /** The garbage, and the latest birth among the other pages that are not reached. */
-  private async unreached({ partition, key }: SweepCandidate, reached: ReadonlySet<string>, chosen: Ballot) {
-    const { store, clock } = this.deps;
+  /** The garbage, and the other pages that are not reached. */
+  private async unreached(candidate: SweepCandidate, reached: ReadonlySet<string>, chosen: Ballot) {
+    const { partition, key } = candidate;
     const names: string[] = [];
-    let latest = NO_BALLOT;
-    const prefix = pageKeyOf(key, '');
-    for (let after = prefix; names.length < DOOMED_MAX; ) {
+    let undecided: Undecided = { pages: 0, latest: NO_BALLOT };
+    for (let after = pageKeyOf(key, ''); names.length < DOOMED_MAX; ) {
       this.requireRunning();
-      const found = store.scan(partition, after, SCAN_PAGES, SCAN_BYTES).filter((one) => one.key.startsWith(prefix));
+      const found = this.pagesAfter(candidate, after, SCAN_PAGES);
       for (const { key: pageKey, object } of found) {
         const name = pageNameIn(pageKey);
         // A longer key may have the same prefix.
         const isCandidate = !reached.has(name) && pageKey === pageKeyOf(key, name) && object !== undefined;
         const birth = isCandidate ? pageIn(decodeStored(partition, object))?.birth : undefined;
         if (birth === undefined) continue;
-        if (compareBallots(birth, chosen) <= 0) names.push(name);
-        else latest = maxBallot(latest, birth);
+        if (isDecided(birth, chosen)) names.push(name);
+        else undecided = { pages: undecided.pages + 1, latest: maxBallot(undecided.latest, birth) };
       }
       const last = found.at(-1);
       if (last === undefined) break;
       after = last.key;
-      await sleep(clock, 1);
+      await sleep(this.deps.clock, 1);
     }
-    return { names, latest };
+    return { names, undecided };
+  }
+
+  private pagesAfter({ partition, key }: SweepCandidate, after: ObjectKey, limit: number): readonly StoredObject[] {
+    const prefix = pageKeyOf(key, '');
+    return this.deps.store.scan(partition, after, limit, SCAN_BYTES).filter((one) => one.key.startsWith(prefix));
   }
 
   private async delete({ candidate: { partition, key }, names, dueMs }: Doomed): Promise<void> {
