@@ -1,4 +1,4 @@
-import { compareKeys, type NodeId, type ObjectKey, type Partition, partition } from '../core/ids.ts';
+import { bucketOf, compareKeys, keyOf, type NodeId, type ObjectKey, type Partition, partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { CatchUp } from '../membership/catch-up.ts';
 import { BACKUP, foundersRecord, identityRecord, storedIdentity } from '../membership/data-folder.ts';
@@ -8,8 +8,9 @@ import { type Clock, type Logger, type MetaChange, type Store, sleep } from '../
 import { hintKey } from '../replica/hint-records.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import type { Checksum32 } from '../storage/devices.ts';
-import type { LogRecord } from '../storage/log-format.ts';
+import type { LogRecord, ObjectRecord } from '../storage/log-format.ts';
 import { encodeMetadata, FrameWriter } from './backup-stream.ts';
+import { PageAudit } from './page-audit.ts';
 
 export interface BackupDeps {
   readonly store: Store;
@@ -39,6 +40,33 @@ const RESTS_FOR_WORK = 3;
 const BYTES_PER_MS = 64_000;
 /** The limit of keys that changed after they were sent. Only a receiver slower than the writes reaches it. */
 const CHANGED_MAX = 100_000;
+/** How often, and how long each time, a whole backup waits for anti-entropy to bring missing pages. */
+const REPAIR_WAITS_MAX = 60;
+const REPAIR_WAIT_MS = 500;
+const NAMED_KEYS_MAX = 20;
+
+type Step = readonly LogRecord[] | 'awaiting-repair';
+
+/** Sent in a step without records, so that the connection is never idle for long. */
+const NO_CHANGE: LogRecord = { kind: 'meta', changes: [] };
+
+/** The paged values that one backup could not copy with all their pages. */
+class IncompleteValues {
+  waitsLeft = REPAIR_WAITS_MAX;
+  private readonly named: ObjectKey[] = [];
+  private others = 0;
+
+  add(key: ObjectKey): void {
+    if (this.named.length < NAMED_KEYS_MAX) this.named.push(key);
+    else this.others++;
+  }
+
+  get gaps(): readonly string[] {
+    const names = this.named.map((key) => `the collection ${JSON.stringify(keyOf(key))} in bucket ${bucketOf(key)}`);
+    if (this.others > 0) names.push(`each of ${this.others} more collections`);
+    return names.map((name) => `${name} is incomplete on this node: other owners may have the rest`);
+  }
+}
 
 /**
  * Takes an online backup: streams a consistent snapshot of this node's store while it serves requests. One backup at a
@@ -49,6 +77,8 @@ const CHANGED_MAX = 100_000;
  * keys that change behind it are noted and sent again. The clock is sent in the same event-loop tick in which the pass
  * is complete and no noted key is left. At that moment the last record sent of every key is its current value. No read
  * transaction stays open between two steps, and only the names of the noted keys are kept in memory.
+ *
+ * That moment is put off until each paged value has all its pages ({@link PageAudit}), but only for a limited time.
  */
 export class BackupSource {
   private isRunning = false;
@@ -74,13 +104,15 @@ export class BackupSource {
     const { store, clock, permissions, checksum32, logger } = this.deps;
     const writer = new FrameWriter(checksum32);
     const { actor } = permissions;
+    const incomplete = new IncompleteValues();
     try {
       let beganMs = clock.monotonicMs();
-      for (const records of this.steps()) {
-        const frame = writer.frame(records);
+      for (const step of this.steps(incomplete)) {
+        const isWaiting = step === 'awaiting-repair';
+        const frame = writer.frame(isWaiting || step.length === 0 ? [NO_CHANGE] : step);
         const tookMs = clock.monotonicMs() - beganMs;
         yield frame;
-        await sleep(clock, Math.max(RESTS_FOR_WORK * tookMs, frame.length / BYTES_PER_MS));
+        await sleep(clock, isWaiting ? REPAIR_WAIT_MS : Math.max(RESTS_FOR_WORK * tookMs, frame.length / BYTES_PER_MS));
         if (this.isStopped) throw new StoreError('not-ready', 'the node stops');
         beganMs = clock.monotonicMs();
       }
@@ -88,7 +120,7 @@ export class BackupSource {
       await store.durable(store.lastSequence, 'flush');
       this.requireExamined();
       if (permissions.actor !== actor) throw new StoreError('not-ready', 'the node has joined its cluster meanwhile');
-      yield writer.end(this.mark());
+      yield writer.end(this.mark(incomplete));
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       logger.warn({ reason: error.message }, 'a backup was broken off');
@@ -98,9 +130,10 @@ export class BackupSource {
     }
   }
 
-  private *steps(): Generator<readonly LogRecord[], void> {
+  private *steps(incomplete: IncompleteValues): Generator<Step, void> {
     yield* this.hints();
-    for (let index = 0; index < this.view.state.ownership.length; index++) yield* this.partition(partition(index));
+    for (let index = 0; index < this.view.state.ownership.length; index++)
+      yield* this.partition(partition(index), incomplete);
   }
 
   /** Sends the hints that exist now, except those that are delivered before they are read. */
@@ -126,13 +159,15 @@ export class BackupSource {
     if (changes.length > 0) yield [{ kind: 'meta', changes }];
   }
 
-  private *partition(partitionId: Partition): Generator<readonly LogRecord[], void> {
+  private *partition(partitionId: Partition, incomplete: IncompleteValues): Generator<Step, void> {
     const { store } = this.deps;
+    const audit = new PageAudit(store, partitionId);
     const changed = new Set<ObjectKey>();
     let passed: ObjectKey | undefined;
     let isPassed = false;
     const unwatch = store.watch(partitionId, (key) => {
       if (isPassed || (passed !== undefined && compareKeys(key, passed) <= 0)) changed.add(key);
+      audit.onChanged(key);
     });
     try {
       // After the pass each step may read twice as much as the one before, so this converges however fast keys change.
@@ -144,14 +179,23 @@ export class BackupSource {
           passed = found.at(-1)?.key ?? passed;
           isPassed = found.length === 0;
         }
-        if (isPassed && changed.size === 0) {
-          yield [
-            ...records,
-            { kind: 'new-clock', partition: partitionId, causalClock: store.causalClock(partitionId) },
-          ];
-          return;
-        }
-        if (records.length > 0) yield records;
+        for (const { key, object } of records) audit.onCopied(key, object);
+        // The audit must outpace the writes, which the records of this step reflect.
+        if (isPassed) audit.advance(records.reduce((sum, { object }) => sum + 2 * costOf(object), STEP_BYTES));
+        if (isPassed && changed.size === 0 && audit.isFinished) {
+          const causalClock = store.causalClock(partitionId);
+          // Without a clock, the objects are what is left of a dropped replica, and are never restored.
+          const lacking = causalClock.length === 0 ? [] : [...audit.incomplete];
+          if (lacking.length === 0 || incomplete.waitsLeft === 0) {
+            for (const key of lacking) incomplete.add(key);
+            yield [...records, { kind: 'new-clock', partition: partitionId, causalClock }];
+            return;
+          }
+          incomplete.waitsLeft--;
+          yield records;
+          yield 'awaiting-repair';
+          bytesMax = STEP_BYTES;
+        } else yield records;
         if (changed.size > CHANGED_MAX)
           throw new StoreError('overloaded', 'the backup is received more slowly than this node is written to');
       }
@@ -160,26 +204,27 @@ export class BackupSource {
     }
   }
 
-  private readAgain(partitionId: Partition, changed: Set<ObjectKey>, bytesMax: number): LogRecord[] {
-    const records: LogRecord[] = [];
+  private readAgain(partitionId: Partition, changed: Set<ObjectKey>, bytesMax: number): ObjectRecord[] {
+    const records: ObjectRecord[] = [];
     let bytes = 0;
     for (const key of changed) {
       if (bytes >= bytesMax) break;
       changed.delete(key);
       const object = this.deps.store.read(partitionId, key);
       records.push({ kind: 'object', partition: partitionId, key, object, dots: [] });
-      bytes += KEY_BYTES + (object?.length ?? 0);
+      bytes += costOf(object);
     }
     return records;
   }
 
   /** The records that make the copy a backup. A node that starts from it examines it, and then catches up. */
-  private mark(): readonly MetaChange[] {
+  private mark(incomplete: IncompleteValues): readonly MetaChange[] {
     const { store, clock, appliedIndex } = this.deps;
     const identity = storedIdentity(store);
     if (identity === undefined) throw new StoreError('not-ready', 'this data folder is new');
     const { state } = this.view;
-    const metadata = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, gaps: this.gaps(identity.node) };
+    const gaps = [...this.gaps(identity.node), ...incomplete.gaps];
+    const metadata = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, gaps };
     return [
       identityRecord(identity),
       foundersRecord(state.members),
@@ -215,7 +260,9 @@ export class BackupSource {
 
 const RETRY_S = 10;
 
-function objectRecord(partitionId: Partition, key: ObjectKey, object: Uint8Array | undefined): LogRecord {
+const costOf = (object: Uint8Array | undefined): number => KEY_BYTES + (object?.length ?? 0);
+
+function objectRecord(partitionId: Partition, key: ObjectKey, object: Uint8Array | undefined): ObjectRecord {
   if (object !== undefined) return { kind: 'object', partition: partitionId, key, object, dots: [] };
   throw new StoreError(
     'storage-failed',

@@ -1,8 +1,11 @@
 /** E8: the metadata group has lost its majority for good, and is bootstrapped again from a remaining folder. */
 import { beforeEach, describe, expect, it } from 'vitest';
+import { messageKind } from '../../test/simulator/trace.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { itemAt, itemsUpTo, LargeList } from '../../test/support/large-lists.ts';
 import { errorOf, get, put, valuesOf } from '../../test/support/requests.ts';
 import type { ClusterAccess } from '../core/cluster/access.ts';
+import { nodeId } from '../core/ids.ts';
 import { openStore } from '../storage/open-store.ts';
 import { loadHashes } from '../system/hash.ts';
 import { systemRandom } from '../system/system-random.ts';
@@ -63,6 +66,31 @@ describe('a cluster that is recovered from one folder', () => {
       await whole(...cluster.ids);
       expect(cluster.node('n1').api.tokens()).toEqual(tokens);
     }
+  });
+
+  it('keeps a large collection, and rejects commands on one whose pages the folder lacks, except DEL', async () => {
+    const [kept, torn] = [new LargeList(cluster, 'kept'), new LargeList(cluster, 'torn')];
+    await kept.createBucket();
+    await kept.send('n3', ['RPUSH', ...itemsUpTo(100)]);
+    await cluster.pass(1000);
+    const pageMethods = ['changePages', 'sync', 'missing', 'compare', 'agree'];
+    cluster.loses = (from, to, message) =>
+      [from, to].includes(nodeId('n3')) && pageMethods.includes(messageKind(message)?.method ?? '');
+    await torn.send('n1', ['RPUSH', ...itemsUpTo(100)]);
+    await cluster.pass(100);
+    await lose('n1', 'n2');
+    await cluster.crash('n3');
+    cluster.loses = () => false;
+    await recover('n3');
+    for (const id of cluster.ids) await cluster.launch(id);
+    await whole(...cluster.ids);
+    await cluster.pass(3000);
+    expect(await kept.items('n1')).toEqual(itemsUpTo(100));
+    const lacking = 'no owner that can be reached has a part of the collection';
+    expect((await errorOf(torn.items('n1'))).message).toContain(lacking);
+    expect((await errorOf(torn.send('n2', ['LPOP']))).message).toContain(lacking);
+    expect(await torn.send('n2', ['DEL'], ['RPUSH', itemAt(0)])).toBe(':1\r\n:1\r\n');
+    expect(await torn.items('n3')).toEqual(itemsUpTo(1));
   });
 
   it('has on all nodes what was written to all, survives the loss of any two disks, and is the same cluster', async () => {
