@@ -20,6 +20,7 @@ const drawn = Array.from({ length: times({ quick: 5, all: 50, long: 100 }) }, (_
 const seeds = (length: number): readonly number[] => Array.from({ length }, (_, i) => (first + i) % 2 ** 32);
 const dense = seeds(times({ quick: 20, all: 300, long: 2000 }));
 const withBadNode = seeds(times({ quick: 1, all: 25, long: 100 }));
+const withCollections = seeds(times({ quick: 2, all: 30, long: 200 }));
 /** Together they take a minute, which `npm test` does not have. */
 const saved = inject('run') === 'quick' ? [] : NAMED_RUNS;
 
@@ -41,6 +42,11 @@ describe('simulated', () => {
   it.each(withBadNode)('one bad node delays no other (seed %d)', { timeout: 600_000 }, async (seed) => {
     const report = await pool.run({ seed, kind: 'bad-node', twice: seed % 10 === 0 });
     expect(report, replayCommand(seed, 'bad-node')).toMatchObject({ violations: [] });
+  });
+
+  it.each(withCollections)('large collections stay whole (seed %d)', { timeout: 600_000 }, async (seed) => {
+    const report = await pool.run({ seed, kind: 'collections', twice: seed % 10 === 0 });
+    expect(report, replayCommand(seed, 'collections')).toMatchObject({ violations: [] });
   });
 
   it.each([...RACE_SCENARIOS])('%s', { timeout: 600_000 }, async (_, plan) => {

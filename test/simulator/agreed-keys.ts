@@ -3,9 +3,9 @@ import { bucketOf, keyOf, type ObjectKey } from '../../src/core/ids.ts';
 import { isLinearizable } from '../../src/core/kinds/encoded-version.ts';
 import type { Condition } from '../../src/core/paxos/linearizable-write.ts';
 import { StoreError } from '../../src/errors.ts';
-import { COMMANDS_ON_KEYS } from '../../src/redis/commands/table.ts';
 import { encodeReply } from '../../src/redis/reply.ts';
-import { decodeReplies, repliesFromSummary, updateOf } from '../../src/redis/update.ts';
+import { decodeReplies, repliesFromSummary } from '../../src/redis/update.ts';
+import { redisUpdate } from '../support/redis-updates.ts';
 import { changeTo } from '../support/requests.ts';
 import { Dice, mix } from './chance.ts';
 import type { WriteEvent } from './history.ts';
@@ -30,7 +30,6 @@ const BUCKET = 'agreed';
 const KEYS = 3;
 /** Of so many writes without a condition, one is a swap. */
 const SWAPS = 4;
-const VALUE_BYTES_MAX = 1024 * 1024;
 const SETUP_MS = 2000;
 /** A client that has heard nothing for so long repeats its write elsewhere. */
 const PATIENCE_MS = 2500;
@@ -305,9 +304,7 @@ export class LinearizableKeys {
     if (machine.node?.membership.view === undefined) return;
     const asked = this.note(key, { kind: 'swap', to });
     asked.begun++;
-    const command = COMMANDS_ON_KEYS.get('GETSET');
-    if (command === undefined) throw new Error('there is no GETSET');
-    const change = updateOf([{ name: 'GETSET', command, args: [to] }], { version: 2, seed: 0 }, VALUE_BYTES_MAX);
+    const change = redisUpdate([['GETSET', to]]);
     const write = { bucket: BUCKET, key, change, context: undefined, returnValue: false };
     this.simulation.say(machine.id, () => `is asked for #${id} to swap ${key} for ${to}`);
     send(machine, write, timeoutMs).then(

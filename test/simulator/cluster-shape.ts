@@ -15,9 +15,9 @@ export function configOf(shape: ClusterShape): ClusterConfig {
     join: [],
     given: new Set(),
     limits: {
-      valueBytes: 4096,
+      valueBytes: shape.valueBytes ?? 4096,
       siblings: shape.siblings,
-      objectBytes: 1 << 20,
+      objectBytes: Math.max(1 << 20, 2 * (shape.valueBytes ?? 0)),
       collectionBytes: 2 ** 30,
       requests: 1000,
       bodyBytes: 1 << 24,

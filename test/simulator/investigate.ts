@@ -73,6 +73,7 @@ const LISTS = [
   'bucketOperations',
   'typedOperations',
   'agreedOperations',
+  'collectionOperations',
   'racingOperations',
   'waves',
 ] as const;

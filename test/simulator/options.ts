@@ -26,6 +26,7 @@ export const USAGE = `usage: npm run simulate -- [options]
   --seed N      the first seed, 0 to 4294967295 (default: drawn at random, and printed)
   --dense       draw short runs of racing writes and retries, in place of long ones with every kind of fault
   --bad-node    draw runs with one bad node, in which the clients of the others must not wait for it
+  --collections draw runs with large Redis collections, among every kind of fault
   --runs K      how many seeds to run (default: 1000, or no limit with --minutes)
   --minutes M   stop after so many minutes
   --repeat R    run one seed in R twice, and fail when the two differ; 0 for none (default: 100; 1 where CI is set)
@@ -59,7 +60,7 @@ export function parseOptions(args: readonly string[], cores: number, isCi: boole
   }
 }
 
-const KINDS = ['dense', 'bad-node'] as const satisfies readonly PlanKind[];
+const KINDS = ['dense', 'bad-node', 'collections'] as const satisfies readonly PlanKind[];
 const text = { type: 'string' } as const;
 const NUMBERS = {
   seed: { least: 0, most: SEED_MAX, isWhole: true },
@@ -73,6 +74,7 @@ const OPTIONS = {
   trace: { type: 'boolean' },
   dense: { type: 'boolean' },
   'bad-node': { type: 'boolean' },
+  collections: { type: 'boolean' },
 } as const;
 
 function numberOf(name: keyof typeof NUMBERS, value: string | undefined): number | undefined {

@@ -5,6 +5,7 @@ import { drawLinearizableOperations, type LinearizableOperation } from './agreed
 import type { BadSpell } from './bad-node-plan.ts';
 import { Dice, mix, roll } from './chance.ts';
 import { drawWaves, type Wave, withSteadyClocks } from './churn.ts';
+import type { CollectionOperation } from './collection-plan.ts';
 import { withHosts } from './draw-hosts.ts';
 import { withMemberChanges } from './draw-member-changes.ts';
 import type { RacingOperation } from './racing-clients.ts';
@@ -28,6 +29,8 @@ export interface Plan {
   readonly typedOperations?: readonly TypedOperation[];
   /** Requests for a bucket that refuses conflicts. Left out: none. */
   readonly agreedOperations?: readonly LinearizableOperation[];
+  /** Requests for large Redis collections. Left out: none. */
+  readonly collectionOperations?: readonly CollectionOperation[];
   /** Writes and retries that race each other. Left out: none. */
   readonly racingOperations?: readonly RacingOperation[];
   /** The run ends as soon as the owners agree, without probes and without a time of rest. */
@@ -59,6 +62,8 @@ export interface ClusterShape {
   readonly durability: 'flush' | 'os';
   readonly keys: number;
   readonly siblings: number;
+  /** The size limit of a value; left out: a few kB. */
+  readonly valueBytes?: number;
   /** Room for hints at each node; left out: more than a run can fill. */
   readonly hintBytes?: number;
   /** When the metadata log becomes a snapshot; left out: as in production, too late for a short run. */

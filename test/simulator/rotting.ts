@@ -1,11 +1,13 @@
 import type { Dot } from '../../src/core/causality/dot.ts';
 import { hasDot } from '../../src/core/causality/dot-set.ts';
 import { type ObjectKey, type Partition, partition as partitionOf } from '../../src/core/ids.ts';
+import { isPageKey } from '../../src/core/pages/page.ts';
 import type { StateEntry } from '../../src/storage/devices.ts';
 import { objectKeyText } from '../../src/storage/state-format.ts';
 import { isOfLinearizableBucket } from './agreed-keys.ts';
 import { isChurned } from './churn.ts';
 import { isTyped } from './data-types.ts';
+import { isOfCollection } from './large-collections.ts';
 import { hintsOf, type Machine } from './machine.ts';
 import type { Simulation } from './simulation.ts';
 import { isSpecial } from './special-buckets.ts';
@@ -80,17 +82,19 @@ export class Rotting {
    * for one.
    */
   private mayRot(machine: Machine, partition: Partition, key: ObjectKey): boolean {
-    const { history, machines, plan } = this.simulation;
+    const { history, collections, machines, plan } = this.simulation;
     const causalClock = machine.store?.causalClock(partition);
     // Of these nobody knows who else has the writes.
     if (isSpecial(key) || isTyped(key) || isOfLinearizableBucket(key) || isChurned(key)) return false;
+    if (isOfCollection(key) && !isPageKey(key)) return false;
     if (causalClock === undefined || machine.isLost || plan.shape.durability === 'os') return false;
     const isOwner = ({ id }: Machine): boolean => this.simulation.owns(id, partition);
     if (!isOwner(machine) || this.left().some((one) => one.partition === partition && one.key === key)) return false;
     const rest = machines.filter((other) => other !== machine && !other.isLost);
     const others = rest.filter(isOwner);
     const hinting = rest.filter((other) => !isOwner(other) && !other.disk.isDirty);
-    const known = history.eventsOf(key).filter(({ dot }) => hasDot(causalClock, dot));
+    const events = isPageKey(key) ? collections.events.filter((event) => event.key === key) : history.eventsOf(key);
+    const known = events.filter(({ dot }) => hasDot(causalClock, dot));
     return (
       others.length > 0 &&
       known.every(

@@ -117,9 +117,9 @@ export async function runPlan(plan: Plan, trace?: Trace): Promise<RunResult> {
 }
 
 function requestsIn({ plan, history, stopwatch }: Simulation): number {
-  const { isDense, spells, racingOperations = [], agreedOperations = [] } = plan;
+  const { isDense, spells, racingOperations = [], agreedOperations = [], collectionOperations = [] } = plan;
   if (isDense) return racingOperations.length + agreedOperations.length;
-  return (spells === undefined ? history : stopwatch).requests.length;
+  return (spells === undefined ? history : stopwatch).requests.length + collectionOperations.length;
 }
 
 function runCheckers(checkers: readonly ((simulation: Simulation) => void)[], simulation: Simulation): void {

@@ -21,6 +21,7 @@ import {
   undelivered,
   watchLostFolders,
 } from './checkers/at-rest.ts';
+import { endCollections } from './checkers/collections.ts';
 import { CopyWatch } from './checkers/copies.ts';
 import { arePartsForgotten } from './checkers/data-types.ts';
 import { unlikeReader, unlisted } from './checkers/listings.ts';
@@ -34,6 +35,7 @@ import { Faults } from './faults.ts';
 import { FeedReaders } from './feed-readers.ts';
 import { GONE_MS } from './guests.ts';
 import { History } from './history.ts';
+import { isOfCollection, LargeCollections } from './large-collections.ts';
 import { Machine } from './machine.ts';
 import { Moments } from './moments.ts';
 import { type Minted, type MintedChange, putIn } from './observed-store.ts';
@@ -105,6 +107,7 @@ export class Simulation {
   readonly buckets: SpecialBuckets;
   readonly dataTypes: DataTypes;
   readonly linearizable: LinearizableKeys;
+  readonly collections: LargeCollections;
   readonly racing: RacingClients;
   readonly churn: Churn;
   readonly feeds: FeedReaders;
@@ -179,6 +182,7 @@ export class Simulation {
     this.buckets = new SpecialBuckets(this, plan.bucketOperations ?? []);
     this.dataTypes = new DataTypes(this, plan.typedOperations ?? []);
     this.linearizable = new LinearizableKeys(this, plan.agreedOperations ?? []);
+    this.collections = new LargeCollections(this, plan.collectionOperations ?? []);
     this.racing = new RacingClients(this, plan.racingOperations ?? []);
     this.churn = new Churn(this, plan.waves ?? []);
     this.feeds = new FeedReaders(this);
@@ -313,6 +317,7 @@ export class Simulation {
     this.buckets.begin();
     this.dataTypes.begin();
     this.linearizable.begin();
+    this.collections.begin();
     this.racing.begin();
     this.churn.begin();
     if (!this.plan.isDense) this.feeds.begin();
@@ -342,6 +347,7 @@ export class Simulation {
     await this.until(REQUEST_MS_MAX, () => false);
     await this.converge();
     if (this.violations.length === 0) atRest();
+    await endCollections(this);
     this.clients.probe();
     await this.until(this.clients.longestMs + SETTLE_MS, () => false);
     // A request that the network had kept for so long may have come a moment ago; what it started must end as well.
@@ -367,7 +373,7 @@ export class Simulation {
   }
 
   /** Runs on for at most `ms`; whether the condition held in time. A violation ends it. */
-  private async until(ms: number, condition: () => boolean): Promise<boolean> {
+  async until(ms: number, condition: () => boolean): Promise<boolean> {
     const isOver = () => this.violations.length > 0 || condition();
     try {
       await this.world.run(this.world.nowMs + ms, isOver);
@@ -473,7 +479,7 @@ export class Simulation {
   }
 
   /** What a checker has found out by asking the cluster. */
-  private async found(asked: Promise<string | undefined>): Promise<string | undefined> {
+  async found(asked: Promise<string | undefined>): Promise<string | undefined> {
     let isKnown = false;
     let found: string | undefined;
     asked.then(
@@ -536,6 +542,7 @@ export class Simulation {
     if (isTyped(event.key)) return this.dataTypes.minted(event, change);
     if (isSpecial(event.key)) return this.buckets.minted(event);
     if (isOfLinearizableBucket(event.key)) return this.linearizable.minted(event, change);
+    if (isOfCollection(event.key)) return this.collections.minted(event);
     if (isRacing(event.key)) return this.racing.minted(event);
     if (isChurned(event.key)) return this.churn.minted(event);
     if (event.asFallback) this.tally.note('a fallback coordinated a write');

@@ -191,10 +191,23 @@ const REQUIRED_BAD_NODE_STATES: readonly string[] = [
   'the metadata group changed its leader',
 ];
 
+const REQUIRED_COLLECTION_STATES: readonly string[] = [
+  'a collection had three levels of pages',
+  'a page was deleted',
+  'a stored object was damaged',
+  'crash: power cut',
+  'a folder was emptied',
+  'a move began',
+];
+
+const REQUIRED: Readonly<Record<PlanKind, readonly string[]>> = {
+  ordinary: REQUIRED_STATES,
+  dense: REQUIRED_DENSE_STATES,
+  'bad-node': REQUIRED_BAD_NODE_STATES,
+  collections: REQUIRED_COLLECTION_STATES,
+};
+
 /** The required states that a run which is long enough never reached. */
 export function missingStates({ runs, tally, kind }: Pick<Totals, 'runs' | 'tally' | 'kind'>): readonly string[] {
-  const required = { ordinary: REQUIRED_STATES, dense: REQUIRED_DENSE_STATES, 'bad-node': REQUIRED_BAD_NODE_STATES }[
-    kind
-  ];
-  return runs < REQUIRED_FROM_RUNS ? [] : required.filter((what) => tally.count(what) === 0);
+  return runs < REQUIRED_FROM_RUNS ? [] : REQUIRED[kind].filter((what) => tally.count(what) === 0);
 }

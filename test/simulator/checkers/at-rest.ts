@@ -132,7 +132,7 @@ export class RepairsAtRest {
 
   constructor(private readonly simulation: Simulation) {
     this.before = new Map(simulation.machines.map((machine) => [machine, repairsOf(machine)]));
-    this.roundsBefore = simulation.linearizable.events.length;
+    this.roundsBefore = roundsIn(simulation);
     this.byReadsBefore = repairsByReads(simulation);
     this.dueCopies = copiesWithDueTombstones(simulation);
   }
@@ -142,7 +142,7 @@ export class RepairsAtRest {
     const byReads = repairsByReads(simulation) - this.byReadsBefore;
     if (byReads > dueCopies)
       simulation.violated('repairs at rest', `reads repaired ${byReads} copies, and ${dueCopies} had a due tombstone`);
-    const rounds = simulation.linearizable.events.length - this.roundsBefore;
+    const rounds = roundsIn(simulation) - this.roundsBefore;
     for (const [machine, before] of this.before) {
       const after = repairsOf(machine);
       if (!Array.from({ length: rounds + 1 }, (_, pulled) => repairsOf(machine, pulled)).includes(before))
@@ -150,6 +150,9 @@ export class RepairsAtRest {
     }
   }
 }
+
+const roundsIn = ({ linearizable, collections }: Simulation): number =>
+  linearizable.events.length + collections.events.length;
 
 function repairsByReads({ machines }: Simulation): number {
   const stats = machines.flatMap(({ node }) => node?.readRepairs.stats() ?? []);

@@ -19,6 +19,7 @@ import { HINTS } from '../../../src/replica/hint-records.ts';
 import { isOfLinearizableBucket } from '../agreed-keys.ts';
 import { isChurned } from '../churn.ts';
 import { isTyped } from '../data-types.ts';
+import { isOfCollection } from '../large-collections.ts';
 import { isRacing } from '../racing-clients.ts';
 import type { Simulation } from '../simulation.ts';
 import { isSpecial } from '../special-buckets.ts';
@@ -169,6 +170,7 @@ export function checkRemains(simulation: Simulation): void {
     for (const { id, store } of storesOf(simulation, partition).owners) {
       for (const { key } of store.scan(partition, undefined, ALL)) {
         if (isSpecial(key) || isTyped(key) || isOfLinearizableBucket(key) || isChurned(key) || isRacing(key)) continue;
+        if (isOfCollection(key)) continue;
         const isWritten = simulation.history.eventsOf(key).some((event) => event.partition === partition);
         if (!isWritten) simulation.violated('remains', `${id} ${key}: stored, and nobody wrote it`);
       }

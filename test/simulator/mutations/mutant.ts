@@ -12,6 +12,7 @@ const DIST = new URL(import.meta.url.endsWith('.ts') ? '../../../dist/' : '../..
 const DRAWN: Readonly<Record<NonNullable<Mutation['among']>, Pick<Job, 'kind' | 'among'>>> = {
   'dense plans': { kind: 'dense' },
   'bad-node plans': { kind: 'bad-node' },
+  'collection plans': { kind: 'collections' },
   'raft schedules': { among: 'raft schedules' },
   'paxos schedules': { among: 'paxos schedules' },
 };

@@ -14,7 +14,7 @@ export interface Mutation {
   /** It is found within the seeds from 1 to this one. */
   readonly seedsMax: number;
   /** What seeds draw in place of ordinary plans. */
-  readonly among?: 'dense plans' | 'bad-node plans' | 'raft schedules' | 'paxos schedules';
+  readonly among?: 'dense plans' | 'bad-node plans' | 'collection plans' | 'raft schedules' | 'paxos schedules';
   /** Run this schedule of `scenarios.ts` instead of seeds: what it takes is too rare for chance. */
   readonly scenario?: string;
 }

@@ -8,6 +8,7 @@ import { HINT_MUTATIONS } from './hint-mutations.ts';
 import { MEMBERSHIP_MUTATIONS } from './membership-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { OWNERSHIP_MUTATIONS } from './ownership-mutations.ts';
+import { PAGE_MUTATIONS } from './page-mutations.ts';
 import { PAXOS_MUTATIONS } from './paxos-mutations.ts';
 import { RACE_MUTATIONS } from './race-mutations.ts';
 import { RAFT_MUTATIONS } from './raft-mutations.ts';
@@ -28,6 +29,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...OWNERSHIP_MUTATIONS,
   ...RAFT_MUTATIONS,
   ...PAXOS_MUTATIONS,
+  ...PAGE_MUTATIONS,
   ...FEED_MUTATIONS,
   ...REPAIR_MUTATIONS,
   ...CONTENT_MUTATIONS,

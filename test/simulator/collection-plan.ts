@@ -1,0 +1,80 @@
+/** Plans in which clients grow and shrink large Redis collections, among all the faults of an ordinary plan. */
+import { VALUE_BYTES_MAX } from '../support/redis-updates.ts';
+import { Dice, mix } from './chance.ts';
+import { drawPlan, type Operation, type Plan } from './plan.ts';
+
+export const COLLECTION_TYPES = ['list', 'hash', 'set', 'zset'] as const;
+export type CollectionType = (typeof COLLECTION_TYPES)[number];
+
+export interface CollectionOperation {
+  readonly id: number;
+  readonly atMs: number;
+  readonly node: number;
+  /** Also the name of the key. */
+  readonly type: CollectionType;
+  readonly kind: 'add' | 'remove' | 'read' | 'delete';
+  /** How many members an `add` has, or of how many `add`s a `remove` takes the members away. */
+  readonly count: number;
+  readonly memberBytes: number;
+  readonly timeoutMs: number;
+}
+
+/** Mixed into the seed. */
+const COLLECTIONS = 640_211;
+/** Of so many ordinary requests one is kept: some faults wait for a response to one. */
+const ORDINARY_SHARE = 10;
+/** Longer than the sweeper's grace period, so that pages are deleted among the faults. */
+const STRETCH = 2;
+const OFFSET_MS_MAX = 200;
+
+export function drawCollectionPlan(seed: number): Plan {
+  const { shape, faults, operations, healMs } = drawPlan(seed);
+  const dice = new Dice(mix(seed, COLLECTIONS));
+  const stretched = <T extends { readonly atMs: number }>(one: T): T => ({ ...one, atMs: STRETCH * one.atMs });
+  const { exchange } = shape;
+  return {
+    seed,
+    shape: {
+      ...shape,
+      // Clocks that differ by a minute may keep linearizable keys from being written.
+      clocks: shape.clocks.map((clock) => ({ ...clock, offsetMs: clock.offsetMs % OFFSET_MS_MAX })),
+      durability: 'flush',
+      valueBytes: VALUE_BYTES_MAX,
+      partitions: Math.min(shape.partitions, 8),
+      // With a page or two in each reply, hundreds of pages would not arrive in time.
+      ...(exchange && { exchange: { keys: 8 * exchange.keys, bytes: 100 * exchange.bytes, dots: 8 * exchange.dots } }),
+    },
+    healMs: STRETCH * healMs,
+    operations: operations.filter(isKept).map(stretched),
+    faults: faults.map(stretched),
+    collectionOperations: drawOperations(dice, shape.nodes, STRETCH * healMs),
+    hasLastingLinks: true,
+  };
+}
+
+/** Requests for settings expect the usual size limit. */
+const isKept = ({ id, kind, batch }: Operation): boolean =>
+  id % ORDINARY_SHARE === 0 && batch === undefined && kind !== 'configure' && kind !== 'inspect';
+
+/** A member of a few kB fills half a page, so that a tree has three levels after a few writes. */
+function drawOperations(dice: Dice, nodes: number, healMs: number): readonly CollectionOperation[] {
+  const types = [dice.pick(COLLECTION_TYPES), dice.pick(COLLECTION_TYPES)];
+  const [deletes, removes, bursts] = [dice.pick([0, 0, 0.04]), dice.pick([0.1, 0.25]), dice.pick([0.1, 0.6])];
+  const impatience = dice.pick([0, 0.05, 0.3]);
+  let atMs = 0;
+  return Array.from({ length: dice.whole(40, 110) }, (_, id) => {
+    atMs = dice.chance(bursts) ? Math.min(healMs, atMs + dice.skewed(0, 20)) : dice.next() * healMs;
+    const write = dice.chance(deletes) ? 'delete' : dice.chance(removes) ? 'remove' : 'add';
+    const kind = dice.chance(0.25) ? 'read' : write;
+    return {
+      id,
+      atMs,
+      node: dice.whole(0, nodes - 1),
+      type: dice.pick(types),
+      kind,
+      count: kind === 'remove' ? dice.pick([1, 1, 2, 4, 100]) : dice.whole(1, 8),
+      memberBytes: dice.pick([20, 1000, 3000, 3000, 9000]),
+      timeoutMs: dice.chance(impatience) ? dice.whole(1, 30) : 2000,
+    };
+  });
+}

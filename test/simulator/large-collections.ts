@@ -1,0 +1,240 @@
+import { formatDot } from '../../src/core/causality/dot.ts';
+import { bucketOf, type ObjectKey } from '../../src/core/ids.ts';
+import { DELETE } from '../../src/core/key-change.ts';
+import { isPageKey } from '../../src/core/pages/page.ts';
+import { StoreError } from '../../src/errors.ts';
+import { encodeReply } from '../../src/redis/reply.ts';
+import { decodeReplies, repliesFromSummary } from '../../src/redis/update.ts';
+import { type RedisCommand, redisUpdate } from '../support/redis-updates.ts';
+import type { CollectionOperation, CollectionType } from './collection-plan.ts';
+import type { WriteEvent } from './history.ts';
+import type { Minted } from './observed-store.ts';
+import { RECOVERED } from './recoveries.ts';
+import { sendAlone } from './sending.ts';
+import type { Simulation } from './simulation.ts';
+import { LABEL } from './world.ts';
+
+export const COLLECTIONS_BUCKET = 'collections';
+const SETUP_MS = 2000;
+const PATIENT_MS = 3000;
+const FIRST_FINAL_ID = 1_000_000;
+
+/**
+ * Each write but a delete adds a small *mark* that no write removes. An `add` brings large members with its mark, and a
+ * `remove` takes away those of `add`s that are known to be applied. So the marks in a collection decide all its other
+ * members, and checking needs no search for an order. Times are the numbers of the clients' calls and responses.
+ */
+export interface CollectionWrite {
+  readonly operation: CollectionOperation;
+  /** The `add`s whose members it removes. */
+  readonly targets: readonly CollectionWrite[];
+  readonly calledAt: number;
+  /** When it was acknowledged, or its mark was first shown. */
+  appliedBy: number;
+  isRejected: boolean;
+}
+
+export interface CollectionRead {
+  readonly operation: CollectionOperation;
+  readonly calledAt: number;
+  readonly returnedAt: number;
+  /** See {@link membersOf}. */
+  readonly members: readonly string[];
+}
+
+/** A name, and a value that depends on it. */
+type Member = readonly [name: string, value: string];
+
+const markOf = ({ id }: CollectionOperation): Member => [`mark ${id}`, String(id)];
+
+/** The names begin with scattered numbers, so that a write touches several leaves. */
+function contentOf({ id, kind, type, count, memberBytes }: CollectionOperation): readonly Member[] {
+  return Array.from({ length: kind === 'add' ? count : 0 }, (_, index): Member => {
+    const name = `${(7919 * (8 * id + index)) % 1000} of ${id}/${index} `;
+    const padded = name.padEnd(memberBytes, name);
+    return type === 'hash' ? [name, padded] : [padded, String(id % 7)];
+  });
+}
+
+const textOf = (type: CollectionType, [name, value]: Member): string =>
+  type === 'hash' || type === 'zset' ? `${name}=${value}` : name;
+
+/** What the write leaves in its collection: the mark first. */
+export function membersOf({ operation }: CollectionWrite): readonly [mark: string, ...content: string[]] {
+  const { type } = operation;
+  return [textOf(type, markOf(operation)), ...contentOf(operation).map((member) => textOf(type, member))];
+}
+
+function membersIn(json: Uint8Array): readonly string[] {
+  const parsed = JSON.parse(Buffer.from(json).toString()) as string[] | Record<string, unknown>;
+  return Array.isArray(parsed) ? parsed : Object.entries(parsed).map(([name, value]) => `${name}=${value}`);
+}
+
+function commandsOf({ operation, targets }: CollectionWrite): readonly RedisCommand[] {
+  const added = [markOf(operation), ...contentOf(operation)];
+  const names = added.map(([name]) => name);
+  const removed = targets.flatMap((target) => contentOf(target.operation).map(([name]) => name));
+  const removal = (name: string): readonly RedisCommand[] => removed.map((member) => [name, member]);
+  switch (operation.type) {
+    case 'list':
+      return [['RPUSH', ...names], ...removed.map((name): RedisCommand => ['LREM', '1', name])];
+    case 'hash':
+      return [['HSET', ...added.flat()], ...removal('HDEL')];
+    case 'set':
+      return [['SADD', ...names], ...removal('SREM')];
+    case 'zset':
+      return [['ZADD', ...added.flatMap(([name, score]) => [score, name])], ...removal('ZREM')];
+  }
+}
+
+/** The clients of large Redis collections. `checkers/collections.ts` judges what they see. */
+export class LargeCollections {
+  /** Heads and pages. */
+  readonly events: WriteEvent[] = [];
+  readonly writes: CollectionWrite[] = [];
+  readonly reads: CollectionRead[] = [];
+  private moment = 0;
+  private nextFinalId = FIRST_FINAL_ID;
+  private hasBucket = false;
+
+  constructor(
+    private readonly simulation: Simulation,
+    private readonly operations: readonly CollectionOperation[],
+  ) {}
+
+  /** The keys that are in use. */
+  get types(): readonly CollectionType[] {
+    return this.hasBucket ? [...new Set(this.operations.map(({ type }) => type))] : [];
+  }
+
+  /** A recovery may lose writes, and the bucket's settings. */
+  get isJudged(): boolean {
+    return this.simulation.tally.count(RECOVERED) === 0;
+  }
+
+  begin(): void {
+    if (this.operations.length === 0) return;
+    const { world, tally } = this.simulation;
+    const api = this.simulation.machine(0).node?.api;
+    api?.putBucket(COLLECTIONS_BUCKET, { conflict: 'refuse' }, SETUP_MS).then(
+      () => {
+        this.hasBucket = true;
+        for (const operation of this.operations)
+          world.schedule(operation.atMs, LABEL.operation, () => void this.run(operation));
+      },
+      () => tally.note('a bucket could not begin to refuse conflicts'),
+    );
+  }
+
+  minted(event: Minted): void {
+    const { world, tally } = this.simulation;
+    this.events.push({ ...event, atMs: world.nowMs, name: formatDot(event.dot), operation: undefined });
+    if (isPageKey(event.key)) tally.note(event.version === undefined ? 'a page was deleted' : 'a page was stored');
+  }
+
+  /** Reads each collection at every member. Returns the first failure. */
+  async readAll(): Promise<string | undefined> {
+    const { members } = this.simulation;
+    const reads = members.flatMap(({ index }) => this.types.map((type) => this.runFinal('read', type, index)));
+    return (await Promise.all(reads)).find((failure) => failure !== undefined);
+  }
+
+  /** Deletes each collection, or removes all but its marks, so that it needs no pages. Returns the first failure. */
+  async shrinkAll(): Promise<string | undefined> {
+    const { members, plan } = this.simulation;
+    const node = members[0]?.index ?? 0;
+    const ends = this.types.map((type, at) => this.runFinal((plan.seed + at) % 2 ? 'remove' : 'delete', type, node));
+    return (await Promise.all(ends)).find((failure) => failure !== undefined);
+  }
+
+  private runFinal(kind: CollectionOperation['kind'], type: CollectionType, node: number): Promise<string | undefined> {
+    const id = this.nextFinalId++;
+    const atMs = this.simulation.sinceReadyMs;
+    return this.run({ id, atMs, node, type, kind, count: FIRST_FINAL_ID, memberBytes: 0, timeoutMs: PATIENT_MS });
+  }
+
+  /** Returns why it has failed. */
+  private async run(operation: CollectionOperation): Promise<string | undefined> {
+    const { simulation } = this;
+    const machine = simulation.machine(operation.node);
+    const name = `#${operation.id} (${operation.kind} of the ${operation.type})`;
+    if (machine.node?.membership.view === undefined) return `${name}: ${machine.id} does not serve`;
+    simulation.say(machine.id, `is asked for ${name}`);
+    try {
+      await (operation.kind === 'read' ? this.read(operation) : this.write(operation));
+      simulation.say(machine.id, `has done ${name}`);
+      return undefined;
+    } catch (error) {
+      if (error instanceof StoreError) simulation.tally.note(`a request for a collection ended with ${error.code}`);
+      else simulation.violated('crash', `a request failed in a way that is no answer: ${String(error)}`);
+      simulation.say(machine.id, `fails ${name}: ${String(error)}`);
+      return `${name} at ${machine.id}: ${String(error)}`;
+    }
+  }
+
+  private async read(operation: CollectionOperation): Promise<void> {
+    const { node, type, timeoutMs } = operation;
+    const calledAt = this.moment++;
+    const request = { bucket: COLLECTIONS_BUCKET, key: type, timeoutMs };
+    const [found] = (await this.simulation.machine(node).ask(({ keys }) => keys.get(request))).siblings;
+    const members = found === undefined ? [] : membersIn(found.value);
+    const returnedAt = this.moment++;
+    this.reads.push({ operation, calledAt, returnedAt, members });
+    for (const write of this.writesOf(type))
+      if (write.appliedBy > returnedAt && members.includes(textOf(type, markOf(write.operation))))
+        write.appliedBy = returnedAt;
+    this.simulation.tally.note('a collection was read');
+  }
+
+  private async write(operation: CollectionOperation): Promise<void> {
+    const { node, kind, type, timeoutMs } = operation;
+    const targets = kind === 'remove' ? this.targetsOf(operation) : [];
+    const write = { operation, targets, calledAt: this.moment++, appliedBy: Infinity, isRejected: false };
+    this.writes.push(write);
+    const commands = kind === 'delete' ? [] : commandsOf(write);
+    const change = kind === 'delete' ? DELETE : redisUpdate(commands);
+    const request = { bucket: COLLECTIONS_BUCKET, key: type, change, context: undefined, returnValue: false };
+    try {
+      const { updated } = await sendAlone(this.simulation.machine(node), request, timeoutMs);
+      write.appliedBy = Math.min(write.appliedBy, this.moment++);
+      this.simulation.tally.note('a collection was changed');
+      if (updated === undefined) return;
+      const { reply, summary } = updated;
+      const replies = reply === undefined ? repliesFromSummary(summary, commands.length) : decodeReplies(reply);
+      const texts = replies.map((one) => encodeReply(one, 2).trim());
+      // A retry within the cluster may know only that the write was applied.
+      if (reply !== undefined || texts[0]?.startsWith(':')) this.checkReplies(write, texts);
+    } catch (error) {
+      write.isRejected = error instanceof StoreError && error.details.outcome === 'not_applied';
+      throw error;
+    }
+  }
+
+  /** The members of an `add` are removed by one write at most, unless that is known to have failed or is the last. */
+  private targetsOf({ id, type, count }: CollectionOperation): readonly CollectionWrite[] {
+    const writes = this.writesOf(type);
+    const removers = writes.filter((one) => (id >= FIRST_FINAL_ID ? one.appliedBy < Infinity : !one.isRejected));
+    const taken = new Set(removers.flatMap(({ targets }) => targets));
+    const known = writes.filter((one) => one.operation.kind === 'add' && one.appliedBy < Infinity && !taken.has(one));
+    return (id % 2 === 0 ? known : known.reverse()).slice(0, count);
+  }
+
+  /** All members that a write adds are new, and all that it removes are there, unless the key was deleted. */
+  private checkReplies(write: CollectionWrite, [first = '', ...removals]: readonly string[]): void {
+    const { id, type } = write.operation;
+    const added = membersOf(write).length;
+    const mayBeGone = this.writesOf(type).some(({ operation }) => operation.kind === 'delete');
+    const isRight =
+      (type === 'list' ? Number(first.slice(1)) >= added : first === `:${added}`) &&
+      removals.every((reply) => reply === ':1' || (mayBeGone && reply === ':0'));
+    if (!isRight && this.isJudged)
+      this.simulation.violated('collections', `${type}: #${id} got the replies ${[first, ...removals].join(' ')}`);
+  }
+
+  writesOf(type: CollectionType): readonly CollectionWrite[] {
+    return this.writes.filter(({ operation }) => operation.type === type);
+  }
+}
+
+/** A head or a page. */
+export const isOfCollection = (key: ObjectKey): boolean => isPageKey(key) || bucketOf(key) === COLLECTIONS_BUCKET;
