@@ -232,7 +232,7 @@ export function registerNodeMetrics(
   total('hint_delivery_failures', 'Failed attempts to deliver a hint', () => node.handoff.failures);
   gauge(
     'objects',
-    'Keys stored on this node, also deleted ones whose causal context is still needed.',
+    'Keys stored on this node, also deleted ones whose causal context is still needed, and pages of large collections.',
     () => store.stats().objects,
   );
   total('store_flushes', 'Flushes of the write-ahead log', () => store.stats().flushes);

@@ -113,7 +113,7 @@ function createApi(
   const ownerQueries = new OwnerQueries(deps);
   const feeds = new ChangeFeeds(linearizable, ownerQueries, followed);
   const watch = new KeyWatch(deps, followed);
-  const keys = new Keys(eventual, linearizable, { ...deps, ownerQueries });
   const { valueBytes } = config.limits;
+  const keys = new Keys(eventual, linearizable, { ...deps, ownerQueries, valueBytes });
   return new LocalApi(keys, deps, membership, valueBytes, incoming, { feeds, watch }, ports.security, ports.program);
 }

@@ -35,6 +35,7 @@ export type {
 } from './client/call-options.ts';
 export type { FeedEvent, KeyChange } from './client/change-feed.ts';
 export { ClientError, type ProblemFields } from './client/client-error.ts';
+export type { Collection, Piece, PieceOptions, ReadPiece } from './client/collection.ts';
 export type {
   Counter,
   FieldMap,

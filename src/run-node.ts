@@ -15,6 +15,7 @@ import { registerNodeMetrics } from './node-metrics.ts';
 import type { Logger } from './ports.ts';
 import { productVersion } from './product-version.ts';
 import { RedisServer } from './redis/server.ts';
+import { writePiece } from './redis/write-piece.ts';
 import { DEFAULT_RPC_LIMITS } from './rpc/limits.ts';
 import { TcpTransport } from './rpc/tcp-transport.ts';
 import { MachineProcess } from './serving/machine-process.ts';
@@ -149,6 +150,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
       ...access,
       pause: pauseDetector,
       writeRate,
+      writePiece,
       ...(machine && { machine }),
     },
     // A node without the cluster state reports that over plain HTTP too, so that clients switch to another one.

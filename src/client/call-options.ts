@@ -234,6 +234,7 @@ export const RESULT_FIELDS = Object.keys({
   expires: true,
   type: true,
   operation: true,
+  tooLarge: true,
 } satisfies Record<Exclude<FieldsOf<ReadResult | PostResult | Sibling>, 'text' | 'json'>, true>);
 
 export type FieldsOf<Union> = Union extends unknown ? keyof Union : never;

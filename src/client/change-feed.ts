@@ -3,9 +3,9 @@ import { backoffMs } from './backoff.ts';
 import { ClientError } from './client-error.ts';
 import { whenAborted } from './deadline.ts';
 import { type Credentials, reasonOf } from './http-request.ts';
-import { type ListedEntry, NEWLINE } from './listing.ts';
+import type { ListedEntry } from './listing.ts';
 import type { NodeOrder } from './node-order.ts';
-import { openStream } from './open-stream.ts';
+import { linesOf, openStream } from './open-stream.ts';
 import { badResponse, describedProblem, fieldsOf, jsonOf, type NodeResponse } from './response.ts';
 import { siblingsOf } from './results.ts';
 
@@ -139,19 +139,6 @@ async function* eventsIn(body: AsyncIterable<Uint8Array>, reader: FeedReader): A
   for await (const line of linesOf(body)) {
     const event = reader.eventOf(line);
     if (event !== undefined) yield event;
-  }
-}
-
-async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
-  let begun: Uint8Array[] = [];
-  for await (const chunk of chunks) {
-    let from = 0;
-    for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE, from)) {
-      yield Buffer.concat([...begun, chunk.subarray(from, end)]);
-      begun = [];
-      from = end + 1;
-    }
-    if (from < chunk.length) begun.push(chunk.subarray(from));
   }
 }
 

@@ -1,4 +1,5 @@
-import type { PutOptions, ReadOptions } from './call-options.ts';
+import type { CrdtType } from '../core/kinds/version.ts';
+import { badOption, type PutOptions, type ReadOptions } from './call-options.ts';
 import { ClientError } from './client-error.ts';
 import { fieldsOf } from './response.ts';
 import type { ReadResult } from './results.ts';
@@ -20,6 +21,13 @@ export interface MergedKey {
     options?: OperationOptions & Pick<PutOptions, 'context'>,
     returnsValue?: boolean,
   ): Promise<ReadResult>;
+}
+
+/** The call as shown in messages. Errors: {@link ClientError} `bad-parameter` for surplus arguments. */
+export function handleName(type: CrdtType, bucket: string, key: string, more: readonly unknown[]): string {
+  const name = `client.${type}(${[bucket, key].map((text) => JSON.stringify(text)).join(', ')})`;
+  if (more.every((one) => one === undefined)) return name;
+  throw badOption(`${name} takes no third argument: client.put(bucket, key, value) stores a value`);
 }
 
 let hasWarned = false;

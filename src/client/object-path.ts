@@ -19,6 +19,11 @@ export function typePath(type: CrdtType, bucket: string, key: string): string {
   return `/v1/types/${type}/${bucket}/${encoded(key)}`;
 }
 
+export function collectionPath(bucket: string, key: string): string {
+  checkBucketAndKey(bucket, key);
+  return `/v1/collections/${bucket}/${encoded(key)}`;
+}
+
 const encoded = (key: string): string => encodeURIComponent(key).replaceAll('%2F', '/');
 
 export function checkBucketAndKey(bucket: string, key: string): void {

@@ -2,6 +2,7 @@ import { ClientError } from './client-error.ts';
 import { Deadline } from './deadline.ts';
 import { HealthProbe } from './health-probe.ts';
 import { type Credentials, connectionsTo, HttpRequest, headersOf, readResponse, reasonOf } from './http-request.ts';
+import { NEWLINE } from './listing.ts';
 import { problemOf } from './response.ts';
 
 export interface OpenStream {
@@ -110,5 +111,19 @@ async function* bodyOf(
     end();
     // Closes the connection if the reader leaves.
     await chunks.return?.();
+  }
+}
+
+/** Yields only lines that have their end. */
+export async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+  let begun: Uint8Array[] = [];
+  for await (const chunk of chunks) {
+    let from = 0;
+    for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE, from)) {
+      yield Buffer.concat([...begun, chunk.subarray(from, end)]);
+      begun = [];
+      from = end + 1;
+    }
+    if (from < chunk.length) begun.push(chunk.subarray(from));
   }
 }

@@ -35,7 +35,6 @@ import { CallBatcher } from './call-batcher.ts';
 import {
   type ApplyOptions,
   type BatchOptions,
-  badOption,
   type ChangesOptions,
   type ClientOptions,
   checkOptions,
@@ -51,7 +50,8 @@ import {
 import { changeFeed, type FeedEvent } from './change-feed.ts';
 import { ClientCalls, type KeyTarget, queryString, type SentOptions, type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
-import { Counter, FieldMap, type MergedKey, TextSet } from './crdts.ts';
+import { Collection } from './collection.ts';
+import { Counter, FieldMap, handleName, type MergedKey, TextSet } from './crdts.ts';
 import { credentialsOf } from './credentials.ts';
 import { definedFields } from './defined-fields.ts';
 import { readyCheck } from './failed-nodes.ts';
@@ -65,6 +65,7 @@ import {
   bucketPath,
   changesPath,
   checkBucketAndKey,
+  collectionPath,
   keyOfPath,
   objectPath,
   typePath,
@@ -280,6 +281,11 @@ export class QuorateClient {
         return writeOnce(send, options.idempotencyKey);
       },
     };
+  }
+
+  /** A Redis list, hash, set or sorted set, to read or write in pieces. Errors: `bad-bucket`, `bad-key`. */
+  collection(bucket: string, key: string): Collection {
+    return new Collection({ path: collectionPath(bucket, key), bucket, key }, this.calls, this.order, this.credentials);
   }
 
   /** Retries a write with an idempotency key or a precondition while its outcome is unknown. It is applied once. */
@@ -580,13 +586,6 @@ export class QuorateClient {
 }
 
 const targetOf = (bucket: string, key: string): KeyTarget => ({ path: objectPath(bucket, key), bucket, key });
-
-/** The call as shown in messages. Errors: {@link ClientError} `bad-parameter` for surplus arguments. */
-function handleName(type: CrdtType, bucket: string, key: string, more: readonly unknown[]): string {
-  const name = `client.${type}(${[bucket, key].map((text) => JSON.stringify(text)).join(', ')})`;
-  if (more.every((one) => one === undefined)) return name;
-  throw badOption(`${name} takes no third argument: client.put(bucket, key, value) stores a value`);
-}
 
 /** Writes in a batch have no precondition, and none of them can have an age of its own. */
 const isAlone = (call: SentOptions): boolean => isConditional(call) || call.firstSentMs !== undefined;

@@ -67,6 +67,11 @@ export interface Sibling extends Content {
   readonly type?: CrdtType;
   /** With `type`: the operation that creates this value from nothing. */
   readonly operation?: object;
+  /**
+   * Set for a Redis collection that is too large for a listing or feed. Then `value`, `text()` and `json()` throw
+   * `value-too-large`: read it with `collection(bucket, key).pieces()`.
+   */
+  readonly tooLarge?: { readonly members: number; readonly bytes: number };
 }
 
 /** Several concurrent values: a put with this `context` replaces them all. */
@@ -154,7 +159,21 @@ export function siblingOf(sibling: unknown, response: NodeResponse, path: string
   const end = typeof expires === 'string' ? { expires } : {};
   const type = CRDT_TYPES.find((known) => known === fields.type);
   const merged = type === undefined ? {} : { type, operation: fieldsOf(operation) };
+  if (fields.tooLarge !== undefined) return tooLargeSibling({ dot, lastModified: timestamp, ...end }, fields, path);
   return withContent({ dot, ...contentOf(fields, response), lastModified: timestamp, ...end, ...merged }, path);
+}
+
+/** Its value must not look empty. */
+function tooLargeSibling(facts: Omit<Sibling, keyof Content>, fields: Fields, path: string): Sibling {
+  const { members, bytes } = fieldsOf(fields.tooLarge);
+  const tooLarge = { members: Number(members), bytes: Number(bytes) };
+  const reject = (): never => {
+    const detail = `${path} is a collection of ${members} members: read it with collection(bucket, key).pieces()`;
+    throw new ClientError({ code: 'value-too-large', title: 'Value too large', detail });
+  };
+  const sibling = { ...facts, contentType: String(fields.contentType), meta: {}, tooLarge };
+  const content = { value: { get: reject }, text: { value: reject }, json: { value: reject } };
+  return Object.defineProperties(sibling, content) as typeof sibling & Content;
 }
 
 export function contentOf(fields: Fields, response: NodeResponse): Pick<Sibling, 'value' | 'contentType' | 'meta'> {

@@ -107,6 +107,8 @@ export interface SiblingView {
   readonly merged?: CrdtInfo;
   /** Set if `value` is the head of a paged value. */
   readonly pages?: PageReader | undefined;
+  /** Set for a collection that is too large for a listing or feed. Then `value` is empty, and must not be shown. */
+  readonly tooLarge?: { readonly members: number; readonly bytes: number };
 }
 
 export interface CrdtInfo {

@@ -32,6 +32,7 @@ import { openFeedCursor, sealFeedCursor } from './cursors.ts';
 import { type LinearizableDeps, readLinearizable } from './linearizable/requests.ts';
 import { listedEntry, listedFor } from './listing.ts';
 import type { OwnerQueries } from './owner-queries.ts';
+import { withoutHeads } from './pages/whole-value.ts';
 
 /** `since` is `now`, `beginning` or a cursor. */
 export interface FeedRequest {
@@ -202,7 +203,7 @@ export class ChangeFeeds {
       if (position.kind === 'snapshot') snapshots.set(partition, position);
       if (result === undefined) continue;
       const { changes } = result;
-      const changed = changes && (await this.changeEvents(bucket, view, partition, changes.entries));
+      const changed = changes && (await this.changeEvents(scope, view, partition, changes.entries));
       if (changes !== undefined && changed !== undefined) {
         next[index] = { kind: 'at', clock: changes.clock };
         events.push(...changed);
@@ -263,7 +264,7 @@ export class ChangeFeeds {
       fetched.clock,
       shown.map(({ dot }) => dot),
     );
-    const pageEvents = await this.changeEvents(bucket, view, partition, page.entries);
+    const pageEvents = await this.changeEvents(scope, view, partition, page.entries);
     if (pageEvents === undefined) return undefined;
     const events: readonly FeedEvent[] = [
       ...(isBeginning ? [{ kind: 'reset', partition } as const] : []),
@@ -276,7 +277,7 @@ export class ChangeFeeds {
 
   /** Undefined if the owners of a linearizable bucket cannot agree at present. */
   private async changeEvents(
-    bucket: string,
+    { bucket, listed }: FeedScope,
     view: MembershipView,
     partition: Partition,
     entries: readonly ListedKey[],
@@ -287,11 +288,12 @@ export class ChangeFeeds {
     // One owner's version may not be chosen yet, but be chosen later under the same dot. Until then, the reader must
     // not count as having seen it.
     const events: FeedEvent[] = [];
+    const valueBytes = listed === 'values' ? this.deps.valueBytes : undefined;
     for (let at = 0; at < entries.length; at += READS_MAX) {
       const reads = entries.slice(at, at + READS_MAX).map(async ({ key: stored, container }) => {
-        const request = { bucket, key: keyOf(stored), timeoutMs: READ_MS, r: 'quorum' } as const;
+        const request = { bucket, key: keyOf(stored), timeoutMs: READ_MS, r: 'quorum', paged: true } as const;
         const found = await readLinearizable(this.deps, request, container?.siblings[0]);
-        return toEvent({ key: request.key, found });
+        return toEvent({ key: request.key, found: await withoutHeads(found, valueBytes) });
       });
       try {
         events.push(...(await Promise.all(reads)));

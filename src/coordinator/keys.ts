@@ -1,4 +1,7 @@
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
+import { objectKey } from '../core/ids.ts';
+import { isPaged } from '../core/pages/page-format.ts';
+import { StoreError } from '../errors.ts';
 import type {
   GetRequest,
   GetResult,
@@ -12,8 +15,15 @@ import type {
 import { readEventual } from './eventual/eventual-reads.ts';
 import { type EventualDeps, writeEventual } from './eventual/eventual-writes.ts';
 import { writeViaFirstOwner } from './legacy/first-owner-write.ts';
-import { type LinearizableDeps, readLinearizable, writeLinearizable } from './linearizable/requests.ts';
+import {
+  type LinearizableDeps,
+  PreconditionFailed,
+  readLinearizable,
+  writeLinearizable,
+} from './linearizable/requests.ts';
 import { type ListingDeps, listKeys, unconfiguredBuckets } from './listing.ts';
+import { PageReader } from './pages/page-reader.ts';
+import { shownValue } from './pages/whole-value.ts';
 
 /** Serves keys to this node's clients, whichever nodes own them. A bucket's `conflict` selects the protocol. */
 export class Keys implements KeyApi {
@@ -31,7 +41,10 @@ export class Keys implements KeyApi {
 
   /** `batchSize`: how many writes share messages with it, itself included. 0 if it is in no batch. */
   write(request: WriteRequest, batchSize = 0): Promise<WriteResult> {
-    if (this.isLinearizable(request.bucket)) return writeLinearizable(this.linearizable, request, batchSize);
+    if (this.isLinearizable(request.bucket)) {
+      const result = writeLinearizable(this.linearizable, request, batchSize);
+      return request.returnValue ? result.catch((error: unknown) => this.rejectWithoutHead(request, error)) : result;
+    }
     return (this.eventual.isUpgraded() ? writeEventual : writeViaFirstOwner)(this.eventual, request, batchSize);
   }
 
@@ -50,6 +63,18 @@ export class Keys implements KeyApi {
 
   unconfiguredBuckets(timeoutMs: number): Promise<UnconfiguredBuckets> {
     return unconfiguredBuckets(this.listing, timeoutMs);
+  }
+
+  /** A failed condition returns the current value. If its pages cannot be read, the error itself is enough. */
+  private async rejectWithoutHead({ bucket, key }: WriteRequest, error: unknown): Promise<never> {
+    if (!(error instanceof PreconditionFailed) || error.current === undefined || !isPaged(error.current)) throw error;
+    const { linearizable: deps } = this;
+    const stored = objectKey(bucket, key);
+    const pages = new PageReader(deps, deps.partitionOf(stored), stored);
+    const shown = await shownValue(error.current, pages, deps.valueBytes).catch((cause: unknown) => {
+      if (!(cause instanceof StoreError)) throw cause;
+    });
+    throw Object.assign(error, shown === undefined ? { returnsValue: false } : { current: shown });
   }
 
   /** Also true for a converting bucket. */

@@ -4,6 +4,7 @@ import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf, compareKeys, type Epoch, keyOf, type ObjectKey, type Partition, partition } from '../core/ids.ts';
 import { type KeyPage, mergePages } from '../core/key-page.ts';
 import { ALL_KEYS, type KeyRange, keyRange, laterKey } from '../core/key-range.ts';
+import { pagedHeadIn } from '../core/kinds/version.ts';
 import { resolveLevel } from '../core/quorum/quorum-spec.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
@@ -19,11 +20,14 @@ import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult, Unconfigured
 import { type ClusterDeps, type CoordinatorDeps, requireView, type StorageDeps } from './coordinator-deps.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
 import { CHANGES, LIST, type OwnerQueries } from './owner-queries.ts';
+import { withoutHeads } from './pages/whole-value.ts';
 import type { PartitionQuery } from './query-machine.ts';
 import { contextOfRead, visibleSiblings } from './visible-siblings.ts';
 
 export interface ListingDeps extends CoordinatorDeps {
   readonly ownerQueries: OwnerQueries;
+  /** The node's size limit of one value. */
+  readonly valueBytes: number;
 }
 
 const BUCKETS_MAX = 1000;
@@ -33,7 +37,8 @@ const READS_MAX = 16;
 
 /**
  * Lists keys in byte order, merged from `r` live owners of each partition. Keys on which they differ get a quorum read:
- * one owner may have missed the write, or the other the delete.
+ * one owner may have missed the write, or the other the delete. So does a paged value that is to be shown: the pages
+ * of one owner's version may be gone.
  */
 export async function listKeys(
   deps: ListingDeps,
@@ -54,16 +59,20 @@ export async function listKeys(
   const search = new KeySearch(deps, listedFor(deps, values), timeoutMs, r, partitions, isEventual);
   const from = laterKey(range.from, start);
   const { entries, next, isComplete } = await search.find({ from, to: range.to }, limit);
-  const divergent = isComplete ? entries.filter((entry) => search.isDivergent(entry)) : [];
+  const needsPages = (entry: ListedKey): boolean => values === true && !isEventual && hasPagedValue(entry);
+  const divergent = entries.filter((entry) => needsPages(entry) || (isComplete && search.isDivergent(entry)));
+  const valueBytes = values === true ? deps.valueBytes : undefined;
   const read = new Map<ObjectKey, ListedEntry['found']>();
   for (let at = 0; at < divergent.length; at += READS_MAX) {
     const some = divergent.slice(at, at + READS_MAX);
-    await Promise.all(some.map(async ({ key }) => read.set(key, await readFrom(keys, key, r, search.leftMs))));
+    await Promise.all(
+      some.map(async ({ key }) => read.set(key, await readFrom(keys, key, r, search.leftMs, valueBytes))),
+    );
   }
   return {
     entries: entries.flatMap((entry) => {
       const found = read.get(entry.key);
-      if (found === undefined) return listedEntry(deps, view, entry);
+      if (found === undefined) return needsPages(entry) ? [] : listedEntry(deps, view, entry);
       return found.siblings.length === 0 ? [] : { key: keyOf(entry.key), ...(values ? { found } : {}) };
     }),
     cursor: next && sealListCursor(bucket, next, macOf),
@@ -77,15 +86,20 @@ export function listedFor({ isUpgraded }: CoordinatorDeps, values: ListKeysReque
   return values ? 'values' : 'keys';
 }
 
-/** Undefined if too few owners respond. */
+const hasPagedValue = ({ container }: ListedKey): boolean =>
+  container?.siblings.some(({ version }) => pagedHeadIn(version) !== undefined) === true;
+
+/** Undefined if too few owners respond. Without `valueBytes`, it reads no pages. */
 async function readFrom(
   keys: Pick<KeyApi, 'get'>,
   key: ObjectKey,
   r: number,
   timeoutMs: number,
+  valueBytes: number | undefined,
 ): Promise<ListedEntry['found']> {
   try {
-    return await keys.get({ bucket: bucketOf(key), key: keyOf(key), timeoutMs, r, sloppy: false });
+    const found = await keys.get({ bucket: bucketOf(key), key: keyOf(key), timeoutMs, r, sloppy: false, paged: true });
+    return await withoutHeads(found, valueBytes);
   } catch (error) {
     if (error instanceof StoreError) return undefined;
     throw error;

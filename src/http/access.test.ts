@@ -51,10 +51,11 @@ const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '/v1/kv/:bucket': { GET: 'read carts', POST: 'write carts' },
   '/v1/kv/:bucket/eu/7': { GET: 'read carts/eu/7', PUT: 'write carts/eu/7', DELETE: 'write carts/eu/7' },
   '/v1/types/counter/:bucket/eu/7': { GET: 'read carts/eu/7', POST: 'write carts/eu/7' },
+  '/v1/collections/:bucket/eu/7': { GET: 'read carts/eu/7', PUT: 'write carts/eu/7', POST: 'write carts/eu/7' },
 };
 
 /** Paths of keys bypass the routes of Hono. */
-const OF_KEYS = ['/v1/kv/', '/v1/types/'];
+const OF_KEYS = ['/v1/kv/', '/v1/types/', '/v1/collections/'];
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const random = systemRandom();
 let access: ClusterAccess = { isClosed: true, tokens: [] };

@@ -8,6 +8,7 @@ import type { Clock, Logger, Random } from '../ports.ts';
 import { type AccessOptions, Guard } from '../serving/guard.ts';
 import { BodyBudget, ConcurrencyLimit, Semaphore, WriteThrottle } from '../serving/load-limits.ts';
 import type { MachineProcess } from '../serving/machine-process.ts';
+import type { WritePiece } from '../serving/piece-write.ts';
 import type { Service } from '../serving/service.ts';
 import { SocketBacklog, timeLeft } from '../serving/socket-backlog.ts';
 import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
@@ -29,6 +30,8 @@ export interface HttpOptions extends OriginOptions {
   readonly metrics: Registry;
   /** Begins a backup of the node's store. Errors: not-ready, overloaded. Default: there is no store. */
   readonly backup?: () => BackupStream;
+  /** Default: collections cannot be written in pieces. */
+  readonly writePiece?: WritePiece;
   /** Default: there is no secret, and no token is needed. */
   readonly access?: AccessOptions;
   /** As `Store.writeRate`. Default: batches are never throttled. */

@@ -9,7 +9,14 @@ import type { HttpContext } from './http-context.ts';
 import { ClientGone } from './request/request-body.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { isKnownHeader, readHeaders, traceparentOf } from './request/request-headers.ts';
-import { BATCH_PREFIX, isDataPath, KV_PREFIX, namesKey, TYPES_PREFIX } from './request/request-target.ts';
+import {
+  BATCH_PREFIX,
+  COLLECTIONS_PREFIX,
+  isDataPath,
+  KV_PREFIX,
+  namesKey,
+  TYPES_PREFIX,
+} from './request/request-target.ts';
 import { versionFields } from './response/representations.ts';
 import { type FlatHeaders, sendEmpty, sendErrorEvent, sendProblem } from './response/response.ts';
 
@@ -174,12 +181,13 @@ function finish(http: HttpContext, ctx: RequestContext, status: number): void {
   ctx.connection.next();
 }
 
-/** For the statistics. Listings do not count, and batches count by item unless they are rejected as a whole. */
+/** For the statistics. Listings and streams do not count. Batches count by item, unless all of it is rejected. */
 function kindOf({ method, path }: RequestContext, status: number): RequestKind | undefined {
   if (path.startsWith(KV_PREFIX) || path.startsWith(TYPES_PREFIX)) {
     if (method === 'PUT' || method === 'DELETE' || method === 'POST') return 'writes';
     return (method === 'GET' || method === 'HEAD') && namesKey(path) ? 'reads' : undefined;
   }
+  if (path.startsWith(COLLECTIONS_PREFIX)) return method === 'PUT' || method === 'POST' ? 'writes' : undefined;
   return path.startsWith(BATCH_PREFIX) && isStoreFailure(status) ? 'writes' : undefined;
 }
 

@@ -8,12 +8,13 @@ import type { OtherProtocol, Service } from '../serving/service.ts';
 import { createAdminRoutes } from './admin/admin-routes.ts';
 import { Connection, STOPPING } from './connections/connection.ts';
 import { type TlsOptions, TlsPort } from './connections/tls-port.ts';
+import { collectionRoutes } from './data/collection-routes.ts';
 import { crdtRoutes } from './data/crdt-routes.ts';
 import { kvRoutes } from './data/kv-routes.ts';
 import { HttpContext, type HttpOptions } from './http-context.ts';
 import { HEAD_BYTES_MAX, REJECTED_MAX } from './http-limits.ts';
 import { Incoming, RequestContext } from './request/request-context.ts';
-import { KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
+import { COLLECTIONS_PREFIX, KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
 import { type Router, run } from './request-runner.ts';
 
 /** `secure`: TLS; default: clients are not encrypted. `other`: a second protocol on the same port. */
@@ -45,6 +46,7 @@ export class HttpServer {
   private sockets = 0;
   private readonly kv: Router;
   private readonly crdts: Router;
+  private readonly collections: Router;
   private readonly admin: (incoming: Incoming, outgoing: ServerResponse) => Promise<void>;
   private pollTimer: NodeJS.Timeout | undefined;
   private rights: unknown;
@@ -58,6 +60,7 @@ export class HttpServer {
   ) {
     this.kv = kvRoutes(http);
     this.crdts = crdtRoutes(http);
+    this.collections = collectionRoutes(http);
     this.admin = adminListener(http);
     this.server = createServer({
       IncomingMessage: Incoming,
@@ -290,6 +293,7 @@ export class HttpServer {
   private serve(ctx: RequestContext): void {
     if (ctx.path.startsWith(KV_PREFIX)) return run(this.http, ctx, this.kv);
     if (ctx.path.startsWith(TYPES_PREFIX)) return run(this.http, ctx, this.crdts);
+    if (ctx.path.startsWith(COLLECTIONS_PREFIX)) return run(this.http, ctx, this.collections);
     const { incoming, outgoing } = ctx;
     incoming.ctx = ctx;
     // The adapter would reject or rewrite some valid targets and hosts. Routes use the context's own path.

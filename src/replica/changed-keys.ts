@@ -1,12 +1,5 @@
 import { type ByteReader, ByteWriter } from '../core/bytes.ts';
-import {
-  type Container,
-  EMPTY_CONTAINER,
-  fill,
-  readContainer,
-  versionBytes,
-  writeContainer,
-} from '../core/causality/container.ts';
+import { type Container, EMPTY_CONTAINER, fill, readContainer, writeContainer } from '../core/causality/container.ts';
 import { actorIncarnation, actorMember, type Dot } from '../core/causality/dot.ts';
 import {
   type DotSet,
@@ -38,7 +31,7 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { decodeStored } from './damaged-records.ts';
 import { keysOfDots } from './dot-log.ts';
-import { type ListDeps, type ListedKey, readList, unlessDamaged } from './key-listing.ts';
+import { type ListDeps, type ListedKey, listedBytes, readList, unlessDamaged } from './key-listing.ts';
 import type { PartitionReplica } from './partition-replica.ts';
 
 /** A reader's clock of a partition. Undefined: it only asks for the owner's clock. */
@@ -120,7 +113,7 @@ function partitionChanges(
       const container = fill(onlyHeads ? headsOf(deps, replica, key) : replica.container(key), stored);
       entries.push({ key, container });
       budget.keys--;
-      budget.bytes -= versionBytes(container.siblings);
+      budget.bytes -= listedBytes(container, !onlyHeads);
     }
     // No spread: a hot key has more dots than a call can have arguments.
     for (const dot of dots) taken.push(dot);

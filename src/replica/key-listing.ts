@@ -14,7 +14,11 @@ import {
 } from '../core/ids.ts';
 import { cutPage, inKeyOrder, type KeyPage, laggingSources } from '../core/key-page.ts';
 import { type KeyRange, keyAfter, keyAfterPrefix } from '../core/key-range.ts';
+import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
 import { hasAllHeads } from '../core/kinds/outline.ts';
+import { pagedHeadIn } from '../core/kinds/version.ts';
+import { isPageKey, PAGES_BUCKET } from '../core/pages/page.ts';
+import { summaryOfHead } from '../core/pages/page-format.ts';
 import { StoreError } from '../errors.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import { type Clock, type Store, type StoredObject, sleep } from '../ports.ts';
@@ -110,7 +114,7 @@ export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: 
     scans = scans.filter(isServed);
   }
   const page = cutPage(keysOf(scans, found), scans, limit);
-  const { entries, next } = hasContainers(listed) ? withContainers(deps, page) : page;
+  const { entries, next } = hasContainers(listed) ? withContainers(deps, page, listed === 'values') : page;
   // Only now may a large value have turned out to be damaged.
   scans = scans.filter(isServed);
   await store.durable(store.lastSequence, replicas.ownership.durability(epoch));
@@ -189,6 +193,10 @@ class PartitionScan {
     }
     const { partition, listed } = this;
     this.lastKey = key;
+    if (isPageKey(key)) {
+      this.lastKey = keyAfterPrefix(objectKey(PAGES_BUCKET, ''));
+      return;
+    }
     const stored = this.visible(key, object);
     if (stored === undefined) return;
     if (listed === 'buckets') {
@@ -211,17 +219,24 @@ class PartitionScan {
 }
 
 /** The page ends where the values exceed the limit. */
-function withContainers({ replicas }: ListDeps, page: KeyPage<ScannedKey>): KeyPage<ScannedKey> {
+function withContainers({ replicas }: ListDeps, page: KeyPage<ScannedKey>, hasValues: boolean): KeyPage<ScannedKey> {
   const entries: ScannedKey[] = [];
   let bytes = 0;
   for (const scanned of page.entries) {
     const { partition, key, container = containerNow(replicas.of(partition), key) } = scanned;
     if (container === undefined) continue;
-    bytes += versionBytes(container.siblings);
+    bytes += listedBytes(container, hasValues);
     if (bytes > PAGE_BYTES && entries.length > 0) return { entries, next: key };
     if (replicas.visible(key, container.siblings).length > 0) entries.push({ partition, key, container });
   }
   return { entries, next: page.next };
+}
+
+/** What a key adds to a page. If the client gets values, it gets a paged value in place of its small head. */
+export function listedBytes({ siblings }: Container, hasValues: boolean): number {
+  const [first] = siblings;
+  const head = hasValues && first !== undefined && !hasCrdtEntries(siblings) ? pagedHeadIn(first.version) : undefined;
+  return versionBytes(siblings) + (head === undefined ? 0 : summaryOfHead(head).contentBytes);
 }
 
 function containerNow(replica: PartitionReplica, key: ObjectKey): Container | undefined {

@@ -4,6 +4,7 @@ import type { HttpOptions } from '../../src/http/http-context.ts';
 import type { HttpLimits } from '../../src/http/http-limits.ts';
 import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
 import { RedisServer } from '../../src/redis/server.ts';
+import { writePiece } from '../../src/redis/write-piece.ts';
 import { MemoryStore } from '../../src/serving/memory-store.ts';
 import { connectTo, httpOptions } from './http-server.ts';
 
@@ -14,7 +15,7 @@ export async function startRedis(
   more: Partial<HttpOptions> = {},
   secure?: TlsOptions,
 ): Promise<{ readonly server: HttpServer; readonly port: number; readonly store: MemoryStore }> {
-  const options = { ...httpOptions(store, limits), ...more };
+  const options = { ...httpOptions(store, limits), writePiece, ...more };
   const server = createHttpServer(options, secure, (service) => new RedisServer(service));
   const { port } = await server.listen('127.0.0.1', 0);
   return { server, port, store };

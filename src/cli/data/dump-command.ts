@@ -7,6 +7,7 @@ import { exactJson } from '../load/dump-line.ts';
 import { rateText } from '../progress.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';
 import { forTerminal, LiveLines, print, say } from '../terminal.ts';
+import { withPieces } from './dump-pieces.ts';
 import { BULK_TIMEOUT_MS } from './key-writer.ts';
 import { exitCodeOf } from './list-command.ts';
 
@@ -35,7 +36,7 @@ export function dump(bucket: string, options: DumpOptions): Promise<number> {
 const LINE_END = '}\n';
 
 /**
- * Writes a line for each key, in the format of `quorate load` and in byte order of the keys, so that dumps can be
+ * Writes a line for each key or piece, in the format of `quorate load` and in byte order of the keys, so that dumps can be
  * compared. The end of the latest line is held back until more follows or the dump is complete. So an interrupted dump
  * ends within a line, which `load` and every JSON parser report.
  */
@@ -56,7 +57,8 @@ async function dumpLines(bucket: string, { url, prefix, output }: DumpOptions, w
   try {
     const pages = client.lines(bucket, { prefix, r: 'quorum', values: true, timeoutMs: BULK_TIMEOUT_MS });
     for await (const { lines, count, complete } of pages) {
-      if (!(await writePage(lines))) return exitCodeOf(isComplete);
+      for await (const some of withPieces(client, bucket, lines))
+        if (!(await writePage(some))) return exitCodeOf(isComplete);
       keys += count;
       isComplete &&= complete;
       // On a terminal it would be mixed with the lines.
@@ -110,8 +112,7 @@ async function dumpTable(bucket: string, { url, prefix }: DumpOptions, write: Wr
   for await (const { key, siblings } of entries()) {
     const fields = fieldsOf(siblings);
     if (fields === undefined) {
-      if (left++ < NAMED_MAX)
-        say(`${forTerminal(key)}: ${siblings.length > 1 ? 'siblings' : 'binary values'} cannot be exported to a table`);
+      if (left++ < NAMED_MAX) say(`${forTerminal(key)}: ${kindOf(siblings)} cannot be exported to a table`);
       continue;
     }
     rows.push(
@@ -129,7 +130,12 @@ async function dumpTable(bucket: string, { url, prefix }: DumpOptions, write: Wr
   return left === 0 ? EXIT.ok : EXIT.error;
 }
 
-/** Undefined for siblings, and for binary values. */
+function kindOf([first, another]: readonly Sibling[]): string {
+  if (another !== undefined) return 'siblings';
+  return first?.tooLarge === undefined ? 'binary values' : 'large collections';
+}
+
+/** Undefined for siblings, binary values and large collections. */
 function fieldsOf([only, ...others]: readonly Sibling[]): Fields | undefined {
   if (only === undefined || others.length > 0) return undefined;
   let text: string;

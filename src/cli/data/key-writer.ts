@@ -13,11 +13,13 @@ import {
   type DumpedCrdt,
   type DumpedExpiry,
   type DumpedKey,
+  type DumpedPiece,
   type DumpedVersion,
   dumpedKeyOf,
 } from '../load/dump-line.ts';
 import { say } from '../terminal.ts';
 import { KeyCount } from './key-count.ts';
+import { PieceWrites, piecesOfLine } from './piece-writes.ts';
 
 export interface KeyToWrite extends DumpedKey {
   readonly name: string;
@@ -37,9 +39,11 @@ const RESTART_MS = 60_000;
 /** Failures that pass sooner are not reported. */
 const SILENT_ATTEMPTS = 3;
 const BACKOFF = { firstMs: 100, maxMs: 1000, jitter: [1, 2] } as const;
-const TRANSIENT: ReadonlySet<string> = new Set([...NODE_FAILED, 'quorum-not-met', 'deadline-exceeded']);
+export const TRANSIENT: ReadonlySet<string> = new Set([...NODE_FAILED, 'quorum-not-met', 'deadline-exceeded']);
 /** The maximum timeout of a request, since no user is waiting for a single one. */
 export const BULK_TIMEOUT_MS = 60_000;
+
+const INCOMPLETE = '. The collection may be incomplete now: load it again';
 
 type Writes = () => readonly Promise<unknown>[];
 
@@ -47,7 +51,7 @@ type Writes = () => readonly Promise<unknown>[];
  * Writes many keys idempotently: afterwards each has exactly the given values, however often this is repeated. Keys
  * without values are deleted. A single value replaces the existing ones, and siblings replace those from before, but
  * not each other. A CRDT is set in one operation. Only a value of another type is deleted first, and it is written back
- * if the new one is rejected.
+ * if the new one is rejected. Only a large collection takes several steps, one for each piece.
  *
  * So writes can be retried even if they may have been applied, which the client never does by itself.
  */
@@ -65,6 +69,7 @@ export class KeyWriter {
   private keepsSiblings = false;
   private progressMs = performance.now();
   private readonly options: BatchOptions;
+  private readonly pieces: PieceWrites;
 
   private constructor(
     private readonly client: QuorateClient,
@@ -73,6 +78,7 @@ export class KeyWriter {
     { hash64 }: Hashes,
   ) {
     this.options = { ...options, timeoutMs: BULK_TIMEOUT_MS };
+    this.pieces = new PieceWrites(client, bucket, this.options);
     this.done = new KeyCount(hash64);
   }
 
@@ -90,12 +96,14 @@ export class KeyWriter {
     for (const key of keys) {
       if (this.open.has(key.key)) await this.until(() => !this.open.has(key.key));
       if (this.capacity <= 0) await this.until(() => this.capacity >= BATCH_SHARE);
-      void this.writeWithRetries(key);
+      void this.writeKey(key);
     }
   }
 
   async end(): Promise<void> {
     await this.until(() => this.open.size === 0);
+    for (const key of this.pieces.unfinished)
+      this.failed(JSON.stringify(key), `its last piece is missing${INCOMPLETE}`);
   }
 
   /** Waits until each deleted key has its new or its old value. Call it before exiting, even after an error. */
@@ -132,44 +140,74 @@ export class KeyWriter {
     if (this.errors >= ERRORS_MAX) throw new FatalError(`stopped after ${ERRORS_MAX} errors`);
   }
 
-  /** Retries with backoff while nodes temporarily cannot accept the key. Never rejects. */
-  private async writeWithRetries(key: KeyToWrite): Promise<void> {
+  /** Never rejects. */
+  private async writeKey(key: KeyToWrite): Promise<void> {
     this.open.add(key.key);
     this.openBytes += key.bytes;
-    const beganMs = performance.now();
-    let deletesFirst = false;
-    let operation: Writes | undefined;
-    for (let attempt = 1; ; attempt++) {
-      try {
-        const live = withoutExpired(key);
-        if (live.merged === undefined) await this.replace(live, deletesFirst);
-        else {
-          // Retries must repeat the operation: nodes reject a different one with the same idempotency key.
-          operation ??= await this.operationOf(key.key, live.merged, await this.find(key), deletesFirst);
-          await allOf(operation());
-        }
-        this.progressMs = performance.now();
-        this.done.add(key.key);
-        break;
-      } catch (error) {
-        if (!deletesFirst && mustDeleteFirst(key, error)) {
-          deletesFirst = true;
-          operation = undefined;
-          continue;
-        }
-        if (!this.isTransient(error, attempt, beganMs)) {
-          this.failed(key.name, await this.writeBack(key.key, error));
-          break;
-        }
-        if (attempt >= SILENT_ATTEMPTS) this.reportDelay(key.name, error);
-        const { retryAfterS = 0 } = error.problem;
-        await this.pause(backoffMs({ ...BACKOFF, minMs: retryAfterS * 1000 }, attempt - 1));
-      }
+    try {
+      if (key.piece === undefined) await this.writeWhole(key);
+      else await this.writePieces(key, [key.piece]);
+    } catch (error) {
+      this.failed(key.name, await this.writeBack(key.key, error));
     }
     this.open.delete(key.key);
     this.earlier.delete(key.key);
     this.openBytes -= key.bytes;
     this.ended();
+  }
+
+  private async writeWhole(key: KeyToWrite): Promise<void> {
+    this.pieces.forget(key.key);
+    const write = (deletesFirst: boolean): Promise<void> => {
+      let operation: Writes | undefined;
+      return this.withRetries(key.name, async () => {
+        const live = withoutExpired(key);
+        if (live.merged === undefined) return this.replace(live, deletesFirst);
+        // Retries must repeat the operation: nodes reject a different one with the same idempotency key.
+        operation ??= await this.operationOf(key.key, live.merged, await this.find(key), deletesFirst);
+        return allOf(operation());
+      });
+    };
+    try {
+      await write(false);
+    } catch (error) {
+      const pieces = error instanceof ClientError && error.code === 'value-too-large' ? piecesOfLine(key) : [];
+      if (pieces.length > 0) return this.writePieces(key, pieces);
+      if (!mustDeleteFirst(key, error)) throw error;
+      await write(true);
+    }
+    this.done.add(key.key);
+  }
+
+  private async writePieces({ key, name }: KeyToWrite, pieces: readonly DumpedPiece[]): Promise<void> {
+    for (const piece of pieces) {
+      try {
+        const write = this.pieces.writeOf(key, piece);
+        if (write === undefined) return;
+        await this.withRetries(name, write);
+      } catch (cause) {
+        const isRejected = cause instanceof ClientError && !TRANSIENT.has(cause.code);
+        throw piece.number === 1 && isRejected ? cause : new Error(`${messageOf(cause)}${INCOMPLETE}`, { cause });
+      }
+      if (piece.isLast) this.done.add(key);
+    }
+  }
+
+  /** Retries with backoff while nodes temporarily cannot accept the write. */
+  private async withRetries(name: string, write: () => Promise<unknown>): Promise<void> {
+    const beganMs = performance.now();
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await write();
+        this.progressMs = performance.now();
+        return;
+      } catch (error) {
+        if (!this.isTransient(error, attempt, beganMs)) throw error;
+        if (attempt >= SILENT_ATTEMPTS) this.reportDelay(name, error);
+        const { retryAfterS = 0 } = error.problem;
+        await this.pause(backoffMs({ ...BACKOFF, minMs: retryAfterS * 1000 }, attempt - 1));
+      }
+    }
   }
 
   /** Saves the key's values before it is deleted. Only a listing has the operation that recreates a CRDT. */

@@ -1,6 +1,7 @@
 import type { ListOptions } from '../../client/call-options.ts';
 import type { FeedEvent } from '../../client/change-feed.ts';
 import type { ListedEntry } from '../../client/listing.ts';
+import type { Sibling } from '../../client/results.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { EXIT } from '../exit-codes.ts';
 import { SIGNALS } from '../process-signals.ts';
@@ -51,7 +52,9 @@ function entryDocument({ siblings, ...rest }: ListedEntry): string {
   return JSON.stringify({ ...rest, siblings: siblings.map(versionDocument) });
 }
 
-export function versionDocument({ value, ...rest }: { readonly value: Uint8Array }): object {
+export function versionDocument(version: Pick<Sibling, 'value' | 'tooLarge'>): object {
+  if (version.tooLarge !== undefined) return version;
+  const { value, ...rest } = version;
   return { ...rest, ...jsonValue(value) };
 }
 

@@ -1,5 +1,6 @@
 /** Parses lines of NDJSON with a key and its values: those of a dump or a listing, and simple ones written by hand. */
 import { isUtf8 } from 'node:buffer';
+import type { Piece } from '../../client/collection.ts';
 import type { ListedEntry } from '../../client/listing.ts';
 import type { StoredValue } from '../../client/stored-value.ts';
 import { isWellFormed } from '../../core/bytes.ts';
@@ -10,9 +11,17 @@ import { messageOf } from '../../errors.ts';
 
 export interface DumpedKey {
   readonly key: string;
-  /** One value, or siblings. Empty if there is `merged`. */
+  /** One value, or siblings. Empty if there is `merged` or `piece`. */
   readonly versions: readonly DumpedVersion[];
   readonly merged?: DumpedCrdt;
+  readonly piece?: DumpedPiece;
+}
+
+/** One of the lines of a large collection. */
+export interface DumpedPiece extends Piece, DumpedExpiry {
+  /** From 1. */
+  readonly number: number;
+  readonly isLast: boolean;
 }
 
 export interface DumpedVersion extends DumpedExpiry {
@@ -66,6 +75,7 @@ export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
   if (typeof key !== 'string') throw new Error('expected a field "key" with text');
   for (const { number } of roundedNumbers(text))
     throw new Error(`the number ${number} would become ${Number(number)}: write it as text`);
+  if (siblings === undefined && 'piece' in version) return { key, versions: [], piece: pieceOf(version) };
   if (siblings === undefined) return { key, ...contentOf([version]) };
   if (!Array.isArray(siblings) || siblings.length === 0) throw new Error('siblings: expected a list of values');
   rejectUnknown(version, IGNORED_FIELDS);
@@ -129,7 +139,20 @@ function fieldsOf(document: unknown): Fields {
   throw new Error('expected an object, such as {"key":"a","value":"text"}');
 }
 
+function pieceOf(fields: Fields): DumpedPiece {
+  rejectUnknown(fields, ['piece', 'last', 'contentType', 'json', 'ttl', 'expires']);
+  const { piece: number, last: isLast = false, json: members } = fields;
+  if (typeof number !== 'number' || !Number.isInteger(number) || number < 1)
+    throw new Error('piece: expected its number, from 1');
+  if (typeof isLast !== 'boolean') throw new Error('last: expected true or false');
+  const contentType = textOf(fields, 'contentType');
+  if (contentType === undefined || members === undefined)
+    throw new Error('expected the fields "contentType" and "json" in a piece');
+  return { number, isLast, contentType, members, ...expiryOf(fields) };
+}
+
 function versionOf(fields: Fields): DumpedVersion {
+  if ('tooLarge' in fields) throw new Error('a listing lacks the members of a large collection: use `quorate dump`');
   rejectUnknown(fields, [...VERSION_FIELDS, ...IGNORED_FIELDS]);
   return {
     value: storedValueOf(fields),

@@ -55,13 +55,17 @@ async function loadAll(
   withBar: boolean,
 ): Promise<void> {
   const beganMs = performance.now();
-  /** By key: if a key occurs on several lines, the last one wins. */
-  const keys = new Map<string, KeyToWrite>();
+  /** By key: if a key occurs on several lines, the last one wins. Each piece has an entry of its own. */
+  const keys = new Map<string | KeyToWrite, KeyToWrite>();
+  const take = (key: KeyToWrite): void => {
+    if (key.piece === undefined) keys.delete(key.key);
+    keys.set(key.piece === undefined ? key.key : key, key);
+  };
   const failed = (name: string, error: unknown): void => {
     writer.failed(name, error);
     writer.checkErrorLimit();
   };
-  const reader = await KeyReader.of(options, (key) => keys.set(key.key, key), { failed });
+  const reader = await KeyReader.of(options, take, { failed });
   const file = new FileDecoder((beginning) => reader.begin(beginning), options.encoding);
   const showProgress = (done: number): void => {
     const seconds = (performance.now() - beganMs) / 1000;

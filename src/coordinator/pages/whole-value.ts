@@ -1,20 +1,46 @@
-import { plainValue } from '../../core/collections/json-form.ts';
+/** Paged values for clients that know only whole ones. They must never get a head. */
+import { CONTENT_TYPES, plainValue } from '../../core/collections/json-form.ts';
 import { valueIn } from '../../core/collections/stored-value.ts';
+import { type Collection, sizeOf } from '../../core/collections/value.ts';
 import { summaryOfHead } from '../../core/pages/page-format.ts';
 import { StoreError } from '../../errors.ts';
-import type { SiblingView } from '../api.ts';
+import type { GetResult, SiblingView } from '../api.ts';
 import type { PageReader } from './page-reader.ts';
 
 /** Any collection that was stored in one piece under the default limit can still be read in one. */
 const WHOLE_BYTES_MIN = 1024 * 1024;
+const NO_BYTES = new Uint8Array(0);
 
 /** Replaces the head of a collection by its JSON. Errors: value-too-large, and those of {@link PageReader.fetch}. */
 export async function wholeValue(head: SiblingView, pages: PageReader, valueBytes: number): Promise<SiblingView> {
-  const { contentBytes } = summaryOfHead(head.value);
-  const bytesMax = Math.max(WHOLE_BYTES_MIN, valueBytes);
-  if (contentBytes > bytesMax) {
-    const detail = `the collection has about ${contentBytes} bytes, and a response at most ${bytesMax}: read it with HSCAN, SSCAN, ZSCAN or LRANGE`;
-    throw new StoreError('value-too-large', detail, { retryable: false });
-  }
-  return { ...head, ...(await pages.run(() => plainValue(valueIn(head, pages)))) };
+  const shown = await shownValue(head, pages, valueBytes);
+  if (shown.tooLarge === undefined) return shown;
+  const size = `${shown.tooLarge.members} members and about ${shown.tooLarge.bytes} bytes`;
+  const advice = 'read it in pieces, with GET /v1/collections/BUCKET/KEY, quorate dump or a Redis client';
+  const detail = `the collection has ${size}, too many for one response: ${advice}`;
+  throw new StoreError('value-too-large', detail, { retryable: false });
 }
+
+/** As {@link wholeValue}, but a collection that is too large is only described. */
+export async function shownValue(head: SiblingView, pages: PageReader, valueBytes: number): Promise<SiblingView> {
+  const { contentBytes: bytes } = summaryOfHead(head.value);
+  const value = collectionIn(head);
+  if (bytes > Math.max(WHOLE_BYTES_MIN, valueBytes))
+    return { ...withoutValue(head), tooLarge: { members: sizeOf(value), bytes } };
+  return { ...head, ...(await pages.run(() => plainValue(valueIn(head, pages)))), pages: undefined };
+}
+
+/** For listings and feeds, whose reads return heads. Without `valueBytes`, a paged value is empty, and costs nothing. */
+export async function withoutHeads(found: GetResult, valueBytes: number | undefined): Promise<GetResult> {
+  const [head] = found.siblings;
+  if (head?.pages === undefined) return found;
+  const shown = valueBytes === undefined ? withoutValue(head) : await shownValue(head, head.pages, valueBytes);
+  return { ...found, siblings: [shown] };
+}
+
+function withoutValue(head: SiblingView): SiblingView {
+  return { ...head, contentType: CONTENT_TYPES[collectionIn(head).type], value: NO_BYTES, pages: undefined };
+}
+
+/** Only collections are paged. Their type and size need no page. */
+const collectionIn = (head: SiblingView): Collection => valueIn(head) as Collection;

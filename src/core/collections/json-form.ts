@@ -6,7 +6,7 @@ import { SortedSet } from './sorted-set.ts';
 import { type Hash, NEVER, type StoredValue, type Value, type ValueType } from './value.ts';
 
 /** Any other content type is a string. */
-const CONTENT_TYPES = {
+export const CONTENT_TYPES = {
   hash: 'application/vnd.quorate.hash+json',
   set: 'application/vnd.quorate.set+json',
   zset: 'application/vnd.quorate.zset+json',

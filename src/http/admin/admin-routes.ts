@@ -39,7 +39,7 @@ export type AdminRoutes = Hono<Environment>;
 
 type Methods = Readonly<Partial<Record<'GET' | 'PUT' | 'POST' | 'DELETE', Route>>>;
 
-/** All routes but `/v1/kv` and `/v1/types`. Paths match as sent: decoding or normalising would change keys. */
+/** All routes but those of single keys. Paths match as sent: decoding or normalising would change keys. */
 export function createAdminRoutes(http: HttpContext): AdminRoutes {
   const app: AdminRoutes = new Hono({ getPath: (_request, options) => options?.env?.path ?? '/' });
   const serve = (context: Context<Environment>, router: Router): Response => {

@@ -26,10 +26,16 @@ export const BATCH_PREFIX = '/v1/batch/';
 export const FEED_PREFIX = '/v1/changes/';
 /** Prefix of the paths of CRDTs: `/v1/types/TYPE/BUCKET/KEY`. */
 export const TYPES_PREFIX = '/v1/types/';
+export const COLLECTIONS_PREFIX = '/v1/collections/';
 
 /** Whether the path is for keys and values. Feeds and operators' paths bypass admission control. */
 export function isDataPath(path: string): boolean {
-  return path.startsWith(KV_PREFIX) || path.startsWith(TYPES_PREFIX) || path.startsWith(BATCH_PREFIX);
+  return (
+    path.startsWith(KV_PREFIX) ||
+    path.startsWith(TYPES_PREFIX) ||
+    path.startsWith(BATCH_PREFIX) ||
+    path.startsWith(COLLECTIONS_PREFIX)
+  );
 }
 
 /** Errors: `bad-bucket`, `bad-key`, `key-too-long`. */

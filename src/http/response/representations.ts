@@ -23,12 +23,12 @@ export function siblingJson(sibling: SiblingView): object {
 }
 
 export function versionFields(
-  { contentType, value, timestampMs, expiresMs, meta, merged }: SiblingView,
+  { contentType, value, timestampMs, expiresMs, meta, merged, tooLarge }: SiblingView,
   valueFields: (value: Uint8Array) => object,
 ): object {
   return {
     contentType: contentType === '' ? DEFAULT_CONTENT_TYPE : headerText(contentType),
-    ...valueFields(value),
+    ...(tooLarge === undefined ? valueFields(value) : { tooLarge }),
     lastModified: isoDate(timestampMs),
     ...(expiresMs === undefined ? {} : { expires: isoDate(expiresMs) }),
     meta: Object.fromEntries(meta.map(([name, text]) => [name, headerText(text)])),

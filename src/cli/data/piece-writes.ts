@@ -1,0 +1,77 @@
+import { randomUUID } from 'node:crypto';
+import type { BatchOptions } from '../../client/call-options.ts';
+import type { QuorateClient } from '../../client/quorate-client.ts';
+import { bufferOf } from '../../core/bytes.ts';
+import { plainValue, typeOfPlain, valueInPlain } from '../../core/collections/json-form.ts';
+import { keyExpiryOf, pieceAt } from '../../core/collections/pieces.ts';
+import { sizeOf } from '../../core/collections/value.ts';
+import type { DumpedKey, DumpedPiece } from '../load/dump-line.ts';
+
+/**
+ * Writes collections in pieces, and notices pieces that are missing. The first piece replaces the key's value, so an
+ * interrupted load can be repeated.
+ */
+export class PieceWrites {
+  /** The keys whose last piece is yet to come, with the number of the next one. 0 after an error, which is reported. */
+  private readonly next = new Map<string, number>();
+
+  constructor(
+    private readonly client: QuorateClient,
+    private readonly bucket: string,
+    private readonly options: BatchOptions,
+  ) {}
+
+  /** Returns the write, which is applied once however often it is called. Undefined after an error of the key. */
+  writeOf(key: string, piece: DumpedPiece): (() => Promise<void>) | undefined {
+    const { number, isLast, ttl, expires } = piece;
+    const expected = number === 1 ? 1 : (this.next.get(key) ?? 1);
+    if (expected === 0) return undefined;
+    this.next.set(key, 0);
+    if (number !== expected) throw new Error(`expected piece ${expected} of ${JSON.stringify(key)}, not ${number}`);
+    const collection = this.client.collection(this.bucket, key);
+    const { w, timeoutMs } = this.options;
+    const options = { w, timeoutMs, ttl, expires, idempotencyKey: randomUUID() };
+    return async () => {
+      await (number === 1 ? collection.replace(piece, options) : collection.add(piece, options));
+      if (isLast) this.next.delete(key);
+      else this.next.set(key, number + 1);
+    };
+  }
+
+  /** A line with a whole value replaces the pieces before it. */
+  forget(key: string): void {
+    this.next.delete(key);
+  }
+
+  /** The keys whose last piece is missing. */
+  get unfinished(): readonly string[] {
+    return [...this.next].filter(([, number]) => number > 0).map(([key]) => key);
+  }
+}
+
+/**
+ * Splits a collection that a dump has in one line. Its JSON may exceed `valueBytes`, which does not limit collections.
+ * Empty for any other value.
+ */
+export function piecesOfLine({ versions: [only, another] }: DumpedKey): readonly DumpedPiece[] {
+  if (only === undefined || another !== undefined || Object.keys(only.meta ?? {}).length > 0) return [];
+  const { contentType = '', value: given, ttl } = only;
+  if (typeOfPlain(contentType) === 'string') return [];
+  const text = typeof given === 'object' && 'json' in given ? JSON.stringify(given.json) : given;
+  if (typeof text !== 'string') return [];
+  const value = valueInPlain({ contentType, value: Buffer.from(text) });
+  if (value.type === 'string') return [];
+  const hasOwnExpiry = value.type === 'hash' && value.keyExpiresMs !== undefined;
+  const expiry = hasOwnExpiry ? { ttl: undefined, expires: timeOf(keyExpiryOf(value, undefined)) } : { ttl };
+  const pieces: DumpedPiece[] = [];
+  for (let position = 0; position < sizeOf(value); ) {
+    const piece = pieceAt(value, position);
+    position += sizeOf(piece);
+    const members: unknown = JSON.parse(bufferOf(plainValue(piece).value).toString());
+    const place = { number: pieces.length + 1, isLast: position === sizeOf(value) };
+    pieces.push({ ...place, contentType, members, expires: only.expires, ...expiry });
+  }
+  return pieces;
+}
+
+const timeOf = (ms: number | undefined): string => (ms === undefined ? 'never' : new Date(ms).toISOString());

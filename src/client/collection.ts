@@ -1,0 +1,129 @@
+import { checkOptions, type PutOptions, type ReadOptions } from './call-options.ts';
+import { type ClientCalls, type KeyTarget, queryString, type WriteId, writeOnce } from './client-calls.ts';
+import { ClientError } from './client-error.ts';
+import { whenAborted } from './deadline.ts';
+import { type Credentials, reasonOf } from './http-request.ts';
+import type { NodeOrder } from './node-order.ts';
+import { linesOf, openStream } from './open-stream.ts';
+import { describedProblem, fieldsOf, jsonOf } from './response.ts';
+import { NODE_FAILED } from './round.ts';
+import { encodeValue } from './stored-value.ts';
+
+/** Some members of a collection. */
+export interface Piece {
+  /** Names the type, such as `application/vnd.quorate.list+json`. */
+  readonly contentType: string;
+  /** As the JSON of a whole collection: an array for a list or set, and an object for a hash or sorted set. */
+  readonly members: unknown;
+}
+
+export interface ReadPiece extends Piece {
+  /** When the key expires, ISO 8601. Missing: never. */
+  readonly expires?: string;
+}
+
+export type PieceOptions = Omit<PutOptions, 'context' | 'contentType' | 'meta'>;
+
+/** A node sends a piece as soon as it has its pages, for which it asks each owner for a few seconds. */
+const WAIT_MS_MAX = 65_000;
+
+/** A Redis list, hash, set or sorted set of any size, in a linearizable bucket. Errors: {@link ClientError}. */
+export class Collection {
+  /** The latest write whose outcome is unknown. If the program retries it, the nodes must be told its age. */
+  private unsure: WriteId | undefined;
+
+  constructor(
+    private readonly target: KeyTarget,
+    private readonly calls: ClientCalls,
+    private readonly nodes: NodeOrder,
+    private readonly credentials: Credentials,
+  ) {}
+
+  /**
+   * Yields one version of the collection, as fast as the program takes it; nothing if the key has no value. If it
+   * throws after the first piece, read again from the start. Errors: `wrong-type` for any other value.
+   */
+  async *pieces(options: Pick<ReadOptions, 'r' | 'signal'> = {}): AsyncGenerator<ReadPiece, void> {
+    checkOptions(options);
+    const controller = new AbortController();
+    const forget = whenAborted(options.signal, () => controller.abort());
+    try {
+      const opened = await this.open(queryString({ r: options.r }), controller.signal);
+      if (opened !== undefined) yield* piecesIn(opened.url, opened.body);
+    } catch (cause) {
+      if (!controller.signal.aborted) throw cause;
+      throw new ClientError({ code: 'aborted', title: 'Aborted', detail: 'the program has ended the read' }, { cause });
+    } finally {
+      forget();
+    }
+  }
+
+  /** Replaces the key's value by this piece. It is retried while its outcome is unknown, and applied once. */
+  replace(piece: Piece, options: PieceOptions = {}): Promise<void> {
+    return this.write('PUT', piece, options);
+  }
+
+  /** Appends the items of a list, or sets the members of another collection. Retried like {@link replace}. */
+  add(piece: Piece, options: PieceOptions = {}): Promise<void> {
+    return this.write('POST', piece, options);
+  }
+
+  private async write(method: 'PUT' | 'POST', { contentType, members }: Piece, options: PieceOptions): Promise<void> {
+    checkOptions(options);
+    const body = encodeValue({ json: members });
+    const startedMs = performance.now();
+    await writeOnce(async (name) => {
+      const id = this.unsure?.idempotencyKey === name.idempotencyKey ? this.unsure : name;
+      try {
+        await this.calls.write(method, this.target, { ...options, ...id, contentType }, body);
+      } catch (error) {
+        if (error instanceof ClientError && error.outcome === 'unknown')
+          this.unsure = { ...id, firstSentMs: id.firstSentMs ?? startedMs };
+        throw error;
+      }
+    }, options.idempotencyKey);
+  }
+
+  /** Asks one node after another. Undefined if the key has no value. */
+  private async open(query: string, signal: AbortSignal) {
+    const { nodes, target, credentials } = this;
+    let failure: unknown;
+    for (const url of nodes.urlsFor(target)) {
+      try {
+        const { body } = await openStream(url, target.path + query, signal, credentials, { waitMsMax: WAIT_MS_MAX });
+        nodes.served(url);
+        return { url, body };
+      } catch (error) {
+        if (!(error instanceof ClientError)) throw error;
+        // Older nodes say `not-found` of the path itself.
+        if (error.code === 'not-found' && error.problem.epoch !== undefined) return undefined;
+        if (!NODE_FAILED.has(error.code)) throw error;
+        nodes.failed(url);
+        failure = error;
+      }
+    }
+    throw failure;
+  }
+}
+
+async function* piecesIn(url: string, body: AsyncIterable<Uint8Array>): AsyncGenerator<ReadPiece, void> {
+  let facts = { contentType: '' };
+  try {
+    for await (const line of linesOf(body)) {
+      const { contentType, expires, piece, complete, error } = fieldsOf(jsonOf({ body: line }));
+      if (complete === true) return;
+      if (piece !== undefined) yield { ...facts, members: piece };
+      else if (typeof contentType === 'string')
+        facts = { contentType, ...(typeof expires === 'string' && { expires }) };
+      else if (error === undefined) throw new Error('no line of a collection');
+      else {
+        const status = Number(fieldsOf(error).status);
+        throw describedProblem(fieldsOf(error), { url, status, headers: new Map(), body: line, isWrite: false });
+      }
+    }
+    throw new Error('the response was cut off');
+  } catch (cause) {
+    if (cause instanceof ClientError) throw cause;
+    throw new ClientError({ code: 'no-answer', title: 'No answer', detail: `${url} (${reasonOf(cause)})` }, { cause });
+  }
+}
