@@ -1,5 +1,4 @@
 /** The write of a piece of a collection, for HTTP clients. It is one internal command, so that it is atomic. */
-import { ByteReader, ByteWriter, bufferOf } from '../core/bytes.ts';
 import { isAbsoluteExpiry } from '../core/causality/timestamp.ts';
 import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import { Dictionary } from '../core/collections/dictionary.ts';
@@ -7,33 +6,12 @@ import { List } from '../core/collections/list.ts';
 import { withPiece } from '../core/collections/pieces.ts';
 import { SortedSet } from '../core/collections/sorted-set.ts';
 import { type Collection, NEVER, sizeOf } from '../core/collections/value.ts';
-import type { Update } from '../core/key-change.ts';
 import { ANY_NUMBER, asType, CommandError, SYNTAX, write } from './commands/command.ts';
 import { hashOf } from './hash-expiry.ts';
 import { OK } from './reply.ts';
-import { readUpdate, updateOf } from './update.ts';
-
-/** The first byte of its message. That of any other update is a RESP version. */
-const PIECE_MARK = 0;
-
-export function pieceUpdate(args: readonly string[], valueBytesMax: number): Update {
-  const out = new ByteWriter().u8(PIECE_MARK);
-  for (const arg of args) out.bytes(Buffer.from(arg, 'latin1'));
-  const update = updateOf([{ name: 'ADDPIECE', command: ADDPIECE, args }], { version: 2, seed: 0 }, valueBytesMax);
-  return { kind: 'update', input: out.copy(), apply: (...state) => update.apply(...state) };
-}
-
-/** Decodes a piece, or the commands of a Redis client. Errors: DecodeError. */
-export function readAnyUpdate(input: Uint8Array, valueBytesMax: number): Update {
-  if (input[0] !== PIECE_MARK) return readUpdate(input, valueBytesMax);
-  const source = new ByteReader(input.subarray(1));
-  const args: string[] = [];
-  while (source.remaining > 0) args.push(bufferOf(source.bytes()).toString('latin1'));
-  return pieceUpdate(args, valueBytesMax);
-}
 
 /** `ADDPIECE REPLACE|ADD TTL TYPE MEMBER...`. The TTL is as in a write request, or empty to keep the expiry. */
-const ADDPIECE = write(4, ANY_NUMBER, (entry, { args: [mode, ttl = '', ...rest], nowMs }) => {
+export const ADDPIECE = write(4, ANY_NUMBER, (entry, { args: [mode, ttl = '', ...rest], nowMs }) => {
   const piece = pieceIn(rest);
   const before = mode === 'REPLACE' ? undefined : entry;
   const value = withPiece(asType(before, piece.type), piece, nowMs);

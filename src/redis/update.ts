@@ -6,6 +6,7 @@ import { invariant } from '../core/invariant.ts';
 import type { CurrentValue, Paging, Update, Updated } from '../core/key-change.ts';
 import { MissingPages, type PageSource } from '../core/pages/page.ts';
 import { messageOf } from '../errors.ts';
+import { ADDPIECE } from './add-piece.ts';
 import { TAKE, UNTAKE } from './blocking/take.ts';
 import { type Call, CommandError, checkMembers, type Step, seedAt, tooLong, withExpiry } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
@@ -20,7 +21,7 @@ export interface StepsOptions {
   readonly seed: number;
 }
 
-const INTERNAL_COMMANDS = new Map(Object.entries({ TAKE, UNTAKE }));
+const INTERNAL_COMMANDS = new Map(Object.entries({ TAKE, UNTAKE, ADDPIECE }));
 
 const UINT32_RANGE = 2 ** 32;
 /** Maximum number of steps that are checked one by one for an oversized value: each check encodes all of it. */

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import { StoreError } from '../errors.ts';
 import type { WritePiece } from '../serving/piece-write.ts';
 import { valueBytesMax } from '../serving/value-limit.ts';
-import { argumentsOf, pieceUpdate } from './add-piece.ts';
+import { ADDPIECE, argumentsOf } from './add-piece.ts';
 import { Encoded } from './reply.ts';
-import { decodeReplies } from './update.ts';
+import { decodeReplies, updateOf } from './update.ts';
 
 const NOT_APPLIED = { outcome: 'not_applied', retryable: false } as const;
 
@@ -13,7 +13,8 @@ export const writePiece: WritePiece = async (service, { piece, replaces, ttlMs, 
   if (service.api.olderMember(17) !== undefined)
     throw new StoreError('conflict', 'collections can be written in pieces once all nodes are upgraded', NOT_APPLIED);
   const args = [replaces ? 'REPLACE' : 'ADD', String(ttlMs ?? ''), ...argumentsOf(piece)];
-  const change = pieceUpdate(args, valueBytesMax(service, request.bucket));
+  const steps = [{ name: 'ADDPIECE', command: ADDPIECE, args }];
+  const change = updateOf(steps, { version: 2, seed: 0 }, valueBytesMax(service, request.bucket));
   const idempotencyKey = request.idempotencyKey && keyOfUpdate(request.idempotencyKey, change.input);
   const result = await service.api.keys.write({ ...request, change, idempotencyKey });
   // Only a write that was applied can have lost its reply.

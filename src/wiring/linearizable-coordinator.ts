@@ -12,7 +12,7 @@ import { PageSweeper } from '../coordinator/pages/page-sweeper.ts';
 import { stagePagesHandler } from '../coordinator/pages/page-writer.ts';
 import { pageIdGenerator } from '../core/pages/page.ts';
 import { idempotencyKeyGenerator } from '../core/paxos/linearizable-write.ts';
-import { readAnyUpdate } from '../redis/add-piece.ts';
+import { readUpdate } from '../redis/update.ts';
 import type { ReplicaLayer } from './replica-layer.ts';
 
 /** The components that coordinate requests to linearizable buckets. */
@@ -34,7 +34,7 @@ export function createLinearizableCoordinator(deps: CoordinatorDeps, replica: Re
     pageHolds: new PageHolds(deps),
     newPageId: pageIdGenerator((length) => random.bytes(length)),
     ownVersions: new OwnVersions(),
-    readUpdate: (input, key) => readAnyUpdate(input, replicas.capacity.valueBytesOf(key)),
+    readUpdate: (input, key) => readUpdate(input, replicas.capacity.valueBytesOf(key)),
     newIdempotencyKey: idempotencyKeyGenerator(() => random.bytes(6)),
   };
   return {
