@@ -7,7 +7,7 @@ import { CONTENT_TYPES } from '../../src/core/collections/json-form.ts';
 import { quorate } from '../support/command-line.ts';
 import { sharedCluster } from './shared-cluster.ts';
 
-const MEMBERS = Number(process.env.COLLECTION_MEMBERS ?? 12_000);
+const MEMBERS = 12_000;
 const BUCKET = 'large';
 const EXPIRES = '2099-01-01T00:00:00.000Z';
 const FIELD_EXPIRES_MS = Date.parse('2098-01-01T00:00:00Z');
@@ -125,7 +125,7 @@ describe('a collection that is too large', () => {
     expect([table.code, table.stderr]).toEqual([1, expect.stringContaining('set: large collections cannot')]);
   });
 
-  it('survives dump and load, with its order and expiry times', { timeout: 1_800_000 }, async () => {
+  it('survives dump and load, with its order and expiry times', { timeout: 600_000 }, async () => {
     await client.put('large-copy', 'list', 'replaced');
     const dumped = await run(['dump', BUCKET]);
     expect([dumped.code, dumped.stderr]).toEqual([0, '']);

@@ -13,6 +13,8 @@ const FETCH_MS = 2000;
 /** What one computation may fetch. It stays in memory until the computation succeeds. */
 const FETCHED_BYTES_MAX = 128 * 1024 * 1024;
 const WALK_PAGES = 32;
+/** How long a paced computation may keep other requests waiting. */
+const TURN_MS = 2;
 
 /** Reads the pages of one key for one request: from the cache, from this node's replica, or from other owners. */
 export class PageReader implements PageSource {
@@ -47,6 +49,25 @@ export class PageReader implements PageSource {
         if (!(error instanceof MissingPages)) throw error;
         await this.fetch(error.names);
       }
+    }
+  }
+
+  /** As {@link PageReader.run} for each computation, and lets other requests run in between. */
+  async runPaced<T>(computations: readonly (() => T)[]): Promise<T[]> {
+    const { clock } = this.deps;
+    const results: T[] = [];
+    let pauseMs = clock.monotonicMs() + TURN_MS;
+    const release = this.hold();
+    try {
+      for (const compute of computations) {
+        results.push(await this.run(compute));
+        if (clock.monotonicMs() < pauseMs) continue;
+        await sleep(clock, 0);
+        pauseMs = clock.monotonicMs() + TURN_MS;
+      }
+      return results;
+    } finally {
+      release();
     }
   }
 

@@ -1,5 +1,5 @@
 /** Paged values for clients that know only whole ones. They must never get a head. */
-import { CONTENT_TYPES, plainValue } from '../../core/collections/json-form.ts';
+import { CONTENT_TYPES, jsonParts } from '../../core/collections/json-form.ts';
 import { valueIn } from '../../core/collections/stored-value.ts';
 import { type Collection, sizeOf } from '../../core/collections/value.ts';
 import { summaryOfHead } from '../../core/pages/page-format.ts';
@@ -9,6 +9,7 @@ import type { PageReader } from './page-reader.ts';
 
 /** Any collection that was stored in one piece under the default limit can still be read in one. */
 const WHOLE_BYTES_MIN = 1024 * 1024;
+const PART_MEMBERS = 1000;
 const NO_BYTES = new Uint8Array(0);
 
 /** Replaces the head of a collection by its JSON. Errors: value-too-large, and those of {@link PageReader.fetch}. */
@@ -24,10 +25,11 @@ export async function wholeValue(head: SiblingView, pages: PageReader, valueByte
 /** As {@link wholeValue}, but a collection that is too large is only described. */
 export async function shownValue(head: SiblingView, pages: PageReader, valueBytes: number): Promise<SiblingView> {
   const { contentBytes: bytes } = summaryOfHead(head.value);
-  const value = collectionIn(head);
+  const value = collectionIn(head, pages);
   if (bytes > Math.max(WHOLE_BYTES_MIN, valueBytes))
     return { ...withoutValue(head), tooLarge: { members: sizeOf(value), bytes } };
-  return { ...head, ...(await pages.run(() => plainValue(valueIn(head, pages)))), pages: undefined };
+  const parts = await pages.runPaced(jsonParts(value, PART_MEMBERS));
+  return { ...withoutValue(head), value: Buffer.from(parts.join('')) };
 }
 
 /** For listings and feeds, whose reads return heads. Without `valueBytes`, a paged value is empty, and costs nothing. */
@@ -43,4 +45,4 @@ function withoutValue(head: SiblingView): SiblingView {
 }
 
 /** Only collections are paged. Their type and size need no page. */
-const collectionIn = (head: SiblingView): Collection => valueIn(head) as Collection;
+const collectionIn = (head: SiblingView, pages?: PageReader): Collection => valueIn(head, pages) as Collection;

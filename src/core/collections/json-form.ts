@@ -3,7 +3,7 @@ import { bufferOf } from '../bytes.ts';
 import { Dictionary, type Named } from './dictionary.ts';
 import { List } from './list.ts';
 import { SortedSet } from './sorted-set.ts';
-import { type Hash, NEVER, type StoredValue, type Value, type ValueType } from './value.ts';
+import { type Collection, type Hash, NEVER, type StoredValue, type Value, type ValueType } from './value.ts';
 
 /** Any other content type is a string. */
 export const CONTENT_TYPES = {
@@ -22,32 +22,58 @@ export function plainValue(value: Value): StoredValue {
   return { contentType: CONTENT_TYPES[value.type], value: Buffer.from(jsonOf(value)) };
 }
 
-function jsonOf(value: Exclude<Value, { type: 'string' }>): string {
+const jsonOf = (value: Collection): string =>
+  jsonParts(value, Number.MAX_SAFE_INTEGER).reduce((json, part) => json + part(), '');
+
+/** Computes a part of a collection's JSON. Errors: MissingPages. */
+type JsonPart = () => string;
+
+/** The JSON in parts of up to `step` members, so that a large one need not be computed at once. */
+export function jsonParts(value: Collection, step: number): readonly JsonPart[] {
   switch (value.type) {
     case 'hash':
-      return jsonObject(value.fields.slice(), jsonText, expiriesMember(value));
+      return [
+        () => '{',
+        ...listParts(value.fields, step, jsonMember(jsonText)),
+        ...expiryParts(value, step),
+        () => '}',
+      ];
     case 'zset':
-      return jsonObject(value.scores.byMember.slice(), (score) =>
-        Number.isFinite(score) ? String(score) : `"${score}"`,
-      );
+      return [() => '{', ...listParts(value.scores.byMember, step, jsonMember(jsonScore)), () => '}'];
     case 'set':
-      return `[${value.members.names().map(jsonText).join()}]`;
+      return [() => '[', ...listParts(value.members, step, ([name]) => jsonText(name)), () => ']'];
     case 'list':
-      return `[${value.items.slice().map(jsonText).join()}]`;
+      return [() => '[', ...listParts(value.items, step, jsonText), () => ']'];
   }
 }
 
-function jsonObject<T>(entries: readonly Named<T>[], jsonValue: (value: T) => string, more = ''): string {
-  return `{${entries.map(([name, value]) => `${jsonText(name)}:${jsonValue(value)}`).join()}${more}}`;
+function listParts<T>(
+  members: { readonly size: number; slice(from: number, to: number): T[] },
+  step: number,
+  json: (member: T) => string,
+): readonly JsonPart[] {
+  const parts: JsonPart[] = [];
+  for (let from = 0; from < members.size; from += step) {
+    const to = Math.min(members.size, from + step);
+    parts.push(() => (from === 0 ? '' : ',') + members.slice(from, to).map(json).join());
+  }
+  return parts;
 }
+
+function jsonMember<T>(jsonValue: (value: T) => string): (member: Named<T>) => string {
+  return ([name, value]) => `${jsonText(name)}:${jsonValue(value)}`;
+}
+
+const jsonScore = (score: number): string => (Number.isFinite(score) ? String(score) : `"${score}"`);
 
 /** The member of a stored hash with the expiry of its fields. Unlike theirs, its value is an object. */
 const EXPIRIES = '\0expires';
 
-function expiriesMember({ expiries, keyExpiresMs }: Hash): string {
-  if (expiries === undefined) return '';
+function expiryParts({ expiries, keyExpiresMs }: Hash, step: number): readonly JsonPart[] {
+  if (expiries === undefined) return [];
   const key = keyExpiresMs === undefined ? '' : `,"key":${keyExpiresMs === NEVER ? null : keyExpiresMs}`;
-  return `,${JSON.stringify(EXPIRIES)}:{"fields":${jsonObject(expiries.byMember.slice(), String)}${key}}`;
+  const fields = listParts(expiries.byMember, step, jsonMember<number>(String));
+  return [() => `,${JSON.stringify(EXPIRIES)}:{"fields":{`, ...fields, () => `}${key}}`];
 }
 
 /** Decodes a stored value. One that HTTP clients have mislabelled as a hash, set or list counts as a string. */
