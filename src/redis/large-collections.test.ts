@@ -1,0 +1,220 @@
+import { describe, expect, it } from 'vitest';
+import { connectRedis } from '../../test/support/cluster-redis.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { get } from '../../test/support/requests.ts';
+import { partition } from '../core/ids.ts';
+import { isPageKey } from '../core/pages/page.ts';
+import { METHOD } from '../protocol.ts';
+
+const range = (length: number, from = 0): number[] => Array.from({ length }, (_, index) => from + index);
+const item = (number: number): string => `${number}`.padEnd(100, '.');
+const items = (length: number, from = 0): string[] => range(length, from).map(item);
+const listOf = (all: readonly string[]): string =>
+  `*${all.length}\r\n${all.map((one) => `$${one.length}\r\n${one}\r\n`).join('')}`;
+const wordsIn = (reply: string): string[] => reply.split('\r\n').filter((line) => line !== '' && !/^[*$]/.test(line));
+
+/** One partition, with three owners, the proposer first, and one other node. */
+async function start(older: readonly string[] = []) {
+  const cluster = new InProcessCluster({ nodes: 4, n: 3, partitions: 1, remembersWrites: true });
+  for (const id of older) cluster.versions.set(id, { least: 16, latest: 16, release: '0.5.0' });
+  await cluster.start();
+  await cluster.settle(cluster.node('n1').api.putBucket('redis', { conflict: 'refuse' }, 2000));
+  await cluster.pass(1000);
+  const [first = '', second = '', third = '', outsider = ''] = cluster
+    .node('n1')
+    .api.ringOf('redis', 'k').preferenceList;
+  const on = (id: string) => {
+    const connection = connectRedis(cluster, id);
+    return (line: string, more: readonly string[] = []) => cluster.settle(connection(...line.split(' '), ...more));
+  };
+  const pagesAt = (id: string): number =>
+    cluster
+      .store(id)
+      .scan(partition(0), undefined, 1e6)
+      .filter(({ key }) => isPageKey(key)).length;
+  return { cluster, first, second, third, outsider, on, run: on(outsider), pagesAt, owners: [first, second, third] };
+}
+
+describe('a large collection', () => {
+  it('costs as many bytes for a change with 20,000 members as with 2,000', async () => {
+    const { cluster, first, run } = await start();
+    const logBytesOf = async (key: string, size: number): Promise<number> => {
+      await run(
+        `HSET ${key}`,
+        range(size).flatMap((number) => [`f${number}`, item(number)]),
+      );
+      const before = cluster.store(first).stats().logBytes;
+      for (const step of range(200)) await run(`HSET ${key} f${(step * 7919) % size} changed${step}`);
+      return cluster.store(first).stats().logBytes - before;
+    };
+    expect(await logBytesOf('large', 20_000)).toBeLessThan(1.5 * (await logBytesOf('small', 2000)));
+    expect(await run('HGET large f7919')).toBe('$8\r\nchanged1\r\n');
+  });
+
+  it('is served by an owner that has missed its changes, which fetches only the pages that it needs', async () => {
+    const { cluster, first, third, on, run, pagesAt } = await start();
+    const isRepair = (message: Uint8Array): boolean =>
+      [METHOD.missing, METHOD.compare, METHOD.changePages].some((one) => one === requestMethod(message));
+    cluster.loses = (from, to, message) => (from === third || to === third) && isRepair(message);
+    await run('RPUSH k', items(5000));
+    expect(pagesAt(third)).toBe(0);
+    await cluster.crash(first);
+    await cluster.pass(3000);
+    let fetches = 0;
+    cluster.loses = (from, _to, message) => {
+      fetches += Number(requestMethod(message) === METHOD.fetchPages);
+      return from === third && requestMethod(message) !== METHOD.changePages && isRepair(message);
+    };
+    expect(await on(third)('LINDEX k 2500')).toBe(`$100\r\n${item(2500)}\r\n`);
+    expect(fetches).toBeLessThan(8);
+    expect(await on(third)('LPOP k 100')).toBe(listOf(items(100)));
+    expect(await run('LRANGE k 0 -1')).toBe(listOf(items(4900, 100)));
+  });
+
+  it('is not changed unless a majority has the new pages, and those of the attempt are swept', async () => {
+    const { cluster, owners, run, pagesAt } = await start();
+    await run('RPUSH k', items(1000));
+    await cluster.pass(10_000);
+    const before = owners.map(pagesAt);
+    cluster.loses = (_from, _to, message) => requestMethod(message) === METHOD.changePages;
+    expect(await run('RPUSH k', items(1000, 1000))).toMatch(/^-/);
+    cluster.loses = () => false;
+    await cluster.pass(60_000);
+    expect(owners.map(pagesAt)).toEqual(before);
+    expect(await run('LRANGE k 0 -1')).toBe(listOf(items(1000)));
+  });
+
+  it('returns to an owner that has lost its disk', async () => {
+    const { cluster, first, second, third, on, run, pagesAt } = await start();
+    await run(
+      'ZADD k',
+      range(3000).flatMap((number) => [`${number}`, item(number)]),
+    );
+    await cluster.crash(first);
+    cluster.wipe(first);
+    await cluster.start([first]);
+    await cluster.pass(20_000);
+    expect(pagesAt(first)).toBe(pagesAt(second));
+    await cluster.crash(third);
+    cluster.loses = (_from, _to, message) => requestMethod(message) === METHOD.fetchPages;
+    expect(await on(first)('ZRANGE k 0 -1')).toBe(listOf(items(3000)));
+  });
+
+  it.each([
+    ['DEL k', ':1'],
+    ['LTRIM k 0 9', '+OK'],
+    ['SET k text', '+OK'],
+    ['PEXPIRE k 100', ':1'],
+  ])('leaves no page after %s', async (line, reply) => {
+    const { cluster, owners, run, pagesAt } = await start();
+    await run('RPUSH k', items(2000));
+    await cluster.pass(10_000);
+    expect(await run(line)).toBe(`${reply}\r\n`);
+    await cluster.pass(45_000);
+    expect(owners.map(pagesAt)).toEqual([0, 0, 0]);
+  });
+
+  it('keeps the old pages for a reader that holds them', async () => {
+    const { cluster, first, outsider, run, pagesAt } = await start();
+    await run('RPUSH k', items(2000));
+    const { siblings } = await cluster.settle(
+      cluster.node(outsider).api.keys.get({ ...get('k', { bucket: 'redis' }), paged: true }),
+    );
+    const release = siblings[0]?.pages?.hold();
+    const before = pagesAt(first);
+    await run('DEL k');
+    await cluster.pass(45_000);
+    expect(pagesAt(first)).toBe(before);
+    release?.();
+    await cluster.pass(10_000);
+    expect(pagesAt(first)).toBe(0);
+  });
+
+  it('outlives the key that it was renamed from, and the sweeps of both', async () => {
+    const { cluster, first, run, pagesAt } = await start();
+    await run('SADD a', items(2000));
+    const pages = pagesAt(first);
+    expect(await run('RENAME a b')).toBe('+OK\r\n');
+    expect(await run(`SMOVE b c ${item(7)}`)).toBe(':1\r\n');
+    await cluster.pass(60_000);
+    expect(pagesAt(first)).toBe(pages);
+    expect(await run('SUNIONSTORE d b c')).toBe(':2000\r\n');
+    await cluster.pass(60_000);
+    expect(wordsIn(await run('SMEMBERS d')).sort()).toEqual(items(2000).sort());
+    expect(await run('SCARD b')).toBe(':1999\r\n');
+  });
+
+  it('is scanned in steps, which return every member that stays', async () => {
+    const { run } = await start();
+    await run('SADD k', items(1000));
+    const seen = new Set<string>();
+    let steps = 0;
+    for (let cursor = '0'; cursor !== '0' || steps === 0; steps++) {
+      const [next = '', ...found] = wordsIn(await run(`SSCAN k ${cursor} COUNT 50`));
+      for (const one of found) seen.add(one);
+      await run('SADD k', items(10, 1000 + 10 * steps));
+      cursor = next;
+    }
+    expect(items(1000).filter((one) => !seen.has(one))).toEqual([]);
+    expect(steps).toBeGreaterThan(19);
+  });
+
+  it('serves blocked clients, scripts and expiring fields at a node that has no page', async () => {
+    const { cluster, run } = await start();
+    await run('RPUSH k', items(2000));
+    expect(await run('BRPOP k 1')).toBe(listOf(['k', item(1999)]));
+    expect(await run('BLPOP k 1')).toBe(listOf(['k', item(0)]));
+    await run(
+      'HSET h',
+      range(10_000).flatMap((number) => [`f${number}`, `${number}`]),
+    );
+    const script =
+      "local sum = 0 for i = 1, 300 do sum = sum + redis.call('HGET', KEYS[1], 'f' .. 30 * i) end return sum";
+    for (const name of ['EVAL', 'EVAL_RO']) expect(await run(name, [script, '1', 'h'])).toBe(':1354500\r\n');
+    await run(
+      'HPEXPIRE h 500 FIELDS 1000',
+      range(1000).map((number) => `f${number}`),
+    );
+    await cluster.pass(600);
+    expect([await run('HLEN h'), await run('HGET h f5')]).toEqual([':9000\r\n', '$-1\r\n']);
+  });
+
+  it('is bound by the limit of its bucket, and each member by that of values', async () => {
+    const { cluster, run } = await start();
+    expect(await run('RPUSH k', ['x'.repeat(2 ** 20 + 1)])).toBe(
+      '-ERR the value would have more than 1048576 bytes\r\n',
+    );
+    await run('RPUSH k', items(2000));
+    await run('SADD s', items(2000));
+    await cluster.settle(cluster.node('n1').api.putBucket('redis', { conflict: 'refuse', valueBytes: 100_000 }, 2000));
+    await cluster.pass(100);
+    expect(await run('RPUSH k more')).toMatch(/^-ERR the value would have more than \d+ bytes/);
+    expect(await run('SUNIONSTORE t s')).toBe('-ERR the value would have more than 100000 bytes\r\n');
+    expect(await run('LPOP k')).toBe(`$100\r\n${item(0)}\r\n`);
+  });
+
+  it('drains on a full disk', async () => {
+    const { cluster, run } = await start();
+    await run('RPUSH k', items(1500));
+    for (const id of cluster.ids) cluster.disk(id).freeBytes = 40e6;
+    await cluster.pass(2100);
+    expect(await run('RPUSH k more')).toMatch(/^-OOM/);
+    for (const step of range(30)) expect(await run('LPOP k 50')).toBe(listOf(items(50, 50 * step)));
+  });
+
+  it('stays in one piece until every member is upgraded, and can grow then', async () => {
+    const { cluster, first, run, on, pagesAt } = await start(['n4']);
+    const upgraded = on('n1');
+    expect(await upgraded('RPUSH k', items(10_000))).toBe(':10000\r\n');
+    expect(await upgraded('RPUSH k', items(1000, 10_000))).toMatch(/^-ERR the value would have more than 1048576/);
+    expect(pagesAt(first)).toBe(0);
+    expect(await run('LLEN k')).toBe(':10000\r\n');
+    await cluster.stop('n4');
+    cluster.versions.delete('n4');
+    await cluster.start(['n4']);
+    await cluster.pass(5000);
+    expect(await upgraded('RPUSH k', items(1000, 10_000))).toBe(':11000\r\n');
+    expect(await upgraded('LRANGE k 0 -1')).toBe(listOf(items(11_000)));
+  });
+});

@@ -1,0 +1,43 @@
+import { HttpContext } from '../../src/http/http-context.ts';
+import type { WaitQueueDeps } from '../../src/redis/blocking/wait-queue.ts';
+import { WaitingClients } from '../../src/redis/blocking/waiting-clients.ts';
+import { Buckets } from '../../src/redis/buckets.ts';
+import { Interpreter } from '../../src/redis/interpreter.ts';
+import { KeyQueue } from '../../src/redis/key-queue.ts';
+import { RedisMetrics } from '../../src/redis/metrics.ts';
+import { encodeReply } from '../../src/redis/reply.ts';
+import { Scripts } from '../../src/redis/scripts/scripts.ts';
+import { Session } from '../../src/redis/session.ts';
+import { Semaphore } from '../../src/serving/load-limits.ts';
+import { MemoryStore } from '../../src/serving/memory-store.ts';
+import { httpOptions } from './http-server.ts';
+import type { InProcessCluster } from './in-process-cluster.ts';
+
+export type RedisConnection = (...words: readonly string[]) => Promise<string>;
+
+/** A Redis connection without a socket to a running node. Replies are RESP2. */
+export function connectRedis(cluster: InProcessCluster, id: string): RedisConnection {
+  const { api } = cluster.node(id);
+  const service = new HttpContext({ ...httpOptions(new MemoryStore()), api, clock: cluster.clock });
+  const permits: WaitQueueDeps['permits'] = {
+    reads: new Semaphore(10),
+    writes: new Semaphore(10),
+    longReplies: new Semaphore(1),
+  };
+  const shared = { service, permits, buckets: new Buckets(api, cluster.clock) };
+  const queue = new KeyQueue({ ...shared, written: () => {}, hasCapacity: () => true });
+  const deps = {
+    ...shared,
+    scripts: new Scripts(service),
+    waiting: new WaitingClients(shared),
+    metrics: new RedisMetrics(service.options.metrics, () => 1),
+    clients: () => [],
+  };
+  const origin = { waitedMs: () => 0, quit: () => {}, setBlocked: () => {} };
+  const interpreter = new Interpreter(deps, new Session(1), queue, origin);
+  return (...words) =>
+    new Promise((resolve) => {
+      interpreter.take(words, (reply) => resolve(encodeReply(reply, 2)));
+      queue.begin();
+    });
+}
