@@ -35,6 +35,7 @@ const ONLY_IN_ALL = [
   'src/http/request/request-body.test.ts',
   'src/membership/command-codec.test.ts',
   'src/membership/lost-folder.test.ts',
+  'src/redis/large-collections.test.ts',
   'src/recovery/damage-repair.test.ts',
   'src/recovery/surviving-folder.test.ts',
   'src/recovery/retirements.test.ts',

@@ -79,7 +79,7 @@ export class Buckets {
     const { api, clock } = this;
     const endMs = clock.monotonicMs() + withinMs;
     for (;;) {
-      const probe = api.keys.get({ bucket, key: 'redis', timeoutMs: CREATE_MS, r: 1 });
+      const probe = api.keys.get({ bucket, key: 'redis', timeoutMs: CREATE_MS, r: 1, paged: true });
       const rejection = await probe.then(() => undefined, storeError);
       if (rejection !== undefined && rejection.code !== 'not-ready') throw rejection;
       if (rejection === undefined || clock.monotonicMs() >= endMs) return rejection;

@@ -14,7 +14,7 @@ import { type KeyPlan, type KeyStep, planOf } from './key-plan.ts';
 import type { KeyQueue } from './key-queue.ts';
 import { KEYSPACE_COMMANDS } from './key-space.ts';
 import type { RedisMetrics } from './metrics.ts';
-import { COMBINATIONS } from './procedures/combinations.ts';
+import { COMBINATIONS, SET_QUERIES } from './procedures/combinations.ts';
 import { MOVES } from './procedures/moves.ts';
 import { type Procedure, runProcedure } from './procedures/procedure.ts';
 import { Encoded, encodeReply, Failure, Members, OK, type Reply, Status } from './reply.ts';
@@ -135,7 +135,8 @@ export class Interpreter {
     const known = command ?? space;
     if (this.transaction !== undefined && (space !== undefined || NOT_IN_MULTI.includes(name)))
       throw new CommandError(`ERR ${name} is not supported within MULTI`);
-    const procedure = known === undefined ? PROCEDURES[name]?.(args, name) : undefined;
+    const procedureOf = PROCEDURES[name] ?? (this.transaction === undefined ? SET_QUERIES[name] : undefined);
+    const procedure = known === undefined ? procedureOf?.(args, name) : undefined;
     if (procedure !== undefined) {
       metrics.count(name);
       return this.runProcedure(procedure, name, done);

@@ -4,7 +4,7 @@ import type { Step } from './commands/command.ts';
 import { CommandError, type KeyCommand, wrongArity } from './commands/command.ts';
 import { keyCallOf } from './commands/key-call.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
-import { Encoded, Failure, Members, OK, type Reply } from './reply.ts';
+import { Encoded, Failure, inOnePiece, LongReply, Members, OK, type Reply } from './reply.ts';
 
 export interface KeyStep extends Step {
   /** A byte string. */
@@ -106,6 +106,7 @@ function combined(combine: (sets: readonly ReadonlySet<Reply>[]) => ReadonlySet<
 }
 
 function membersIn(reply: Reply): readonly Reply[] {
+  if (reply instanceof LongReply) return membersIn(inOnePiece(reply));
   if (reply instanceof Members) return reply.all;
   if (!(reply instanceof Encoded)) return [];
   const { text } = reply;

@@ -180,6 +180,63 @@ describe('a large collection', () => {
     expect([await run('HLEN h'), await run('HGET h f5')]).toEqual([':9000\r\n', '$-1\r\n']);
   });
 
+  it('hides expired fields without removing them all at once', async () => {
+    const { cluster, first, run } = await start();
+    await run(
+      'HSET h',
+      range(3000).flatMap((number) => [`f${number}`, '1']),
+    );
+    await run(
+      'HPEXPIRE h 500 FIELDS 2998',
+      range(2998).map((number) => `f${number}`),
+    );
+    await cluster.pass(600);
+    expect(wordsIn(await run('HKEYS h')).sort()).toEqual(['f2998', 'f2999']);
+    expect(await run('HRANDFIELD h')).toMatch(/f299[89]/);
+    const before = cluster.store(first).stats().logBytes;
+    expect(await run('HINCRBY h f2000 5')).toBe(':5\r\n');
+    expect(cluster.store(first).stats().logBytes - before).toBeLessThan(50_000);
+    expect([await run('HTTL h FIELDS 2 f2000 f2001'), await run('HLEN h')]).toEqual(['*2\r\n:-1\r\n:-2\r\n', ':3\r\n']);
+    const script = "redis.call('HDEL', KEYS[1], 'f2000', 'f2998', 'f2999') return redis.call('EXISTS', KEYS[1])";
+    expect(await run('EVAL', [script, '1', 'h'])).toBe(':0\r\n');
+  });
+
+  it('is intersected with a small set without being read, and is whole in scripts', async () => {
+    const { cluster, run } = await start();
+    await run('SADD k', items(8000));
+    await run('SADD small', [item(5), 'other']);
+    let fetches = 0;
+    cluster.loses = (_from, _to, message) => {
+      fetches += Number(requestMethod(message) === METHOD.fetchPages);
+      return false;
+    };
+    expect([await run('SINTER k small'), await run('SDIFF small k')]).toEqual([listOf([item(5)]), listOf(['other'])]);
+    expect(fetches).toBeLessThan(6);
+    expect(await run('EVAL', ["return #redis.call('SUNION', KEYS[1])", '1', 'k'])).toBe(':8000\r\n');
+  });
+
+  it('keeps the items of a pop whose reply would be too long', async () => {
+    const { run } = await start();
+    for (const step of range(18)) await run('RPUSH k', [`${step}`.padEnd(1e6, '.')]);
+    expect(await run('LPOP k 18')).toMatch(/^-ERR the reply would have more .* nothing was changed/);
+    expect(await run('LLEN k')).toBe(':18\r\n');
+  });
+
+  it('gets a large write although storing its pages outlasts the hedge delay', async () => {
+    const { cluster, run } = await start();
+    await run('RPUSH k', items(1000));
+    const late = new Set<Uint8Array>();
+    cluster.loses = (from, to, message) => {
+      if (requestMethod(message) !== METHOD.changePages || late.has(message)) return false;
+      const copy = Uint8Array.from(message);
+      late.add(copy);
+      cluster.clock.after(250, () => cluster.send(from, to, copy));
+      return true;
+    };
+    for (const step of range(5))
+      expect(await run('RPUSH k', items(30, 1000 + 30 * step))).toBe(`:${1030 + 30 * step}\r\n`);
+  });
+
   it('is bound by the limit of its bucket, and each member by that of values', async () => {
     const { cluster, run } = await start();
     expect(await run('RPUSH k', ['x'.repeat(2 ** 20 + 1)])).toBe(

@@ -29,12 +29,11 @@ export async function withEntries<T>(
       return compute(found.map((one) => one && entryOf(one, nowMs, one.pages)));
     } catch (error) {
       if (!(error instanceof MissingPages)) throw error;
-      const [name = ''] = error.names;
-      const pages = found.find(
-        (one) => one?.pages && name.startsWith(`${summaryOfHead(one.value).generation}.`),
-      )?.pages;
-      if (pages === undefined) throw error;
-      await pages.fetch(error.names);
+      const { names } = error;
+      for (const one of found) {
+        const prefix = one?.pages && `${summaryOfHead(one.value).generation}.`;
+        if (prefix !== undefined) await one?.pages?.fetch(names.filter((name) => name.startsWith(prefix)));
+      }
     }
   }
 }

@@ -10,7 +10,7 @@ import { ADDPIECE } from './add-piece.ts';
 import { TAKE, UNTAKE } from './blocking/take.ts';
 import { type Call, CommandError, checkMembers, type Step, seedAt, tooLong, withExpiry } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
-import { entryAt, toStore } from './hash-expiry.ts';
+import { applyCommand, entryAt, toStore } from './hash-expiry.ts';
 import { Encoded, encodeReply, Failure, LongReply, type Reply, type RespVersion } from './reply.ts';
 import { LUA_COMMANDS } from './scripts/lua-command.ts';
 import { ValueEncoder } from './value-encoder.ts';
@@ -92,17 +92,26 @@ class RedisUpdate implements Update {
       // One of the steps makes it too large, and only that one must fail.
       [replies, after, isChanged] =
         this.steps.length > CHECKED_MAX
-          ? [this.readsAlone(entry, call, change.bytesMax), entry, false]
+          ? [this.readsAlone(entry, call, tooLong(change.bytesMax)), entry, false]
           : applySteps(this.steps, entry, call, encoder);
       change = isChanged ? encoder.changeTo(after) : undefined;
     }
     invariant(change?.kind !== 'too-large', 'each step was checked');
-    let bytes = 0;
-    const texts = replies.map((reply) => {
-      const isTooLong = reply instanceof LongReply && bytes + reply.bytes > REPLY_BYTES_MAX;
-      const text = encodeReply(isTooLong ? TOO_LONG : reply, this.version);
-      bytes += text.length;
-      return bytes > REPLY_BYTES_MAX ? encodeReply(TOO_LONG, this.version) : text;
+    const written = replies.map((reply, at) =>
+      this.steps[at]?.command.isWrite ? encodeWithin(reply, REPLY_BYTES_MAX, this.version) : '',
+    );
+    let leftBytes = REPLY_BYTES_MAX - written.reduce((bytes, text) => bytes + (text?.length ?? Infinity), 0);
+    // The items of a pop are only in its reply.
+    if (leftBytes < 0) {
+      const problem = `ERR the reply would have more than ${REPLY_BYTES_MAX} bytes`;
+      [replies, after, change, leftBytes] = [this.readsAlone(entry, call, problem), entry, undefined, REPLY_BYTES_MAX];
+      written.fill('');
+    }
+    const texts = replies.map((reply, at) => {
+      if (written[at]) return written[at];
+      const text = encodeWithin(reply, leftBytes, this.version) ?? encodeReply(TOO_LONG, this.version);
+      leftBytes -= text.length;
+      return text;
     });
     const expiresMs = after && toStore(after).expiresMs;
     const lifeMs = expiresMs === NEVER ? UNLIMITED : expiresMs;
@@ -110,19 +119,32 @@ class RedisUpdate implements Update {
     return { change, pages, lifeMs, reply: encodeReplies(texts), summary: summaryOf(texts) };
   }
 
-  private readsAlone(entry: Entry | undefined, call: CallEnv, bytesMax: number): readonly Reply[] {
-    const rejected = new Failure(`${tooLong(bytesMax)}${REJECTED_TOGETHER}`);
+  private readsAlone(entry: Entry | undefined, call: CallEnv, problem: string): readonly Reply[] {
+    const rejected = new Failure(`${problem}${REJECTED_TOGETHER}`);
     return this.steps.map((step) =>
       step.command.isWrite ? rejected : (applySteps([step], entry, call)[0][0] ?? null),
     );
   }
 }
 
-/** Whether all writes were rejected because the value would be too large, although some of them may fit alone. */
+/** Undefined if it is too long. */
+function encodeWithin(reply: Reply, bytesMax: number, version: RespVersion): string | undefined {
+  if (reply instanceof LongReply && reply.bytes > 3 * bytesMax) return undefined;
+  try {
+    const text = encodeReply(reply, version);
+    return text.length > bytesMax ? undefined : text;
+  } catch (error) {
+    // Longer than any string.
+    if (error instanceof RangeError) return undefined;
+    throw error;
+  }
+}
+
+/** Whether all writes were rejected because the value or their replies would be too large, although some of them may fit alone. */
 export function areRejectedTogether(steps: readonly Step[], replies: readonly Reply[]): boolean {
   const isRejected = (reply: Reply | undefined): boolean =>
     reply instanceof Encoded && reply.text.startsWith('-') && reply.text.endsWith(`${REJECTED_TOGETHER}\r\n`);
-  return steps.length > CHECKED_MAX && steps.every(({ command }, at) => !command.isWrite || isRejected(replies[at]));
+  return replies.some(isRejected) && steps.every(({ command }, at) => !command.isWrite || isRejected(replies[at]));
 }
 
 /** Returns undefined for a hash whose fields have all expired. Errors: MissingPages. */
@@ -149,7 +171,7 @@ export function applySteps(
     const seed = seedAt(env.seed, index);
     try {
       const call = { args, nowMs, seed, bytesMax, defaultExpiresMs };
-      const [reply, after, isTouched = after !== entry] = command.apply(entry, call);
+      const [reply, after, isTouched = after !== entry] = applyCommand(command, entry, call);
       checkMembers(entry, after, call);
       const change = after === entry ? undefined : encoder?.changeTo(withExpiry(after, defaultExpiresMs));
       if (change?.kind === 'too-large') throw new CommandError(tooLong(change.bytesMax));

@@ -109,6 +109,9 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
   /** The latest one, for reports. */
   private phase: Phase | undefined;
   private prepareCount = 0;
+  private ballotSinceMs: number;
+  /** Under the current ballot. */
+  private hasStoredPages = false;
   private isDriven = true;
   private lazyPages: PageReader | undefined;
 
@@ -120,6 +123,7 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
   ) {
     const [{ task }] = requests as readonly [QueuedRequest];
     this.key = task;
+    this.ballotSinceMs = deps.clock.monotonicMs();
     this.view = requireView(deps);
     this.proposer = new Proposer(
       deps.self,
@@ -224,7 +228,9 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     const { accepted } = this.deps.acceptors.read(this.address).reply;
     const needsVersion = hasExpired(accepted, nowMs) || proposer.needsVersionAfter(accepted, nowMs);
     if (!needsVersion) return this.tryFastRead(false);
-    return accepted !== undefined && this.isOwnProposal(accepted)
+    // The ballot after its own version may be as old as that version.
+    const needsPrepare = this.requests.some(({ task }) => task.needsBallot === true);
+    return accepted !== undefined && !needsPrepare && this.isOwnProposal(accepted)
       ? this.proposeWithoutPrepare(accepted)
       : this.prepare(NO_BALLOT);
   }
@@ -266,6 +272,8 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     this.view = requireView(this.deps);
     const { address } = this;
     this.prepareCount++;
+    this.ballotSinceMs = this.deps.clock.monotonicMs();
+    this.hasStoredPages = false;
     const ballot: Ballot = { timestamp: hlc.next(after.timestamp), actor: this.actor };
     const { reply, sequence } = acceptors.prepare(address, ballot);
     if (isNack(reply)) return this.prepare(reply);
@@ -318,7 +326,8 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     const accepted = this.acceptLocally(ballot, voters.electorate);
     if (accepted instanceof UnstoredPages) return this.storePages(accepted, ballot, voters);
     const [{ reply: version, sequence }, full] = accepted;
-    if (isNack(version)) return this.prepareCount === 0 ? this.prepare(version) : this.backOff(version);
+    if (isNack(version))
+      return this.prepareCount === 0 && !this.hasStoredPages ? this.prepare(version) : this.backOff(version);
     const asked =
       full.length === 0 ? voters : { ...voters, others: voters.others.filter((one) => !full.includes(one)) };
     this.phase = new Phase({ kind: 'accept', address, version, own: { reply: undefined, sequence } }, asked);
@@ -331,6 +340,7 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
   }
 
   private storePages({ pages, isGrowth }: UnstoredPages, birth: Ballot, voters: Voters): Effects {
+    this.hasStoredPages = true;
     return this.withPages(
       () => storePages(this.deps, this.address, voters.electorate, { pages, birth, isGrowth }),
       () => {
@@ -390,7 +400,10 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
 
   private backOff(after: Ballot): Effects {
     this.state = { kind: 'backing-off', after };
-    const ms = Math.min(BACKOFF_MS_MAX, BACKOFF_MS * 2 ** this.prepareCount) * this.deps.random.next();
+    // The rival may need as long for its pages as this proposer did, and must not be preempted meanwhile.
+    const lostMs = this.hasStoredPages ? this.deps.clock.monotonicMs() - this.ballotSinceMs : 0;
+    const jitterMs = Math.max(lostMs, Math.min(BACKOFF_MS_MAX, BACKOFF_MS * 2 ** this.prepareCount));
+    const ms = lostMs + jitterMs * this.deps.random.next();
     return [{ kind: 'wait', ms }];
   }
 

@@ -67,10 +67,12 @@ export class PromiseResolver {
     const bucket = bucketOf(key);
     const view = this.deps.currentView();
     if (view === undefined || consistencyOf(view.state, bucket) !== 'linearizable') return;
-    readLinearizable(this.deps, { bucket, key: keyOf(key), timeoutMs: READ_MS, r: 'all' }).catch((error: unknown) => {
-      // The next poll retries it.
-      if (!(error instanceof StoreError)) throw error;
-    });
+    readLinearizable(this.deps, { bucket, key: keyOf(key), timeoutMs: READ_MS, r: 'all', paged: true }).catch(
+      (error: unknown) => {
+        // The next poll retries it.
+        if (!(error instanceof StoreError)) throw error;
+      },
+    );
   }
 }
 

@@ -160,7 +160,7 @@ function coordinate(
       machine,
       channels: (message) => (message.kind === 'attempt' ? attempts : acceptorCalls.channelOf(message)),
       timeoutMs: request.timeoutMs,
-      batchSize,
+      batchSize: Math.max(batchSize, weightOf(write)),
       request,
       done({ outcome, overtaken }) {
         for (const owner of overtaken) deps.detector.ranking.overtaken(owner, deps.clock.monotonicMs());
@@ -169,6 +169,14 @@ function coordinate(
       failed: reject,
     }),
   );
+}
+
+/** An update takes about as long for this much input as a batch for one write. */
+const UPDATE_BYTES_PER_WRITE = 256;
+
+/** A large update is hedged as late as a batch of that many writes: two proposers would both do all of its work. */
+function weightOf(write: LinearizableWrite | undefined): number {
+  return write?.change.kind === 'update' ? Math.floor(write.change.input.length / UPDATE_BYTES_PER_WRITE) : 0;
 }
 
 /** Undefined unless this node can vote on the key. */

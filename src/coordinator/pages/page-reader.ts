@@ -1,6 +1,6 @@
 import { ByteWriter, tryDecode } from '../../core/bytes.ts';
 import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
-import { MissingPages, type Page, type PageSource } from '../../core/pages/page.ts';
+import { MissingPages, mapWithPages, type Page, type PageSource } from '../../core/pages/page.ts';
 import { type PageReference, referencesOfHead, referencesOfPage } from '../../core/pages/page-format.ts';
 import { StoreError } from '../../errors.ts';
 import { endsWithin, sleep } from '../../ports.ts';
@@ -81,17 +81,22 @@ export class PageReader implements PageSource {
     const waiting = referencesOfHead(head).filter(isWanted);
     while (waiting.length > 0) {
       const names = waiting.splice(-WALK_PAGES).map(({ name }) => name);
-      const missing = names.filter((name) => !this.has(name));
-      if (missing.length > 0) await this.fetch(missing);
-      const pages = await this.run(() => names.map((name) => ({ name, bytes: this.read(name) })));
+      const pages = await this.run(() => mapWithPages(names, (name) => ({ name, bytes: this.read(name) })));
       for (const page of pages) waiting.push(...referencesOfPage(page).filter(isWanted));
       yield pages;
       await sleep(this.deps.clock, 0);
     }
   }
 
-  /** Fetches at least one of the pages. Errors: quorum-impossible, value-too-large. */
+  /** Errors: quorum-impossible, value-too-large. */
   async fetch(names: readonly string[]): Promise<void> {
+    const isMissing = (name: string): boolean => !this.fetched.has(name) && !this.pin(name);
+    for (let missing = names.filter(isMissing); missing.length > 0; missing = missing.filter(isMissing))
+      await this.fetchSome(missing);
+  }
+
+  /** A reply has a limited size. */
+  private async fetchSome(names: readonly string[]): Promise<void> {
     const { clock, hedge } = this.deps;
     if (this.fetchedBytes > FETCHED_BYTES_MAX) {
       const detail = `the command needs more than ${FETCHED_BYTES_MAX} bytes from other nodes: send it to an owner of the key`;
@@ -107,14 +112,15 @@ export class PageReader implements PageSource {
       if (isDone()) return;
     }
     while (asked.size > 0 && !isDone()) await Promise.race(asked);
-    if (isDone() || names.some((name) => this.has(name))) return;
+    if (isDone() || names.some((name) => this.pin(name))) return;
     const detail = 'no owner that can be reached has a part of the collection, which may have changed meanwhile';
     throw new StoreError('quorum-impossible', detail, { outcome: 'not_applied', retryable: true });
   }
 
-  private has(name: string): boolean {
+  /** Keeps a page that has arrived otherwise, since the cache may drop it. False if this node lacks it. */
+  private pin(name: string): boolean {
     try {
-      this.read(name);
+      this.fetched.set(name, this.read(name));
       return true;
     } catch (error) {
       if (error instanceof MissingPages) return false;

@@ -3,7 +3,9 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../../test/support/in-process-cluster.ts';
 import { itemAt, itemsUpTo, LargeList } from '../../../test/support/large-lists.ts';
 import { redisUpdate } from '../../../test/support/redis-updates.ts';
-import { put } from '../../../test/support/requests.ts';
+import { errorOf, put } from '../../../test/support/requests.ts';
+import { List } from '../../core/collections/list.ts';
+import { pagedValue } from '../../core/collections/stored-value.ts';
 
 /** The sweeper's grace period, and a tick before and after it. */
 const SWEEP_MS = 8000;
@@ -63,5 +65,20 @@ describe('the sweeper of a single node', () => {
     expect(await list.items('n1')).toEqual(itemsUpTo(20));
     await list.send('n1', ['DEL']);
     await untilNoPages();
+  });
+
+  it('deletes the pages that were staged for a put that failed, on a key that stays idle', async () => {
+    await list.send('n1', ['RPUSH', 'small']);
+    const { pages, ...head } = pagedValue({ type: 'list', items: List.of([itemAt(0)]) }, 'unused', () => 'only');
+    const staged = { batches: [pages], bytes: 2000 };
+    const change = { kind: 'put', ...head, meta: [] } as const;
+    const request = put(list.key, '', { bucket: list.bucket, change, staged, condition: { kind: 'absent' } });
+    expect((await errorOf(cluster.settle(cluster.node('n1').api.keys.write(request)))).code).toBe(
+      'precondition-failed',
+    );
+    await cluster.pass(SWEEP_MS);
+    expect(list.pagesAt('n1')).toHaveLength(1);
+    await untilNoPages();
+    expect(await list.items('n1')).toEqual(['small']);
   });
 });

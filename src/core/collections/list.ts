@@ -8,7 +8,8 @@ const FIRST_LABELS = Array.from({ length: SMALL_MEMBERS_MAX }, (_, index) => num
 
 /** Up to this many items are removed one by one, which mostly rewrites no page. */
 const REMOVED_SINGLY_MAX = 128;
-const BATCH_MAX = 4096;
+/** A search reads ever more at once, up to about this much: a page fault makes it start over. */
+const BATCH_BYTES = 8 * 1024 * 1024;
 
 /**
  * An immutable list of byte strings. It is a tree whose keys are ascending numbers, the *labels* of the items. So a
@@ -46,7 +47,8 @@ export class List {
   *positionsOf(item: string, end: ListEnd, within = this.size): Generator<number, void> {
     const { size } = this;
     const limit = Math.min(within, size);
-    for (let done = 0, batch = 16; done < limit; done += batch, batch = Math.min(2 * batch, BATCH_MAX)) {
+    const batchMax = Math.ceil((BATCH_BYTES * size) / (this.tree.bytes + 64 * size));
+    for (let done = 0, batch = 16; done < limit; done += batch, batch = Math.min(2 * batch, batchMax)) {
       const upTo = Math.min(limit, done + batch);
       const items = end === 'first' ? this.slice(done, upTo) : this.slice(size - upTo, size - done).reverse();
       for (let at = items.indexOf(item); at >= 0; at = items.indexOf(item, at + 1))

@@ -31,7 +31,7 @@ export const NO_PAGES: PageSource = {
   },
 };
 
-const MISSING_MAX = 256;
+const MISSING_MAX = 1024;
 
 /** Like `map`, but goes on after a page fault, so that one fetch serves many items. Errors: {@link MissingPages}. */
 export function mapWithPages<T, R>(items: readonly T[], compute: (item: T, index: number) => R): R[] {

@@ -2,7 +2,7 @@
 import { Dictionary, type Named } from '../../core/collections/dictionary.ts';
 import type { Entry, Hash } from '../../core/collections/value.ts';
 import { mapWithPages } from '../../core/pages/page.ts';
-import { hashOf } from '../hash-expiry.ts';
+import { expiredIn, hashOf, isExpiredIn, liveCountOf } from '../hash-expiry.ts';
 import { Failure, OK, Pairs, type Reply, Rows } from '../reply.ts';
 import { rangeReply, sample, scanReply } from './collections.ts';
 import {
@@ -22,7 +22,11 @@ import {
   write,
 } from './command.ts';
 
-export const fieldsOf = (entry: Entry | undefined): Dictionary => asType(entry, 'hash')?.fields ?? Dictionary.EMPTY;
+const NO_FIELDS: Hash = { type: 'hash', fields: Dictionary.EMPTY };
+
+const hashIn = (entry: Entry | undefined): Hash => asType(entry, 'hash') ?? NO_FIELDS;
+
+export const fieldsOf = (entry: Entry | undefined): Dictionary => hashIn(entry).fields;
 
 export const expiriesOf = (entry: Entry | undefined): Hash['expiries'] => asType(entry, 'hash')?.expiries;
 
@@ -41,9 +45,10 @@ export const pairsIn = (args: readonly string[]): readonly Named<string>[] =>
   Array.from({ length: args.length / 2 }, (_, at) => [args[2 * at] ?? '', args[2 * at + 1] ?? '']);
 
 function readAll(show: (fields: readonly Named<string>[]) => Reply): KeyCommand {
-  return read(0, 0, (before) => {
-    const fields = fieldsOf(before);
-    return rangeReply(fields, fields.size, (from, to) => show(fields.slice(from, to)));
+  return read(0, 0, (before, { nowMs }) => {
+    const hash = hashIn(before);
+    const isLive = ([field]: Named<string>): boolean => !isExpiredIn(hash, field, nowMs);
+    return rangeReply(hash.fields, hash.fields.size, (from, to) => show(hash.fields.slice(from, to).filter(isLive)));
   });
 }
 
@@ -56,11 +61,14 @@ export const HASH_COMMANDS: KeyCommands = {
   HGETALL: readAll((fields) => new Pairs(fields.flat())),
   HKEYS: readAll((fields) => fields.map(([field]) => field)),
   HVALS: readAll((fields) => fields.map(([, value]) => value)),
-  HLEN: read(0, 0, (before) => fieldsOf(before).size),
+  HLEN: read(0, 0, (before, { nowMs }) => liveCountOf(hashIn(before), nowMs)),
   HEXISTS: read(1, 1, (before, { args: [field = ''] }) => (fieldsOf(before).has(field) ? 1 : 0)),
   HSTRLEN: read(1, 1, (before, { args: [field = ''] }) => fieldsOf(before).get(field)?.length ?? 0),
   HSCAN: read(1, ANY_NUMBER, (before, call) =>
-    scanReply(fieldsOf(before), call, (field, value, isBare) => (isBare ? [field] : [field, value])),
+    scanReply(fieldsOf(before), call, (field, value, isBare) => {
+      if (isExpiredIn(hashIn(before), field, call.nowMs)) return [];
+      return isBare ? [field] : [field, value];
+    }),
   ),
   HRANDFIELD: read(0, 2, randomFields),
   HSET: put(2, ANY_NUMBER, (before, call) => set(before, call, 'hset')),
@@ -101,9 +109,10 @@ function set(before: Entry | undefined, call: Call, command: string): ReturnType
   return [fields.size - current.size, withFields(before, fields, expiries)];
 }
 
-function randomFields(before: Entry | undefined, { args: [count, option], seed }: Call): Reply {
+function randomFields(before: Entry | undefined, { args: [count, option], seed, nowMs }: Call): Reply {
   if (option !== undefined && option.toUpperCase() !== 'WITHVALUES') return new Failure('ERR syntax error');
-  const found = sample(fieldsOf(before), count, seed);
+  const hash = hashIn(before);
+  const found = sample(hash.fields.without(expiredIn(hash, nowMs, hash.fields.size)), count, seed);
   if (count === undefined) return found[0]?.[0] ?? null;
   return option === undefined ? found.map(([field]) => field) : new Rows(found);
 }

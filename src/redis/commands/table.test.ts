@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { TestKey } from '../../../test/support/redis-key.ts';
 import { runs } from '../../../test/support/times.ts';
-import { plainValue } from '../../core/collections/json-form.ts';
+import { plainValue, valueInPlain } from '../../core/collections/json-form.ts';
 import { COMMANDS_ON_KEYS } from './table.ts';
 
 const SEEDS = [
@@ -62,7 +62,8 @@ it('what can be repeated leaves the same the second time', () => {
         const key = new TestKey();
         key.run(seed);
         key.apply(name, args);
-        const stored = () => key.entry && { ...key.entry, value: plainValue(key.entry.value) };
+        const stored = () =>
+          key.entry && { ...key.entry, value: plainValue(valueInPlain(plainValue(key.entry.value))) };
         const entry = stored();
         key.apply(name, args);
         expect(stored()).toEqual(entry);

@@ -8,7 +8,7 @@ import { asType, CommandError, floatIn, numberIn, Options, SYNTAX, wrongArity } 
 import { inRange } from '../commands/score-ranges.ts';
 import { sort } from '../commands/sort.ts';
 import { rankedReply, scoresOf as sortedSetOf } from '../commands/sorted-sets.ts';
-import type { Reply } from '../reply.ts';
+import { Members, type Reply } from '../reply.ts';
 import { withEntries } from '../stored-reads.ts';
 import { sameValue } from '../watched-key.ts';
 import type { Procedure, ProcedureOf } from './procedure.ts';
@@ -45,6 +45,22 @@ export const COMBINATIONS: Readonly<Record<string, ProcedureOf>> = {
     return storing(target, sources, (entries) => ({ type: 'string', text: bitsOf(entries, word) }));
   },
 };
+
+/**
+ * These read only what they need of large sets. In transactions and scripts, and for a union, `key-plan.ts` reads each
+ * set in full.
+ */
+export const SET_QUERIES: Readonly<Record<string, ProcedureOf>> = {
+  SINTER: returnSet('INTER'),
+  SDIFF: returnSet('DIFF'),
+};
+
+function returnSet(operation: Operation): ProcedureOf {
+  return (keys) =>
+    keys.length < 2
+      ? undefined
+      : returning(keys, (entries) => new Members([...combined(operation, entries.map(setOf)).keys()]));
+}
 
 function returning(sources: readonly string[], replyOf: (entries: readonly (Entry | undefined)[]) => Reply): Procedure {
   return { reads: sources, writes: [], run: async (keys) => withEntries(await keys.readAll(sources), 0, replyOf) };

@@ -52,6 +52,10 @@ type Moved = { readonly source: Content | undefined; readonly target: Content } 
 /** `replaced`: what the destination had before this move. `current`: what it has now. */
 type Next = (contents: Contents, source: Found, replaced: Found, current: Found) => Moved | Promise<Moved>;
 
+/** How often a paged value is copied while other clients change it. */
+const COPIES_MAX = 3;
+const OVERTAKEN = new Failure('TRYAGAIN other clients kept changing a large collection while it was copied');
+
 const ifUnchanged = (found: Found): Condition => sameValue(found?.dot);
 
 /**
@@ -61,17 +65,28 @@ const ifUnchanged = (found: Found): Condition => sameValue(found?.dot);
 async function move(keys: KeyAccess, [from, to]: KeyPair, done: Reply, next: Next): Promise<Reply> {
   let copied: Dot | undefined;
   let replaced: Found;
-  for (;;) {
-    const [source, current] = await keys.readAll([from, to]);
-    const isOwn = copied !== undefined && current !== undefined && sameDot(current.dot, copied);
-    if (!isOwn) replaced = current;
-    const moved = await next(keys.contents, source, replaced, current);
-    if ('reply' in moved) {
-      if (isOwn) await keys.write(to, replaced && keys.contents.copyOf(replaced), ifUnchanged(current));
-      return moved.reply;
+  let release: (() => void) | undefined;
+  let copies = 0;
+  try {
+    for (;;) {
+      const [source, current] = await keys.readAll([from, to]);
+      const isOwn = copied !== undefined && current !== undefined && sameDot(current.dot, copied);
+      if (!isOwn) {
+        release?.();
+        [replaced, release] = [current, current?.pages?.hold()];
+      }
+      const moved = copies < COPIES_MAX ? await next(keys.contents, source, replaced, current) : { reply: OVERTAKEN };
+      if ('reply' in moved) {
+        if (isOwn) await keys.write(to, replaced && keys.contents.copyOf(replaced), ifUnchanged(current));
+        return moved.reply;
+      }
+      if (moved.source === undefined && moved.target.staged !== undefined) copies++;
+      copied = (await keys.write(to, moved.target, ifUnchanged(current)))?.written?.dot;
+      if (copied !== undefined && (await keys.write(from, moved.source, ifUnchanged(source))) !== undefined)
+        return done;
     }
-    copied = (await keys.write(to, moved.target, ifUnchanged(current)))?.written?.dot;
-    if (copied !== undefined && (await keys.write(from, moved.source, ifUnchanged(source))) !== undefined) return done;
+  } finally {
+    release?.();
   }
 }
 

@@ -55,6 +55,7 @@ export class KeyAccess {
   private hasWritten = false;
   /** The deadline on the monotonic clock, which is set at the first access. */
   private endMs: number | undefined;
+  private readonly extended = new Set<string>();
   /** The size of the largest value that was read of each key. */
   private readonly largest = new Map<string, number>();
 
@@ -116,9 +117,7 @@ export class KeyAccess {
     try {
       const startedMs = service.options.clock.monotonicMs();
       const result = await service.api.keys.write({ bucket, key, change, ...common });
-      // A large value takes as long as its size requires.
-      if (staged !== undefined && this.endMs !== undefined)
-        this.endMs += service.options.clock.monotonicMs() - startedMs;
+      if (staged !== undefined) this.extendOnce(name, startedMs);
       this.hasWritten = true;
       written(result.quorum.owners);
       return result;
@@ -132,6 +131,13 @@ export class KeyAccess {
   private async largestOf(name: string): Promise<number> {
     if (!this.largest.has(name)) await this.read(name);
     return this.largest.get(name) ?? 0;
+  }
+
+  /** A large value takes as long as its size requires. Retries do not: each would write it again. */
+  private extendOnce(name: string, startedMs: number): void {
+    if (this.endMs === undefined || this.extended.has(name)) return;
+    this.extended.add(name);
+    this.endMs += this.deps.service.options.clock.monotonicMs() - startedMs;
   }
 
   private targetOf(name: string): Target {

@@ -13,6 +13,7 @@ import {
   withExpiry,
   wrongArity,
 } from '../commands/command.ts';
+import { applyCommand } from '../hash-expiry.ts';
 import { type KeyStep, planOf } from '../key-plan.ts';
 import { Failure, LongReply, Members, Pairs, type Reply, Rows, Status } from '../reply.ts';
 import { timeReply } from '../time-reply.ts';
@@ -236,7 +237,7 @@ class ScriptHost implements LuaHost {
     this.machine.charge(stepsOfValue(name, this.entry));
     const { nowMs, bytesMax } = this.env;
     const call = { args, nowMs, seed: this.random(), bytesMax };
-    const [reply, after, isChanged = after !== this.entry] = command.apply(this.entry, call);
+    const [reply, after, isChanged = after !== this.entry] = applyCommand(command, this.entry, call);
     checkMembers(this.entry, after, call);
     if (after !== undefined && name !== 'LTRIM')
       this.machine.charge(STEPS_PER_REPLY_ITEM * Math.abs(membersIn(after) - membersIn(this.entry)));
