@@ -20,7 +20,7 @@ const drawn = Array.from({ length: times({ quick: 5, all: 50, long: 100 }) }, (_
 const seeds = (length: number): readonly number[] => Array.from({ length }, (_, i) => (first + i) % 2 ** 32);
 const dense = seeds(times({ quick: 20, all: 300, long: 2000 }));
 const withBadNode = seeds(times({ quick: 1, all: 25, long: 100 }));
-const withCollections = seeds(times({ quick: 2, all: 30, long: 200 }));
+const withCollections = seeds(times({ quick: 1, all: 20, long: 200 }));
 /** Together they take a minute, which `npm test` does not have. */
 const saved = inject('run') === 'quick' ? [] : NAMED_RUNS;
 

@@ -1,7 +1,10 @@
 import { formatDot } from '../../src/core/causality/dot.ts';
+import { hasDot } from '../../src/core/causality/dot-set.ts';
 import { bucketOf, type ObjectKey } from '../../src/core/ids.ts';
 import { DELETE } from '../../src/core/key-change.ts';
-import { isPageKey } from '../../src/core/pages/page.ts';
+import { pagedHeadIn } from '../../src/core/kinds/version.ts';
+import { isPageKey, pageKeyOf } from '../../src/core/pages/page.ts';
+import { referencesOfHead } from '../../src/core/pages/page-format.ts';
 import { StoreError } from '../../src/errors.ts';
 import { encodeReply } from '../../src/redis/reply.ts';
 import { decodeReplies, repliesFromSummary } from '../../src/redis/update.ts';
@@ -93,6 +96,8 @@ export class LargeCollections {
   readonly events: WriteEvent[] = [];
   readonly writes: CollectionWrite[] = [];
   readonly reads: CollectionRead[] = [];
+  /** Those that no head has had as a root yet. */
+  private readonly newPages = new Map<ObjectKey, WriteEvent>();
   private moment = 0;
   private nextFinalId = FIRST_FINAL_ID;
   private hasBucket = false;
@@ -128,8 +133,37 @@ export class LargeCollections {
 
   minted(event: Minted): void {
     const { world, tally } = this.simulation;
-    this.events.push({ ...event, atMs: world.nowMs, name: formatDot(event.dot), operation: undefined });
-    if (isPageKey(event.key)) tally.note(event.version === undefined ? 'a page was deleted' : 'a page was stored');
+    const { key, version } = event;
+    const timed = { ...event, atMs: world.nowMs, name: formatDot(event.dot), operation: undefined };
+    this.events.push(timed);
+    if (isPageKey(key)) tally.note(version === undefined ? 'a page was deleted' : 'a page was stored');
+    if (version === undefined) return;
+    if (isPageKey(key)) this.newPages.set(key, timed);
+    else this.checkNewRoots(key, version);
+  }
+
+  /** Rule L13. The fault injector spares the last copy of a page, so no read would show that it had too few. */
+  private checkNewRoots(key: ObjectKey, version: Uint8Array): void {
+    const { machines, plan } = this.simulation;
+    const head = pagedHeadIn(version);
+    if (head === undefined || plan.faults.some(({ kind }) => kind === 'move' || kind === 'fewer')) return;
+    for (const { name } of referencesOfHead(head)) {
+      const page = this.newPages.get(pageKeyOf(key, name));
+      if (page === undefined) continue;
+      this.newPages.delete(page.key);
+      const holders = machines.filter(
+        ({ store, lostMs, isDisplaced }) =>
+          store === undefined ||
+          isDisplaced ||
+          lostMs >= page.atMs ||
+          hasDot(store.causalClock(page.partition), page.dot),
+      );
+      if (holders.length <= plan.shape.n / 2)
+        this.simulation.violated(
+          'pages',
+          `a head refers to page ${name}, which only ${holders.map(({ id }) => id)} has`,
+        );
+    }
   }
 
   /** Reads each collection at every member. Returns the first failure. */

@@ -41,7 +41,7 @@ export class Rotting {
     const { partition, key, entry } = chosen;
     this.rotten.push({ machine, partition, key, record: machine.disk.rot(entry) });
     this.simulation.say(machine.id, `its object of ${key} is damaged`);
-    this.simulation.tally.note('a stored object was damaged');
+    this.simulation.tally.note(isPageKey(key) ? 'a stored page was damaged' : 'a stored object was damaged');
     return true;
   }
 

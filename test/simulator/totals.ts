@@ -194,7 +194,7 @@ const REQUIRED_BAD_NODE_STATES: readonly string[] = [
 const REQUIRED_COLLECTION_STATES: readonly string[] = [
   'a collection had three levels of pages',
   'a page was deleted',
-  'a stored object was damaged',
+  'a stored page was damaged',
   'crash: power cut',
   'a folder was emptied',
   'a move began',
