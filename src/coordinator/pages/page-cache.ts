@@ -1,35 +1,37 @@
-/** Decoded, these take about five times as much memory. */
+/** Decoded, these take up to five times as much memory. */
 const BYTES_MAX = 8 * 1024 * 1024;
+const ENTRY_BYTES = 256;
 
-/** An LRU cache of pages. They never change, and their names are never reused, so no entry can be stale. */
+/** A cache of pages. They never change, and their names are never reused, so no entry can be stale. */
 export class PageCache {
-  /** The most recently used one is the last. */
-  private readonly pages = new Map<string, Uint8Array>();
+  private readonly pages = new Map<string, { readonly bytes: Uint8Array; wasUsed: boolean }>();
   private bytes = 0;
 
   get(name: string): Uint8Array | undefined {
     const page = this.pages.get(name);
-    if (page !== undefined && this.pages.delete(name)) this.pages.set(name, page);
-    return page;
+    if (page !== undefined) page.wasUsed = true;
+    return page?.bytes;
   }
 
-  /** Returns the cached bytes, which keep no larger buffer in memory. */
-  add(name: string, bytes: Uint8Array): Uint8Array {
-    const known = this.pages.get(name);
+  /** Returns the cached bytes, which keep no much larger buffer in memory. */
+  add(name: string, page: Uint8Array): Uint8Array {
+    const known = this.get(name);
     if (known !== undefined) return known;
-    const page = bytes.buffer.byteLength > 2 * bytes.length ? new Uint8Array(bytes) : bytes;
-    this.pages.set(name, page);
-    this.bytes += page.length;
+    const bytes = page.buffer.byteLength > 2 * page.length ? new Uint8Array(page) : page;
+    this.pages.set(name, { bytes, wasUsed: false });
+    this.bytes += ENTRY_BYTES + bytes.length;
     if (this.bytes > BYTES_MAX) this.evict();
-    return page;
+    return bytes;
   }
 
-  /** Evicts many at once: an iteration is slow to find the first entry after many deletes. */
+  /** Second-chance eviction, which costs less per read than LRU order. */
   private evict(): void {
-    for (const [name, { length }] of this.pages) {
+    for (const [name, page] of this.pages) {
       if (this.bytes <= (7 / 8) * BYTES_MAX) return;
       this.pages.delete(name);
-      this.bytes -= length;
+      if (page.wasUsed) this.pages.set(name, page);
+      else this.bytes -= ENTRY_BYTES + page.bytes.length;
+      page.wasUsed = false;
     }
   }
 }

@@ -9,9 +9,10 @@
  * Numbers are varints. A string is its length plus 1, and its bytes. An absent string or number is 0.
  */
 import { bufferOf, DecodeError } from '../bytes.ts';
+import { ByteStringReader, ByteStringWriter } from './byte-strings.ts';
 import type { Page, PageSource } from './page.ts';
 import { Tree } from './tree.ts';
-import { type Edit, isLeaf, NO_EDITS, type Subtree, type TreeNode } from './tree-node.ts';
+import { type Edit, isLeaf, type Leaf, NO_EDITS, type Subtree, type TreeNode } from './tree-node.ts';
 
 /** The content type of a head begins with this. No client can send it. */
 export const PAGED_TYPE = '\0paged/';
@@ -38,6 +39,9 @@ const BRANCH = 1;
 
 const pageName = (generation: string, id: string): string => `${generation}.${id}`;
 
+/** Each update of a round continues with the head that the last one has encoded. */
+const ROOTS = new WeakMap<Uint8Array, readonly Subtree[]>();
+
 /** Returns the head's bytes, and a page for each node that is not stored yet. */
 export function encodeHead(head: Head, newId: () => string): { readonly value: Uint8Array; readonly pages: Page[] } {
   const pages: Page[] = [];
@@ -50,30 +54,37 @@ export function encodeHead(head: Head, newId: () => string): { readonly value: U
     return { ...subtree, node: id, pages: 1 + (isLeaf(encoded) ? 0 : pagesIn(encoded.children)) };
   };
   const roots = head.trees.map(({ root }) => stored(root));
-  const out = new Writer().number(head.contentBytes).number(pagesIn(roots)).text(head.generation).text(head.note);
+  const out = new ByteStringWriter()
+    .number(head.contentBytes)
+    .number(pagesIn(roots))
+    .text(head.generation)
+    .text(head.note);
   out.number(roots.length);
   for (const root of roots) writeSubtree(out, root);
-  return { value: out.finish(), pages };
+  const value = out.finish();
+  ROOTS.set(value, roots);
+  return { value, pages };
 }
 
 const pagesIn = (subtrees: readonly Subtree[]): number => subtrees.reduce((sum, { pages }) => sum + pages, 0);
 
 /** Errors: DecodeError. */
 export function decodeHead(value: Uint8Array, source: PageSource): Head {
-  const reader = new Reader(value);
+  const reader = new ByteStringReader(textOf(value));
   const { contentBytes, generation } = readSummary(reader);
   const note = reader.text();
   const load = (id: string): TreeNode => nodeIn(source.read(pageName(generation, id)));
-  return { contentBytes, generation, note, trees: reader.list(() => new Tree(readSubtree(reader), load)) };
+  const roots = ROOTS.get(value) ?? reader.list(() => readSubtree(reader));
+  return { contentBytes, generation, note, trees: roots.map((root) => new Tree(root, load)) };
 }
 
 const SUMMARY_BYTES_MAX = 64;
 
 /** Errors: DecodeError. */
 export const summaryOfHead = (value: Uint8Array): HeadSummary =>
-  readSummary(new Reader(value.subarray(0, SUMMARY_BYTES_MAX)));
+  readSummary(new ByteStringReader(textOf(value.subarray(0, SUMMARY_BYTES_MAX))));
 
-const readSummary = (reader: Reader): HeadSummary => ({
+const readSummary = (reader: ByteStringReader): HeadSummary => ({
   contentBytes: reader.number(),
   pages: reader.number(),
   generation: reader.text(),
@@ -91,7 +102,7 @@ export interface PageReference {
 
 /** The roots of a head. Errors: DecodeError. */
 export function referencesOfHead(value: Uint8Array): readonly PageReference[] {
-  const reader = new Reader(value);
+  const reader = new ByteStringReader(textOf(value));
   const { generation } = readSummary(reader);
   reader.text();
   return reader.list(() => referenceTo(readSubtree(reader), generation));
@@ -123,7 +134,7 @@ function nodeIn(bytes: Uint8Array): TreeNode {
 }
 
 function encodeNode(node: TreeNode): Uint8Array {
-  const out = new Writer();
+  const out = new ByteStringWriter();
   if (isLeaf(node)) {
     out.number(LEAF).number(node.keys.length);
     for (const [index, key] of node.keys.entries()) out.text(key).text(node.values[index]);
@@ -135,20 +146,57 @@ function encodeNode(node: TreeNode): Uint8Array {
 }
 
 function decodeNode(bytes: Uint8Array): TreeNode {
-  const reader = new Reader(bytes);
-  const kind = reader.number();
-  const keys: string[] = [];
-  const afterKey = <T>(read: () => T): T[] =>
-    reader.list(() => {
-      keys.push(reader.text());
-      return read();
-    });
-  if (kind === LEAF) return { keys, values: afterKey(() => reader.text()) };
-  if (kind === BRANCH) return { starts: keys, children: afterKey(() => readSubtree(reader)) };
-  throw new DecodeError(`a page of kind ${kind}`);
+  const text = textOf(bytes);
+  if (bytes[0] === LEAF) return new StoredLeaf(text);
+  if (bytes[0] !== BRANCH) throw new DecodeError(`a page of kind ${bytes[0]}`);
+  const reader = new ByteStringReader(text, 1);
+  const starts: string[] = [];
+  const children = reader.list(() => {
+    starts.push(reader.text());
+    return readSubtree(reader);
+  });
+  return { starts, children };
 }
 
-function writeSubtree(out: Writer, { node, count, bytes, pages, edits }: Subtree): void {
+/** Most leaves of a large tree are read for a single key, so a leaf is decoded only if more is needed. */
+class StoredLeaf implements Leaf {
+  private decoded: Leaf | undefined;
+
+  constructor(private readonly text: string) {}
+
+  get keys(): readonly string[] {
+    return this.entries.keys;
+  }
+
+  get values(): readonly string[] {
+    return this.entries.values;
+  }
+
+  find(key: string): string | undefined {
+    const reader = new ByteStringReader(this.text, 1);
+    for (let left = reader.number(); left > 0; left--) {
+      if (reader.isText(key)) return reader.text();
+      reader.skipText();
+    }
+    return undefined;
+  }
+
+  private get entries(): Leaf {
+    if (this.decoded !== undefined) return this.decoded;
+    const reader = new ByteStringReader(this.text, 1);
+    const keys: string[] = [];
+    const values = reader.list(() => {
+      keys.push(reader.text());
+      return reader.text();
+    });
+    this.decoded = { keys, values };
+    return this.decoded;
+  }
+}
+
+const textOf = (bytes: Uint8Array): string => bufferOf(bytes).toString('latin1');
+
+function writeSubtree(out: ByteStringWriter, { node, count, bytes, pages, edits }: Subtree): void {
   out.text(node as string);
   out.number(count).number(bytes).number(pages).number(edits.length);
   for (const { key, value, replacedBytes = -1 } of edits) {
@@ -157,7 +205,7 @@ function writeSubtree(out: Writer, { node, count, bytes, pages, edits }: Subtree
   }
 }
 
-function readSubtree(reader: Reader): Subtree {
+function readSubtree(reader: ByteStringReader): Subtree {
   const [node, count, bytes, pages] = [reader.text(), reader.number(), reader.number(), reader.number()];
   const edits = reader.list((): Edit => {
     const key = reader.text();
@@ -166,66 +214,4 @@ function readSubtree(reader: Reader): Subtree {
     return { key, value, replacedBytes: replaced === 0 ? undefined : replaced - 1 };
   });
   return { node, edits: edits.length === 0 ? NO_EDITS : edits, count, bytes, pages };
-}
-
-/** Builds one byte string, and converts it once: a page has hundreds of short strings, and each conversion is slow. */
-class Writer {
-  private all = '';
-
-  number(value: number): this {
-    let rest = value;
-    for (; rest >= 128; rest = Math.floor(rest / 128)) this.all += String.fromCharCode(128 + (rest % 128));
-    this.all += String.fromCharCode(rest);
-    return this;
-  }
-
-  text(text: string | undefined): this {
-    this.number(text === undefined ? 0 : text.length + 1);
-    if (text !== undefined) this.all += text;
-    return this;
-  }
-
-  finish(): Uint8Array {
-    return Buffer.from(this.all, 'latin1');
-  }
-}
-
-/** Errors, in all methods: DecodeError. */
-class Reader {
-  private readonly all: string;
-  private at = 0;
-
-  constructor(bytes: Uint8Array) {
-    this.all = bufferOf(bytes).toString('latin1');
-  }
-
-  number(): number {
-    for (let value = 0, unit = 1; this.at < this.all.length; unit *= 128) {
-      const byte = this.all.charCodeAt(this.at++);
-      value += (byte & 127) * unit;
-      if (byte < 128) return value;
-    }
-    throw new DecodeError('a page ends within a number');
-  }
-
-  optionalText(): string | undefined {
-    const length = this.number() - 1;
-    if (length < 0) return undefined;
-    const start = this.at;
-    this.at += length;
-    if (this.at > this.all.length) throw new DecodeError('a page ends within a string');
-    return this.all.slice(start, this.at);
-  }
-
-  text(): string {
-    const text = this.optionalText();
-    if (text === undefined) throw new DecodeError('a page lacks a string');
-    return text;
-  }
-
-  list<T>(read: () => T): T[] {
-    const items: T[] = [];
-    for (let left = this.number(); left > 0; left--) items.push(read());
-    return items;
-  }
 }

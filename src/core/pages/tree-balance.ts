@@ -1,10 +1,12 @@
 /** Keeps the nodes of a {@link ./tree.ts} within their sizes, by moving edits down, splitting and joining. */
 import { type Branch, entryBytes, isLeaf, type Leaf, type Subtree, subtreeOf, type TreeNode } from './tree-node.ts';
 
-const LEAF_BYTES = 8192;
+const LEAF_BYTES = 4096;
 const CHILDREN_MAX = 16;
 /** The edits that one branch holds for its children. More of them make writes cheaper, and reads by rank dearer. */
 const BUFFER_BYTES = 8192;
+/** So many edits for one child move at once. The changes of a list all go to its ends, and gain nothing by waiting. */
+const CHILD_EDIT_BYTES = 1536;
 /** What an edit takes beside its key and value. */
 const EDIT_BYTES = 4;
 /** A node below this share of its maximum size is joined with a neighbour. */
@@ -23,13 +25,9 @@ export function editBytes({ edits }: Subtree): number {
 export function balancedRoot(node: TreeNode, open: Open): Subtree {
   let level = balanced(node, open);
   while (level.children.length > 1) level = splitBranch(level);
-  let [root = subtreeOf({ keys: [], values: [] })] = level.children;
-  while (typeof root.node !== 'string' && !isLeaf(root.node) && root.node.children.length === 1) {
-    const [only = root] = root.node.children;
-    if (only.edits.length > 0) return balancedRoot(open(only), open);
-    root = only;
-  }
-  return root;
+  const [root = subtreeOf({ keys: [], values: [] })] = level.children;
+  const [only, other] = typeof root.node === 'string' || isLeaf(root.node) ? [] : root.node.children;
+  return only !== undefined && other === undefined ? balancedRoot(open(only), open) : root;
 }
 
 /** The nodes that replace this one, as the children of a branch: none if it is empty, several if it is too large. */
@@ -43,7 +41,7 @@ function flushed(branch: Branch, open: Open): Branch {
   let total = sizes.reduce((sum, { bytes }) => sum + bytes, 0);
   const due = new Set<number>();
   for (const { index, bytes } of sizes.sort((one, other) => other.bytes - one.bytes)) {
-    if (total <= BUFFER_BYTES) break;
+    if (total <= BUFFER_BYTES && bytes <= CHILD_EDIT_BYTES) break;
     due.add(index);
     total -= bytes;
   }

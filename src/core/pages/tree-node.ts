@@ -6,6 +6,8 @@ export interface Leaf {
   /** Ascending. */
   readonly keys: readonly string[];
   readonly values: readonly string[];
+  /** A stored leaf finds one value without decoding the others. */
+  find?(key: string): string | undefined;
 }
 
 export interface Branch {
@@ -60,12 +62,18 @@ export function withEdits(subtree: Subtree, later: readonly Edit[]): Subtree {
   if (later.length === 0) return subtree;
   let { count, bytes } = subtree;
   const { edits: earlier, node, pages } = subtree;
+  for (const { key, value, replacedBytes } of later) {
+    count += Number(value !== undefined) - Number(replacedBytes !== undefined);
+    bytes += (value === undefined ? 0 : key.length + value.length) - (replacedBytes ?? 0);
+  }
+  return { node, edits: earlier.length === 0 ? later : mergedEdits(earlier, later), count, bytes, pages };
+}
+
+function mergedEdits(earlier: readonly Edit[], later: readonly Edit[]): readonly Edit[] {
   const edits: Edit[] = [];
   let at = 0;
   for (const edit of later) {
-    const { key, value, replacedBytes } = edit;
-    count += Number(value !== undefined) - Number(replacedBytes !== undefined);
-    bytes += (value === undefined ? 0 : key.length + value.length) - (replacedBytes ?? 0);
+    const { key, value } = edit;
     for (const end = editIndexOf(earlier, key, at); at < end; at++) edits.push(earlier[at] as Edit);
     const same = earlier[at]?.key === key ? earlier[at++] : undefined;
     if (same === undefined) edits.push(edit);
@@ -73,7 +81,7 @@ export function withEdits(subtree: Subtree, later: readonly Edit[]): Subtree {
       edits.push({ key, value, replacedBytes: same.replacedBytes });
   }
   for (; at < earlier.length; at++) edits.push(earlier[at] as Edit);
-  return { node, edits, count, bytes, pages };
+  return edits;
 }
 
 /** A leaf takes the edits as entries. A branch passes them to its children. */
@@ -95,27 +103,41 @@ export function edited(node: TreeNode, edits: readonly Edit[]): TreeNode {
 function editedLeaf(leaf: Leaf, edits: readonly Edit[]): Leaf {
   const keys: string[] = [];
   const values: string[] = [];
-  let at = 0;
-  const keepUntil = (end: number): void => {
-    for (; at < end; at++) {
-      keys.push(leaf.keys[at] as string);
-      values.push(leaf.values[at] as string);
-    }
-  };
-  for (const { key, value } of edits) {
-    keepUntil(keyIndexOf(leaf.keys, key, at));
-    if (leaf.keys[at] === key) at++;
-    if (value === undefined) continue;
+  visitEdited(leaf, edits, 0, Number.POSITIVE_INFINITY, (key, value) => {
     keys.push(key);
     values.push(value);
-  }
-  keepUntil(leaf.keys.length);
+  });
   return { keys, values };
+}
+
+/** Visits the entries that the leaf has after the edits, with ranks from `from` up to, but without, `to`. */
+export function visitEdited(
+  { keys, values }: Leaf,
+  edits: readonly Edit[],
+  from: number,
+  to: number,
+  visit: (key: string, value: string) => void,
+): void {
+  let [at, rank] = [0, 0];
+  for (let index = 0; index <= edits.length && rank < to; index++) {
+    const edit = edits[index];
+    const end = edit === undefined ? keys.length : keyIndexOf(keys, edit.key, at);
+    const last = Math.min(end, at + to - rank);
+    for (let kept = at + Math.max(0, from - rank); kept < last; kept++)
+      visit(keys[kept] as string, values[kept] as string);
+    rank += end - at;
+    at = edit?.replacedBytes === undefined ? end : end + 1;
+    if (edit?.value === undefined) continue;
+    if (rank >= from && rank < to) visit(edit.key, edit.value);
+    rank++;
+  }
 }
 
 /** The index of the first key, from `from` on, that is not below `key`. */
 export function keyIndexOf(keys: readonly string[], key: string, from = 0): number {
-  let [low, high] = [from, keys.length];
+  if (from >= keys.length || (keys[from] as string) >= key) return from;
+  let low = from + 1;
+  let high = keys.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((keys[middle] as string) < key) low = middle + 1;
@@ -126,7 +148,8 @@ export function keyIndexOf(keys: readonly string[], key: string, from = 0): numb
 
 /** As {@link keyIndexOf}. */
 export function editIndexOf(edits: readonly Edit[], key: string, from = 0): number {
-  let [low, high] = [from, edits.length];
+  let low = from;
+  let high = edits.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((edits[middle] as Edit).key < key) low = middle + 1;

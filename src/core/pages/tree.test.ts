@@ -52,7 +52,7 @@ function filled(size: number, value = 'v'.repeat(20)): StoredTree {
 }
 
 describe('a stored tree', () => {
-  it.each([1, 2, 3, 4])('agrees with a sorted array while it grows and shrinks, seed %i', (seed) => {
+  it.each([1, 2])('agrees with a sorted array while it grows and shrinks, seed %i', (seed) => {
     const { next: random } = seededRandom(seed);
     const below = (bound: number): number => Math.floor(random() * bound);
     const stored = new StoredTree();

@@ -8,6 +8,7 @@
 import { mapWithPages, NO_PAGES } from './page.ts';
 import { balancedRoot, editBytes } from './tree-balance.ts';
 import {
+  type Branch,
   childIndexOf,
   type Edit,
   edited,
@@ -17,6 +18,7 @@ import {
   type Subtree,
   subtreeOf,
   type TreeNode,
+  visitEdited,
   withEdits,
 } from './tree-node.ts';
 
@@ -61,6 +63,7 @@ export class Tree {
       if (edit?.key === key) return edit.value;
       const node = this.nodeOf(subtree);
       if (isLeaf(node)) {
+        if (node.find !== undefined) return node.find(key);
         const index = keyIndexOf(node.keys, key);
         return node.keys[index] === key ? node.values[index] : undefined;
       }
@@ -121,12 +124,10 @@ export class Tree {
 
   private collect(subtree: Subtree, from: number, to: number, found: TreeEntry[]): void {
     if (from >= to) return;
-    const node = this.open(subtree);
-    if (isLeaf(node)) {
-      const end = Math.min(to, node.keys.length);
-      for (let at = Math.max(0, from); at < end; at++) found.push([node.keys[at] as string, node.values[at] as string]);
-    } else
-      mapWithPages(overlapping(node.children, from, to), ({ child, rank }) =>
+    const node = this.nodeOf(subtree);
+    if (isLeaf(node)) visitEdited(node, subtree.edits, from, to, (key, value) => found.push([key, value]));
+    else
+      mapWithPages(overlapping((edited(node, subtree.edits) as Branch).children, from, to), ({ child, rank }) =>
         this.collect(child, from - rank, to - rank, found),
       );
   }

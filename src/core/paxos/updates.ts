@@ -2,8 +2,8 @@ import { type Dot, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { UNLIMITED } from '../cluster/bucket-properties.ts';
 import { invariant } from '../invariant.ts';
-import type { Paging, Update, Updated } from '../key-change.ts';
-import { decodeVersion } from '../kinds/version.ts';
+import type { CurrentValue, Paging, Put, Update, Updated } from '../key-change.ts';
+import { decodeVersion, headOf } from '../kinds/version.ts';
 import { isLive, type LinearizableWrite, type PlainWrite } from './linearizable-write.ts';
 import { NewPages } from './new-pages.ts';
 
@@ -44,10 +44,12 @@ export class Updates {
   of(update: Update, current: Sibling | undefined, nowMs: number, ttlMs?: number): Updated {
     const { paging, newPages: pages } = this;
     const live = isLive(current, nowMs) ? current : undefined;
-    const base = live && (this.origins.get(live) ?? live);
+    const origin = live && this.origins.get(live);
+    const base = origin ?? live;
     const latest = this.latest.get(update);
     if (latest !== undefined && latest.base === base) return latest.updated;
-    const value = live && decodeVersion(live.version, 0);
+    const value =
+      origin?.kind === 'put' && live ? currentValueOf(origin, live) : live && decodeVersion(live.version, 0);
     const updated = update.apply(
       value,
       nowMs,
@@ -78,3 +80,11 @@ export class Updates {
     return this.applied.findLast((one) => one.update === update && sameDot(one.dot, dot))?.reply;
   }
 }
+
+/** Has the very bytes of the put, so that what was decoded from them can be used again. */
+const currentValueOf = ({ value, contentType, meta }: Put, { version }: Sibling): CurrentValue => ({
+  value,
+  contentType,
+  meta,
+  expiresMs: headOf(version).expiresMs,
+});
