@@ -9,8 +9,7 @@ import type { Condition } from '../core/paxos/linearizable-write.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import type { Durability } from '../ports.ts';
 import type { ReadExplanation, WriteExplanation } from './explanation.ts';
-import type { PageReader } from './pages/page-reader.ts';
-import type { StagedPages } from './pages/page-writer.ts';
+import type { PageAccess, StagedPages } from './pages/page-access.ts';
 
 export interface KeyApi {
   /** Errors: bad-parameter, not-ready, quorum-impossible, deadline-exceeded, overloaded, storage-failed. */
@@ -106,7 +105,7 @@ export interface SiblingView {
   /** Set for a CRDT. Its value is JSON, merged from its entries; `dot` and the times are those of the latest. */
   readonly merged?: CrdtInfo;
   /** Set if `value` is the head of a paged value. */
-  readonly pages?: PageReader | undefined;
+  readonly pages?: PageAccess | undefined;
   /** Set for a collection that is too large for a listing or feed. Then `value` is empty, and must not be shown. */
   readonly tooLarge?: { readonly members: number; readonly bytes: number };
 }

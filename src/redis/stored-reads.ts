@@ -32,7 +32,7 @@ export async function withEntries<T>(
       const { names } = error;
       for (const one of found) {
         const prefix = one?.pages && `${summaryOfHead(one.value).generation}.`;
-        if (prefix !== undefined) await one?.pages?.fetch(names.filter((name) => name.startsWith(prefix)));
+        if (prefix !== undefined) await one?.pages?.fetchMissing(names.filter((name) => name.startsWith(prefix)));
       }
     }
   }

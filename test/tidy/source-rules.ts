@@ -162,8 +162,9 @@ const CONTRACTS: ReadonlySet<string> = new Set([
 /** The folders of `core/`, likewise. Its own files are below them all, but for one. */
 const CORE_FLOORS: readonly (readonly string[])[] = [
   ['core'],
-  ['access', 'causality', 'health', 'pages', 'quorum', 'raft'],
-  ['collections', 'kinds', 'ring'],
+  ['pages'],
+  ['access', 'causality', 'collections', 'health', 'quorum', 'raft', 'ring'],
+  ['kinds'],
   ['key-change.ts'],
   ['cluster'],
   ['paxos'],

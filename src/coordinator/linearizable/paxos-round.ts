@@ -3,7 +3,7 @@ import type { Actor } from '../../core/causality/dot.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { isAbsent } from '../../core/kinds/linearizable.ts';
-import { MissingPages, type Page } from '../../core/pages/page.ts';
+import { MissingPages } from '../../core/pages/page.ts';
 import { type Ballot, isNack, NO_BALLOT, nextBallot } from '../../core/paxos/ballot.ts';
 import type { Electorate } from '../../core/paxos/electorate.ts';
 import { hasExpired } from '../../core/paxos/linearizable-write.ts';
@@ -20,7 +20,6 @@ import type { PromiseStore } from '../../replica/promise-store.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { QuorumReport } from '../api.ts';
 import { requireView } from '../coordinator-deps.ts';
-import type { LocalChannel } from '../driver/channel.ts';
 import { drive } from '../driver/driver.ts';
 import { type Effect, type Machine, NO_EFFECTS, type RequestEvent } from '../driver/machine.ts';
 import type { PageDeps } from '../pages/page-deps.ts';
@@ -31,6 +30,7 @@ import type { AcceptorCalls } from './acceptor-calls.ts';
 import type { FastReadMachine } from './fast-read-machine.ts';
 import { acceptsOneOwner, type LinearizableKey, type QueuedRequest } from './key-queues.ts';
 import type { OwnVersions } from './own-versions.ts';
+import { PAGE_WORK, type PageWork, UnstoredPages } from './page-work.ts';
 import { type AcceptorMessage, type AcceptorReply, Phase, type Voters } from './phase.ts';
 import { MAYBE_CHANGED, UNCHANGED, withUnknownOutcome } from './unknown-outcome.ts';
 
@@ -56,29 +56,6 @@ type Message = AcceptorMessage | PageWork;
 type Event = RequestEvent<Message, AcceptorReply>;
 type Vote = Extract<RequestEvent<AcceptorMessage, AcceptorReply>, { from: NodeId }>;
 type Effects = readonly Effect<Message, undefined>[];
-
-/** Fetches or stores pages. To the driver, it is a message to this node. */
-interface PageWork {
-  readonly kind: 'pages';
-  run(): Promise<void>;
-}
-
-const PAGE_WORK: LocalChannel<PageWork, undefined> = {
-  local(work, _timeoutMs, listener) {
-    work.run().then(
-      () => listener.done(undefined),
-      (error: unknown) => listener.failed(error),
-    );
-  },
-};
-
-/** Interrupts a proposal that refers to new pages. */
-class UnstoredPages {
-  constructor(
-    readonly pages: readonly Page[],
-    readonly isGrowth: boolean,
-  ) {}
-}
 
 const NEW = { kind: 'new' } as const;
 const ENDED = { kind: 'ended' } as const;
@@ -177,7 +154,7 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
       // This node's own version may be so old that its pages are gone.
       if (event.kind === 'start') return this.prepare(NO_BALLOT);
       return this.withPages(
-        () => this.pages.fetch(error.names),
+        () => this.pages.fetchMissing(error.names),
         () => this.prepare(NO_BALLOT),
       );
     }

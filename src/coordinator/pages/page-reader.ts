@@ -1,12 +1,13 @@
 import { ByteWriter, tryDecode } from '../../core/bytes.ts';
 import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
-import { MissingPages, mapWithPages, type Page, type PageSource } from '../../core/pages/page.ts';
+import { MissingPages, mapWithPages, type Page } from '../../core/pages/page.ts';
 import { type PageReference, referencesOfHead, referencesOfPage } from '../../core/pages/page-format.ts';
 import { StoreError } from '../../errors.ts';
 import { endsWithin, sleep } from '../../ports.ts';
 import { METHOD, writeAddress } from '../../protocol.ts';
 import { readPages, writeNames } from '../../replica/page-messages.ts';
 import { requireView } from '../coordinator-deps.ts';
+import type { PageAccess } from './page-access.ts';
 import type { PageDeps } from './page-deps.ts';
 
 const FETCH_MS = 2000;
@@ -17,7 +18,7 @@ const WALK_PAGES = 32;
 const TURN_MS = 2;
 
 /** Reads the pages of one key for one request: from the cache, from this node's replica, or from other owners. */
-export class PageReader implements PageSource {
+export class PageReader implements PageAccess {
   private readonly fetched = new Map<string, Uint8Array>();
   private fetchedBytes = 0;
 
@@ -37,7 +38,6 @@ export class PageReader implements PageSource {
     return pageCache.add(name, stored);
   }
 
-  /** Repeats a computation without side effects until it has all its pages. Errors: as {@link PageReader.fetch}. */
   async run<T>(compute: () => T): Promise<T> {
     for (;;) {
       try {
@@ -47,12 +47,11 @@ export class PageReader implements PageSource {
         return result;
       } catch (error) {
         if (!(error instanceof MissingPages)) throw error;
-        await this.fetch(error.names);
+        await this.fetchMissing(error.names);
       }
     }
   }
 
-  /** As {@link PageReader.run} for each computation, and lets other requests run in between. */
   async runPaced<T>(computations: readonly (() => T)[]): Promise<T[]> {
     const { clock } = this.deps;
     const results: T[] = [];
@@ -71,12 +70,10 @@ export class PageReader implements PageSource {
     }
   }
 
-  /** Keeps the pages from being deleted, until the returned function is called. Needed for more than a few seconds. */
   hold(): () => void {
     return this.deps.pageHolds.hold(this.partition, this.key);
   }
 
-  /** Visits all pages that the head reaches, a few at a time. Only those that are `wanted` are read. */
   async *walk(head: Uint8Array, isWanted: (page: PageReference) => boolean): AsyncGenerator<readonly Page[], void> {
     const waiting = referencesOfHead(head).filter(isWanted);
     while (waiting.length > 0) {
@@ -88,8 +85,7 @@ export class PageReader implements PageSource {
     }
   }
 
-  /** Errors: quorum-impossible, value-too-large. */
-  async fetch(names: readonly string[]): Promise<void> {
+  async fetchMissing(names: readonly string[]): Promise<void> {
     const isMissing = (name: string): boolean => !this.fetched.has(name) && !this.pin(name);
     for (let missing = names.filter(isMissing); missing.length > 0; missing = missing.filter(isMissing))
       await this.fetchSome(missing);

@@ -13,6 +13,7 @@ import { PAGE_MESSAGE_BYTES } from '../../replica/page-store.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { requireView } from '../coordinator-deps.ts';
 import type { AcceptorCalls } from '../linearizable/acceptor-calls.ts';
+import type { StagedPages } from './page-access.ts';
 import type { PageDeps } from './page-deps.ts';
 
 export interface PageWriterDeps extends PageDeps {
@@ -80,13 +81,6 @@ function* inMessages(pages: readonly Page[]): Generator<readonly Page[], void> {
     for (let bytes = 0; to < pages.length && bytes < PAGE_MESSAGE_BYTES; ) bytes += (pages[to++] as Page).bytes.length;
     yield pages.slice(from, to);
   }
-}
-
-/** The pages of a value that was computed outside a round, for example from other keys. */
-export interface StagedPages {
-  readonly batches: AsyncIterable<readonly Page[]> | Iterable<readonly Page[]>;
-  /** About their total size. */
-  readonly bytes: number;
 }
 
 const LEASE_MS_MIN = 10_000;

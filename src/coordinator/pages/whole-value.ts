@@ -5,15 +5,15 @@ import { type Collection, sizeOf } from '../../core/collections/value.ts';
 import { summaryOfHead } from '../../core/pages/page-format.ts';
 import { StoreError } from '../../errors.ts';
 import type { GetResult, SiblingView } from '../api.ts';
-import type { PageReader } from './page-reader.ts';
+import type { PageAccess } from './page-access.ts';
 
 /** Any collection that was stored in one piece under the default limit can still be read in one. */
 const WHOLE_BYTES_MIN = 1024 * 1024;
 const PART_MEMBERS = 1000;
 const NO_BYTES = new Uint8Array(0);
 
-/** Replaces the head of a collection by its JSON. Errors: value-too-large, and those of {@link PageReader.fetch}. */
-export async function wholeValue(head: SiblingView, pages: PageReader, valueBytes: number): Promise<SiblingView> {
+/** Replaces the head of a collection by its JSON. Errors: value-too-large, and those of {@link PageAccess.fetchMissing}. */
+export async function wholeValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView> {
   const shown = await shownValue(head, pages, valueBytes);
   if (shown.tooLarge === undefined) return shown;
   const size = `${shown.tooLarge.members} members and about ${shown.tooLarge.bytes} bytes`;
@@ -23,7 +23,7 @@ export async function wholeValue(head: SiblingView, pages: PageReader, valueByte
 }
 
 /** As {@link wholeValue}, but a collection that is too large is only described. */
-export async function shownValue(head: SiblingView, pages: PageReader, valueBytes: number): Promise<SiblingView> {
+export async function shownValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView> {
   const { contentBytes: bytes } = summaryOfHead(head.value);
   const value = collectionIn(head, pages);
   if (bytes > Math.max(WHOLE_BYTES_MIN, valueBytes))
@@ -45,4 +45,4 @@ function withoutValue(head: SiblingView): SiblingView {
 }
 
 /** Only collections are paged. Their type and size need no page. */
-const collectionIn = (head: SiblingView, pages?: PageReader): Collection => valueIn(head, pages) as Collection;
+const collectionIn = (head: SiblingView, pages?: PageAccess): Collection => valueIn(head, pages) as Collection;

@@ -52,7 +52,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a coordinator that was cut off goes on from versions that nobody else has',
     rule: 'L2',
-    file: 'coordinator/linearizable/paxos-round.js',
+    file: 'coordinator/linearizable/own-versions.js',
     find: ' && sameDot(latest, version)',
     replace: '',
     seedsMax: 400,
