@@ -172,12 +172,14 @@ function coordinate(
   );
 }
 
-/** An update takes about as long for this much input as a batch for one write. */
-const UPDATE_BYTES_PER_WRITE = 256;
+const LARGE_UPDATE_BYTES = 2048;
+/** About two members of a sorted set, which take at most as long as one write of a batch. */
+const UPDATE_BYTES_PER_WRITE = 48;
 
 /** A large update is hedged as late as a batch of that many writes: two proposers would both do all of its work. */
 function weightOf(write: LinearizableWrite | undefined): number {
-  return write?.change.kind === 'update' ? Math.floor(write.change.input.length / UPDATE_BYTES_PER_WRITE) : 0;
+  const bytes = write?.change.kind === 'update' ? write.change.input.length : 0;
+  return bytes < LARGE_UPDATE_BYTES ? 0 : Math.floor(bytes / UPDATE_BYTES_PER_WRITE);
 }
 
 /** Undefined unless this node can vote on the key. */

@@ -59,7 +59,11 @@ export class ByteStringReader {
     const length = this.number() - 1;
     const { all, at } = this;
     this.at += length;
-    return length === text.length && all.startsWith(text, at);
+    return (
+      length === text.length &&
+      (length === 0 || all.charCodeAt(at) === text.charCodeAt(0)) &&
+      all.slice(at, at + length) === text
+    );
   }
 
   skipText(): void {

@@ -173,6 +173,7 @@ class StoredLeaf implements Leaf {
   }
 
   find(key: string): string | undefined {
+    if (!this.text.includes(key)) return undefined;
     const reader = new ByteStringReader(this.text, 1);
     for (let left = reader.number(); left > 0; left--) {
       if (reader.isText(key)) return reader.text();

@@ -25,6 +25,8 @@ import {
 /** The edits that the root's reference may hold. They are rewritten with every change. */
 const ROOT_EDIT_BYTES = 1536;
 
+const FOUND_MAX = 65_536;
+
 export type TreeEntry = readonly [key: string, value: string];
 
 /** Errors: MissingPages. */
@@ -37,6 +39,9 @@ const byKey = (one: Edit, other: Edit): number => (one.key < other.key ? -1 : 1)
 /** Errors, in all methods: MissingPages. */
 export class Tree {
   static readonly EMPTY = new Tree(subtreeOf({ keys: [], values: [] }), NOTHING_STORED);
+
+  /** A command looks up each of its members several times: for its reply, and for each change. */
+  private found: Map<string, string | undefined> | undefined;
 
   /** `keys` must be ascending. */
   static of(keys: readonly string[], values: readonly string[]): Tree {
@@ -58,6 +63,15 @@ export class Tree {
   }
 
   get(key: string): string | undefined {
+    if (this.size === 0) return undefined;
+    const { found } = this;
+    if (found?.has(key)) return found.get(key);
+    const value = this.lookUp(key);
+    if ((found?.size ?? 0) < FOUND_MAX) this.found = (found ?? new Map()).set(key, value);
+    return value;
+  }
+
+  private lookUp(key: string): string | undefined {
     for (let subtree = this.root; ; ) {
       const edit = subtree.edits[editIndexOf(subtree.edits, key)];
       if (edit?.key === key) return edit.value;
