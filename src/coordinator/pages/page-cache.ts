@@ -13,7 +13,7 @@ export class PageCache {
     return page?.bytes;
   }
 
-  /** Returns the cached bytes, which keep no much larger buffer in memory. */
+  /** Returns the cached bytes, which are a copy if the page is a small part of a larger buffer. */
   add(name: string, page: Uint8Array): Uint8Array {
     const known = this.get(name);
     if (known !== undefined) return known;

@@ -323,6 +323,7 @@ export class Proposer<N> {
     const chain = new VersionChain(current, this.ballot, first, nowMs, fences);
     this.previousBases = this.proposalBases;
     const proposalBases = [...this.proposalBases];
+    const hasUpdates = this.requests.some(({ write }) => write?.change.kind === 'update');
     const results = this.requests.map(({ write, fence }, index): RequestResult => {
       const result = this.resultOf(index, chain.current, nowMs, chain);
       const cancelled = this.fenceToCancel(index, result);
@@ -334,7 +335,7 @@ export class Proposer<N> {
       proposalBases[index] = { current };
       const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.current, chain.next, nowMs);
       const written = chain.write(plain, fence);
-      if (this.hasUpdates) this.updates.onWritten(written, plain);
+      if (hasUpdates) this.updates.onWritten(written, plain);
       return { ...result, current: written };
     });
     this.proposalBases = proposalBases;
@@ -357,10 +358,6 @@ export class Proposer<N> {
   private get updates(): Updates {
     this.lazyUpdates ??= new Updates(this.local.paging?.());
     return this.lazyUpdates;
-  }
-
-  private get hasUpdates(): boolean {
-    return this.lazyUpdates !== undefined || this.requests.some(({ write }) => write?.change.kind === 'update');
   }
 
   /**
