@@ -35,6 +35,7 @@ export type {
 } from './client/call-options.ts';
 export type { FeedEvent, KeyChange } from './client/change-feed.ts';
 export { ClientError, type ProblemFields } from './client/client-error.ts';
+export type { AskedRights, ClusterChange } from './client/cluster-admin.ts';
 export type { Collection, Piece, PieceOptions, ReadPiece } from './client/collection.ts';
 export type {
   Counter,
@@ -47,7 +48,7 @@ export type {
   TextSet,
 } from './client/crdts.ts';
 export type { ListedEntry, ListPage } from './client/listing.ts';
-export { type AskedRights, type ClusterChange, QuorateClient } from './client/quorate-client.ts';
+export { QuorateClient } from './client/quorate-client.ts';
 export type {
   AnswerFacts,
   Content,

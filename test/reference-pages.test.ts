@@ -109,9 +109,11 @@ function optionsOf(command: Command | undefined): readonly (readonly [string, st
 /** Adds the declaration of this name, and of those that it mentions. `file` declares or imports it. */
 function declare(name: string, file: string, found: Map<string, string>): void {
   const lines = projectFile(file).text.split('\n');
-  const at = lines.findIndex((line) => new RegExp(`^export (declare )?(interface|class|type) ${name}\\b`).test(line));
+  const at = lines.findIndex((line) =>
+    new RegExp(`^export (declare )?(interface|(abstract )?class|type) ${name}\\b`).test(line),
+  );
   if (at < 0) {
-    const source = lines.map((line) => new RegExp(`^import type .*\\b${name}\\b.* from '(.+)\\.ts'`).exec(line)?.[1]);
+    const source = lines.map((line) => new RegExp(`^import .*\\b${name}\\b.* from '(.+)\\.ts'`).exec(line)?.[1]);
     const from = source.find((one) => one !== undefined);
     if (from !== undefined) declare(name, posix.join(posix.dirname(file), `${from}.d.ts`), found);
     return;
@@ -127,7 +129,7 @@ function declare(name: string, file: string, found: Map<string, string>): void {
 /** Without what programs do not call, and without the words that matter to the compiler alone. */
 function readable(declaration: string): string {
   return declaration
-    .replace(/(?:^ +\/\*\*(?:(?!\*\/)[\s\S])*\*\/\n)?^ +(?:private |constructor\((?!urls)).*\n/gm, '')
+    .replace(/(?:^ +\/\*\*(?:(?!\*\/)[\s\S])*\*\/\n)?^ +(?:private |protected |constructor\((?!urls)).*\n/gm, '')
     .replace(/^(?: {4})+/gm, (indentation) => ' '.repeat(indentation.length / 2))
     .replace(/^export (?:declare )?/m, '')
     .replace(/\breadonly /g, '')

@@ -1,6 +1,6 @@
 import type { ClusterView } from '../admin/api.ts';
 import { nodesNamed } from '../core/cluster/processes.ts';
-import type { ClusterChange } from './quorate-client.ts';
+import type { ClusterChange } from './cluster-admin.ts';
 
 type Members = ClusterView['members'];
 type State = Members[number]['state'];

@@ -1,23 +1,4 @@
-import type {
-  CatchUpView,
-  ClusterView,
-  DrainView,
-  KeyPlacement,
-  NewToken,
-  PlanView,
-  RingView,
-  TokenRights,
-  TokensView,
-  TransfersView,
-} from '../admin/api.ts';
-import type { HealthView } from '../admin/health.ts';
-import type { NodesView } from '../admin/node-states.ts';
-import type { QuorumAim, QuorumsView } from '../admin/quorums-view.ts';
-import type { RequestsView } from '../admin/request-history.ts';
-import type { StagedChange } from '../core/cluster/cluster-state.ts';
-import type { NodeId } from '../core/ids.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
-import { aimQuery } from './aim-query.ts';
 import {
   type BatchItem,
   type BatchResult,
@@ -33,7 +14,6 @@ import {
 import { Bucket } from './bucket.ts';
 import { CallBatcher } from './call-batcher.ts';
 import {
-  type ApplyOptions,
   type BatchOptions,
   type ChangesOptions,
   type ClientOptions,
@@ -44,16 +24,15 @@ import {
   type PutOptions,
   type ReadOptions,
   type ScanOptions,
-  type SignalOption,
   type UpdateOptions,
 } from './call-options.ts';
 import { changeFeed, type FeedEvent } from './change-feed.ts';
 import { ClientCalls, type KeyTarget, queryString, type SentOptions, type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
+import { ClusterAdmin } from './cluster-admin.ts';
 import { Collection } from './collection.ts';
 import { Counter, FieldMap, handleName, type MergedKey, TextSet } from './crdts.ts';
 import { credentialsOf } from './credentials.ts';
-import { definedFields } from './defined-fields.ts';
 import { readyCheck } from './failed-nodes.ts';
 import { Hedging } from './hedging.ts';
 import type { Credentials } from './http-request.ts';
@@ -70,7 +49,7 @@ import {
   objectPath,
   typePath,
 } from './object-path.ts';
-import { badResponse, documentOf, type NodeResponse, problemOf } from './response.ts';
+import { badResponse, type NodeResponse, problemOf } from './response.ts';
 import {
   type Content,
   type PostResult,
@@ -90,13 +69,6 @@ import { GivenZones, zoneFetcher } from './zones.ts';
 
 const LINES_TYPE = 'application/x-ndjson';
 
-/** A change of membership or ownership. */
-export type ClusterChange = Plain<StagedChange>;
-type Plain<Change> = { readonly [Name in keyof Change]: Change[Name] extends NodeId ? string : Change[Name] };
-
-/** Missing rights are not granted. */
-export type AskedRights = { readonly [Name in keyof TokenRights]?: TokenRights[Name] | undefined };
-
 /**
  * A client of a cluster, through any of its nodes: each request goes to the first URL that can serve it, or with
  * `ringAware` to an owner of its key. A node that has failed gets requests again some seconds after it is ready. A slow
@@ -105,9 +77,9 @@ export type AskedRights = { readonly [Name in keyof TokenRights]?: TokenRights[N
  * Every method throws {@link ClientError}. A write that may have been applied is never retried automatically, unless
  * the nodes would recognise the retry: its error then has the outcome `unknown`, and the program decides.
  */
-export class QuorateClient {
+export class QuorateClient extends ClusterAdmin {
   private readonly transport: Transport;
-  private readonly calls: ClientCalls;
+  protected readonly calls: ClientCalls;
   private readonly batcher: CallBatcher | undefined;
   private readonly router: RingRouter | undefined;
   private readonly order: NodeOrder;
@@ -115,6 +87,7 @@ export class QuorateClient {
 
   /** `urls` as `https://host:port`. The default scheme is `https` with a token or `ca`, otherwise `http`. */
   constructor(urls: readonly string[], options: ClientOptions = {}) {
+    super();
     checkOptions(options, 'client');
     const { deadlineMs = 65_000, ringAware = false, batch = false, hedge = true } = options;
     const credentials = credentialsOf(options);
@@ -449,139 +422,6 @@ export class QuorateClient {
   bucket(name: string): Bucket {
     bucketPath(name);
     return new Bucket(name, this.calls);
-  }
-
-  /** Members and settings, as the responding node sees them. */
-  async cluster(options: SignalOption = {}): Promise<ClusterView> {
-    return documentOf<ClusterView>(await this.calls.read('/v1/cluster', options), 'cluster', 'epoch', 'members');
-  }
-
-  /** The health of the cluster, as the responding node sees it, with advice for each problem. */
-  async health(options: SignalOption = {}): Promise<HealthView> {
-    const response = await this.calls.read('/v1/cluster/health', options);
-    return documentOf<HealthView>(response, 'status', 'summary', 'problems');
-  }
-
-  /** The status of each member: load, memory, disk, and pending repairs. */
-  async nodes(options: SignalOption = {}): Promise<NodesView> {
-    return documentOf<NodesView>(await this.calls.read('/v1/cluster/nodes', options), 'nodes');
-  }
-
-  /**
-   * The reads and writes that the responding node has served in the last hour, and the slowest of them. Give the client
-   * one URL: each node has its own.
-   */
-  async requests(options: SignalOption = {}): Promise<RequestsView> {
-    const response = await this.calls.read('/v1/cluster/requests', options);
-    return documentOf<RequestsView>(response, 'node', 'reads', 'writes', 'slow');
-  }
-
-  /** The owners of each partition. */
-  async ring(options: SignalOption = {}): Promise<RingView> {
-    return documentOf<RingView>(await this.calls.read('/v1/cluster/ring', options), 'epoch', 'partitions');
-  }
-
-  /** The owners of one key. */
-  async placement(bucket: string, key: string, options: SignalOption = {}): Promise<KeyPlacement> {
-    const response = await this.calls.read('/v1/cluster/ring', options, { bucket, key });
-    return documentOf<KeyPlacement>(response, 'partition', 'owners', 'preferenceList');
-  }
-
-  /**
-   * Predicts latency and staleness for each r and w in this cluster. With an aim it also names the cheapest setting
-   * that meets it.
-   */
-  async quorums(aim: QuorumAim = {}, options: SignalOption = {}): Promise<QuorumsView> {
-    const response = await this.calls.read('/v1/cluster/quorums', options, aimQuery(aim));
-    return documentOf<QuorumsView>(response, 'node', 'rows', 'waitsFor');
-  }
-
-  /**
-   * The partitions that the responding node must resync before it serves them again. Give the client one URL: each node
-   * has its own.
-   */
-  async catchUp(options: SignalOption = {}): Promise<CatchUpView> {
-    const response = await this.calls.read('/v1/cluster/catch-up', options);
-    return documentOf<CatchUpView>(response, 'node', 'partitions', 'excepted');
-  }
-
-  /** Tells that node not to wait for an owner that is lost for good. */
-  async except(owner: string, options: SignalOption = {}): Promise<CatchUpView> {
-    const response = await this.calls.request('POST', '/v1/cluster/catch-up', options, { except: owner });
-    return documentOf<CatchUpView>(response, 'node', 'partitions', 'excepted');
-  }
-
-  /**
-   * Drains that node before it is stopped: it hands over what others need, and returns what is left. It still serves
-   * requests, but reports to load balancers that it is not ready. Call it until nothing is left.
-   */
-  async drain(options: SignalOption = {}): Promise<DrainView> {
-    const response = await this.calls.request('POST', '/v1/cluster/drain', options);
-    return documentOf<DrainView>(response, 'node', 'draining', 'waitsFor');
-  }
-
-  /** Cancels {@link drain}. */
-  async endDrain(options: SignalOption = {}): Promise<DrainView> {
-    const response = await this.calls.request('DELETE', '/v1/cluster/drain', options);
-    return documentOf<DrainView>(response, 'node', 'draining', 'waitsFor');
-  }
-
-  /** Stages a change of membership or ownership, in addition to earlier ones. Nothing moves before {@link apply}. */
-  async stage(change: ClusterChange, options: SignalOption = {}): Promise<void> {
-    await this.calls.change('POST', '/v1/cluster/plan', options, change);
-  }
-
-  /** Drops this change, or all that are staged. */
-  async discard(change?: ClusterChange, options: SignalOption = {}): Promise<void> {
-    if (change === undefined) await this.calls.change('DELETE', '/v1/cluster/plan', options);
-    else await this.calls.change('POST', '/v1/cluster/discard', options, change);
-  }
-
-  /** Previews the effects of the staged changes. */
-  async plan(options: SignalOption = {}): Promise<PlanView> {
-    const response = await this.calls.read('/v1/cluster/plan', options);
-    return documentOf<PlanView>(response, 'epoch', 'changes', 'moves', 'balance', 'zones', 'warnings');
-  }
-
-  /**
-   * Applies a plan. `epoch`: the plan's. Errors: `conflict` if the cluster has changed since, or if the plan warns of a
-   * `quorum-loss` that is not accepted.
-   */
-  async apply(epoch: number, options: ApplyOptions = {}): Promise<void> {
-    const { signal, ...accepted } = options;
-    await this.calls.change('POST', '/v1/cluster/apply', { signal }, { epoch, ...accepted });
-  }
-
-  /** The access tokens of clients, without their secret part. */
-  async tokens(options: SignalOption = {}): Promise<TokensView> {
-    return documentOf<TokensView>(await this.calls.read('/v1/tokens', options), 'tokens');
-  }
-
-  /**
-   * Creates a token with these rights: `addToken('web', { read: ['products'], write: ['carts/eu/']
-   * })`. It cannot be read again. Errors: `conflict` if the name exists.
-   */
-  async addToken(name: string, rights: AskedRights, options: SignalOption = {}): Promise<NewToken> {
-    const response = await this.calls.request('POST', '/v1/tokens', options, { name, ...definedFields(rights) });
-    return documentOf<NewToken>(response, 'name', 'token');
-  }
-
-  /** Revokes a token. Errors: `conflict` if the name does not exist. */
-  async removeToken(name: string, options: SignalOption = {}): Promise<void> {
-    await this.calls.change('DELETE', `/v1/tokens/${encodeURIComponent(name)}`, options);
-  }
-
-  /**
-   * Secures the cluster for good: only nodes with the secret and clients with a token can use it. Errors: `conflict` if
-   * a member does not use the secret yet.
-   */
-  async closeCluster(options: SignalOption = {}): Promise<void> {
-    await this.calls.change('POST', '/v1/cluster/close', options);
-  }
-
-  /** Partitions that are being copied to other members. */
-  async transfers(options: SignalOption = {}): Promise<TransfersView> {
-    return documentOf<TransfersView>(await this.calls.read('/v1/cluster/transfers', options), 'transfers');
   }
 }
 

@@ -1,5 +1,6 @@
 import { expect } from 'vitest';
-import type { ClusterChange, QuorateClient } from '../../src/client/quorate-client.ts';
+import type { ClusterChange } from '../../src/client/cluster-admin.ts';
+import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { RealCluster } from './real-cluster.ts';
 
 const LOOK_MS = 250;

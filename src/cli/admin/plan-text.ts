@@ -1,5 +1,5 @@
 import type { BeforeAndAfter, Holding, PlanView } from '../../admin/api.ts';
-import type { ClusterChange } from '../../client/quorate-client.ts';
+import type { ClusterChange } from '../../client/cluster-admin.ts';
 import { readableSize } from '../progress.ts';
 import { table } from '../terminal.ts';
 

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { BeforeAndAfter, ClusterView, PlanView } from '../../admin/api.ts';
+import type { ClusterChange } from '../../client/cluster-admin.ts';
 import { changesNamed } from '../../client/named-changes.ts';
-import type { ClusterChange } from '../../client/quorate-client.ts';
 import { request, sendJson, sentence } from '../api.ts';
 import { bytes, count, percent } from '../format.ts';
 import { Missing, Outcome, Section, Select } from '../shared.tsx';
