@@ -6,6 +6,7 @@ import type { Dot } from './core/causality/dot.ts';
 import type { DotSet } from './core/causality/dot-set.ts';
 import type { ClusterIdentity } from './core/cluster/cluster-identity.ts';
 import type { NodeId, ObjectKey, Partition } from './core/ids.ts';
+import type { KeyOrder } from './core/key-order.ts';
 
 export interface Clock {
   /** Wall clock time: milliseconds since 1970. It may jump when the clock is adjusted. */
@@ -275,6 +276,8 @@ export interface StoredObject {
 
 export interface OutlineScan {
   readonly limit: number;
+  /** Default: ascending. A descending scan returns the keys below `after`, the highest first. */
+  readonly order?: KeyOrder;
   readonly bytesMax?: number;
   /** Otherwise those that are stored separately take hardly any time, however many there are. Older ones may appear. */
   readonly withTombstones?: boolean;

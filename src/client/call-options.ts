@@ -119,6 +119,8 @@ export interface KeysOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'> {
   readonly start?: string | undefined;
   /** The end of the range, exclusive. */
   readonly end?: string | undefined;
+  /** The same keys, from the highest to the lowest. `start` is still the lower bound. */
+  readonly reverse?: boolean | undefined;
   /** How many owners of each partition must respond. Default: one, which may lack keys if it was recently down. */
   readonly r?: CountLevel | undefined;
   /**
@@ -140,7 +142,7 @@ export interface ListOptions extends Omit<KeysOptions, 'partial'> {
   readonly partition?: number | undefined;
 }
 
-export type ScanOptions = Omit<ListOptions, 'limit' | 'cursor' | 'partition' | 'signal'>;
+export type ScanOptions = Omit<ListOptions, 'limit' | 'cursor' | 'partition' | 'reverse' | 'signal'>;
 
 /** The options of `changes`. */
 export interface ChangesOptions extends SignalOption {
@@ -183,6 +185,7 @@ const OPTIONS = {
     prefix: true,
     start: true,
     end: true,
+    reverse: true,
     r: true,
     timeoutMs: true,
     partial: true,
@@ -192,6 +195,7 @@ const OPTIONS = {
     prefix: true,
     start: true,
     end: true,
+    reverse: true,
     r: true,
     limit: true,
     cursor: true,

@@ -3,7 +3,7 @@ import { ClientError } from './client-error.ts';
 import { badResponse, fieldsOf, jsonOf, type NodeResponse } from './response.ts';
 import { type Sibling, siblingsOf } from './results.ts';
 
-/** Some keys of a bucket, in byte order of their UTF-8. */
+/** Some keys of a bucket, in byte order of their UTF-8, or with `reverse` in the opposite order. */
 export interface ListPage {
   readonly keys: readonly string[];
   /** The keys with their values. Empty without the option `values`. */

@@ -18,7 +18,7 @@ export interface KeyApi {
   write(request: WriteRequest): Promise<WriteResult>;
   /** Writes several keys concurrently, in no order. Each has its own outcome. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[];
-  /** Errors: bad-parameter (the cursor), not-ready, quorum-impossible, deadline-exceeded. */
+  /** Errors: bad-parameter (the cursor), not-supported, not-ready, quorum-impossible, deadline-exceeded. */
   list(request: ListKeysRequest): Promise<ListKeysResult>;
   /** Buckets with keys, but without properties. Errors: not-ready, quorum-impossible, deadline-exceeded. */
   unconfiguredBuckets(timeoutMs: number): Promise<UnconfiguredBuckets>;
@@ -59,6 +59,8 @@ export interface ListKeysRequest extends KeyBounds {
   readonly bucket: string;
   /** Continues a listing, with the cursor of an earlier page of the bucket. */
   readonly cursor?: string | undefined;
+  /** Lists the same keys from the highest to the lowest. */
+  readonly reverse?: boolean | undefined;
   /** Maximum number of keys per page. A page may have fewer, although more follow. */
   readonly limit: number;
   /** `heads`: with contexts, content types and metadata, but the values themselves may be empty. */

@@ -2,6 +2,7 @@
 import { ByteWriter } from '../core/bytes.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
+import { ASCENDING } from '../core/key-order.ts';
 import type { KeyRange } from '../core/key-range.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { METHOD } from '../protocol.ts';
@@ -125,6 +126,7 @@ export class ChangeQueries {
       epoch: view.epoch,
       partitions: [partition],
       limit: PAGE_KEYS,
+      order: ASCENDING,
       listed,
       range: { from: from?.next ?? range.from, to: range.to },
     };

@@ -8,6 +8,7 @@ import { type Actor, readActor, writeActor } from '../core/causality/dot.ts';
 import { type ActorDots, type DotSet, readDotSet } from '../core/causality/dot-set.ts';
 import { ALL_COUNTERS, isAll, type Runs, readRuns, writeRuns } from '../core/causality/runs.ts';
 import { decodedObjectKey, type ObjectKey, objectKey } from '../core/ids.ts';
+import type { KeyOrder } from '../core/key-order.ts';
 import { TOKEN_MAC_BYTES, type TokenMac } from '../core/kinds/context-token.ts';
 
 /** `body` starts with the kind. */
@@ -26,15 +27,23 @@ function unseal(bucket: string, cursor: string, kind: number, macOf: TokenMac): 
 const macFor = (bucket: string, body: Uint8Array, macOf: TokenMac): Buffer =>
   Buffer.from(macOf(objectKey(bucket, ''), body), 'latin1');
 
-/** The kind of listing cursors, which hold the first key of the next page. Context tokens have other kinds. */
+/** The kinds of listing cursors, which hold the boundary before the next page. Context tokens have other kinds. */
 const LISTING = 0x43;
+const REVERSE_LISTING = 0x52;
 
-export const sealListCursor = (bucket: string, next: ObjectKey, macOf: TokenMac): string =>
-  seal(bucket, Buffer.concat([Buffer.of(LISTING), Buffer.from(next)]), macOf);
+const listingKind = ({ isReverse }: KeyOrder): number => (isReverse ? REVERSE_LISTING : LISTING);
 
-/** Undefined if the cursor was not issued by this bucket. */
-export function openListCursor(bucket: string, cursor: string, macOf: TokenMac): ObjectKey | undefined {
-  const body = unseal(bucket, cursor, LISTING, macOf);
+export const sealListCursor = (bucket: string, next: ObjectKey, order: KeyOrder, macOf: TokenMac): string =>
+  seal(bucket, Buffer.concat([Buffer.of(listingKind(order)), Buffer.from(next)]), macOf);
+
+/** Undefined if the cursor was not issued by this bucket, or for the other order. */
+export function openListCursor(
+  bucket: string,
+  cursor: string,
+  order: KeyOrder,
+  macOf: TokenMac,
+): ObjectKey | undefined {
+  const body = unseal(bucket, cursor, listingKind(order), macOf);
   return body && decodedObjectKey(body.toString('utf8', 1));
 }
 

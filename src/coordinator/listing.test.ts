@@ -1,8 +1,10 @@
+import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { damage, KEY, started } from '../../test/support/damaged-records.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
+import { compareKeys } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
 import type { ListKeysRequest, ListKeysResult, WriteRequest } from './api.ts';
 
@@ -142,6 +144,62 @@ describe('a listing', () => {
       const { code, details } = await errorOf(list('n1', request));
       expect([code, details.field]).toEqual(['bad-parameter', 'cursor']);
     }
+  });
+});
+
+describe('a listing in reverse', () => {
+  const anyText = fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\uffff', '😀', '\u{10ffff}'), maxLength: 3 });
+  const anyBound = fc.option(anyText, { nil: undefined, freq: 2 });
+  const anyQuery = fc.record({
+    prefix: anyBound.map((text) => text && Array.from(text)[0]),
+    start: anyBound,
+    end: anyBound,
+    limit: fc.constantFrom(1, 3, 7, 1000),
+    values: fc.constantFrom<ListKeysRequest['values']>(false, true, 'heads'),
+    r: fc.constantFrom<ListKeysRequest['r']>(1, 'quorum', 'all'),
+    partition: fc.constantFrom(undefined, undefined, 0, 1),
+  });
+
+  it.each(['siblings', 'lww', 'refuse'] as const)(
+    'is the forward listing reversed (conflict: %s)',
+    async (conflict) => {
+      await cluster.settle(api('n1').putBucket('b', { conflict }, 5000));
+      const keys = [...new Set(fc.sample(anyText, { seed: 1, numRuns: 80 }))].filter((key) => key !== '');
+      for (const bucket of ['a', 'b', 'b-']) await write(bucket, keys);
+      for (const key of keys.slice(0, 8)) await cluster.settle(api('n1').keys.write(remove(key, { w: 'all' })));
+      expect((await pages({ reverse: true, limit: 10 })).flat()).toEqual(keys.slice(8).sort(compareKeys).reverse());
+      const property = fc.asyncProperty(anyQuery, async (query) => {
+        const forward = keysOf(await list('n1', { ...query, limit: 1000 }));
+        const found = await pages({ ...query, reverse: true });
+        expect(found.flat()).toEqual(forward.toReversed());
+        expect(Math.max(...found.map(({ length }) => length))).toBeLessThanOrEqual(query.limit);
+      });
+      await fc.assert(property, { seed: 1, numRuns: 15 });
+    },
+  );
+
+  it('skips no key where large values end a page early', async () => {
+    const large = 'x'.repeat(300_000);
+    for (const key of numbered.slice(0, 12)) await cluster.settle(api('n1').keys.write(put(key, large, { w: 'all' })));
+    const found = await pages({ values: true, reverse: true });
+    expect(found.length).toBeGreaterThan(2);
+    expect(found.flat()).toEqual(numbered.slice(0, 12).toReversed());
+  });
+
+  it('is rejected while a member runs the previous release', async () => {
+    cluster = new InProcessCluster();
+    cluster.versions.set('n3', { least: 16, latest: 16, release: '0.5.0' });
+    await cluster.start();
+    expect(await errorOf(list('n1', { reverse: true }))).toMatchObject({ code: 'not-supported' });
+  });
+
+  it.each([true, false])('rejects a cursor of the other direction (reverse: %s)', async (reverse) => {
+    await write('b', ['one', 'two']);
+    const { cursor } = await list('n1', { limit: 1, reverse: !reverse });
+    await expect(list('n2', { cursor, reverse })).rejects.toMatchObject({
+      code: 'bad-parameter',
+      message: expect.stringContaining(`with reverse=${!reverse}`),
+    });
   });
 });
 

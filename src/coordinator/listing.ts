@@ -1,9 +1,11 @@
 import { sameSiblings } from '../core/causality/container.ts';
 import { type DotSet, hasDot, isSubset } from '../core/causality/dot-set.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
-import { bucketOf, compareKeys, type Epoch, keyOf, type ObjectKey, type Partition, partition } from '../core/ids.ts';
+import { bucketOf, type Epoch, keyOf, type ObjectKey, type Partition, partition } from '../core/ids.ts';
+import { ASCENDING, type KeyOrder, keyOrder } from '../core/key-order.ts';
 import { type KeyPage, mergePages } from '../core/key-page.ts';
-import { ALL_KEYS, type KeyRange, keyRange, laterKey } from '../core/key-range.ts';
+import { ALL_KEYS, type KeyRange, keyRange } from '../core/key-range.ts';
+import type { TokenMac } from '../core/kinds/context-token.ts';
 import { pagedHeadIn } from '../core/kinds/version.ts';
 import { resolveLevel } from '../core/quorum/quorum-spec.ts';
 import { StoreError } from '../errors.ts';
@@ -36,9 +38,9 @@ const BUCKETS_MAX = 1000;
 const READS_MAX = 16;
 
 /**
- * Lists keys in byte order, merged from `r` live owners of each partition. Keys on which they differ get a quorum read:
- * one owner may have missed the write, or the other the delete. So does a paged value that is to be shown: the pages
- * of one owner's version may be gone.
+ * Lists keys in byte order or its reverse, merged from `r` live owners of each partition. Keys on which they differ get
+ * a quorum read: one owner may have missed the write, or the other the delete. So does a paged value that is to be
+ * shown: the pages of one owner's version may be gone.
  */
 export async function listKeys(
   deps: ListingDeps,
@@ -48,17 +50,17 @@ export async function listKeys(
   const { bucket, cursor, limit, values, timeoutMs } = request;
   const view = requireView(deps);
   const macOf = deps.tokenMac(view);
-  const range = keyRange(bucket, request);
-  const start = cursor === undefined ? range.from : openListCursor(bucket, cursor, macOf);
-  if (start === undefined)
-    throw new StoreError('bad-parameter', 'the cursor is not from this bucket', { field: 'cursor' });
+  const order = keyOrder(request.reverse);
+  if (order.isReverse && !deps.isUpgraded())
+    throw new StoreError('not-supported', 'reverse: not available until all members run 0.6.0', { field: 'reverse' });
+  const whole = keyRange(bucket, request);
+  const range = cursor === undefined ? whole : order.rest(whole, boundaryIn(bucket, cursor, order, macOf));
   const isEventual = consistencyOf(view.state, bucket) === 'eventual';
   const r = resolveLevel(request.r ?? (isEventual ? 1 : 'quorum'), view.state.n);
   if (r === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
   const partitions = partitionsOf(view, request.partition);
-  const search = new KeySearch(deps, listedFor(deps, values), timeoutMs, r, partitions, isEventual);
-  const from = laterKey(range.from, start);
-  const { entries, next, isComplete } = await search.find({ from, to: range.to }, limit);
+  const search = new KeySearch(deps, listedFor(deps, values), timeoutMs, r, partitions, order, isEventual);
+  const { entries, next, isComplete } = await search.find(range, limit);
   const needsPages = (entry: ListedKey): boolean => values === true && !isEventual && hasPagedValue(entry);
   const divergent = entries.filter((entry) => needsPages(entry) || (isComplete && search.isDivergent(entry)));
   const valueBytes = values === true ? deps.valueBytes : undefined;
@@ -75,9 +77,20 @@ export async function listKeys(
       if (found === undefined) return needsPages(entry) ? [] : listedEntry(deps, view, entry);
       return found.siblings.length === 0 ? [] : { key: keyOf(entry.key), ...(values ? { found } : {}) };
     }),
-    cursor: next && sealListCursor(bucket, next, macOf),
+    cursor: next && sealListCursor(bucket, next, order, macOf),
     isComplete: isComplete && divergent.every(({ key }) => read.get(key) !== undefined),
   };
+}
+
+/** Errors: bad-parameter. */
+function boundaryIn(bucket: string, cursor: string, order: KeyOrder, macOf: TokenMac): ObjectKey {
+  const boundary = openListCursor(bucket, cursor, order, macOf);
+  if (boundary !== undefined) return boundary;
+  const isOfOtherOrder = openListCursor(bucket, cursor, keyOrder(!order.isReverse), macOf) !== undefined;
+  const detail = isOfOtherOrder
+    ? `the cursor continues a listing with reverse=${!order.isReverse}: expected the same direction on every page`
+    : 'the cursor is not from this bucket';
+  throw new StoreError('bad-parameter', detail, { field: 'cursor' });
 }
 
 /** Until all members are upgraded, owners send whole values in place of heads. */
@@ -124,7 +137,7 @@ export function listedEntry(deps: CoordinatorDeps, view: MembershipView, { key, 
 export async function unconfiguredBuckets(deps: ListingDeps, timeoutMs: number): Promise<UnconfiguredBuckets> {
   const view = requireView(deps);
   const { buckets } = view.state;
-  const search = new KeySearch(deps, 'buckets', timeoutMs, 1, partitionsOf(view, undefined));
+  const search = new KeySearch(deps, 'buckets', timeoutMs, 1, partitionsOf(view, undefined), ASCENDING);
   const { entries, next, isComplete } = await search.find(ALL_KEYS, BUCKETS_MAX + buckets.size);
   const names = entries.map(({ key }) => bucketOf(key)).filter((name) => !buckets.has(name));
   const isAll = isComplete && next === undefined && names.length <= BUCKETS_MAX;
@@ -160,6 +173,7 @@ class KeySearch {
     /** How many owners of each partition must respond. */
     private readonly required: number,
     private readonly partitions: readonly Partition[],
+    private readonly order: KeyOrder,
     private readonly mayListLocally = true,
   ) {
     this.startMs = deps.clock.monotonicMs();
@@ -179,7 +193,7 @@ class KeySearch {
       found.entries.length < this.entriesWanted(limit) &&
       this.leftMs > this.timeoutMs / 2
     ) {
-      const rest = await this.findPage({ ...range, from: found.next }, limit - found.entries.length);
+      const rest = await this.findPage(this.order.rest(range, found.next), limit - found.entries.length);
       if (rest === undefined) break;
       const isComplete: boolean = found.isComplete && rest.isComplete;
       found = { entries: [...found.entries, ...rest.entries], next: rest.next, isComplete };
@@ -222,7 +236,7 @@ class KeySearch {
     const left = local.filter(({ missing }) => missing > 0);
     if (left.length > 0) pages.push(...(await this.queryPages(view, left, range, limit)));
     if (pages.length === 0) return undefined;
-    const page = mergePages(pages, limit);
+    const page = mergePages(pages, { limit, order: this.order });
     if (this.required > 1) for (const one of pages) if (one !== own) this.recordReported(one.entries, page.next);
     if (own !== undefined) this.recordRecent(own, clocks);
     return { ...page, isComplete: pending.every(({ missing }) => missing === 0) };
@@ -258,7 +272,7 @@ class KeySearch {
   ): ListRequest {
     const share = shareOf(limit, pending.length / this.partitions.length);
     const partitions = pending.map(({ partition }) => partition);
-    return { epoch: view.epoch, partitions, range, limit: share, listed: this.listed };
+    return { epoch: view.epoch, partitions, range, limit: share, order: this.order, listed: this.listed };
   }
 
   /** Returns the partitions that this node can list alone, with the clocks of the other owners that count. */
@@ -311,7 +325,7 @@ class KeySearch {
   /** Records the entries of the page. Owners will send later entries again. */
   private recordReported(entries: readonly ListedKey[], next: ObjectKey | undefined): void {
     for (const entry of entries) {
-      if (next !== undefined && compareKeys(entry.key, next) >= 0) return;
+      if (next !== undefined && !this.order.isBefore(entry.key, next)) return;
       const reported = this.reported.get(entry.key);
       if (reported === undefined) this.reported.set(entry.key, [entry]);
       else reported.push(entry);

@@ -1,9 +1,9 @@
-import { compareKeys, type ObjectKey } from './ids.ts';
-import { keyAfter } from './key-range.ts';
+import type { ObjectKey } from './ids.ts';
+import type { KeyOrder } from './key-order.ts';
 
-/** One page of a range of keys. `next` is where the next page begins; undefined on the last one. */
+/** One page of a range of keys. `next` is the boundary at which the next page begins; undefined on the last one. */
 export interface KeyPage<Entry extends Keyed> {
-  /** Ascending. */
+  /** In the order of the listing. */
   readonly entries: readonly Entry[];
   readonly next: ObjectKey | undefined;
 }
@@ -12,21 +12,29 @@ export interface Keyed {
   readonly key: ObjectKey;
 }
 
-/**
- * Merges pages of one range that have different keys into a page of at most `limit` entries. It ends before the lowest
- * `next`: beyond that, a source may have entries that it has not returned yet. Of entries with the same key, the first
- * is kept.
- */
-export function mergePages<Entry extends Keyed>(pages: readonly KeyPage<Entry>[], limit: number): KeyPage<Entry> {
-  const entries = inKeyOrder(pages.map(({ entries }) => entries));
-  return cutPage(entries, pages, limit);
+export interface PageShape {
+  /** The maximum number of entries. */
+  readonly limit: number;
+  readonly order: KeyOrder;
 }
 
-/** Merges ascending lists. TimSort detects the ascending runs, so a list that has nearly all entries costs little. */
-export function inKeyOrder<Entry extends Keyed>(lists: readonly (readonly Entry[])[]): readonly Entry[] {
+/**
+ * Merges pages of one range that have different keys into one page. It ends at the first `next`: beyond that, a source
+ * may have entries that it has not returned yet. Of entries with the same key, the first is kept.
+ */
+export function mergePages<Entry extends Keyed>(pages: readonly KeyPage<Entry>[], shape: PageShape): KeyPage<Entry> {
+  const lists = pages.map(({ entries }) => entries);
+  return cutPage(inKeyOrder(lists, shape.order), pages, shape);
+}
+
+/** Merges sorted lists. TimSort detects the sorted runs, so a list that has nearly all entries costs little. */
+export function inKeyOrder<Entry extends Keyed>(
+  lists: readonly (readonly Entry[])[],
+  { compare }: KeyOrder,
+): readonly Entry[] {
   const [only = [], ...others] = lists.filter(({ length }) => length > 0);
   if (others.length === 0) return only;
-  const all = lists.flat().sort((a, b) => compareKeys(a.key, b.key));
+  const all = lists.flat().sort((a, b) => compare(a.key, b.key));
   return all.filter(({ key }, index) => all[index - 1]?.key !== key);
 }
 
@@ -36,28 +44,28 @@ type Source = Pick<KeyPage<Keyed>, 'next'>;
 export function laggingSources<One extends Source>(
   sources: readonly One[],
   found: readonly Keyed[],
-  limit: number,
+  { limit, order }: PageShape,
 ): readonly One[] {
   const last = found[limit - 1]?.key;
-  return sources.filter(({ next }) => next !== undefined && (last === undefined || compareKeys(next, last) <= 0));
+  return sources.filter(({ next }) => next !== undefined && (last === undefined || !order.isBefore(last, next)));
 }
 
 /** The entries that are certain, at most `limit`: none beyond the `next` of a source. */
 export function cutPage<Entry extends Keyed>(
   found: readonly Entry[],
   sources: readonly Source[],
-  limit: number,
+  { limit, order }: PageShape,
 ): KeyPage<Entry> {
-  const next = firstNext(sources);
-  const known = next === undefined ? found : found.filter(({ key }) => compareKeys(key, next) < 0);
+  const next = firstNext(sources, order);
+  const known = next === undefined ? found : found.filter(({ key }) => order.isBefore(key, next));
   const entries = known.slice(0, limit);
   const last = entries.at(-1);
-  return { entries, next: last !== undefined && known.length > limit ? keyAfter(last.key) : next };
+  return { entries, next: last !== undefined && known.length > limit ? order.after(last.key) : next };
 }
 
-function firstNext(sources: readonly Source[]): ObjectKey | undefined {
+function firstNext(sources: readonly Source[], { compare }: KeyOrder): ObjectKey | undefined {
   let first: ObjectKey | undefined;
   for (const { next } of sources)
-    if (next !== undefined && (first === undefined || compareKeys(next, first) < 0)) first = next;
+    if (next !== undefined && (first === undefined || compare(next, first) < 0)) first = next;
   return first;
 }

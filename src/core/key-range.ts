@@ -26,7 +26,7 @@ export function keyRange(bucket: string, { prefix = '', start = '', end }: KeyBo
 }
 
 export const laterKey = (a: ObjectKey, b: ObjectKey): ObjectKey => (compareKeys(a, b) < 0 ? b : a);
-const earlierKey = (a: ObjectKey, b: ObjectKey): ObjectKey => (compareKeys(a, b) < 0 ? a : b);
+export const earlierKey = (a: ObjectKey, b: ObjectKey): ObjectKey => (compareKeys(a, b) < 0 ? a : b);
 
 /** The immediate successor in byte order. */
 export const keyAfter = (key: ObjectKey): ObjectKey => decodedObjectKey(`${key}\0`);

@@ -3,7 +3,6 @@ import { type Container, fill, readContainer, versionBytes, writeContainer } fro
 import type { DotSet } from '../core/causality/dot-set.ts';
 import {
   bucketOf,
-  compareKeys,
   decodedObjectKey,
   type Epoch,
   epoch as epochOf,
@@ -12,8 +11,9 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../core/ids.ts';
-import { cutPage, inKeyOrder, type KeyPage, laggingSources } from '../core/key-page.ts';
-import { type KeyRange, keyAfter, keyAfterPrefix } from '../core/key-range.ts';
+import { keyOrder } from '../core/key-order.ts';
+import { cutPage, inKeyOrder, type KeyPage, laggingSources, type PageShape } from '../core/key-page.ts';
+import type { KeyRange } from '../core/key-range.ts';
 import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
 import { hasAllHeads } from '../core/kinds/outline.ts';
 import { pagedHeadIn } from '../core/kinds/version.ts';
@@ -38,11 +38,10 @@ const LISTED = ['keys', 'values', 'buckets', 'heads'] as const;
 
 export const hasContainers = (listed: Listed): boolean => listed === 'values' || listed === 'heads';
 
-export interface ListRequest {
+export interface ListRequest extends PageShape {
   readonly epoch: Epoch;
   readonly partitions: readonly Partition[];
   readonly range: KeyRange;
-  readonly limit: number;
   readonly listed: Listed;
 }
 
@@ -89,19 +88,22 @@ const KEPT_BYTES = 4096;
  */
 export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: number): Promise<OwnedPage> {
   const { replicas, store, clock, admit, permissions } = deps;
-  const { epoch, range, limit, listed } = request;
+  const { epoch, limit, order, listed } = request;
   const isServed = ({ partition }: { readonly partition: Partition }): boolean => {
     admit('list', { epoch, partition });
     // If a record is damaged, another owner has to list the partition.
     return permissions.isReadable(partition) && replicas.of(partition).damaged.size === 0;
   };
   const endMs = clock.monotonicMs() + withinMs / 2;
-  let scans = request.partitions.map((partition) => new PartitionScan(deps, partition, range, listed)).filter(isServed);
+  let scans = request.partitions.map((partition) => new PartitionScan(deps, partition, request)).filter(isServed);
   const count = Math.ceil((SPREAD * limit) / Math.max(1, scans.length));
-  let found = inKeyOrder(scans.map((partitionScan) => partitionScan.drain()));
+  let found = inKeyOrder(
+    scans.map((partitionScan) => partitionScan.drain()),
+    order,
+  );
   let work = 0;
   for (;;) {
-    const lagging = laggingSources(scans, found, limit);
+    const lagging = laggingSources(scans, found, request);
     if (lagging.length === 0 || clock.monotonicMs() >= endMs) break;
     for (const partitionScan of lagging) {
       // With a single partition, the page needs exactly as many keys as are left.
@@ -110,11 +112,11 @@ export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: 
       work = 0;
       await sleep(clock, 0);
     }
-    found = inKeyOrder([found, ...lagging.map((partitionScan) => partitionScan.drain())]);
+    found = inKeyOrder([found, ...lagging.map((partitionScan) => partitionScan.drain())], order);
     scans = scans.filter(isServed);
   }
-  const page = cutPage(keysOf(scans, found), scans, limit);
-  const { entries, next } = hasContainers(listed) ? withContainers(deps, page, listed === 'values') : page;
+  const page = cutPage(keysOf(scans, found), scans, request);
+  const { entries, next } = hasContainers(listed) ? withContainers(deps, page, request) : page;
   // Only now may a large value have turned out to be damaged.
   scans = scans.filter(isServed);
   await store.durable(store.lastSequence, replicas.ownership.durability(epoch));
@@ -134,7 +136,6 @@ interface ScannedKey {
 }
 
 class PartitionScan {
-  private readonly end: ObjectKey;
   /** Everything up to this key has been scanned. */
   private lastKey: ObjectKey;
   private isDone = false;
@@ -143,19 +144,19 @@ class PartitionScan {
   constructor(
     private readonly deps: ListDeps,
     readonly partition: Partition,
-    { from, to }: KeyRange,
-    private readonly listed: Listed,
+    private readonly request: ListRequest,
   ) {
-    this.end = to;
-    this.lastKey = from;
-    // The store scans from after a key.
+    const { range, order } = request;
+    this.lastKey = order.startOf(range);
+    // The store scans from after a key, but a range includes its lower bound.
+    if (order.isReverse) return;
     const replica = deps.replicas.of(partition);
-    const first = unlessDamaged(replica, from, () => deps.store.readOutline(partition, from));
+    const first = unlessDamaged(replica, range.from, () => deps.store.readOutline(partition, range.from));
     if (first !== undefined) this.visit(first, replica.causalClock);
   }
 
   get next(): ObjectKey | undefined {
-    return this.isDone ? undefined : keyAfter(this.lastKey);
+    return this.isDone ? undefined : this.request.order.after(this.lastKey);
   }
 
   drain(): readonly ScannedKey[] {
@@ -166,7 +167,7 @@ class PartitionScan {
 
   /** Scans the next `count` keys or buckets. Returns the work that this took, in entries. */
   advance(count: number): number {
-    if (this.listed !== 'buckets') return this.scan(count);
+    if (this.request.listed !== 'buckets') return this.scan(count);
     let work = 0;
     for (let i = 0; i < count && !this.isDone; i++) work += this.scan(1);
     return work;
@@ -175,7 +176,8 @@ class PartitionScan {
   private scan(count: number): number {
     const { store, replicas } = this.deps;
     const { causalClock } = replicas.of(this.partition);
-    const found = store.scanOutlines(this.partition, this.lastKey, { limit: count, bytesMax: SCAN_BYTES });
+    const { order } = this.request;
+    const found = store.scanOutlines(this.partition, this.lastKey, { limit: count, bytesMax: SCAN_BYTES, order });
     if (found.length === 0) this.isDone = true;
     let bytes = 0;
     for (const one of found) {
@@ -187,14 +189,15 @@ class PartitionScan {
 
   /** `causalClock` must be as old as the container: with a later one, writes in between would look deleted. */
   private visit({ key, object, isOutline }: StoredObject, causalClock: DotSet): void {
-    if (compareKeys(key, this.end) >= 0) {
+    const { range, order, listed } = this.request;
+    if (!order.isBefore(key, order.endOf(range))) {
       this.isDone = true;
       return;
     }
-    const { partition, listed } = this;
+    const { partition } = this;
     this.lastKey = key;
     if (isPageKey(key)) {
-      this.lastKey = keyAfterPrefix(objectKey(PAGES_BUCKET, ''));
+      this.lastKey = order.afterPrefix(objectKey(PAGES_BUCKET, ''));
       return;
     }
     const stored = this.visible(key, object);
@@ -202,7 +205,7 @@ class PartitionScan {
     if (listed === 'buckets') {
       const bucket = objectKey(bucketOf(key), '');
       this.found.push({ partition, key: bucket });
-      this.lastKey = keyAfterPrefix(bucket);
+      this.lastKey = order.afterPrefix(bucket);
       return;
     }
     const isEnough = listed === 'heads' ? !isOutline || hasAllHeads(stored) : listed === 'values' && !isOutline;
@@ -219,14 +222,18 @@ class PartitionScan {
 }
 
 /** The page ends where the values exceed the limit. */
-function withContainers({ replicas }: ListDeps, page: KeyPage<ScannedKey>, hasValues: boolean): KeyPage<ScannedKey> {
+function withContainers(
+  { replicas }: ListDeps,
+  page: KeyPage<ScannedKey>,
+  { listed, order }: ListRequest,
+): KeyPage<ScannedKey> {
   const entries: ScannedKey[] = [];
   let bytes = 0;
   for (const scanned of page.entries) {
     const { partition, key, container = containerNow(replicas.of(partition), key) } = scanned;
     if (container === undefined) continue;
-    bytes += listedBytes(container, hasValues);
-    if (bytes > PAGE_BYTES && entries.length > 0) return { entries, next: key };
+    bytes += listedBytes(container, listed === 'values');
+    if (bytes > PAGE_BYTES && entries.length > 0) return { entries, next: order.before(key) };
     if (replicas.visible(key, container.siblings).length > 0) entries.push({ partition, key, container });
   }
   return { entries, next: page.next };
@@ -254,22 +261,27 @@ export function unlessDamaged<T>(replica: PartitionReplica, key: ObjectKey, read
   }
 }
 
+/** A flag beside the kind of listing. Release 0.5.0 rejects it as an unknown kind. */
+const REVERSE = 0x80;
+
 /** The epoch comes first in every message about partitions. */
 export function writeListRequest(out: ByteWriter, request: ListRequest): void {
-  const { epoch, partitions, range, limit, listed } = request;
-  out.varint(epoch).u8(LISTED.indexOf(listed)).varint(limit).string(range.from).string(range.to);
+  const { epoch, partitions, range, limit, order, listed } = request;
+  out.varint(epoch).u8(LISTED.indexOf(listed) | (order.isReverse ? REVERSE : 0));
+  out.varint(limit).string(range.from).string(range.to);
   writeList(out, partitions, (partition) => out.varint(partition));
 }
 
 function readListRequest(source: ByteReader): ListRequest {
   const sent = epochOf(source.varint());
-  const listed = LISTED[source.u8()];
+  const code = source.u8();
+  const listed = LISTED[code & ~REVERSE];
   if (listed === undefined) throw new DecodeError('an unknown kind of listing');
   const limit = source.varint();
   const range = { from: readKey(source), to: readKey(source) };
   const partitions = readList(source, () => partitionOf(source.varint()));
   source.end();
-  return { epoch: sent, partitions, range, limit, listed };
+  return { epoch: sent, partitions, range, limit, order: keyOrder(code >= REVERSE), listed };
 }
 
 function writeOwnedPage(out: ByteWriter, { partitions, entries, next }: OwnedPage): void {

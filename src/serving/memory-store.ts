@@ -31,6 +31,7 @@ import {
   partition,
 } from '../core/ids.ts';
 import type { Put, Update } from '../core/key-change.ts';
+import { keyOrder } from '../core/key-order.ts';
 import { keyRange } from '../core/key-range.ts';
 import { isUnchanged } from '../core/paxos/watched-state.ts';
 import { StoreError } from '../errors.ts';
@@ -140,16 +141,17 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   }
 
   /** The cursor is the last key. */
-  async list({ bucket, cursor = '', limit, values, ...bounds }: api.ListKeysRequest): Promise<api.ListKeysResult> {
+  async list({ bucket, cursor, limit, values, reverse, ...bounds }: api.ListKeysRequest): Promise<api.ListKeysResult> {
     const { from, to } = keyRange(bucket, bounds);
+    const { compare } = keyOrder(reverse);
     const rest = [...this.entries]
       .filter(([key, { siblings }]) => siblings.length > 0 && compareKeys(key, from) >= 0 && compareKeys(key, to) < 0)
       .map(([key, { siblings, newest }]) => ({
         key: keyOf(key),
         ...(values ? { found: { siblings, context: formatContext([newest]) } } : {}),
       }))
-      .filter(({ key }) => compareKeys(key, cursor) > 0)
-      .sort((a, b) => compareKeys(a.key, b.key));
+      .filter(({ key }) => cursor === undefined || compare(key, cursor) > 0)
+      .sort((a, b) => compare(a.key, b.key));
     const entries = rest.slice(0, limit);
     return { entries, cursor: rest.length > limit ? entries.at(-1)?.key : undefined, isComplete: true };
   }

@@ -32,8 +32,8 @@ export class CompactingTable implements StateTable {
     return this.table.get(key);
   }
 
-  range(start: Uint8Array, end: Uint8Array): Iterable<StateEntry> {
-    return this.table.range(start, end);
+  range(start: Uint8Array, end: Uint8Array, isReverse?: boolean): Iterable<StateEntry> {
+    return this.table.range(start, end, isReverse);
   }
 
   count(start: Uint8Array, end: Uint8Array): number {

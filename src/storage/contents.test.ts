@@ -17,6 +17,7 @@ import {
 import { encodeContainer } from '../core/causality/container.ts';
 import { dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import type { ObjectKey } from '../core/ids.ts';
+import { DESCENDING } from '../core/key-order.ts';
 import type { StateEntry } from './devices.ts';
 import { countKey, objectStateKey } from './state-format.ts';
 
@@ -25,10 +26,10 @@ class CountedTable extends MemoryStateTable {
   read = 0;
   cursors = 0;
 
-  override *range(start: Uint8Array, end: Uint8Array): Generator<StateEntry, void> {
+  override *range(start: Uint8Array, end: Uint8Array, isReverse?: boolean): Generator<StateEntry, void> {
     this.cursors++;
     try {
-      for (const entry of super.range(start, end)) {
+      for (const entry of super.range(start, end, isReverse)) {
         this.read++;
         yield entry;
       }
@@ -79,6 +80,14 @@ describe('a step of a scan', () => {
   it('reads as many entries of the table as it finds objects', () => {
     expect(test.store.scan(p1, undefined, 10)).toHaveLength(10);
     expect(state.read).toBe(10);
+  });
+
+  it('reads as few in reverse, wherever it begins', () => {
+    const found = [undefined, name(500)].map((after) =>
+      test.store.scanOutlines(p1, after, { limit: 2, order: DESCENDING }),
+    );
+    expect(found.flat().map((object) => object.key)).toEqual([999, 998, 499, 498].map(name));
+    expect(state.read).toBe(4);
   });
 
   it('reads no values behind the bytes that it may take', () => {

@@ -1,6 +1,7 @@
 import { addDots, type DotSet, EMPTY_DOTS, union } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
+import type { KeyOrder } from '../core/key-order.ts';
 import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
 import type { Sequence, StoredObject } from '../ports.ts';
 import type { StateWrite } from './devices.ts';
@@ -12,6 +13,7 @@ import {
   ALL_CLOCKS,
   ALL_COUNTS,
   type Bounds,
+  boundsAfter,
   type CheckedTable,
   countKey,
   countValue,
@@ -35,6 +37,7 @@ import type { StoreLimits } from './store-options.ts';
 export interface ScanMode {
   readonly asOutlines: boolean;
   readonly withTombstones: boolean;
+  readonly order: KeyOrder;
   /** Whether there is space for outlines that are found to be missing. */
   readonly addsOutlines: boolean;
 }
@@ -173,20 +176,22 @@ export class Contents {
     after: ObjectKey | undefined,
     limit: number,
     bytesMax: number,
-    { asOutlines, withTombstones, addsOutlines }: ScanMode,
+    { asOutlines, withTombstones, order, addsOutlines }: ScanMode,
   ): readonly StoredObject[] {
     const found: StoredObject[] = [];
     let bytes = 0;
-    const recent = this.active.objectsAfter(partition, after);
-    const older = this.frozen?.objectsAfter(partition, after) ?? [];
+    const recent = this.active.objectsAfter(partition, after, order);
+    const older = this.frozen?.objectsAfter(partition, after, order) ?? [];
+    const storedIn = (all: Bounds, region: Region) =>
+      this.stored(partition, boundsAfter(all, after, order), region, order);
     const values = asOutlines
-      ? this.outlines.scan(partition, after)
-      : this.stored(partition, valueBounds(partition, after), 'values');
+      ? this.outlines.scan(partition, after, order)
+      : storedIn(valueBounds(partition), 'values');
     const stored =
       withTombstones && this.counts.hasTombstonesIn(partition)
-        ? mergeSorted(values, this.stored(partition, tombstoneBounds(partition, after), 'tombstones'))
+        ? mergeSorted(values, storedIn(tombstoneBounds(partition), 'tombstones'), order)
         : values;
-    for (const { key, entry } of mergeSorted(recent, mergeSorted(older, stored))) {
+    for (const { key, entry } of mergeSorted(recent, mergeSorted(older, stored, order), order)) {
       if (entry.isRemoved || (entry.region === 'tombstones' && !withTombstones)) continue;
       const { value: object, isOutline = false } = entry;
       // A large object counts in full even if its outline is returned: it took the time to read it.
@@ -315,8 +320,13 @@ export class Contents {
     return this.areTombstonesApart && isTombstoneRecord(object) ? 'tombstones' : 'values';
   }
 
-  private *stored(partition: Partition, bounds: Bounds, region: Region): Generator<KeyedEntry<ObjectKey>, void> {
-    for (const { key, value } of this.table.range(bounds, `partition ${partition}`))
+  private *stored(
+    partition: Partition,
+    bounds: Bounds,
+    region: Region,
+    order: KeyOrder,
+  ): Generator<KeyedEntry<ObjectKey>, void> {
+    for (const { key, value } of this.table.range(bounds, `partition ${partition}`, order))
       yield { key: objectKeyText(key), entry: { isRemoved: false, value, region } };
   }
 }

@@ -47,8 +47,8 @@ export interface LogSegment {
 export interface StateTable {
   /** Returns a copy of the value. Throws if the table is unreadable. */
   get(key: Uint8Array): Uint8Array | undefined;
-  /** The entries with `start <= key < end`, in byte order. Lazy: consume them within one event-loop tick. */
-  range(start: Uint8Array, end: Uint8Array): Iterable<StateEntry>;
+  /** The entries with `start <= key < end`, in byte order or its reverse. Lazy: consume them within one tick. */
+  range(start: Uint8Array, end: Uint8Array, isReverse?: boolean): Iterable<StateEntry>;
   /** Counts the entries with `start <= key < end`, by scanning all of them. */
   count(start: Uint8Array, end: Uint8Array): number;
   /** Keys and values must not change before this resolves. */

@@ -2,6 +2,7 @@ import type { Dot } from '../core/causality/dot.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
+import { ASCENDING } from '../core/key-order.ts';
 import { messageOf, StoreError } from '../errors.ts';
 import {
   type Compaction,
@@ -75,16 +76,22 @@ export class StorageEngine implements Store, WatchedStore {
     limit: number,
     bytesMax = Infinity,
   ): readonly StoredObject[] {
-    return this.scanAs({ asOutlines: false, withTombstones: true }, partition, after, limit, bytesMax);
+    return this.scanAs(
+      { asOutlines: false, withTombstones: true, order: ASCENDING },
+      partition,
+      after,
+      limit,
+      bytesMax,
+    );
   }
 
   scanOutlines(partition: Partition, after: ObjectKey | undefined, scan: OutlineScan): readonly StoredObject[] {
-    const { limit, bytesMax = Infinity, withTombstones = false } = scan;
-    return this.scanAs({ asOutlines: true, withTombstones }, partition, after, limit, bytesMax);
+    const { limit, bytesMax = Infinity, withTombstones = false, order = ASCENDING } = scan;
+    return this.scanAs({ asOutlines: true, withTombstones, order }, partition, after, limit, bytesMax);
   }
 
   private scanAs(
-    { asOutlines, withTombstones }: Omit<ScanMode, 'addsOutlines'>,
+    mode: Omit<ScanMode, 'addsOutlines'>,
     partition: Partition,
     after: ObjectKey | undefined,
     limit: number,
@@ -92,7 +99,7 @@ export class StorageEngine implements Store, WatchedStore {
   ): readonly StoredObject[] {
     const { contents } = this;
     const addsOutlines = this.hasSpaceForOutlines;
-    const found = contents.scan(partition, after, limit, bytesMax, { asOutlines, withTombstones, addsOutlines });
+    const found = contents.scan(partition, after, limit, bytesMax, { ...mode, addsOutlines });
     if (addsOutlines && contents.hasUnwrittenOutlines) this.checkpointLater();
     return found;
   }

@@ -81,8 +81,10 @@ export class LmdbStateTable implements CountedTable {
     return value;
   }
 
-  range(start: Uint8Array, end: Uint8Array): Iterable<StateEntry> {
-    return this.database.getRange({ start, end });
+  range(start: Uint8Array, end: Uint8Array, isReverse = false): Iterable<StateEntry> {
+    return this.database.getRange(
+      isReverse ? { start: end, end: start, reverse: true, exclusiveStart: true, inclusiveEnd: true } : { start, end },
+    );
   }
 
   /** LMDB counts an entry in 0.07 us; reading it takes 2. */

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { key } from '../../test/support/storage.ts';
 import { compareKeys, type ObjectKey } from '../core/ids.ts';
+import { DESCENDING } from '../core/key-order.ts';
 import { SortedKeys } from './memtable.ts';
 
 const anyKey = fc.string({ unit: 'binary', maxLength: 4 }).map(key);
@@ -11,7 +12,7 @@ const anySteps = fc.array(
 );
 
 describe('the sorted keys of a map', () => {
-  it('are those that it has at each question, in byte order', () => {
+  it('are those that it has at each question, in byte order or its reverse', () => {
     fc.assert(
       fc.property(anySteps, (steps) => {
         const map = new Map<ObjectKey, number>();
@@ -20,6 +21,8 @@ describe('the sorted keys of a map', () => {
           for (const one of added) map.set(one, i);
           const expected = [...map.keys()].filter((one) => after === undefined || compareKeys(one, after) > 0);
           expect([...sorted.keysAfter(after)]).toEqual(expected.sort(compareKeys));
+          const below = [...map.keys()].filter((one) => after === undefined || compareKeys(one, after) < 0);
+          expect([...sorted.keysAfter(after, DESCENDING)]).toEqual(below.sort(compareKeys).reverse());
         }
       }),
     );

@@ -1,5 +1,6 @@
 import { copyInto } from '../core/bytes.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
+import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
 import type { Sequence } from '../ports.ts';
 import { storedBytes } from './lmdb-file.ts';
 
@@ -60,17 +61,21 @@ export class Memtable {
     this.put(this.meta, key, value, sequence, 'nowhere', value?.length ?? 0);
   }
 
-  /** The partition's objects after the key `after`, or all, in byte order, including removals. */
-  objectsAfter(partition: Partition, after: ObjectKey | undefined): Iterable<KeyedEntry<ObjectKey, MemtableEntry>> {
+  /** The partition's objects after the key `after`, or all, in that order, including removals. */
+  objectsAfter(
+    partition: Partition,
+    after: ObjectKey | undefined,
+    order = ASCENDING,
+  ): Iterable<KeyedEntry<ObjectKey, MemtableEntry>> {
     const entries = this.objects.get(partition);
     if (entries === undefined) return [];
     const keys = this.order.get(partition) ?? new SortedKeys(entries);
     this.order.set(partition, keys);
-    return foundAfter(entries, keys, after);
+    return foundAfter(entries, keys, after, order);
   }
 
   metaAfter(after: string): Iterable<KeyedEntry<string, MemtableEntry>> {
-    return foundAfter(this.meta, this.metaOrder, after);
+    return foundAfter(this.meta, this.metaOrder, after, ASCENDING);
   }
 
   private put<K extends string>(
@@ -186,8 +191,9 @@ function* foundAfter<Key extends string>(
   entries: ReadonlyMap<Key, MemtableEntry>,
   keys: SortedKeys<Key>,
   after: Key | undefined,
+  order: KeyOrder,
 ): Generator<KeyedEntry<Key, MemtableEntry>, void> {
-  for (const key of keys.keysAfter(after)) {
+  for (const key of keys.keysAfter(after, order)) {
     const entry = entries.get(key);
     if (entry !== undefined) yield { key, entry };
   }
@@ -197,12 +203,13 @@ function* foundAfter<Key extends string>(
 export function* mergeSorted<Key extends string>(
   newer: Iterable<KeyedEntry<Key>>,
   older: Iterable<KeyedEntry<Key>>,
+  { compare } = ASCENDING,
 ): Generator<KeyedEntry<Key>, void> {
   const first = newer[Symbol.iterator]();
   try {
     let next = first.next();
     for (const one of older) {
-      for (; next.done !== true && compareKeys(next.value.key, one.key) < 0; next = first.next()) yield next.value;
+      for (; next.done !== true && compare(next.value.key, one.key) < 0; next = first.next()) yield next.value;
       // The next iteration yields the newer one.
       if (next.done !== true && next.value.key === one.key) continue;
       yield one;
@@ -232,20 +239,21 @@ export class SortedKeys<Key extends string> {
   }
 
   /** The keys after `after`, or all, as of now: without those that are added during the iteration. */
-  *keysAfter(after: Key | undefined): Generator<Key, void> {
-    const cursors = this.upToDate().map((run) => ({ run, at: after === undefined ? 0 : firstAfter(run, after) }));
+  *keysAfter(after: Key | undefined, order = ASCENDING): Generator<Key, void> {
+    const step = order.isReverse ? -1 : 1;
+    const cursors = this.upToDate().map((run) => ({ run, at: firstAfter(run, after, order) }));
     for (;;) {
-      let least: Key | undefined;
+      let first: Key | undefined;
       let from: Cursor<Key> | undefined;
       for (const cursor of cursors) {
         const key = cursor.run[cursor.at];
-        if (key === undefined || (least !== undefined && compareKeys(key, least) > 0)) continue;
-        least = key;
+        if (key === undefined || (first !== undefined && order.compare(key, first) > 0)) continue;
+        first = key;
         from = cursor;
       }
-      if (least === undefined || from === undefined) return;
-      from.at++;
-      yield least;
+      if (first === undefined || from === undefined) return;
+      from.at += step;
+      yield first;
     }
   }
 
@@ -280,13 +288,21 @@ function joined<Key extends string>(runs: readonly Run<Key>[], added: Run<Key>):
   return [...kept, last];
 }
 
-function firstAfter<Key extends string>(keys: Run<Key>, after: Key): number {
+/** The index at which a scan continues after the key. It is outside the run if no key is left. */
+function firstAfter<Key extends string>(keys: Run<Key>, after: Key | undefined, { isReverse }: KeyOrder): number {
+  if (after === undefined) return isReverse ? keys.length - 1 : 0;
+  const above = firstAbove(keys, after);
+  if (!isReverse) return above;
+  return keys[above - 1] === after ? above - 2 : above - 1;
+}
+
+function firstAbove<Key extends string>(keys: Run<Key>, bound: Key): number {
   let low = 0;
   let high = keys.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     const key = keys[middle];
-    if (key !== undefined && compareKeys(key, after) <= 0) low = middle + 1;
+    if (key !== undefined && compareKeys(key, bound) <= 0) low = middle + 1;
     else high = middle;
   }
   return low;

@@ -1,10 +1,12 @@
 import type { ObjectKey, Partition } from '../core/ids.ts';
+import type { KeyOrder } from '../core/key-order.ts';
 import { outlineOf } from '../core/kinds/outline.ts';
 import { StoreError } from '../errors.ts';
 import type { StateWrite } from './devices.ts';
 import type { KeyedEntry } from './memtable.ts';
 import {
   type Bounds,
+  boundsAfter,
   type CheckedTable,
   keyAfter,
   objectKeyText,
@@ -13,6 +15,7 @@ import {
   outlineBounds,
   outlineKeyText,
   outlineStateKey,
+  splitAt,
   valueBounds,
 } from './state-format.ts';
 
@@ -54,22 +57,22 @@ export class Outlines {
   }
 
   /** The table's objects after the key `after`, without tombstones. Those with an outline are skipped for it. */
-  *scan(partition: Partition, after: ObjectKey | undefined): Generator<KeyedEntry<ObjectKey>, void> {
+  *scan(partition: Partition, after: ObjectKey | undefined, order: KeyOrder): Generator<KeyedEntry<ObjectKey>, void> {
     const where = `partition ${partition}`;
-    const [first, end] = valueBounds(partition, after);
     const outlines = this.hasAny(partition)
-      ? this.table.range(outlineBounds(this.generation, partition, after), where)
+      ? this.table.range(boundsAfter(outlineBounds(this.generation, partition), after, order), where, order)
       : [];
-    let start = first;
+    let left = boundsAfter(valueBounds(partition), after, order);
     for (const { key: outlineKey, value } of outlines) {
       if (value === undefined) continue;
       const key = outlineKeyText(outlineKey);
       const stateKey = objectStateKey(partition, key);
-      yield* this.objectsIn([start, stateKey], where);
+      const parts = splitAt(left, stateKey, order);
+      yield* this.objectsIn(parts.before, where, order);
       if (this.has(stateKey)) yield { key, entry: { isRemoved: false, value, region: 'values', isOutline: true } };
-      start = keyAfter(stateKey);
+      left = parts.after;
     }
-    yield* this.objectsIn([start, end], where);
+    yield* this.objectsIn(left, where, order);
   }
 
   /** The writes that give the key this outline, or none. Call it at most once for each key in a checkpoint. */
@@ -100,7 +103,7 @@ export class Outlines {
   private hasAny(partition: Partition): boolean {
     let isUsed = this.isUsed.get(partition);
     if (isUsed === undefined) {
-      const [first] = this.table.range(outlineBounds(this.generation, partition, undefined), `partition ${partition}`);
+      const [first] = this.table.range(outlineBounds(this.generation, partition), `partition ${partition}`);
       isUsed = first !== undefined;
       this.isUsed.set(partition, isUsed);
     }
@@ -112,8 +115,8 @@ export class Outlines {
     return this.table.count([stateKey, keyAfter(stateKey)], 'an object') > 0;
   }
 
-  private *objectsIn(bounds: Bounds, where: string): Generator<KeyedEntry<ObjectKey>, void> {
-    for (const { key, value } of this.table.range(bounds, where))
+  private *objectsIn(bounds: Bounds, where: string, order: KeyOrder): Generator<KeyedEntry<ObjectKey>, void> {
+    for (const { key, value } of this.table.range(bounds, where, order))
       yield { key: objectKeyText(key), entry: { isRemoved: false, value, region: 'values' } };
   }
 }

@@ -16,6 +16,7 @@
 import { ByteReader, ByteWriter, bufferOf } from '../core/bytes.ts';
 import { type DotSet, readDotSet, writeDotSet } from '../core/causality/dot-set.ts';
 import { decodedObjectKey, type ObjectKey, type Partition, partition as partitionOf } from '../core/ids.ts';
+import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
 import { StoreError } from '../errors.ts';
 import type { Sequence } from '../ports.ts';
 import type { Checksum32, StateTable, StateWrite } from './devices.ts';
@@ -107,15 +108,24 @@ export function objectBounds(partition: Partition): Bounds {
   return [all, prefixEnd(all)];
 }
 
-/** The bounds of the partition's objects after the key `after`, without tombstones that are stored apart. */
-export function valueBounds(partition: Partition, after: ObjectKey | undefined): Bounds {
-  const start = after === undefined ? valuePrefix(partition) : keyAfter(objectStateKey(partition, after));
-  return [start, tombstonePrefix(partition)];
+/** The bounds of the partition's objects, without tombstones that are stored apart. */
+export const valueBounds = (partition: Partition): Bounds => [valuePrefix(partition), tombstonePrefix(partition)];
+
+export function tombstoneBounds(partition: Partition): Bounds {
+  const all = tombstonePrefix(partition);
+  return [all, prefixEnd(all)];
 }
 
-export function tombstoneBounds(partition: Partition, after?: ObjectKey): Bounds {
-  const all = tombstonePrefix(partition);
-  return [after === undefined ? all : keyAfter(tombstoneStateKey(partition, after)), prefixEnd(all)];
+/** What a scan has left of a partition's values, tombstones or outlines after the key `after`. */
+export function boundsAfter(all: Bounds, after: ObjectKey | undefined, order: KeyOrder): Bounds {
+  return after === undefined ? all : splitAt(all, prefixed(all[0], after), order).after;
+}
+
+/** The parts of the bounds that a scan reads before and after the key. */
+export function splitAt([start, end]: Bounds, key: Buffer, order: KeyOrder): Record<'before' | 'after', Bounds> {
+  const below: Bounds = [start, key];
+  const above: Bounds = [keyAfter(key), end];
+  return order.isReverse ? { before: above, after: below } : { before: below, after: above };
 }
 
 const GENERATION_BYTES = 6;
@@ -136,9 +146,9 @@ export function outlineKeyText(key: Uint8Array): ObjectKey {
   return decodedObjectKey(bufferOf(key).toString('utf8', OUTLINE_KEY_AT));
 }
 
-export function outlineBounds(generation: number, partition: Partition, after: ObjectKey | undefined): Bounds {
+export function outlineBounds(generation: number, partition: Partition): Bounds {
   const all = outlinePrefix(generation, partition);
-  return [after === undefined ? all : keyAfter(prefixed(all, after)), prefixEnd(all)];
+  return [all, prefixEnd(all)];
 }
 
 export function outdatedOutlineBounds(generation: number): Bounds {
@@ -228,9 +238,11 @@ export class CheckedTable {
   *range(
     [start, end]: Bounds,
     where: string,
+    order = ASCENDING,
   ): Generator<{ readonly key: Uint8Array; readonly value: Uint8Array | undefined }, void> {
     try {
-      for (const { key, value } of this.table.range(start, end)) yield { key, value: this.verified(key, value) };
+      for (const { key, value } of this.table.range(start, end, order.isReverse))
+        yield { key, value: this.verified(key, value) };
     } catch (error) {
       throw unreadable(where, error);
     }

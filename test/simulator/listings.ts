@@ -14,6 +14,7 @@ export interface Listing {
   readonly operation: Operation;
   readonly bounds: KeyBounds;
   readonly limit: number;
+  readonly reverse: boolean;
   /** The values that all owners had on their disks when it began. */
   readonly held: readonly WriteEvent[];
   readonly pages: ListedPage[];
@@ -49,8 +50,8 @@ export class Listings {
 
   async run(operation: Operation): Promise<void> {
     const { spells = [] } = this.simulation.plan;
-    const { bounds, limit, values } = this.draw(operation.id);
-    const listing: Listing = { operation, bounds, limit, held: this.held(), pages: [], isWhole: false };
+    const { bounds, limit, reverse, values } = this.draw(operation.id);
+    const listing: Listing = { operation, bounds, limit, reverse, held: this.held(), pages: [], isWhole: false };
     this.all.push(listing);
     let cursor: string | undefined;
     let isComplete = true;
@@ -59,7 +60,7 @@ export class Listings {
         isHealthy(spells, index, this.simulation.sinceReadyMs),
       );
       const machine = machines[(operation.node + listing.pages.length) % machines.length];
-      const request = { bucket: 'b', ...bounds, cursor, limit, values, timeoutMs: operation.timeoutMs };
+      const request = { bucket: 'b', ...bounds, cursor, limit, reverse, values, timeoutMs: operation.timeoutMs };
       const page = machine && (await this.page(machine, listing, request));
       if (page === undefined) return;
       cursor = page.cursor;
@@ -141,7 +142,7 @@ export class Listings {
     });
   }
 
-  private draw(id: number): { readonly bounds: KeyBounds; readonly limit: number; readonly values: boolean } {
+  private draw(id: number): Pick<Listing, 'bounds' | 'limit' | 'reverse'> & { readonly values: boolean } {
     const { seed, shape } = this.simulation.plan;
     const key = (name: number): string => `k${Math.floor(shape.keys * roll(seed, name, id))}`;
     const isDrawn = (name: number): boolean => roll(seed, name, id) < 0.2;
@@ -152,6 +153,7 @@ export class Listings {
         end: isDrawn(68) ? key(69) : undefined,
       },
       limit: 1 + Math.floor(60 * roll(seed, 70, id) ** 2),
+      reverse: roll(seed, 171, id) < 0.4,
       values: roll(seed, 71, id) < 0.5,
     };
   }

@@ -215,8 +215,8 @@ class FaultyReads implements StateTable {
     return this.inner.get(key);
   }
 
-  range(start: Uint8Array, end: Uint8Array): Iterable<StateEntry> {
-    return this.inner.range(start, end);
+  range(start: Uint8Array, end: Uint8Array, isReverse?: boolean): Iterable<StateEntry> {
+    return this.inner.range(start, end, isReverse);
   }
 
   count(start: Uint8Array, end: Uint8Array): number {

@@ -194,11 +194,12 @@ export class MemoryStateTable implements StateTable {
     return value === undefined ? undefined : Buffer.from(value);
   }
 
-  *range(start: Uint8Array, end: Uint8Array): Generator<StateEntry, void> {
+  *range(start: Uint8Array, end: Uint8Array, isReverse = false): Generator<StateEntry, void> {
     const [from, to] = [textOf(start), textOf(end)];
     const found: (readonly [string, Uint8Array])[] = [];
     for (const entry of this.records) if (entry[0] >= from && entry[0] < to) found.push(entry);
     found.sort(([a], [b]) => (a < b ? -1 : 1));
+    if (isReverse) found.reverse();
     for (const [key, value] of found) yield { key: Buffer.from(key, 'latin1'), value: Buffer.from(value) };
   }
 

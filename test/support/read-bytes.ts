@@ -10,8 +10,8 @@ export function countReadBytes(...tables: readonly StateTable[]): { bytes: numbe
       read.bytes += value?.length ?? 0;
       return value;
     };
-    table.range = function* (start, end) {
-      for (const entry of range(start, end)) {
+    table.range = function* (...bounds) {
+      for (const entry of range(...bounds)) {
         read.bytes += entry.value.length;
         yield entry;
       }

@@ -1,7 +1,9 @@
+import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { encodeContainer } from '../../src/core/causality/container.ts';
 import { dotSetOf, EMPTY_DOTS } from '../../src/core/causality/dot-set.ts';
-import { keyOf, type Partition } from '../../src/core/ids.ts';
+import { compareKeys, keyOf, type Partition, partition } from '../../src/core/ids.ts';
+import { DESCENDING } from '../../src/core/key-order.ts';
 import type { Store, StoredObject } from '../../src/ports.ts';
 import { versionOf } from './causality.ts';
 import { bytes, dot, key, p1, p2, text } from './storage.ts';
@@ -120,6 +122,32 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
         expect(seen.map(({ object }) => text(object))).toEqual(
           expected.map((name) => (names.indexOf(name) < 2 ? `old ${name}` : `new ${name}`)),
         );
+      }
+    });
+
+    it('scans in reverse what it scans forward, from any key, among outlines, tombstones and recent changes', async () => {
+      const recordOf = (size: number, isTombstone = false): Uint8Array => {
+        const siblings = [{ dot: dot(1), version: versionOf('x'.repeat(size), { isTombstone }) }];
+        return Uint8Array.from(encodeContainer({ siblings, context: EMPTY_DOTS }));
+      };
+      const names = ['a', 'a\0', 'aa', 'b', 'é', '\uffee', '😀', '😀a', '\u{10ffff}'].map(key);
+      const objects = fc.constantFrom(recordOf(1), recordOf(10_000), recordOf(0, true), undefined);
+      const changes = fc.array(fc.tuple(fc.constantFrom(...names), objects), { size: 'medium', maxLength: 12 });
+      const rounds = fc.sample(fc.tuple(changes, changes), { seed: 1, numRuns: 30 });
+      store.keepTombstonesApart();
+      for (const [at, [older]] of rounds.entries())
+        for (const [name, object] of older) store.apply(partition(at), name, object, []);
+      await world.settled();
+      for (const [index, [, recent]] of rounds.entries()) {
+        const at = partition(index);
+        for (const [name, object] of recent) store.apply(at, name, object, []);
+        for (const withTombstones of [false, true]) {
+          const reversed = store.scanOutlines(at, undefined, { limit: 100, withTombstones }).toReversed();
+          for (const after of [undefined, ...names])
+            expect(store.scanOutlines(at, after, { limit: 4, withTombstones, order: DESCENDING })).toEqual(
+              reversed.filter((one) => after === undefined || compareKeys(one.key, after) < 0).slice(0, 4),
+            );
+        }
       }
     });
 

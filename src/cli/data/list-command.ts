@@ -16,7 +16,7 @@ const LIST_LIMIT_MAX = 1000;
 
 /** Prints the available keys even if some partitions cannot be read. The exit code indicates that. */
 export async function list(bucket: string, options: ListCommandOptions): Promise<number> {
-  const { url, timeout, limit = Number.POSITIVE_INFINITY, prefix, start, end, r, values } = options;
+  const { url, timeout, limit = Number.POSITIVE_INFINITY, prefix, start, end, reverse, r, values } = options;
   const client = clientOf({ url });
   let count = 0;
   let isComplete = true;
@@ -27,6 +27,7 @@ export async function list(bucket: string, options: ListCommandOptions): Promise
       prefix,
       start,
       end,
+      reverse,
       r,
       values,
       cursor,

@@ -54,9 +54,10 @@ describe('a listing as JSON', () => {
   });
 
   test('passes on what was asked for', async () => {
-    const query = '?prefix=a%2Fb&start=a+%2B&end=%C3%A9&limit=7&cursor=xyz&values=true&partition=3&timeout=1s';
+    const query =
+      '?prefix=a%2Fb&start=a+%2B&end=%C3%A9&reverse=true&limit=7&cursor=xyz&values=true&partition=3&timeout=1s';
     expect((await http.request('GET', `/v1/kv/b${query}`)).json()).toEqual({ items: [], cursor: null, complete: true });
-    const bounds = { prefix: 'a/b', start: 'a +', end: 'é' };
+    const bounds = { prefix: 'a/b', start: 'a +', end: 'é', reverse: true };
     expect(store.query).toEqual([
       { bucket: 'b', ...bounds, limit: 7, cursor: 'xyz', values: true, partition: 3, timeoutMs: 1000 },
     ]);
@@ -71,6 +72,11 @@ describe('a listing as JSON', () => {
 });
 
 describe('a listing as lines', () => {
+  test('keeps its direction from page to page', async () => {
+    const keys = KEYS.toReversed().map((key) => ({ key }));
+    expect(await lines('?reverse=true')).toEqual([...keys, { cursor: null, complete: true }]);
+  });
+
   test('has all keys, page by page, and its end', async () => {
     expect(await lines()).toEqual([...KEYS.map((key) => ({ key })), { cursor: null, complete: true }]);
     expect(store.query.map(({ cursor }) => cursor)).toEqual([undefined, 'k0999', 'k1999']);

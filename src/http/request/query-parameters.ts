@@ -11,7 +11,7 @@ const READ_NAMES = ['r', 'pr', 'sloppy', 'timeout', 'dot', 'explain'];
 const DELETE_NAMES = ['w', 'pw', 'sloppy', 'timeout', 'explain'];
 const PUT_NAMES = [...DELETE_NAMES, 'ttl', 'expires', 'returnvalue'];
 const BATCH_NAMES = ['r', 'pr', 'w', 'pw', 'sloppy', 'timeout', 'ttl', 'expires', 'returnvalue', 'explain'];
-const LIST_NAMES = ['prefix', 'start', 'end', 'limit', 'cursor', 'values', 'partition', 'r', 'timeout'];
+const LIST_NAMES = ['prefix', 'start', 'end', 'reverse', 'limit', 'cursor', 'values', 'partition', 'r', 'timeout'];
 const NOTHING: ReadonlyMap<string, string> = new Map();
 export const TIMEOUT_MS_MAX = 60_000;
 
@@ -63,6 +63,7 @@ export function listParameters(query: string | undefined) {
     prefix: given.get('prefix'),
     start: given.get('start'),
     end: given.get('end'),
+    reverse: parseBoolean('reverse', given.get('reverse') ?? 'false'),
     limit: limit === undefined ? undefined : Number(limit),
     cursor: given.get('cursor'),
     values: parseBoolean('values', given.get('values') ?? 'false'),

@@ -11,7 +11,8 @@ import { livingKeys } from './remains.ts';
  * What listings show, from all their pages together.
  *
  * 1. Every page is answered, as long as the process lives that was asked.
- * 2. The keys ascend by their bytes, so none comes twice; they lie within the bounds, and no page is over its limit.
+ * 2. The keys ascend by their bytes, or descend in reverse, so none comes twice; they lie within the bounds, and no
+ *    page is over its limit.
  * 3. No key is shown that nobody has written.
  * 4. A listing that came to the end without a gap has every key with a value that all owners had on disk when it began,
  *    unless that may have been overwritten or deleted by then.
@@ -34,8 +35,8 @@ function unanswered({ machines }: Simulation, { pages }: Listing): readonly stri
   return isWaiting ? ['was never answered'] : [];
 }
 
-function misplaced({ pages, bounds, limit }: Listing): readonly string[] {
-  const keys = keysOf({ pages });
+function misplaced({ pages, bounds, limit, reverse }: Listing): readonly string[] {
+  const keys = reverse ? keysOf({ pages }).toReversed() : keysOf({ pages });
   const found = keys.filter((key, index) => index > 0 && compare(keys[index - 1] ?? '', key) >= 0);
   return [
     ...found.map((key) => `has ${key} in the wrong place`),

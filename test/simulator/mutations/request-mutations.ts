@@ -276,7 +276,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'a page of a listing ends where its owners have looked, not behind its last key',
     rule: 'I6',
     file: 'core/key-page.js',
-    find: 'last !== undefined && known.length > limit ? keyAfter(last.key) : next',
+    find: 'last !== undefined && known.length > limit ? order.after(last.key) : next',
     replace: 'next',
     checkers: ['listings'],
     seedsMax: 11,
