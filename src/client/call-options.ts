@@ -1,3 +1,4 @@
+import { isDate } from 'node:util/types';
 import { nearestWord } from '../core/nearest-word.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import { ClientError } from './client-error.ts';
@@ -87,14 +88,21 @@ export interface PutOptions extends DeleteOptions {
   /** Time to live: `30s`, `15m`, `12h`, `30d`. Default: the bucket's. */
   readonly ttl?: string | undefined;
   /**
-   * Instead of `ttl`: the `expires` of an earlier result, or `never`. Ignored in a result that is passed as options.
+   * Instead of `ttl`: a `Date`, the `expires` of an earlier result, or `never`. A text is ignored in a result that is
+   * passed as options.
    */
-  readonly expires?: string | undefined;
+  readonly expires?: Date | string | undefined;
 }
 
-/** Ignores the expiry of a result that is passed as options: such programs rely on the bucket's `ttl`. */
+/**
+ * Ignores the expiry of a result that is passed as options: such programs rely on the bucket's `ttl`. No result has a
+ * `Date`. Errors: {@link ClientError} `bad-parameter`.
+ */
 export function expiryIn(options: Pick<PutOptions, 'expires'>): string | undefined {
-  return 'lastModified' in options ? undefined : options.expires;
+  const { expires } = options;
+  if (!isDate(expires)) return 'lastModified' in options ? undefined : expires;
+  if (Number.isNaN(expires.getTime())) throw badOption('expires: expected a valid Date, not an Invalid Date');
+  return expires.toISOString();
 }
 
 /** The options of the read and the write of an update. */

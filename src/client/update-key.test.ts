@@ -200,6 +200,29 @@ describe('ttl and idempotencyKey', () => {
     await expect(client.put('b', 'k', 'v', { expires, ttl: '1h' })).rejects.toMatchObject({ code: /^bad-/ });
   });
 
+  it.each([false, true])('may give way to a Date, which must be valid (batch: %s)', async (batch) => {
+    const { store } = await start();
+    const client = new QuorateClient([`127.0.0.1:${edges.at(-1)?.port}`], { batch });
+    const writesUntil = (expires: Date) => [
+      () => client.put('b', 'put', 'v', { expires }),
+      () => client.post('b', 'v', { expires }),
+      () => client.update('b', 'updated', () => 'v', { expires }),
+      async () => client.put('b', 'put', 'w', { ...(await client.get('b', 'put')), expires }),
+      () => client.batch('b', [{ op: 'put', key: 'item', value: 'v', expires }]),
+      () => client.merged('counter', 'b', 'counter').operate({ increment: 1 }, { expires }),
+    ];
+    for (const write of writesUntil(new Date('tomorrow')))
+      await expect(write()).rejects.toMatchObject({
+        code: 'bad-parameter',
+        outcome: 'not_applied',
+        message: expect.stringContaining('expires: expected a valid Date'),
+      });
+    expect(store.asked).toEqual([]);
+    const end = new Date('2131-05-01T12:00:00.123Z');
+    for (const write of writesUntil(end)) await write();
+    expect(store.asked.map(({ ttlMs }) => ttlMs)).toEqual(Array(6).fill(end.getTime()));
+  });
+
   it('of a batch are those of its items, and the ttl of the batch holds for the others', async () => {
     const { client, store } = await start();
     const items = [
