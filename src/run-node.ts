@@ -6,7 +6,7 @@ import { nodeOf } from './config/load-config.ts';
 import { recordDifferences } from './config/record-differences.ts';
 import type { NodeId } from './core/ids.ts';
 import { FatalError } from './errors.ts';
-import { readUiFiles } from './http/browser/ui-route.ts';
+import { readUiFiles } from './http/browser/ui-files.ts';
 import type { TlsOptions } from './http/connections/tls-port.ts';
 import { configuredLimits } from './http/http-limits.ts';
 import { createHttpServer } from './http/server.ts';

@@ -92,6 +92,15 @@ export interface ClusterChanges {
 /** Values expire only if `ttl` is set, or if their write specified a TTL. */
 export type EffectiveProperties = Required<Omit<BucketProperties, 'ttl'>> & Pick<BucketProperties, 'ttl'>;
 
+export interface BucketsView {
+  /** The buckets that have properties of their own. */
+  readonly buckets: ReturnType<StoreApi['buckets']>;
+  /** Other buckets that have keys. Empty if no owner replies. */
+  readonly others: readonly string[];
+  /** False if there may be more. */
+  readonly complete: boolean;
+}
+
 export interface ClusterView {
   /** A unique id, which differs if the cluster is created again. Added by the HTTP server. */
   readonly creation?: string;

@@ -1,20 +1,11 @@
 /** The access matrix of a closed cluster: every method of every path. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import {
-  connectTo,
-  httpOptions,
-  readUntil,
-  startHttp,
-  type TestResponse,
-  type TestServer,
-} from '../../test/support/http-server.ts';
+import { connectTo, readUntil, startHttp, type TestResponse, type TestServer } from '../../test/support/http-server.ts';
 import { type AccessRules, parseScope } from '../core/access/access-rules.ts';
 import type { AccessToken, ClusterAccess } from '../core/cluster/access.ts';
 import { newToken } from '../serving/guard.ts';
-import { MemoryStore } from '../serving/memory-store.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { createAdminRoutes } from './admin/admin-routes.ts';
-import { HttpContext } from './http-context.ts';
+import { createAdminApp } from './admin/admin-app.ts';
 
 /**
  * The right that each method needs, in the notation of `quorate token add`. `any`: a token without a single right is
@@ -55,7 +46,7 @@ const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 };
 
 /** Paths of keys bypass the routes of Hono. */
-const OF_KEYS = ['/v1/kv/', '/v1/types/', '/v1/collections/'];
+const OF_KEYS = ['/v1/kv/', '/v1/types/', '/v1/collections/', '/v1/batch/', '/v1/changes/'];
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const random = systemRandom();
 let access: ClusterAccess = { isClosed: true, tokens: [] };
@@ -90,7 +81,7 @@ const detailOf = (response: TestResponse): unknown => (response.json() as { deta
 const isServed = ({ status }: TestResponse): boolean => status !== 401 && status !== 403;
 
 test('every method of every path is in the table', async () => {
-  const routes = createAdminRoutes(new HttpContext(httpOptions(new MemoryStore()))).routes.map(({ path }) => path);
+  const routes = createAdminApp().routes.flatMap(({ method, path }) => (method === 'ALL' ? [] : path));
   const own = Object.keys(NEEDS).filter((path) => !OF_KEYS.some((prefix) => path.startsWith(prefix)));
   expect([...new Set(routes)].sort()).toEqual(own.sort());
   for (const [path, methods] of Object.entries(NEEDS)) {

@@ -5,14 +5,14 @@ import type { NodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { PauseDetector } from '../membership/heartbeats.ts';
 import type { Clock, Logger, Random } from '../ports.ts';
-import { type AccessOptions, Guard } from '../serving/guard.ts';
+import { type AccessOptions, type Bearer, Guard } from '../serving/guard.ts';
 import { BodyBudget, ConcurrencyLimit, Semaphore, WriteThrottle } from '../serving/load-limits.ts';
 import type { MachineProcess } from '../serving/machine-process.ts';
 import type { WritePiece } from '../serving/piece-write.ts';
 import type { Service } from '../serving/service.ts';
 import { SocketBacklog, timeLeft } from '../serving/socket-backlog.ts';
 import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
-import type { UiFiles } from './browser/ui-route.ts';
+import type { UiFiles } from './browser/ui-files.ts';
 import type { HttpLimits } from './http-limits.ts';
 import { HttpMetrics } from './http-metrics.ts';
 import type { RequestContext } from './request/request-context.ts';
@@ -115,8 +115,8 @@ export class HttpContext implements Service {
   }
 
   /** Rechecks the token before sending delayed data. Errors: `unauthorized`, `forbidden`. */
-  recheckPermission(ctx: RequestContext): void {
-    const rejection = this.guard?.rejection(ctx);
+  recheckPermission(bearer: Bearer): void {
+    const rejection = this.guard?.rejection(bearer);
     if (rejection !== undefined) throw rejection;
   }
 
@@ -131,13 +131,13 @@ export class HttpContext implements Service {
   }
 
   /** How long the request may have waited so far, in its socket or here. */
-  waitedMs({ sentMs }: RequestContext): number {
+  waitedMs({ sentMs }: Pick<RequestContext, 'sentMs'>): number {
     const waitedMs = Math.floor(this.options.clock.monotonicMs() - sentMs);
     return waitedMs < NEGLIGIBLE_WAIT_MS ? 0 : waitedMs;
   }
 
   /** The rest of a change's timeout, counted from when it may have been sent. Call it last. Errors: not-ready. */
-  timeLeft(ctx: RequestContext, timeoutMs: number): number {
+  timeLeft(ctx: Pick<RequestContext, 'sentMs'>, timeoutMs: number): number {
     return timeLeft(timeoutMs, this.waitedMs(ctx));
   }
 

@@ -8,7 +8,7 @@ import { fencingHeaders } from './data/kv-response.ts';
 import type { HttpContext } from './http-context.ts';
 import { ClientGone } from './request/request-body.ts';
 import type { RequestContext } from './request/request-context.ts';
-import { isKnownHeader, readHeaders, traceparentOf } from './request/request-headers.ts';
+import { isKnownHeader, type RequestHeaders, readHeaders, traceparentOf } from './request/request-headers.ts';
 import {
   BATCH_PREFIX,
   COLLECTIONS_PREFIX,
@@ -23,8 +23,8 @@ import { type FlatHeaders, sendEmpty, sendErrorEvent, sendProblem } from './resp
 export type Handler = (ctx: RequestContext) => Promise<void>;
 
 export interface Route {
-  /** `token`: any valid token. `nothing`: no token. Errors: those of an invalid path or query. */
-  readonly permission: ((ctx: RequestContext) => Permission) | 'token' | 'nothing';
+  /** `token`: any valid token. Errors: those of an invalid path or query. */
+  readonly permission: ((ctx: RequestContext) => Permission) | 'token';
   readonly serve: Handler;
 }
 
@@ -35,12 +35,12 @@ export type Router = (ctx: RequestContext) => Route;
 const LINE_EXTRA_BYTES = '  HTTP/1.1\r\n'.length;
 
 /** Runs the handler, and turns whatever it throws into a response. Every request ends in {@link finish}, once. */
-export function run(http: HttpContext, ctx: RequestContext, routeOf: Router): void {
+export function run(http: HttpContext, ctx: RequestContext, handler: Handler): void {
   http.inFlight++;
   try {
     checkHead(http, ctx);
     // Browsers send no token with a CORS preflight. If one is rejected, no page learns the reason.
-    const served = isPreflight(ctx) ? servePreflight(http, ctx) : admitAndServe(http, ctx, routeOf(ctx));
+    const served = isPreflight(ctx) ? servePreflight(http, ctx) : handler(ctx);
     served.then(
       () => finish(http, ctx, ctx.outgoing.statusCode),
       (error: unknown) => fail(http, ctx, error),
@@ -53,14 +53,18 @@ export function run(http: HttpContext, ctx: RequestContext, routeOf: Router): vo
   }
 }
 
+/** Serves the routes of keys, with what middleware does for the admin routes. */
+export function guarded(http: HttpContext, routeOf: Router): Handler {
+  return (ctx) => admitAndServe(http, ctx, routeOf(ctx));
+}
+
 /** Authorizes the request before any other work. Errors: `unauthorized`, `forbidden`, `overloaded`. */
 function admitAndServe(http: HttpContext, ctx: RequestContext, { permission, serve }: Route): Promise<void> {
-  if (permission !== 'nothing' && http.guard !== undefined) {
+  if (http.guard !== undefined) {
     ctx.permissionOf = permission === 'token' ? undefined : () => permission(ctx);
     http.guard.check(ctx, ctx.permissionOf);
   }
-  // Health checks and metrics are served even during an overload.
-  const admission = ctx.path.startsWith('/v1') ? http.admit(isDataPath(ctx.path)) : undefined;
+  const admission = http.admit(isDataPath(ctx.path));
   return admission === undefined ? serve(ctx) : serveWhenAdmitted(http, admission, ctx, serve);
 }
 
@@ -103,8 +107,12 @@ function fail(http: HttpContext, ctx: RequestContext, error: unknown): void {
   finish(http, ctx, ctx.outgoing.statusCode);
 }
 
+interface FailedRequest extends Pick<RequestContext, 'method' | 'path'> {
+  readonly headers: Pick<RequestHeaders, 'traceparent'>;
+}
+
 /** Converts anything that was thrown while a request, or an item of it, was served into the client's error. */
-export function asStoreError(http: HttpContext, ctx: RequestContext, error: unknown, isRead: boolean): StoreError {
+export function asStoreError(http: HttpContext, ctx: FailedRequest, error: unknown, isRead: boolean): StoreError {
   const known = error instanceof StoreError ? asNotReady(http, error, isRead) : unexpected(http, ctx, error);
   return isRead || !isDataPath(ctx.path) ? known : withOutcome(known);
 }
@@ -125,7 +133,7 @@ function asNotReady(http: HttpContext, error: StoreError, isRead: boolean): Stor
 }
 
 /** Reports a broken invariant to the client, and then ends the process: continuing could make it worse. */
-function unexpected(http: HttpContext, { method, path, headers }: RequestContext, error: unknown): StoreError {
+function unexpected(http: HttpContext, { method, path, headers }: FailedRequest, error: unknown): StoreError {
   if (error instanceof InvariantViolation) {
     queueMicrotask(() => {
       throw error;
@@ -136,21 +144,11 @@ function unexpected(http: HttpContext, { method, path, headers }: RequestContext
   return new StoreError('internal', 'the node could not serve this request; its log says why');
 }
 
-/** Programs send `Bearer`; browsers ask their user for `Basic` credentials. */
-const CHALLENGES = [
-  'WWW-Authenticate',
-  'Bearer realm="quorate"',
-  'WWW-Authenticate',
-  'Basic realm="quorate: any user, and a token as password"',
-];
-
 function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreError): void {
   http.metrics.countError(error.code);
   const headers = http.newHeaders();
   if (sendErrorEvent(ctx, error, headers)) return;
-  if (error.details.epoch !== undefined) headers.push('Quorate-Epoch', String(error.details.epoch));
   if (ctx.allow !== undefined) headers.push('Allow', ctx.allow);
-  if (error.code === 'unauthorized') headers.push(...CHALLENGES);
   if (error instanceof PreconditionFailed && error.current !== undefined)
     headers.push(...fencingHeaders(http, error.current));
   try {

@@ -1,21 +1,24 @@
-import { createServer, type Server, ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Server as NetServer, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { getRequestListener } from '@hono/node-server';
 import { httpUrl } from '../core/http-url.ts';
 import { cannotListen, StoreError } from '../errors.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
-import { createAdminRoutes } from './admin/admin-routes.ts';
+import { createAdminApp } from './admin/admin-app.ts';
+import { batchRoute } from './batch/batch-route.ts';
+import { bucketRouter } from './bucket-router.ts';
 import { Connection, STOPPING } from './connections/connection.ts';
 import { type TlsOptions, TlsPort } from './connections/tls-port.ts';
+import { changesRoutes } from './data/changes-route.ts';
 import { collectionRoutes } from './data/collection-routes.ts';
 import { crdtRoutes } from './data/crdt-routes.ts';
 import { kvRoutes } from './data/kv-routes.ts';
+import { fetchAdapter } from './fetch-adapter.ts';
 import { HttpContext, type HttpOptions } from './http-context.ts';
 import { HEAD_BYTES_MAX, REJECTED_MAX } from './http-limits.ts';
-import { Incoming, RequestContext } from './request/request-context.ts';
-import { COLLECTIONS_PREFIX, KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
-import { type Router, run } from './request-runner.ts';
+import { RequestContext } from './request/request-context.ts';
+import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
+import { guarded, type Handler, run } from './request-runner.ts';
 
 /** `secure`: TLS; default: clients are not encrypted. `other`: a second protocol on the same port. */
 export function createHttpServer(
@@ -35,7 +38,7 @@ export const WITHOUT_EMPTY_BODIES = { optimizeEmptyRequests: true };
 
 /** The HTTP server of one node. Clients over the limit on connections get an error response, and are disconnected. */
 export class HttpServer {
-  private readonly server: Server<typeof Incoming, typeof ServerResponse>;
+  private readonly server: Server;
   /** Accepts connections for the server, and passes on the decrypted ones. */
   private readonly tlsPort: TlsPort | undefined;
   private readonly port: NetServer;
@@ -44,10 +47,9 @@ export class HttpServer {
   private readonly adopted = new Set<Socket>();
   /** The number of open sockets, whoever accepted them and whatever their protocol. */
   private sockets = 0;
-  private readonly kv: Router;
-  private readonly crdts: Router;
-  private readonly collections: Router;
-  private readonly admin: (incoming: Incoming, outgoing: ServerResponse) => Promise<void>;
+  /** The routes of keys, by the prefix of their paths. They are the hot path, and bypass Hono. */
+  private readonly keyRoutes: readonly { readonly prefix: string; readonly handler: Handler }[];
+  private readonly admin: Handler;
   private pollTimer: NodeJS.Timeout | undefined;
   private rights: unknown;
   /** Whether there may be stalled clients. False once none was found, until the next check. */
@@ -58,13 +60,15 @@ export class HttpServer {
     tls?: TlsOptions,
     private readonly other?: OtherProtocol,
   ) {
-    this.kv = kvRoutes(http);
-    this.crdts = crdtRoutes(http);
-    this.collections = collectionRoutes(http);
-    this.admin = adminListener(http);
+    this.keyRoutes = [
+      { prefix: KV_PREFIX, router: kvRoutes(http) },
+      { prefix: TYPES_PREFIX, router: crdtRoutes(http) },
+      { prefix: BATCH_PREFIX, router: bucketRouter(BATCH_PREFIX, { POST: batchRoute(http) }) },
+      { prefix: COLLECTIONS_PREFIX, router: collectionRoutes(http) },
+      { prefix: FEED_PREFIX, router: bucketRouter(FEED_PREFIX, changesRoutes(http)) },
+    ].map(({ prefix, router }) => ({ prefix, handler: guarded(http, router) }));
+    this.admin = fetchAdapter(http, createAdminApp());
     this.server = createServer({
-      IncomingMessage: Incoming,
-      ServerResponse,
       // Node does not count separators, so `readHeaders` checks the exact limit. With CORS, Node's limit is higher: if
       // Node rejects a head, the page's origin is unknown, and the page could not read the response.
       maxHeaderSize: http.originPolicy.origins.size === 0 ? HEAD_BYTES_MAX : 4 * HEAD_BYTES_MAX,
@@ -282,23 +286,17 @@ export class HttpServer {
     return true;
   }
 
-  private accept(incoming: Incoming, outgoing: ServerResponse, awaitsContinue: boolean): void {
+  private accept(incoming: IncomingMessage, outgoing: ServerResponse, awaitsContinue: boolean): void {
     const connection = this.connections.get(incoming.socket);
     if (connection === undefined) return;
     const startedMs = this.http.options.clock.monotonicMs();
     connection.add(new RequestContext(connection, incoming, outgoing, awaitsContinue, startedMs));
   }
 
-  /** Requests for keys, the hot path, bypass Hono and its adapter. */
   private serve(ctx: RequestContext): void {
-    if (ctx.path.startsWith(KV_PREFIX)) return run(this.http, ctx, this.kv);
-    if (ctx.path.startsWith(TYPES_PREFIX)) return run(this.http, ctx, this.crdts);
-    if (ctx.path.startsWith(COLLECTIONS_PREFIX)) return run(this.http, ctx, this.collections);
-    const { incoming, outgoing } = ctx;
-    incoming.ctx = ctx;
-    // The adapter would reject or rewrite some valid targets and hosts. Routes use the context's own path.
-    incoming.url = 'http://localhost/';
-    void this.admin(incoming, outgoing);
+    for (const { prefix, handler } of this.keyRoutes)
+      if (ctx.path.startsWith(prefix)) return run(this.http, ctx, handler);
+    run(this.http, ctx, this.admin);
   }
 }
 
@@ -312,11 +310,4 @@ function problemOfParserError(code: string | undefined): StoreError | undefined 
   if (/CHUNK|EOF|BODY|TRANSFER/.test(code))
     return new StoreError('bad-body', `the request's body is not valid HTTP (${code})`);
   return new StoreError('bad-header', `the request's head is not valid HTTP (${code})`);
-}
-
-function adminListener(http: HttpContext): (incoming: Incoming, outgoing: ServerResponse) => Promise<void> {
-  const routes = createAdminRoutes(http);
-  const fetch = (request: Request, { incoming }: { readonly incoming: unknown }) =>
-    routes.fetch(request, incoming instanceof Incoming ? incoming.ctx : undefined);
-  return getRequestListener(fetch, { overrideGlobalObjects: false, autoCleanupIncoming: false });
 }

@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { StoreError } from '../../errors.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
-import { UI_PATH } from './ui-route.ts';
+import { UI_PATH } from './ui-files.ts';
 
 /** By default, nginx sends the name in `proxy_pass`. Listed under `hosts`, it would admit every page. */
 const HOST_CHANGED = 'a proxy has changed its `Host`: `proxy_set_header Host $http_host;` in nginx passes it on';

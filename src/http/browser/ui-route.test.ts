@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
-import { readUiFiles } from './ui-route.ts';
+import { readUiFiles } from './ui-files.ts';
 
 const HTML = ['Accept: text/html,application/xhtml+xml;q=0.9'];
 const folder = mkdtempSync(join(tmpdir(), 'quorate-page-'));

@@ -1,57 +1,8 @@
 /** Serves the web UI. It has no permissions of its own: all its data comes from `/v1`. */
-
-import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
-import type { RequestContext } from '../request/request-context.ts';
+import { createMiddleware } from 'hono/factory';
+import type { Environment } from '../admin/environment.ts';
 import { listsEtag } from '../response/representations.ts';
-import { type FlatHeaders, sendBytes, sendEmpty } from '../response/response.ts';
-
-const HTML = 'text/html; charset=utf-8';
-const TYPES = {
-  'index.html': HTML,
-  'page.js': 'text/javascript; charset=utf-8',
-  'page.css': 'text/css; charset=utf-8',
-};
-
-interface UiFile {
-  readonly contentType: string;
-  readonly bytes: Uint8Array;
-  readonly etag: string;
-}
-
-/** By path. No request can reach any other file. */
-export type UiFiles = ReadonlyMap<string, UiFile>;
-
-export const UI_PATH = '/ui/';
-
-/** Reads the output of `npm run build`. Empty if there is none. */
-export function readUiFiles(folder: URL): UiFiles {
-  const names = Object.entries(TYPES).filter(([name]) => existsSync(new URL(name, folder)));
-  return new Map(
-    names.map(([name, contentType]) => {
-      const path = `${UI_PATH}${name === 'index.html' ? '' : name}`;
-      return [path, uiFile(contentType, readFileSync(new URL(name, folder)))];
-    }),
-  );
-}
-
-function uiFile(contentType: string, bytes: Uint8Array): UiFile {
-  return { contentType, bytes, etag: `"${createHash('sha256').update(bytes).digest('base64url')}"` };
-}
-
-const WELCOME = uiFile(
-  HTML,
-  Buffer.from(`<!doctype html>
-<html lang="en">
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width">
-<meta name="color-scheme" content="light dark">
-<title>Quorate</title>
-<p>This is a node of Quorate, a replicated key-value store.
-<p><a href="ui/">See the cluster and its keys</a>
-</html>
-`),
-);
+import { UI_PATH, WELCOME } from './ui-files.ts';
 
 /**
  * Stored values can be HTML pages too, with the same origin. So the policy allows only the web UI's own files, forbids
@@ -70,42 +21,25 @@ const POLICY = [
   "trusted-types 'none'",
 ].join('; ');
 
-const HEADERS = [
-  'Cache-Control',
-  'no-cache',
-  'X-Content-Type-Options',
-  'nosniff',
-  'Content-Security-Policy',
-  POLICY,
-  'Referrer-Policy',
-  'no-referrer',
-  'X-Frame-Options',
-  'DENY',
-];
+const HEADERS = {
+  'Cache-Control': 'no-cache',
+  'X-Content-Type-Options': 'nosniff',
+  'Content-Security-Policy': POLICY,
+  'Referrer-Policy': 'no-referrer',
+  'X-Frame-Options': 'DENY',
+};
 
-/** Everyone who can reach the node may load the web UI. */
-interface UiRoute {
-  readonly permission: 'nothing';
-  readonly serve: (ctx: RequestContext) => Promise<void>;
-}
-
-/** The route to a file of the web UI or, for browsers only, to the link at `/`. Otherwise undefined. */
-export function uiRoute(files: UiFiles, { method, path, headers }: RequestContext): UiRoute | undefined {
-  if (files.size === 0 || (method !== 'GET' && method !== 'HEAD')) return undefined;
-  if (`${path}/` === UI_PATH) return { permission: 'nothing', serve: redirect };
-  const isWelcome = path === '/' && headers.accept?.includes('text/html') === true;
-  const file = isWelcome ? WELCOME : files.get(path);
-  return file && { permission: 'nothing', serve: async (ctx) => send(ctx, file) };
-}
-
-function send(ctx: RequestContext, { contentType, bytes, etag }: UiFile): void {
-  const headers: FlatHeaders = [...HEADERS, 'ETag', etag];
-  const { ifNoneMatch } = ctx.headers;
-  if (ifNoneMatch !== undefined && listsEtag(ifNoneMatch, etag)) return sendEmpty(ctx, 304, headers);
-  sendBytes(ctx, 200, [...headers, 'Content-Type', contentType], bytes);
-}
-
-/** The web UI uses relative paths, so that it also works behind a proxy that adds a prefix. */
-async function redirect(ctx: RequestContext): Promise<void> {
-  sendBytes(ctx, 308, [...HEADERS, 'Location', 'ui/'], new Uint8Array());
-}
+/** Serves the files of the web UI and, to browsers only, the link at `/`. Everyone who can reach the node may load them. */
+export const serveUi = createMiddleware<Environment>(async (c, next) => {
+  const { page } = c.env.http.options;
+  const { method, path } = c.req;
+  if (page === undefined || page.size === 0 || (method !== 'GET' && method !== 'HEAD')) return next();
+  // The web UI uses relative paths, so that it also works behind a proxy that adds a prefix.
+  if (`${path}/` === UI_PATH) return c.body(new Uint8Array(), 308, { ...HEADERS, Location: 'ui/' });
+  const isWelcome = path === '/' && c.req.header('Accept')?.includes('text/html') === true;
+  const file = isWelcome ? WELCOME : page.get(path);
+  if (file === undefined) return next();
+  const headers = { ...HEADERS, ETag: file.etag };
+  if (listsEtag(c.req.header('If-None-Match') ?? '', file.etag)) return c.body(null, 304, headers);
+  return c.body(file.bytes, 200, { ...headers, 'Content-Type': file.contentType });
+});

@@ -336,6 +336,7 @@ function keepOpen({ outgoing }: RequestContext, isKept: boolean): void {
 function failIncomplete(ctx: RequestContext, problem: StoreError): void {
   if (ctx.incoming.complete) return;
   ctx.outgoing.shouldKeepAlive = false;
+  ctx.bodyFailure = problem;
   ctx.failBody?.(problem);
 }
 

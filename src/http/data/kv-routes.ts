@@ -13,7 +13,7 @@ import { ClientGone, collectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
 import { decodeBucket, KV_PREFIX, kvAddress, kvPath, namesKey, type ObjectAddress } from '../request/request-target.ts';
-import { writeCondition } from '../request/write-condition.ts';
+import { rejectConditionalRead, writeCondition } from '../request/write-condition.ts';
 import { methodNotAllowed, type Route, type Router, rejectBody } from '../request-runner.ts';
 import { DEFAULT_CONTENT_TYPE } from '../response/representations.ts';
 import { respondToRead, respondToWrite } from './kv-response.ts';
@@ -174,13 +174,6 @@ export function putOf({ contentType = '', meta = NO_META }: RequestHeaders, valu
 export function defaultTimeoutMs(http: HttpContext, valueBytes: number): number {
   const valueMs = (valueBytes / MIB) * 1000;
   return Math.min(TIMEOUT_MS_MAX, http.options.limits.requestTimeoutMs + Math.floor(valueMs));
-}
-
-/** `If-Modified-Since` is ignored (RFC 9110 13.1.3): seconds are too coarse to distinguish two writes. */
-export function rejectConditionalRead({ ifMatch, ifUnmodifiedSince }: RequestHeaders): void {
-  if (ifMatch === undefined && ifUnmodifiedSince === undefined) return;
-  const field = ifMatch === undefined ? 'If-Unmodified-Since' : 'If-Match';
-  throw new StoreError('not-supported', `${field} on a read is not supported`, { field });
 }
 
 /** How long ago the write was first sent, in ms. Errors: `bad-header`. */

@@ -86,10 +86,6 @@ function countLevel(text: string | undefined): CountLevel | undefined {
   throw badParameter('r', 'does not support levels by zone: expected one, quorum, all or a number');
 }
 
-export function changeTimeoutMs(query: string | undefined): number | undefined {
-  return timeoutOf(readQuery(query, ['timeout']).get('timeout'));
-}
-
 /** `raw` leaves values percent-encoded. Errors: `bad-parameter` if one is repeated, malformed or not `allowed`. */
 export function readQuery(
   query: string | undefined,
@@ -146,11 +142,17 @@ export function parseBoolean(name: string, text: string): boolean {
 }
 
 function timeoutOf(text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
+  const timeoutMs = text === undefined ? undefined : parseTimeout(text);
+  if (text !== undefined && timeoutMs === undefined) throw badParameter('timeout', `is ${TIMEOUT_FORMS}`);
+  return timeoutMs;
+}
+
+export const TIMEOUT_FORMS = '1ms..60s';
+
+export function parseTimeout(text: string): number | undefined {
   const [, digits, unit] = /^([1-9][0-9]{0,4})(ms|s)$/.exec(text) ?? [];
   const timeoutMs = Number(digits) * (unit === 's' ? 1000 : 1);
-  if (digits === undefined || timeoutMs > TIMEOUT_MS_MAX) throw badParameter('timeout', 'is 1ms..60s');
-  return timeoutMs;
+  return timeoutMs <= TIMEOUT_MS_MAX ? timeoutMs : undefined;
 }
 
 /** An unencoded plus has become a space. In a time, that can only be the sign of its offset. */

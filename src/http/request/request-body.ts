@@ -5,6 +5,7 @@ import type { BodyBudget } from '../../serving/load-limits.ts';
 import type { HttpContext } from '../http-context.ts';
 import { JSON_BYTES_MAX } from '../http-limits.ts';
 import type { RequestContext } from './request-context.ts';
+import type { RequestHeaders } from './request-headers.ts';
 
 /** The client disconnected before its request was complete. */
 export class ClientGone extends Error {
@@ -23,6 +24,7 @@ export function collectBody(http: HttpContext, ctx: RequestContext, bytesMax: nu
   const { contentLength, transferEncoding } = ctx.headers;
   const declared = transferEncoding === undefined ? Number(contentLength ?? 0) : undefined;
   if (declared !== undefined && declared > bytesMax) throw tooLarge(bytesMax);
+  if (ctx.bodyFailure !== undefined) throw ctx.bodyFailure;
   if (declared !== undefined) budget.take(ctx, declared);
   if (ctx.awaitsContinue) ctx.outgoing.writeContinue();
   if (declared === 0) return Promise.resolve(EMPTY);
@@ -112,14 +114,24 @@ export async function readJson<T>(
   schema: z.ZodType<T>,
   bytesMax = JSON_BYTES_MAX,
 ): Promise<T> {
-  const { contentType = '', contentEncoding } = ctx.headers;
+  checkJsonHeaders(ctx.headers);
+  return validBody(schema, parseJson(await collectBody(http, ctx, bytesMax)));
+}
+
+/** Errors: `unsupported-media-type`, `unsupported-encoding`. */
+export function checkJsonHeaders(headers: Pick<RequestHeaders, 'contentType' | 'contentEncoding'>): void {
+  const { contentType = '', contentEncoding } = headers;
   if (!/^application\/json\s*(?:;|$)/i.test(contentType)) {
     throw new StoreError('unsupported-media-type', 'the body must be application/json', { field: 'Content-Type' });
   }
   if (contentEncoding !== undefined) {
     throw new StoreError('unsupported-encoding', 'encoded bodies are not supported', { field: 'Content-Encoding' });
   }
-  const result = schema.safeParse(parseJson(await collectBody(http, ctx, bytesMax)));
+}
+
+/** Errors: `bad-body` naming the field. */
+export function validBody<T>(schema: z.ZodType<T>, body: unknown): T {
+  const result = schema.safeParse(body);
   if (result.success) return result.data;
   const [issue] = result.error.issues;
   const path =

@@ -1,14 +1,9 @@
-import { IncomingMessage, type ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Permission } from '../../core/access/access-rules.ts';
 import type { StoreError } from '../../errors.ts';
 import type { AuthState } from '../../serving/guard.ts';
 import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
 import { splitTarget } from './request-target.ts';
-
-/** Carries the {@link RequestContext} through Hono's adapter, which knows only Node's request. */
-export class Incoming extends IncomingMessage {
-  ctx: RequestContext | undefined;
-}
 
 interface RequestSource {
   next(): void;
@@ -36,12 +31,14 @@ export class RequestContext {
   heldBytes = 0;
   /** Rejects the body that is being read; undefined if none is. */
   failBody: ((error: StoreError) => void) | undefined;
+  /** Why the rest of the body will never arrive, for a route that begins to read it later. */
+  bodyFailure: StoreError | undefined;
   /** Ends a streamed response after its current chunk; undefined for other responses. May be called again. */
   abortStream: ((reason: StoreError) => void) | undefined;
 
   constructor(
     readonly connection: RequestSource,
-    readonly incoming: Incoming,
+    readonly incoming: IncomingMessage,
     readonly outgoing: ServerResponse,
     readonly awaitsContinue: boolean,
     public startedMs: number,

@@ -126,7 +126,7 @@ export function addMeta(headers: RequestHeaders, name: string, value: string): v
 const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?=$|-)/;
 
 /** The request's trace (W3C Trace Context 3.2). Undefined if the header is missing or invalid. */
-export function traceparentOf({ traceparent }: RequestHeaders): string | undefined {
+export function traceparentOf({ traceparent }: Pick<RequestHeaders, 'traceparent'>): string | undefined {
   const known = traceparent === undefined ? undefined : TRACEPARENT.exec(traceparent)?.[0];
   return known?.startsWith('00') && known !== traceparent ? undefined : known;
 }

@@ -56,7 +56,11 @@ export function namesKey(path: string): boolean {
 
 /** Errors: `bad-bucket`. */
 export function decodeBucket(raw: string): string {
-  const bucket = raw.includes('%') ? percentDecode(raw)?.toString('latin1') : raw;
+  return checkBucket(raw.includes('%') ? percentDecode(raw)?.toString('latin1') : raw);
+}
+
+/** Errors: `bad-bucket`. */
+export function checkBucket(bucket: string | undefined): string {
   if (bucket === undefined || !isBucket(bucket)) {
     throw new StoreError('bad-bucket', 'a bucket is 1-64 of A-Z a-z 0-9 . _ -, and not . or ..', { field: 'bucket' });
   }

@@ -21,8 +21,17 @@ export function writeCondition(http: HttpContext, bucket: string, headers: Reque
   throw new StoreError('bad-header', 'If-None-Match on a write: expected *', { field: 'If-None-Match' });
 }
 
+type Conditions = Pick<RequestHeaders, 'ifMatch' | 'ifNoneMatch' | 'ifUnmodifiedSince'>;
+
+/** `If-Modified-Since` is ignored (RFC 9110 13.1.3): seconds are too coarse to distinguish two writes. */
+export function rejectConditionalRead({ ifMatch, ifUnmodifiedSince }: Conditions): void {
+  if (ifMatch === undefined && ifUnmodifiedSince === undefined) return;
+  const field = ifMatch === undefined ? 'If-Unmodified-Since' : 'If-Match';
+  throw new StoreError('not-supported', `${field} on a read is not supported`, { field });
+}
+
 /** Errors: conditional-unsupported. */
-export function rejectConditionalWrite({ ifMatch, ifNoneMatch, ifUnmodifiedSince }: RequestHeaders): void {
+export function rejectConditionalWrite({ ifMatch, ifNoneMatch, ifUnmodifiedSince }: Conditions): void {
   const field =
     (ifMatch !== undefined && 'If-Match') ||
     (ifNoneMatch !== undefined && 'If-None-Match') ||

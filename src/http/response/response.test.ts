@@ -1,16 +1,16 @@
-import { createServer, ServerResponse } from 'node:http';
+import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
 import { requestBytes } from '../../../test/support/http-server.ts';
 import { StoreError } from '../../errors.ts';
-import { Incoming, RequestContext } from '../request/request-context.ts';
+import { RequestContext } from '../request/request-context.ts';
 import { sendProblem } from './response.ts';
 
 test.each(['GET', 'PUT'])(
   'an answer to %s that was begun and cannot be finished ends the connection',
   async (method) => {
-    const server = createServer({ IncomingMessage: Incoming, ServerResponse }, async (incoming, outgoing) => {
+    const server = createServer(async (incoming, outgoing) => {
       const ctx = new RequestContext({ next: () => {}, sentMs: () => 0 }, incoming, outgoing, false, 0);
       if (method === 'PUT') await text(incoming);
       outgoing.writeHead(200, ['Content-Length', '5']);

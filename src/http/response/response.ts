@@ -8,6 +8,10 @@ import { EVENTS_TYPE, feedType, JSON_TYPE } from './representations.ts';
 /** Alternating names and values, as `writeHead` takes them. */
 export type FlatHeaders = string[];
 
+export function headerPairs(flat: readonly string[]): [name: string, value: string][] {
+  return Array.from({ length: flat.length / 2 }, (_, index) => [flat[2 * index] ?? '', flat[2 * index + 1] ?? '']);
+}
+
 /** After an error, a request body larger than this is not read to its end: the connection is closed instead. */
 const UNREAD_BYTES_MAX = 64 * 1024;
 /** Up to this size, head and body are written as one string rather than as two buffers. */
@@ -64,12 +68,31 @@ export function sendProblem(ctx: RequestContext, error: StoreError, headers: Fla
     incoming.socket.destroy();
     return;
   }
-  headers.push('Content-Type', PROBLEM_TYPE);
+  const { status } = PROBLEMS[error.code];
+  closeIfUnread(ctx, status);
+  sendBytes(ctx, status, [...headers, ...problemHeaders(error)], Buffer.from(problemText(error, ctx.path)));
+}
+
+/** Programs send `Bearer`; browsers ask their user for `Basic` credentials. */
+const CHALLENGES = [
+  'WWW-Authenticate',
+  'Bearer realm="quorate"',
+  'WWW-Authenticate',
+  'Basic realm="quorate: any user, and a token as password"',
+];
+
+export function problemHeaders(error: StoreError): FlatHeaders {
+  const headers = ['Content-Type', PROBLEM_TYPE];
   const retryAfter = retryAfterS(error);
   if (retryAfter !== undefined) headers.push('Retry-After', String(retryAfter));
-  const body = Buffer.from(problemText(error, ctx.path));
-  if (error.code === 'value-too-large' || hasUnreadBody(ctx)) outgoing.shouldKeepAlive = false;
-  sendBytes(ctx, PROBLEMS[error.code].status, headers, body);
+  if (error.details.epoch !== undefined) headers.push('Quorate-Epoch', String(error.details.epoch));
+  if (error.code === 'unauthorized') headers.push(...CHALLENGES);
+  return headers;
+}
+
+/** Call it before the response to an error: closes the connection after it if much of the request's body is unread. */
+export function closeIfUnread(ctx: RequestContext, status: number): void {
+  if (status === PROBLEMS['value-too-large'].status || hasUnreadBody(ctx)) ctx.outgoing.shouldKeepAlive = false;
 }
 
 function hasUnreadBody(ctx: RequestContext): boolean {
