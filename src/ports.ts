@@ -7,6 +7,7 @@ import type { DotSet } from './core/causality/dot-set.ts';
 import type { ClusterIdentity } from './core/cluster/cluster-identity.ts';
 import type { NodeId, ObjectKey, Partition } from './core/ids.ts';
 import type { KeyOrder } from './core/key-order.ts';
+import type { Counts } from './core/kinds/weight.ts';
 
 export interface Clock {
   /** Wall clock time: milliseconds since 1970. It may jump when the clock is adjusted. */
@@ -208,6 +209,12 @@ export interface Store {
   /** Reports each key of the partition that changes, until the returned function is called. One watch at a time. */
   watch(partition: Partition, changed: (key: ObjectKey) => void): () => void;
 
+  readonly counts: BucketCounts;
+  /** Begins to count the partition again, and cancels an earlier recount of it. Undefined while space is short. */
+  recount(partition: Partition): Recount | undefined;
+  /** Whether the partition's counts are stale, and a recount could begin. */
+  needsRecount(partition: Partition): boolean;
+
   meta(key: string): Uint8Array | undefined;
   /** All records whose key starts with `prefix`, in byte order. Errors: storage-failed, if one of them is damaged. */
   metaWithPrefix(prefix: string): readonly { readonly key: string; readonly value: Uint8Array }[];
@@ -242,6 +249,36 @@ export interface Store {
   readonly compaction?: Compaction | undefined;
   /** Resolves once all changes are on disk and all files are closed. */
   close(): Promise<void>;
+}
+
+/** The keys and bytes of each bucket in each partition, including the latest change. Reading them scans no objects. */
+export interface BucketCounts {
+  of(partition: Partition, bucket: string): Counts;
+  /** The first `limit` buckets after the named one that have any bytes, ascending. Errors: storage-failed. */
+  after(partition: Partition, bucket: string | undefined, limit: number): readonly CountedBucket[];
+  /** False if the counts may be wrong, until a recount has ended. Ask after reading them, which may reveal damage. */
+  isExact(partition: Partition): boolean;
+  /** Sets the one listener, which hears of each change of an object's counts, but not of recounts. */
+  listen(listener: BytesListener | undefined): void;
+}
+
+export interface CountedBucket {
+  readonly bucket: string;
+  readonly counts: Counts;
+}
+
+export type BytesListener = (partition: Partition, bucket: string, addedBytes: number) => void;
+
+/** Counts a partition during a scan. Writes may continue meanwhile. */
+export interface Recount {
+  /** Call it for each object of the scan, in the event-loop tick in which it was read. */
+  add(key: ObjectKey, object: Uint8Array | undefined): void;
+  /**
+   * Call it in the tick in which the scan found its end, unless an object was damaged. `corrected`: the counts passed
+   * for exact, but were wrong. `rebuilt`: they were stale. Errors: storage-failed.
+   */
+  end(): 'confirmed' | 'corrected' | 'rebuilt' | 'cancelled';
+  abort(): void;
 }
 
 /** Returns the free part of the state file to the file system, while the store is read and written. */

@@ -89,6 +89,8 @@ export const METHOD = {
   watch: 34,
   changed: 35,
   list: 30,
+  /** The keys and bytes of buckets in some partitions. */
+  counts: 50,
   /** The pages of large values, see `replica/page-messages.ts`. */
   changePages: 40,
   stagePages: 41,

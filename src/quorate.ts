@@ -1,6 +1,7 @@
 /** The exports of the package `quorate`: the client, its error, and the types of all parameters and results. */
 
 export type {
+  BucketsView,
   CatchUpView,
   ClusterView,
   DrainView,
@@ -35,7 +36,7 @@ export type {
 } from './client/call-options.ts';
 export type { FeedEvent, KeyChange } from './client/change-feed.ts';
 export { ClientError, type ProblemFields } from './client/client-error.ts';
-export type { AskedRights, ClusterChange } from './client/cluster-admin.ts';
+export type { AskedRights, BucketsOptions, ClusterChange } from './client/cluster-admin.ts';
 export type { Collection, Piece, PieceOptions, ReadPiece } from './client/collection.ts';
 export type {
   Counter,
@@ -61,5 +62,6 @@ export type {
   WriteResult,
 } from './client/results.ts';
 export type { StoredValue } from './client/stored-value.ts';
+export type { Accuracy, BucketUsage, UsageOfBucket } from './coordinator/api.ts';
 export type { QuorumLevel } from './core/quorum/quorum-spec.ts';
 export type { WriteOutcome } from './errors.ts';

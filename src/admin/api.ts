@@ -1,5 +1,5 @@
 /** The API of a node, which serves HTTP and the simulator's clients: keys, monitoring and administration. */
-import type { KeyApi } from '../coordinator/api.ts';
+import type { BucketUsage, KeyApi } from '../coordinator/api.ts';
 import type { ChangeFeeds } from '../coordinator/change-feed.ts';
 import type { KeyWatch } from '../coordinator/key-watch.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
@@ -99,6 +99,12 @@ export interface BucketsView {
   readonly others: readonly string[];
   /** False if there may be more. */
   readonly complete: boolean;
+  /** The counts of the buckets of both lists, ascending, up to `next`. Absent while a member runs release 0.5.0. */
+  readonly usage?: readonly BucketUsage[];
+  /** With `usage`: the number of partitions that no owner could count. */
+  readonly missingPartitions?: number;
+  /** Only if more buckets may follow: pass it as `after`. */
+  readonly next?: string;
 }
 
 export interface ClusterView {

@@ -3,6 +3,7 @@ import { ClientError } from '../client/client-error.ts';
 import { FatalError } from '../errors.ts';
 import { addApi } from './admin/api-command.ts';
 import { addBucket } from './admin/bucket-command.ts';
+import { addBuckets } from './admin/buckets-command.ts';
 import { addDrain } from './admin/drain-command.ts';
 import { addMembershipCommands } from './admin/membership-commands.ts';
 import { addQuorums } from './admin/quorums-command.ts';
@@ -67,6 +68,7 @@ export function allCommands({ runNode, version }: CliDeps, exitWith: ExitWith): 
   addBackup(program, exitWith);
   addDataCommands(program, exitWith);
   addCrdtCommands(program, exitWith);
+  addBuckets(program, exitWith);
   addBucket(program, exitWith);
   addToken(program, exitWith);
   addApi(program, exitWith);

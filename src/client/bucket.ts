@@ -1,4 +1,5 @@
 import type { EffectiveProperties, StoreApi } from '../admin/api.ts';
+import type { UsageOfBucket } from '../coordinator/api.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import { rejectUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
@@ -13,7 +14,7 @@ const PROPERTIES = Object.keys({ r: true, w: true, conflict: true, ttl: true, va
   true
 >);
 
-/** The properties of one bucket. */
+/** The properties and counts of one bucket. */
 export class Bucket {
   constructor(
     private readonly name: string,
@@ -24,6 +25,12 @@ export class Bucket {
   async properties(options: SignalOption = {}): Promise<EffectiveProperties> {
     const response = await this.calls.read(`/v1/buckets/${this.name}`, options);
     return documentOf<EffectiveProperties>(response, 'r', 'w', 'conflict', 'valueBytes');
+  }
+
+  /** The numbers of keys and bytes, and how exact they are. No key is read for them. */
+  async usage(options: SignalOption = {}): Promise<UsageOfBucket> {
+    const response = await this.calls.read(`/v1/buckets/${this.name}/usage`, options);
+    return documentOf<UsageOfBucket>(response, 'keys', 'bytes', 'accuracy');
   }
 
   /** Changes properties: `{ ttl: '12h', r: null }`. Concurrent changes may undo each other. */

@@ -1,4 +1,5 @@
 import type {
+  BucketsView,
   CatchUpView,
   ClusterView,
   DrainView,
@@ -25,6 +26,11 @@ import { documentOf } from './response.ts';
 /** A change of membership or ownership. */
 export type ClusterChange = Plain<StagedChange>;
 type Plain<Change> = { readonly [Name in keyof Change]: Change[Name] extends NodeId ? string : Change[Name] };
+
+export interface BucketsOptions extends SignalOption {
+  /** Lists only the buckets whose names follow this one. */
+  readonly after?: string | undefined;
+}
 
 /** Missing rights are not granted. */
 export type AskedRights = { readonly [Name in keyof TokenRights]?: TokenRights[Name] | undefined };
@@ -56,6 +62,12 @@ export abstract class ClusterAdmin {
   async requests(options: SignalOption = {}): Promise<RequestsView> {
     const response = await this.calls.read('/v1/cluster/requests', options);
     return documentOf<RequestsView>(response, 'node', 'reads', 'writes', 'slow');
+  }
+
+  /** One page of the buckets, with their properties, keys and bytes. If it has `next`, pass that as `after`. */
+  async buckets({ after, ...options }: BucketsOptions = {}): Promise<BucketsView> {
+    const response = await this.calls.read('/v1/buckets', options, after === undefined ? {} : { after });
+    return documentOf<BucketsView>(response, 'buckets', 'others', 'complete');
   }
 
   /** The owners of each partition. */

@@ -20,8 +20,12 @@ export interface KeyApi {
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[];
   /** Errors: bad-parameter (the cursor), not-supported, not-ready, quorum-impossible, deadline-exceeded. */
   list(request: ListKeysRequest): Promise<ListKeysResult>;
-  /** Buckets with keys, but without properties. Errors: not-ready, quorum-impossible, deadline-exceeded. */
-  unconfiguredBuckets(timeoutMs: number): Promise<UnconfiguredBuckets>;
+  /** The first buckets whose names follow `after`. Errors: not-ready, quorum-impossible, deadline-exceeded. */
+  listBuckets(after: string, timeoutMs: number): Promise<BucketPage>;
+  /** Errors: not-ready; conflict while a member runs release 0.5.0. */
+  usageOf(bucket: string, timeoutMs: number): Promise<UsageOfBucket>;
+  /** Counts a linearizable bucket's keys without a scan, in the partitions where that is exact. Errors: not-ready. */
+  countKeys(bucket: string, timeoutMs: number): Promise<KeyCount>;
 }
 
 export interface GetRequest {
@@ -84,11 +88,48 @@ export interface ListedEntry {
   readonly found?: Pick<GetResult, 'siblings' | 'context'>;
 }
 
-export interface UnconfiguredBuckets {
-  /** Ascending. */
-  readonly names: readonly string[];
+export interface BucketPage {
+  /** The buckets with keys, but without properties, ascending. */
+  readonly others: readonly string[];
   /** False if there may be more. */
-  readonly isAll: boolean;
+  readonly isComplete: boolean;
+  /** Undefined while a member runs release 0.5.0. */
+  readonly counted: CountedBuckets | undefined;
+}
+
+interface CountedBuckets {
+  /** The buckets with keys or properties, ascending. */
+  readonly usage: readonly BucketUsage[];
+  readonly missingPartitions: number;
+  /** The name after which the next page begins. Undefined after the last page. */
+  readonly next: string | undefined;
+}
+
+export interface BucketUsage {
+  readonly bucket: string;
+  /** Expired values count until their owners have dropped them. */
+  readonly keys: number;
+  /** The stored size of one replica: keys, values with their metadata, and the pages of large collections. */
+  readonly bytes: number;
+  readonly accuracy: Accuracy;
+}
+
+/**
+ * - `exact`: a majority of each partition's owners have reported the same numbers.
+ * - `approximate`: owners differ, as they do during writes, or too few have replied.
+ * - `partial`: no owner could count some partitions, so the numbers may be too low.
+ */
+export type Accuracy = 'exact' | 'approximate' | 'partial';
+
+export interface UsageOfBucket extends BucketUsage {
+  /** The number of partitions that no owner could count. */
+  readonly missingPartitions: number;
+}
+
+export interface KeyCount {
+  readonly keys: number;
+  /** The partitions that `keys` leaves out. Only a listing can count them. */
+  readonly uncounted: readonly number[];
 }
 
 export interface SiblingView {

@@ -3,25 +3,29 @@ import { objectKey } from '../core/ids.ts';
 import { isPaged } from '../core/pages/page-format.ts';
 import { StoreError } from '../errors.ts';
 import type {
+  BucketPage,
   GetRequest,
   GetResult,
   KeyApi,
+  KeyCount,
   ListKeysRequest,
   ListKeysResult,
-  UnconfiguredBuckets,
+  UsageOfBucket,
   WriteRequest,
   WriteResult,
 } from './api.ts';
+import { countKeys, listBuckets, usageOf } from './bucket-usage.ts';
 import { readEventual } from './eventual/eventual-reads.ts';
 import { type EventualDeps, writeEventual } from './eventual/eventual-writes.ts';
 import { writeViaFirstOwner } from './legacy/first-owner-write.ts';
+import { scanBuckets } from './legacy/scanned-buckets.ts';
 import {
   type LinearizableDeps,
   PreconditionFailed,
   readLinearizable,
   writeLinearizable,
 } from './linearizable/requests.ts';
-import { type ListingDeps, listKeys, unconfiguredBuckets } from './listing.ts';
+import { type ListingDeps, listKeys } from './listing.ts';
 import { PageReader } from './pages/page-reader.ts';
 import { shownValue } from './pages/whole-value.ts';
 
@@ -61,8 +65,16 @@ export class Keys implements KeyApi {
     return listKeys(this.listing, this, request);
   }
 
-  unconfiguredBuckets(timeoutMs: number): Promise<UnconfiguredBuckets> {
-    return unconfiguredBuckets(this.listing, timeoutMs);
+  listBuckets(after: string, timeoutMs: number): Promise<BucketPage> {
+    return (this.listing.isUpgraded() ? listBuckets : scanBuckets)(this.listing, after, timeoutMs);
+  }
+
+  usageOf(bucket: string, timeoutMs: number): Promise<UsageOfBucket> {
+    return usageOf(this.listing, bucket, timeoutMs);
+  }
+
+  countKeys(bucket: string, timeoutMs: number): Promise<KeyCount> {
+    return countKeys(this.listing, bucket, timeoutMs);
   }
 
   /** A failed condition returns the current value. If its pages cannot be read, the error itself is enough. */

@@ -262,9 +262,9 @@ describe('the names of buckets', () => {
     await write('gone', ['k']);
     await cluster.settle(api('n1').keys.write(remove('k', { bucket: 'gone', w: 'all' })));
     await cluster.settle(api('n1').putBucket('a', { r: 1 }, 2000));
-    expect(await cluster.settle(api('n1').keys.unconfiguredBuckets(2000))).toEqual({
-      names: ['b', 'b.c', 'zoo'],
-      isAll: true,
+    expect(await cluster.settle(api('n1').keys.listBuckets('', 2000))).toMatchObject({
+      others: ['b', 'b.c', 'zoo'],
+      isComplete: true,
     });
   });
 });

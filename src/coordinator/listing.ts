@@ -2,7 +2,7 @@ import { sameSiblings } from '../core/causality/container.ts';
 import { type DotSet, hasDot, isSubset } from '../core/causality/dot-set.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, keyOf, type ObjectKey, type Partition, partition } from '../core/ids.ts';
-import { ASCENDING, type KeyOrder, keyOrder } from '../core/key-order.ts';
+import { type KeyOrder, keyOrder } from '../core/key-order.ts';
 import { type KeyPage, mergePages } from '../core/key-page.ts';
 import { ALL_KEYS, type KeyRange, keyRange } from '../core/key-range.ts';
 import type { TokenMac } from '../core/kinds/context-token.ts';
@@ -18,7 +18,7 @@ import {
   type ListRequest,
   type OwnedPage,
 } from '../replica/key-listing.ts';
-import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult, UnconfiguredBuckets } from './api.ts';
+import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult } from './api.ts';
 import { type ClusterDeps, type CoordinatorDeps, requireView, type StorageDeps } from './coordinator-deps.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
 import { CHANGES, LIST, type OwnerQueries } from './owner-queries.ts';
@@ -31,8 +31,6 @@ export interface ListingDeps extends CoordinatorDeps {
   /** The node's size limit of one value. */
   readonly valueBytes: number;
 }
-
-const BUCKETS_MAX = 1000;
 
 /** Maximum number of concurrent reads of keys on which owners differ: their values may be large. */
 const READS_MAX = 16;
@@ -119,7 +117,7 @@ async function readFrom(
   }
 }
 
-function partitionsOf({ state: { ownership } }: MembershipView, only: number | undefined): readonly Partition[] {
+export function partitionsOf({ state: { ownership } }: MembershipView, only: number | undefined): readonly Partition[] {
   if (only === undefined) return ownership.map((_, index) => partition(index));
   if (only < ownership.length) return [partition(only)];
   throw new StoreError('bad-parameter', `partition: expected 0..${ownership.length - 1}`, { field: 'partition' });
@@ -132,16 +130,6 @@ export function listedEntry(deps: CoordinatorDeps, view: MembershipView, { key, 
   const hasFencingToken = siblings[0]?.fencingToken !== undefined;
   const token = hasFencingToken ? '' : contextOfRead(deps, view, key, container, siblings);
   return { key: keyOf(key), found: { context: token, siblings } };
-}
-
-export async function unconfiguredBuckets(deps: ListingDeps, timeoutMs: number): Promise<UnconfiguredBuckets> {
-  const view = requireView(deps);
-  const { buckets } = view.state;
-  const search = new KeySearch(deps, 'buckets', timeoutMs, 1, partitionsOf(view, undefined), ASCENDING);
-  const { entries, next, isComplete } = await search.find(ALL_KEYS, BUCKETS_MAX + buckets.size);
-  const names = entries.map(({ key }) => bucketOf(key)).filter((name) => !buckets.has(name));
-  const isAll = isComplete && next === undefined && names.length <= BUCKETS_MAX;
-  return { names: names.slice(0, BUCKETS_MAX), isAll };
 }
 
 interface Found extends KeyPage<ListedKey> {
@@ -159,7 +147,7 @@ interface PendingPartition extends PartitionQuery {
  * If `r > 1` and this node is an owner, it first fetches the others' causal clocks. Where they have no write that it
  * lacks, it lists the partition alone. Not in linearizable buckets: there, a local tombstone may never be chosen.
  */
-class KeySearch {
+export class KeySearch {
   private readonly startMs: number;
   /** The entries that owners have sent for each key. Only kept if several owners must respond. */
   private readonly reported = new Map<ObjectKey, ListedKey[]>();

@@ -1,4 +1,4 @@
-/** Queries about many partitions, for listings and change feeds. */
+/** Queries about many partitions, for listings, counts and change feeds. */
 import { ByteReader, type ByteWriter } from '../core/bytes.ts';
 import type { NodeId } from '../core/ids.ts';
 import { HedgeDelay, type HedgePolicy } from '../core/quorum/hedge-delay.ts';
@@ -18,6 +18,13 @@ import {
   readOwnedPage,
   writeListRequest,
 } from '../replica/key-listing.ts';
+import {
+  type CountsRequest,
+  countOwned,
+  type PartitionCounts,
+  readCounts,
+  writeCountsRequest,
+} from '../replica/owned-counts.ts';
 import type { CoordinatorDeps } from './coordinator-deps.ts';
 import type { Channel } from './driver/channel.ts';
 import { drive } from './driver/driver.ts';
@@ -31,7 +38,7 @@ const OVERTAKEN = new HedgeDelay(QUERIES);
 const DEMOTED_MS = 1000;
 
 /** Calls that take about the same time share a hedge delay. */
-type CallSize = 'changes' | `${Listed} of ${'one' | 'many'}`;
+type CallSize = 'changes' | `counts ${CountsRequest['selection']}` | `${Listed} of ${'one' | 'many'}`;
 
 interface OwnerMethod<Request, Reply> {
   readonly id: number;
@@ -55,6 +62,14 @@ export const CHANGES: OwnerMethod<ChangesRequest, readonly PartitionChanges[]> =
   write: writeChangesRequest,
   read: readChanges,
   sizeOf: () => 'changes',
+};
+
+export const COUNTS: OwnerMethod<CountsRequest, readonly PartitionCounts[]> = {
+  id: METHOD.counts,
+  local: countOwned,
+  write: writeCountsRequest,
+  read: readCounts,
+  sizeOf: ({ selection }) => `counts ${selection}`,
 };
 
 interface OwnerQuestion<Query extends PartitionQuery, Request, Reply> extends Question<Query, Reply> {

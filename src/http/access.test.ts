@@ -17,6 +17,7 @@ const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '/metrics': { GET: 'metrics' },
   '/v1/version': { GET: 'any' },
   '/v1/buckets': { GET: 'admin' },
+  '/v1/buckets/:bucket/usage': { GET: 'admin' },
   '/v1/buckets/:bucket': { GET: 'admin', PUT: 'admin' },
   '/v1/cluster': { GET: 'any' },
   '/v1/cluster/health': { GET: 'any' },

@@ -43,6 +43,7 @@ export const KEYSPACE_COMMANDS: Readonly<
 
 const PAGE_KEYS = 1000;
 const DELETES_AT_ONCE = 100;
+const LISTINGS_AT_ONCE = 16;
 const NAMES_BYTES_MAX = 16 * 1024 * 1024;
 const COUNT = 10;
 /** Fraction of the request timeout after which `SCAN` returns early. */
@@ -134,16 +135,33 @@ function matching(entries: readonly ListedEntry[], pattern: Glob, type?: string)
     .filter((name) => pattern.matches(name));
 }
 
-async function countKeys(space: KeySpace): Promise<Reply> {
+/** Takes the owners' counts where they are exact, and lists the other partitions. */
+async function countKeys(space: KeySpace): Promise<number> {
+  const { service, buckets, bucket } = space;
+  const { api, options } = service;
+  await buckets.whenReadable(bucket);
+  const { keys, uncounted } = await api.keys.countKeys(bucket, options.limits.requestTimeoutMs);
+  // The listing rejects a bucket with eventual keys.
+  const isUsable = keys === 0 || buckets.isLinearizable(bucket);
+  if (!isUsable || uncounted.length > api.cluster().partitions / 2) return countListed(space, {});
+  let count = keys;
+  for (let at = 0; at < uncounted.length; at += LISTINGS_AT_ONCE) {
+    const some = uncounted.slice(at, at + LISTINGS_AT_ONCE);
+    for (const listed of await Promise.all(some.map((partition) => countListed(space, { partition })))) count += listed;
+  }
+  return count;
+}
+
+async function countListed(space: KeySpace, where: Pick<Wanted, 'partition'>): Promise<number> {
   let count = 0;
-  for await (const entries of pages(space, { pattern: glob('*') })) count += entries.length;
+  for await (const entries of pages(space, { pattern: glob('*'), ...where })) count += entries.length;
   return count;
 }
 
 async function infoWithKeys(space: KeySpace, requested: readonly string[]): Promise<Reply> {
   const counts = new Map<number, number>();
   for (const [database, bucket] of space.used) {
-    const count = Number(await countKeys({ ...space, bucket }));
+    const count = await countKeys({ ...space, bucket });
     if (count > 0) counts.set(database, count);
   }
   return info(space, requested, counts);

@@ -94,7 +94,7 @@ test('a read of a collection that is too large says how to read it', async () =>
 });
 
 test('the pages are in no bucket', async () => {
-  expect(await cluster.settle(api().keys.unconfiguredBuckets(2000))).toEqual({ names: [], isAll: true });
+  expect(await cluster.settle(api().keys.listBuckets('', 2000))).toMatchObject({ others: [], isComplete: true });
 });
 
 test('a listing without values has a large collection that an owner has missed, and fetches no page', async () => {

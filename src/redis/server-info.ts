@@ -28,7 +28,7 @@ const SECTIONS: Readonly<Record<string, (context: InfoSource) => Fields>> = {
   Cluster: () => ({ cluster_enabled: 0 }),
 };
 
-/** Counting keys takes as long as `DBSIZE`. Libraries send `INFO` on each connect, and must not wait for that. */
+/** Counting keys needs other nodes, like `DBSIZE`. Libraries send `INFO` on each connect, and must not wait for that. */
 export const wantsKeyspace = (requested: readonly string[]): boolean =>
   requested.some((word) => ['keyspace', ...ALL_SECTIONS].includes(word.toLowerCase()));
 

@@ -1,6 +1,6 @@
 import { keyOf, type ObjectKey, type Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { type Clock, type Logger, type Store, sleep } from '../ports.ts';
+import { type Clock, type Logger, type Recount, type Store, sleep } from '../ports.ts';
 import type { Replicas } from '../replica/replicas.ts';
 
 export interface ContentScanOptions {
@@ -20,15 +20,17 @@ const TIME_SLICE_MS = 1000;
 const RESCAN_MS = 600_000;
 
 export const CONTENT_MISMATCH = 'what is stored of a partition is not what was written';
+export const COUNTS_CORRECTED = 'the counts of keys and bytes in a partition were wrong, and have been corrected';
 
 /** One scan of a partition. The keys up to `passed` have been read. */
 interface Pass {
   readonly partition: Partition;
+  readonly recount: Recount | undefined;
   lastKey: ObjectKey | undefined;
   isIntact: boolean;
 }
 
-/** Scans all partitions, to hash their contents and to find damaged records and keys with a context. */
+/** Scans all partitions, to hash and recount their contents, and to find damaged records and keys with a context. */
 export class ContentScan {
   /** Continues in the next round. Writes meanwhile are either in its hash or still ahead of it. */
   private interrupted: Pass | undefined;
@@ -64,9 +66,15 @@ export class ContentScan {
   }
 
   private beginNext(partitions: readonly Partition[]): Pass | undefined {
-    const next =
-      partitions.find((partition) => this.options.replicas.of(partition).scan === 'due') ?? this.dueAgain(partitions);
+    const next = partitions.find((partition) => this.isDue(partition)) ?? this.dueAgain(partitions);
     return next === undefined ? undefined : this.begin(next);
+  }
+
+  private isDue(partition: Partition): boolean {
+    const { replicas, store } = this.options;
+    const replica = replicas.of(partition);
+    if (replica.scan === 'due') return true;
+    return replica.hasAllData && this.latest.get(partition)?.isIntact !== false && store.needsRecount(partition);
   }
 
   private dueAgain(partitions: readonly Partition[]): Partition | undefined {
@@ -80,7 +88,7 @@ export class ContentScan {
     const replica = this.options.replicas.of(partition);
     if (replica.scan === 'due') replica.scan = 'begun';
     replica.content.beginScan();
-    const pass = { partition, lastKey: undefined, isIntact: true };
+    const pass = { partition, recount: this.options.store.recount(partition), lastKey: undefined, isIntact: true };
     this.latest.set(partition, pass);
     return pass;
   }
@@ -91,9 +99,12 @@ export class ContentScan {
     try {
       if (!(await this.scanUntil(pass, endMs))) this.interrupted = pass;
     } catch (error) {
+      pass.isIntact = false;
       this.options.replicas.of(partition).content.abortScan();
       if (!(error instanceof StoreError)) throw error;
       this.options.logger.error({ partition, reason: error.message }, 'a partition cannot be looked through');
+    } finally {
+      if (this.interrupted !== pass) pass.recount?.abort();
     }
   }
 
@@ -106,6 +117,7 @@ export class ContentScan {
       const found = store.scan(partition, pass.lastKey, keys, STEP_BYTES);
       if (found.length === 0) break;
       for (const { key, object } of found) pass.isIntact = this.note(partition, key, object) && pass.isIntact;
+      for (const { key, object } of found) pass.recount?.add(key, object);
       pass.lastKey = found.at(-1)?.key;
       await sleep(clock, PAUSE_MS);
       if (this.isStopped) {
@@ -117,6 +129,7 @@ export class ContentScan {
     const replica = replicas.of(partition);
     // The scan is due again if the replica was dropped meanwhile, or if a damaged record was restored.
     if (replica.scan === 'begun') replica.scan = 'done';
+    if (pass.isIntact && pass.recount?.end() === 'corrected') this.options.logger.warn({ partition }, COUNTS_CORRECTED);
     if (!pass.isIntact) replica.content.abortScan();
     else if (!replica.content.endScan()) {
       this.mismatches++;

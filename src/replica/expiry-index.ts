@@ -21,6 +21,7 @@ export interface DueKey {
 /** `due/MS-IN-BASE-36/PARTITION/OBJECT-KEY`, without a value: ordered by time. */
 const DUE = 'due/';
 const MS_DIGITS = 10;
+const READ_ENTRIES = 256;
 
 /** Everything up to `lastRecord` has been returned. */
 interface IndexCursor {
@@ -43,6 +44,9 @@ export class ExpiryIndex {
 
   /** Entries of the latest returned keys that still exist. */
   private returned = new Set<string>();
+
+  /** For each partition, the time by which all postponed entries of expired values are due again. */
+  private readonly postponedUntilMs = new Map<Partition, number>();
 
   constructor(private readonly store: Pick<Store, 'meta' | 'applyMeta' | 'metaAfter'>) {}
 
@@ -82,6 +86,29 @@ export class ExpiryIndex {
   add(partition: Partition, key: ObjectKey, dueMs: number): void {
     this.rewindTo(dueMs);
     this.store.applyMeta([{ key: recordOf(partition, key, dueMs), value: NO_VALUE }]);
+  }
+
+  /** Adds a later entry for a key that was due. `hasValue`: it has more than tombstones. */
+  postpone({ partition, key }: DueKey, untilMs: number, hasValue: boolean): void {
+    this.add(partition, key, untilMs);
+    if (hasValue) this.postponedUntilMs.set(partition, Math.max(untilMs, this.postponedUntilMs.get(partition) ?? 0));
+  }
+
+  /** Whether the partition may have expired values that {@link ExpiryIndex.dueBy} does not show. */
+  hasPostponedValues(partition: Partition, nowMs: number): boolean {
+    return nowMs < (this.postponedUntilMs.get(partition) ?? 0);
+  }
+
+  /** All entries that are due, without moving a cursor. Errors: storage-failed. */
+  *dueBy(nowMs: number): Generator<DueKey, void> {
+    for (let after: string | undefined = DUE; after !== undefined; ) {
+      const records: readonly string[] = this.store.metaAfter(DUE, after, READ_ENTRIES);
+      for (const entry of records.map(parse)) {
+        if (entry.dueMs > nowMs) return;
+        yield entry;
+      }
+      after = records[READ_ENTRIES - 1];
+    }
   }
 
   /** The next keys that were due by `untilMs`: at most `limit`, the earliest first. Errors: storage-failed. */

@@ -17,7 +17,7 @@ it('looks ever more rarely at what has to stay, as deletes do while an owner is 
       of: () => ({
         dropExpired: (_, nowMs) => {
           looks.push(nowMs);
-          return { isChanged: false, blockedSinceMs: 0 };
+          return { isChanged: false, blockedSinceMs: 0, hasValue: true };
         },
       }),
     },
@@ -42,7 +42,7 @@ it('looks once at a key that is due many times, as a set is whose members were a
       of: () => ({
         dropExpired: (key) => {
           looks.push(key);
-          return { isChanged: false, blockedSinceMs: undefined };
+          return { isChanged: false, blockedSinceMs: undefined, hasValue: true };
         },
       }),
     },
@@ -69,7 +69,7 @@ async function looksAtBacklog(blockedSinceMs: number | undefined): Promise<numbe
       of: () => ({
         dropExpired: () => {
           looks++;
-          return { isChanged: blockedSinceMs === undefined, blockedSinceMs };
+          return { isChanged: blockedSinceMs === undefined, blockedSinceMs, hasValue: true };
         },
       }),
     },

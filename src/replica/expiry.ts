@@ -7,7 +7,7 @@ import { PeriodicTask } from '../periodic-task.ts';
 import type { Clock } from '../ports.ts';
 import type { DueKey, ExpiryIndex } from './expiry-index.ts';
 import type { HintStore } from './hint-store.ts';
-import type { PartitionReplica } from './partition-replica.ts';
+import type { Dropped, PartitionReplica } from './partition-replica.ts';
 
 export interface ExpiryDeps {
   readonly replicas: {
@@ -108,30 +108,29 @@ export class Expiry {
     // A large set may be due once for each member, and each check takes milliseconds.
     for (const one of new Map(keys.map((one) => [one.key, one])).values()) {
       const begunMs = clock.monotonicMs();
-      const sinceMs = this.drop(one, nowMs);
+      const { blockedSinceMs: sinceMs, hasValue } = this.drop(one, nowMs);
       if (sinceMs === undefined) continue;
       const retryMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, (nowMs - sinceMs) / 2));
       if (isFirstTry && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
-      else this.expiryIndex.add(one.partition, one.key, Math.floor(nowMs + retryMs));
+      else this.expiryIndex.postpone(one, Math.floor(nowMs + retryMs), hasValue);
       this.wastedMs += clock.monotonicMs() - begunMs;
     }
     this.expiryIndex.remove(keys.filter(({ key }) => !left.has(key)));
   }
 
-  /** Returns when the oldest sibling that must stay expired or was deleted. */
-  private drop({ partition, key }: DueKey, nowMs: number): number | undefined {
+  private drop({ partition, key }: DueKey, nowMs: number): Omit<Dropped, 'isChanged'> {
     const { replicas, isStable } = this.deps;
     try {
       const isStableHere: IsStable = (...write) => isStable(partition, ...write);
-      const { isChanged, blockedSinceMs } = replicas.of(partition).dropExpired(key, nowMs, isStableHere);
+      const { isChanged, blockedSinceMs, hasValue } = replicas.of(partition).dropExpired(key, nowMs, isStableHere);
       if (isChanged) this.dropped++;
       this.reduceHints(key, nowMs);
       if (blockedSinceMs !== undefined) this.deps.onBlocked?.(partition, key);
-      return blockedSinceMs;
+      return { blockedSinceMs, hasValue };
     } catch (error) {
       // A damaged record: it is restored from the other owners, and checked again after that.
       if (!(error instanceof StoreError)) throw error;
-      return nowMs;
+      return { blockedSinceMs: nowMs, hasValue: true };
     }
   }
 

@@ -26,6 +26,7 @@ import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { moveIndex } from '../core/kinds/crdt/entry-index.ts';
 import { withoutSupersededSums } from '../core/kinds/crdt/sums.ts';
+import { isTombstone } from '../core/kinds/encoded-version.ts';
 import type { IsStable } from '../core/kinds/kind.ts';
 import { withoutDuplicates } from '../core/kinds/legacy-duplicates.ts';
 import { tombstonesOfOrphans } from '../core/kinds/orphaned-receipts.ts';
@@ -89,6 +90,14 @@ export interface FullComparison {
   /** The other owner's clock when the comparison began. */
   readonly startClock: DotSet;
   lastKey: ObjectKey | undefined;
+}
+
+export interface Dropped {
+  readonly isChanged: boolean;
+  /** When the oldest sibling that must stay expired or was deleted. */
+  readonly blockedSinceMs: number | undefined;
+  /** Whether more than tombstones may be left. */
+  readonly hasValue: boolean;
 }
 
 export interface Pull {
@@ -403,19 +412,15 @@ export class PartitionReplica {
     return !isSame;
   }
 
-  dropExpired(
-    key: ObjectKey,
-    nowMs: number,
-    isStable: IsStable,
-  ): { readonly isChanged: boolean; readonly blockedSinceMs: number | undefined } {
+  dropExpired(key: ObjectKey, nowMs: number, isStable: IsStable): Dropped {
     const mine = this.container(key);
     // Without its dot in the clock, a sibling that is missing here would come back.
-    if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, blockedSinceMs: nowMs };
+    if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, blockedSinceMs: nowMs, hasValue: true };
     const reduced = this.reduced(key, mine).siblings;
     const { siblings, blockedSinceMs } = withoutExpired(reduced, this.deps.lwwUntil(key), nowMs, isStable);
     const isChanged = !areSame(siblings, mine.siblings);
     if (isChanged) this.apply(key, mine, { ...mine, siblings }, []);
-    return { isChanged, blockedSinceMs };
+    return { isChanged, blockedSinceMs, hasValue: siblings.some(({ version }) => !isTombstone(version)) };
   }
 
   /** Removes a key while the replica is being dropped. */

@@ -191,6 +191,11 @@ export class Replicas {
     return false;
   }
 
+  /** The time by which values expire. */
+  get nowMs(): number {
+    return this.deps.nowMs();
+  }
+
   visible(key: ObjectKey, siblings: Container['siblings']): Container['siblings'] {
     return visible(siblings, this.deps.lwwUntil(key), this.deps.nowMs());
   }

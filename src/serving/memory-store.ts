@@ -156,9 +156,26 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     return { entries, cursor: rest.length > limit ? entries.at(-1)?.key : undefined, isComplete: true };
   }
 
-  async unconfiguredBuckets(): Promise<api.UnconfiguredBuckets> {
-    const names = [...new Set([...this.entries.keys()].map(bucketOf))].filter((name) => !this.properties.has(name));
-    return { names: names.sort(), isAll: true };
+  async listBuckets(after: string): Promise<api.BucketPage> {
+    const used = [...this.entries].flatMap(([key, entry]) => (currentIn(entry) === undefined ? [] : bucketOf(key)));
+    const names = [...new Set([...used, ...this.properties.keys()])].filter((name) => name > after).sort();
+    const counted = { usage: names.map((name) => this.countsOf(name)), missingPartitions: 0, next: undefined };
+    return { others: names.filter((name) => !this.properties.has(name)), isComplete: true, counted };
+  }
+
+  async usageOf(bucket: string): Promise<api.UsageOfBucket> {
+    return { ...this.countsOf(bucket), missingPartitions: 0 };
+  }
+
+  async countKeys(bucket: string): Promise<api.KeyCount> {
+    return { keys: this.countsOf(bucket).keys, uncounted: [] };
+  }
+
+  /** Only values count as bytes. */
+  private countsOf(bucket: string): api.BucketUsage {
+    const values = [...this.entries].flatMap(([key, entry]) => (bucketOf(key) === bucket && currentIn(entry)) || []);
+    const bytes = values.reduce((sum, { value }) => sum + value.length, 0);
+    return { bucket, keys: values.length, bytes, accuracy: 'exact' };
   }
 
   clusterId(): string {

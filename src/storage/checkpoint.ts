@@ -27,8 +27,8 @@ import type { StoreLimits, StoreSettings } from './store-options.ts';
  * one. A crash between two of them leaves objects that are newer than the clocks beside them. That is harmless: the
  * table still names the earlier completed sequence, so the next start reads every change after it from the log again,
  * in order, and the first of each object carries it whole. Therefore the log must be on disk before the first
- * transaction begins, and stay there until the last one has ended. Each transaction has the numbers of objects, so that
- * they are true whenever the process ends.
+ * transaction begins, and stay there until the last one has ended. Each transaction has the numbers of objects and the
+ * counts of buckets, so that they are true whenever the process ends.
  */
 export class Checkpointer {
   count = 0;
@@ -65,7 +65,7 @@ export class Checkpointer {
   ): Promise<boolean> {
     const { contents } = this;
     const { clock, limits } = this.settings;
-    if (through === this.completed && !contents.hasUnwrittenOutlines) return false;
+    if (through === this.completed && !contents.hasUnlogged) return false;
     const frozen = contents.freeze();
     // Changes from here on belong to the next checkpoint.
     const partitions = new Set([...frozen.objects.keys(), ...frozen.clocks.keys()]);
@@ -83,8 +83,8 @@ export class Checkpointer {
         batchBytes += bytesOf(write);
       }
       if (pace.shouldYield()) await pace.yieldDuring(sleep(clock, 0));
-      if (batch.length < limits.batchEntries && batchBytes < limits.batchBytes) continue;
-      chunks.push([...batch, ...contents.counts.writes([], vanished)]);
+      if (batch.length + contents.buckets.pending < limits.batchEntries && batchBytes < limits.batchBytes) continue;
+      chunks.push([...batch, ...contents.counts.writes([], vanished), ...contents.buckets.writes()]);
       chunksBytes += batchBytes;
       batch = [];
       batchBytes = 0;
@@ -95,7 +95,7 @@ export class Checkpointer {
       if (mayRest()) await pace.rest();
     }
     const last = [...contents.counts.writes(partitions, vanished), ...this.lastWrites(clocks, through)];
-    await this.commit([...chunks, [...batch, ...last]], mayRest);
+    await this.commit([...chunks, [...batch, ...contents.buckets.lastWrites(), ...last]], mayRest);
     contents.release();
     this.moved = 0;
     this.completed = through ?? this.completed;
@@ -112,11 +112,12 @@ export class Checkpointer {
    * and removed since the last checkpoint needs none.
    */
   private *writes(frozen: Memtable): Generator<readonly StateWrite[]> {
-    const { outlines } = this.contents;
+    const { outlines, buckets } = this.contents;
     for (const partition of frozen.objects.keys()) {
       for (const { key, entry } of frozen.objectsAfter(partition, undefined)) {
         const { oldRegion, region, value } = entry;
         this.contents.counts.replace(partition, oldRegion, region);
+        buckets.advance(partition, key, entry.oldWeight, entry.weight);
         const left = oldRegion === region ? 'nowhere' : oldRegion;
         yield [
           ...(left === 'nowhere' ? [] : [this.table.entry(stateKeyAt(left, partition, key), undefined)]),
@@ -125,6 +126,7 @@ export class Checkpointer {
         ];
       }
     }
+    yield* buckets.corrections();
     for (const [key, { value }] of frozen.meta) yield [this.table.entry(metaStateKey(key), value)];
     for (const [partition, missing] of frozen.outlines)
       for (const [key, outline] of missing)

@@ -3,10 +3,13 @@ import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import type { KeyOrder } from '../core/key-order.ts';
 import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
+import { NO_WEIGHT, weightOf } from '../core/kinds/weight.ts';
+import { StoreError } from '../errors.ts';
 import type { Sequence, StoredObject } from '../ports.ts';
+import { StoredCounts } from './bucket-counts.ts';
 import type { StateWrite } from './devices.ts';
 import type { LogRecord, ObjectRecord } from './log-format.ts';
-import { type KeyedEntry, Memtable, type MemtableEntry, mergeSorted, type Region } from './memtable.ts';
+import { type Footprint, type KeyedEntry, Memtable, type MemtableEntry, mergeSorted, type Region } from './memtable.ts';
 import { Outlines } from './outlines.ts';
 import { spliced, splicesBetween } from './splices.ts';
 import {
@@ -42,6 +45,13 @@ export interface ScanMode {
   readonly addsOutlines: boolean;
 }
 
+interface TableRead {
+  readonly partition: Partition;
+  readonly key: ObjectKey;
+  readonly region: Region;
+  readonly value: Uint8Array | undefined;
+}
+
 /**
  * All data of the store, as in an LSM tree: the memtables over the state table. The clocks are all in memory.
  *
@@ -50,6 +60,7 @@ export interface ScanMode {
  */
 export class Contents {
   readonly counts: ObjectCounts;
+  readonly buckets: StoredCounts;
   readonly outlines: Outlines;
   objects: number;
   private readonly splicedBytes: number;
@@ -58,8 +69,8 @@ export class Contents {
   private frozen: Memtable | undefined;
   /** Legacy: false before folder format 4, which stored tombstones with values. Can go when those need not open. */
   private areTombstonesApart: boolean;
-  /** The region of the key that was used last. A key is read just before it is changed, so this saves a lookup. */
-  private last: { readonly partition: Partition; readonly key: ObjectKey; readonly region: Region } | undefined;
+  /** The key that was read from the table last. A key is read just before it is changed, so this saves a lookup. */
+  private last: TableRead | undefined;
 
   constructor(
     private readonly table: CheckedTable,
@@ -74,6 +85,8 @@ export class Contents {
       this.clocks.set(partition, readClock(value));
     }
     this.counts = new ObjectCounts(table, this.clocks.keys());
+    this.buckets = new StoredCounts(table, generation, this.counts.partitions);
+    for (const partition of this.counts.vanished) this.buckets.invalidate(partition);
     this.objects = this.counts.total;
     this.areTombstonesApart = this.counts.hasTombstones;
   }
@@ -87,12 +100,13 @@ export class Contents {
     switch (record.kind) {
       case 'object': {
         const { partition, key, object, dots } = record;
-        const oldRegion = this.regionOf(partition, key);
-        const region = this.regionFor(object);
-        this.objects += Number(region !== 'nowhere') - Number(oldRegion !== 'nowhere');
-        this.last = { partition, key, region };
+        const before = this.recent(partition, key) ?? this.storedFootprint(partition, key);
+        const after = { region: this.regionFor(object), weight: weightOf(key, object) };
+        this.objects += Number(after.region !== 'nowhere') - Number(before.region !== 'nowhere');
+        this.buckets.change(partition, key, before.weight, after.weight);
+        this.last = undefined;
         const added = logged[0]?.kind === 'splice' ? insertedBytes(logged) : (object?.length ?? 0);
-        this.active.putObject(partition, key, object, sequence, oldRegion, region, added);
+        this.active.putObject(partition, key, object, sequence, before, after, added);
         if (dots.length > 0) this.clocks.set(partition, addDots(this.causalClock(partition), dots));
         return;
       }
@@ -138,10 +152,10 @@ export class Contents {
 
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined {
     const recent = this.recent(partition, key);
-    if (recent !== undefined) {
-      this.last = { partition, key, region: recent.region };
-      return recent.value;
-    }
+    return (recent ?? this.readStored(partition, key)).value;
+  }
+
+  private readStored(partition: Partition, key: ObjectKey): TableRead {
     const where = `an object of partition ${partition}`;
     let region: Region = 'values';
     let value = this.table.get(objectStateKey(partition, key), where);
@@ -149,8 +163,8 @@ export class Contents {
       region = 'tombstones';
       value = this.table.get(tombstoneStateKey(partition, key), where);
     }
-    this.last = { partition, key, region: value === undefined ? 'nowhere' : region };
-    return value;
+    this.last = { partition, key, region: value === undefined ? 'nowhere' : region, value };
+    return this.last;
   }
 
   revision(partition: Partition, key: ObjectKey): Sequence | undefined {
@@ -220,8 +234,9 @@ export class Contents {
     if (outline !== undefined) active.putOutline(partition, key, outline);
   }
 
-  get hasUnwrittenOutlines(): boolean {
-    return this.active.outlines.size > 0;
+  /** Whether outlines or corrected counts wait for a checkpoint. The log has neither. */
+  get hasUnlogged(): boolean {
+    return this.active.outlines.size > 0 || this.buckets.hasCorrections;
   }
 
   meta(key: string): Uint8Array | undefined {
@@ -265,11 +280,11 @@ export class Contents {
   }
 
   get bytes(): number {
-    return this.active.bytes + (this.frozen?.bytes ?? 0);
+    return this.active.bytes + (this.frozen?.bytes ?? 0) + this.buckets.bytes;
   }
 
   get storedBytes(): number {
-    return this.active.storedBytes + (this.frozen?.storedBytes ?? 0);
+    return this.active.storedBytes + (this.frozen?.storedBytes ?? 0) + this.buckets.storedBytes;
   }
 
   get entries(): number {
@@ -277,7 +292,7 @@ export class Contents {
   }
 
   get activeBytes(): number {
-    return this.active.bytes;
+    return this.active.bytes + this.buckets.activeBytes;
   }
 
   get goneValues(): number {
@@ -292,23 +307,35 @@ export class Contents {
     invariant(this.frozen === undefined, 'one checkpoint at a time');
     this.frozen = this.active;
     this.active = new Memtable();
+    this.buckets.freeze();
     return this.frozen;
   }
 
   release(): void {
     this.frozen = undefined;
+    this.buckets.release();
   }
 
   private recent(partition: Partition, key: ObjectKey): MemtableEntry | undefined {
     return this.active.objects.get(partition)?.get(key) ?? this.frozen?.objects.get(partition)?.get(key);
   }
 
-  /** Where the state table will have the key's object after all changes so far. */
-  private regionOf(partition: Partition, key: ObjectKey): Region {
+  /** Of a key that no memtable has, and that is about to be replaced. Its object may be damaged. */
+  private storedFootprint(partition: Partition, key: ObjectKey): Footprint {
     const { last } = this;
-    if (last?.partition === partition && last.key === key) return last.region;
-    const recent = this.recent(partition, key);
-    if (recent !== undefined) return recent.region;
+    try {
+      const { region, value } =
+        last?.partition === partition && last.key === key ? last : this.readStored(partition, key);
+      return { region, weight: weightOf(key, value) };
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      const region = this.storedRegion(partition, key);
+      this.buckets.loseTrack(partition);
+      return { region, weight: NO_WEIGHT };
+    }
+  }
+
+  private storedRegion(partition: Partition, key: ObjectKey): Region {
     const has = (stateKey: Buffer): boolean =>
       this.table.count([stateKey, keyAfter(stateKey)], `partition ${partition}`) > 0;
     if (has(objectStateKey(partition, key))) return 'values';
@@ -363,6 +390,10 @@ class ObjectCounts {
       if (written.has(partition)) this.vanished.add(partition);
       this.changed.add(partition);
     }
+  }
+
+  get partitions(): Iterable<Partition> {
+    return this.counts.keys();
   }
 
   get total(): number {

@@ -310,12 +310,13 @@ describe('failures', () => {
 
   it('of a read refuse the change that needed it, and nothing else', async () => {
     const { store, state } = await openTestStore();
-    const { count } = state;
-    state.count = () => {
+    const { count, get } = state;
+    const fail = (): never => {
       throw new Error('EIO');
     };
+    Object.assign(state, { count: fail, get: fail });
     expect(() => store.apply(p1, key('a'), bytes('1'), [])).toThrow(StoreError);
-    state.count = count;
+    Object.assign(state, { count, get });
     await store.durable(store.apply(p1, key('a'), bytes('1'), []), 'flush');
     expect(store.stats().objects).toBe(1);
   });

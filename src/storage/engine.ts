@@ -5,12 +5,14 @@ import { invariant } from '../core/invariant.ts';
 import { ASCENDING } from '../core/key-order.ts';
 import { messageOf, StoreError } from '../errors.ts';
 import {
+  type BucketCounts,
   type Compaction,
   type Durability,
   endsWithin,
   type LoggedWrite,
   type MetaChange,
   type OutlineScan,
+  type Recount,
   type Sequence,
   type SpaceClaim,
   type Store,
@@ -98,14 +100,29 @@ export class StorageEngine implements Store, WatchedStore {
     bytesMax: number,
   ): readonly StoredObject[] {
     const { contents } = this;
-    const addsOutlines = this.hasSpaceForOutlines;
+    const addsOutlines = this.hasSpaceForUnlogged;
     const found = contents.scan(partition, after, limit, bytesMax, { ...mode, addsOutlines });
-    if (addsOutlines && contents.hasUnwrittenOutlines) this.checkpointLater();
+    if (addsOutlines && contents.hasUnlogged) this.checkpointLater();
     return found;
   }
 
-  /** Missing outlines can wait: they must not take memory or disk space that writes need. */
-  private get hasSpaceForOutlines(): boolean {
+  get counts(): BucketCounts {
+    return this.contents.buckets;
+  }
+
+  recount(partition: Partition): Recount | undefined {
+    if (!this.hasSpaceForUnlogged) return undefined;
+    return this.contents.buckets.recount(partition, () => {
+      if (this.failure === undefined && this.closing === undefined) this.checkpointLater();
+    });
+  }
+
+  needsRecount(partition: Partition): boolean {
+    return !this.counts.isExact(partition) && this.hasSpaceForUnlogged;
+  }
+
+  /** Missing outlines and counts can wait: they must not take memory or disk space that writes need. */
+  private get hasSpaceForUnlogged(): boolean {
     const { contents, settings, spaceMonitor } = this;
     if (this.failure !== undefined || this.closing !== undefined) return false;
     return (
@@ -306,7 +323,7 @@ export class StorageEngine implements Store, WatchedStore {
     this.timer = undefined;
     this.checkpointing = this.checkpoint().finally(() => {
       this.checkpointing = undefined;
-      const done = this.checkpointer.completed === this.log.lastSequence && !this.contents.hasUnwrittenOutlines;
+      const done = this.checkpointer.completed === this.log.lastSequence && !this.contents.hasUnlogged;
       if (!done && this.failure === undefined && this.closing === undefined) this.checkpointLater();
     });
   }

@@ -1,6 +1,7 @@
 import { copyInto } from '../core/bytes.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
+import { NO_WEIGHT, type Weight } from '../core/kinds/weight.ts';
 import type { Sequence } from '../ports.ts';
 import { storedBytes } from './lmdb-file.ts';
 
@@ -9,6 +10,14 @@ import { storedBytes } from './lmdb-file.ts';
  * them. Legacy: until `Store.keepTombstonesApart` is called, they are among the values.
  */
 export type Region = 'nowhere' | 'values' | 'tombstones';
+
+/** Where the state table has an object, and what it adds to the counts of its bucket. */
+export interface Footprint {
+  readonly region: Region;
+  readonly weight: Weight;
+}
+
+const NO_FOOTPRINT: Footprint = { region: 'nowhere', weight: NO_WEIGHT };
 
 /** The latest change of each key that is in the log and not yet in the state table. */
 export class Memtable {
@@ -29,14 +38,14 @@ export class Memtable {
   private slab: Buffer = NO_SLAB;
   private slabUsed = 0;
 
-  /** `oldRegion`: where the table has the object without this change. `added`: how many of its bytes are new. */
+  /** `before`: what the table has without this change. `added`: how many of the object's bytes are new. */
   putObject(
     partition: Partition,
     key: ObjectKey,
     object: Uint8Array | undefined,
     sequence: Sequence,
-    oldRegion: Region,
-    region: Region,
+    before: Footprint,
+    { region, weight }: Footprint,
     added: number,
   ): void {
     let entries = this.objects.get(partition);
@@ -44,10 +53,11 @@ export class Memtable {
       entries = new Map();
       this.objects.set(partition, entries);
     }
-    const entry = this.put(entries, key, object, sequence, oldRegion, added);
+    const entry = this.put(entries, key, object, sequence, before, added);
     if (entry.oldRegion === 'values')
       this.goneValues += Number(entry.region === 'values') - Number(region === 'values');
     entry.region = region;
+    entry.weight = weight;
   }
 
   putOutline(partition: Partition, key: ObjectKey, outline: Uint8Array): void {
@@ -58,7 +68,7 @@ export class Memtable {
   }
 
   putMeta(key: string, value: Uint8Array | undefined, sequence: Sequence): void {
-    this.put(this.meta, key, value, sequence, 'nowhere', value?.length ?? 0);
+    this.put(this.meta, key, value, sequence, NO_FOOTPRINT, value?.length ?? 0);
   }
 
   /** The partition's objects after the key `after`, or all, in that order, including removals. */
@@ -83,12 +93,12 @@ export class Memtable {
     key: K,
     value: Uint8Array | undefined,
     sequence: Sequence,
-    oldRegion: Region,
+    before: Footprint,
     added: number,
   ): MemtableEntry {
     let entry = entries.get(key);
     if (entry === undefined) {
-      entry = new MemtableEntry(oldRegion);
+      entry = new MemtableEntry(before.region, before.weight);
       entries.set(key, entry);
       this.entries++;
       this.bytes += key.length + ENTRY_BYTES;
@@ -129,11 +139,14 @@ export class MemtableEntry {
 
   /** Where the state table has the object once this memtable is written to it. */
   region: Region;
+  weight: Weight;
 
   constructor(
     /** Where the state table has it before that. */
     readonly oldRegion: Region,
+    readonly oldWeight: Weight,
   ) {
+    this.weight = oldWeight;
     this.region = oldRegion;
     this.sequence = 0;
     this.memory = undefined;

@@ -9,6 +9,8 @@
  *     4 | partition | 0xff | object key  -> a tombstone
  *     5 | partition                      -> the number of its objects in the table, plus 1; 0: some have vanished
  *     6 | generation | partition | key   -> the outline of a large object, see `Outlines`
+ *     7 | partition | bucket             -> keys | expiring keys | bytes, varints, see `StoredCounts`
+ *     8                                  -> generation | the partitions whose counts are stale, varints
  *
  * A partition is a big-endian u16, a generation a u48. Keys are UTF-8, which has no byte 0xff, so tombstones follow
  * all other objects. A checksum follows each value, see `CheckedTable`.
@@ -27,6 +29,8 @@ const META = 3;
 const OBJECTS = 4;
 const COUNTS = 5;
 const OUTLINES = 6;
+const BUCKET_ROWS = 7;
+export const STALE_COUNTS_KEY = Buffer.of(8);
 const STATE_VERSION = 1;
 
 export type Bounds = readonly [start: Buffer, end: Buffer];
@@ -153,6 +157,21 @@ export function outlineBounds(generation: number, partition: Partition): Bounds 
 
 export function outdatedOutlineBounds(generation: number): Bounds {
   return [Buffer.of(OUTLINES), outlinePrefix(generation, partitionOf(0))];
+}
+
+/** Bucket names are ASCII. As Latin-1, even a damaged one leads back to its record. */
+export function bucketRowKey(partition: Partition, bucket: string): Buffer {
+  const key = Buffer.allocUnsafe(KEY_AT + bucket.length);
+  key[0] = BUCKET_ROWS;
+  key.write(bucket, key.writeUInt16BE(partition, 1), 'latin1');
+  return key;
+}
+
+export const bucketRowName = (key: Uint8Array): string => bufferOf(key).toString('latin1', KEY_AT);
+
+export function bucketRowBounds(partition: Partition, after: string | undefined): Bounds {
+  const all = bucketRowKey(partition, '');
+  return [after === undefined ? all : keyAfter(bucketRowKey(partition, after)), prefixEnd(all)];
 }
 
 /** The immediate successor in byte order. */

@@ -13,6 +13,7 @@ import { hintHandler, readHintHandler } from '../replica/fallback.ts';
 import { listHandler } from '../replica/key-listing.ts';
 import { summaryHandler } from '../replica/key-summaries.ts';
 import { LegacyMissedWrites } from '../replica/legacy-missed-writes.ts';
+import { countsHandler } from '../replica/owned-counts.ts';
 import { changePagesHandler, fetchPagesHandler } from '../replica/page-store.ts';
 import { readHandler } from '../replica/read-handler.ts';
 import { replicateHandler } from '../replica/replicate.ts';
@@ -107,6 +108,7 @@ function dataHandlers(
     [METHOD.write, (body, request) => upper.coordinator().handleLegacyWrite(body, request)],
     [METHOD.read, readHandler({ replicas, store, clock, admit, permissions, digestBytes })],
     [METHOD.list, listHandler({ replicas, store, clock, admit, permissions })],
+    [METHOD.counts, countsHandler({ replicas, store, clock, admit, permissions })],
     [METHOD.changes, changesHandler({ replicas, store, admit, permissions, currentView })],
     [METHOD.replicate, replicateHandler(ingest, store, missed)],
     [METHOD.summary, summaryHandler({ summaries, permissions, clock })],

@@ -67,7 +67,10 @@ it('is printed by `quorate list`', async () => {
 });
 
 it('names the bucket among those without properties', async () => {
-  expect(jsonOf(await send(cluster.httpPort('n4'), '/v1/buckets'))).toEqual({
-    ...{ buckets: [], others: ['b'], complete: true },
+  expect(jsonOf(await send(cluster.httpPort('n4'), '/v1/buckets'))).toMatchObject({
+    buckets: [],
+    others: ['b'],
+    complete: true,
+    usage: [{ bucket: 'b' }],
   });
 });

@@ -146,7 +146,8 @@ const EVENTUAL: Record<string, Scenario> = {
   'bucket-names': async (cluster, bucket) => {
     await fill(cluster, bucket);
     const names = expect.arrayContaining([bucket]);
-    return async () => expect(await apiOf(cluster).keys.unconfiguredBuckets(2000)).toEqual({ names, isAll: true });
+    return async () =>
+      expect(await apiOf(cluster).keys.listBuckets('', 2000)).toMatchObject({ others: names, isComplete: true });
   },
   'batch-of-writes': batchOf(KEYS.length),
   'batch-of-reads': async (cluster, bucket) => {

@@ -189,6 +189,18 @@ export class ObservedStore implements Store {
     return this.inner.readOutline(partition, key);
   }
 
+  get counts(): Store['counts'] {
+    return this.inner.counts;
+  }
+
+  recount(partition: Partition): ReturnType<Store['recount']> {
+    return this.inner.recount(partition);
+  }
+
+  needsRecount(partition: Partition): boolean {
+    return this.inner.needsRecount(partition);
+  }
+
   keepTombstonesApart(): void {
     this.inner.keepTombstonesApart();
   }

@@ -16,6 +16,7 @@ import {
   checkRetirements,
 } from './checkers/at-rest.ts';
 import { checkChurnedKeys } from './checkers/churned-keys.ts';
+import { checkCounts, checkRecounts } from './checkers/counts.ts';
 import { checkDataTypes } from './checkers/data-types.ts';
 import { checkLatency } from './checkers/latency.ts';
 import { checkListings } from './checkers/listings.ts';
@@ -55,6 +56,7 @@ const STATE_CHECKERS = [
   checkReplacements,
   checkShownValues,
   checkLostFolders,
+  checkCounts,
 ];
 
 const CHECKERS = [
@@ -74,6 +76,7 @@ const CHECKERS = [
   checkListings,
   checkHints,
   checkContents,
+  checkRecounts,
   checkRetirements,
   checkRemains,
   (simulation: Simulation) => simulation.buckets.check(),

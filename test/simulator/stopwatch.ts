@@ -55,7 +55,9 @@ export class Stopwatch {
         this.time('listing', `${request.bucket} at ${node}`, ending);
         return result;
       },
-      unconfiguredBuckets: (timeoutMs) => keys.unconfiguredBuckets(timeoutMs),
+      listBuckets: (after, timeoutMs) => keys.listBuckets(after, timeoutMs),
+      usageOf: (bucket, timeoutMs) => keys.usageOf(bucket, timeoutMs),
+      countKeys: (bucket, timeoutMs) => keys.countKeys(bucket, timeoutMs),
     };
   }
 

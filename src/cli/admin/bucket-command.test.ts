@@ -26,6 +26,19 @@ async function bucket(...commands: readonly string[]) {
   return { ...last, own: http.store.buckets() };
 }
 
+it('quorate buckets lists buckets with keys or properties', async () => {
+  await bucket('--ttl 12h');
+  await http?.request('PUT', '/v1/kv/carts/1', [], 'x'.repeat(2048));
+  const { code, stdout } = await quorate(['buckets', '--url', `127.0.0.1:${http?.port}`]);
+  expect([code, ...stdout.toString().split('\n')]).toEqual([
+    0,
+    expect.stringMatching(/^BUCKET +KEYS +SIZE +ACCURACY +PROPERTIES$/),
+    expect.stringMatching(/^carts +1 +2.0KiB +exact$/),
+    expect.stringMatching(/^sessions +0 .* exact +ttl=12h$/),
+    '',
+  ]);
+});
+
 describe('quorate bucket', () => {
   it('prints the properties that hold', async () => {
     const { code, text, own } = await bucket('');

@@ -31,7 +31,18 @@ describe('the properties of a bucket', () => {
       buckets: [{ bucket: 'a', properties: { r: 2 } }],
       others: ['used'],
       complete: true,
+      usage: [
+        { bucket: 'a', keys: 1, bytes: 1, accuracy: 'exact' },
+        { bucket: 'used', keys: 1, bytes: 1, accuracy: 'exact' },
+      ],
+      missingPartitions: 0,
     });
+    expect((await http.request('GET', '/v1/buckets?after=a')).json()).toMatchObject({
+      buckets: [],
+      usage: [{ bucket: 'used' }],
+    });
+    expect((await http.request('GET', '/v1/buckets?after=a/b')).json()).toMatchObject({ status: 400, field: 'after' });
+    expect((await http.request('GET', '/v1/buckets/used/usage')).json()).toMatchObject({ bucket: 'used', keys: 1 });
   });
 
   test('can be put back as they were read', async () => {

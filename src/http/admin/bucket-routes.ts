@@ -4,12 +4,13 @@ import { z } from 'zod';
 import type { BucketsView, StoreApi } from '../../admin/api.ts';
 import { parseTtl, TTL_FORMS } from '../../core/cluster/bucket-properties.ts';
 import { StoreError } from '../../errors.ts';
+import { isBucket } from '../../serving/names.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { checkBucket } from '../request/request-target.ts';
 import { allow } from './admission.ts';
 import { type Environment, timeLeft } from './environment.ts';
 import { quorumLevel } from './field-schemas.ts';
-import { accept, CHANGE_QUERY } from './validation.ts';
+import { accept, CHANGE_QUERY, parameter } from './validation.ts';
 
 function propertiesSchema(n: number, valueBytesMax: number) {
   return fieldsOnly({
@@ -24,28 +25,38 @@ function propertiesSchema(n: number, valueBytesMax: number) {
   });
 }
 
+const LIST_QUERY = z.object({
+  after: parameter((text) => (isBucket(text) ? text : undefined), 'the name of a bucket'),
+});
+
 const bucketName = validator('param', ({ bucket }) => ({ bucket: checkBucket(bucket) }));
 
 export const bucketRoutes = new Hono<Environment>()
   .basePath('/v1/buckets')
-  .get('/', allow('admin'), accept(), async (c) => {
+  .get('/', allow('admin'), accept({ query: LIST_QUERY }), async (c) => {
     const { api, options } = c.env.http;
-    return c.json(await allBuckets(api, options.limits.requestTimeoutMs));
+    return c.json(await bucketsAfter(api, c.req.valid('query').after ?? '', options.limits.requestTimeoutMs));
   })
   .get('/:bucket', allow('admin'), accept(), bucketName, (c) =>
     c.json(c.env.http.api.bucket(c.req.valid('param').bucket)),
   )
+  .get('/:bucket/usage', allow('admin'), accept(), bucketName, async (c) => {
+    const { api, options } = c.env.http;
+    return c.json(await api.keys.usageOf(c.req.valid('param').bucket, options.limits.requestTimeoutMs));
+  })
   .put('/:bucket', allow('admin'), bucketName, accept({ query: CHANGE_QUERY, body: propertiesSchema }), async (c) => {
     const { bucket } = c.req.valid('param');
     await c.env.http.api.putBucket(bucket, c.req.valid('json'), timeLeft(c, c.req.valid('query').timeout));
     return c.body(null, 204);
   });
 
-async function allBuckets(api: StoreApi, timeoutMs: number): Promise<BucketsView> {
-  const buckets = api.buckets();
+async function bucketsAfter(api: StoreApi, after: string, timeoutMs: number): Promise<BucketsView> {
+  const buckets = api.buckets().filter(({ bucket }) => bucket > after);
   try {
-    const { names, isAll } = await api.keys.unconfiguredBuckets(timeoutMs);
-    return { buckets, others: names, complete: isAll };
+    const { others, isComplete: complete, counted } = await api.keys.listBuckets(after, timeoutMs);
+    if (counted === undefined) return { buckets, others, complete };
+    const { usage, missingPartitions, next } = counted;
+    return { buckets, others, complete, usage, missingPartitions, ...(next !== undefined && { next }) };
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
     return { buckets, others: [], complete: false };

@@ -12,7 +12,7 @@ import {
 import type { NodeId, ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { headOf } from '../../../src/core/kinds/version.ts';
 import { CONTENT_CORRUPT, CONTENT_DIFFERS } from '../../../src/repair/content-repair.ts';
-import { CONTENT_MISMATCH } from '../../../src/repair/content-scan.ts';
+import { CONTENT_MISMATCH, COUNTS_CORRECTED } from '../../../src/repair/content-scan.ts';
 import { dotName } from '../history.ts';
 import type { Machine } from '../machine.ts';
 import { isForwarded } from '../observed-store.ts';
@@ -90,7 +90,7 @@ export function checkClocks(simulation: Simulation): void {
   }
 }
 
-const ALARMS: readonly string[] = [CONTENT_DIFFERS, CONTENT_CORRUPT, CONTENT_MISMATCH];
+const ALARMS: readonly string[] = [CONTENT_DIFFERS, CONTENT_CORRUPT, CONTENT_MISMATCH, COUNTS_CORRECTED];
 
 /**
  * C10: an alarm about contents means damage. Where the plan does none, owners with equal clocks have equal contents,

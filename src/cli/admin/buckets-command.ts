@@ -1,0 +1,62 @@
+import type { Command } from 'commander';
+import type { BucketsView } from '../../admin/api.ts';
+import type { QuorateClient } from '../../client/quorate-client.ts';
+import type { BucketUsage } from '../../coordinator/api.ts';
+import type { BucketProperties } from '../../core/cluster/bucket-properties.ts';
+import { EXIT, type ExitWith } from '../exit-codes.ts';
+import { readableSize } from '../progress.ts';
+import { clientOf, remote, show, type UrlOptions } from '../remote-command.ts';
+import { table } from '../terminal.ts';
+
+export function addBuckets(program: Command, exitWith: ExitWith): void {
+  remote(program, 'buckets', 'list the buckets, with their numbers of keys and bytes')
+    .option('--json', "print the server's JSON response, with all its pages joined")
+    .action(exitWith(buckets));
+}
+
+async function buckets({ url, json }: UrlOptions): Promise<number> {
+  const all = await allBuckets(clientOf({ url }));
+  await show(all, json, describe);
+  return all.complete ? EXIT.ok : EXIT.error;
+}
+
+async function allBuckets(client: QuorateClient): Promise<BucketsView> {
+  let page = await client.buckets();
+  if (page.next === undefined) return page;
+  const pages = [page];
+  while (page.next !== undefined) {
+    page = await client.buckets({ after: page.next });
+    pages.push(page);
+  }
+  const missingPartitions = Math.max(...pages.map((one) => one.missingPartitions ?? 0));
+  return {
+    buckets: pages[0]?.buckets ?? [],
+    others: pages.flatMap(({ others }) => others),
+    complete: page.complete && missingPartitions === 0,
+    usage: pages.flatMap(({ usage = [] }) => usage),
+    missingPartitions,
+  };
+}
+
+function describe({ buckets, others, complete, usage, missingPartitions = 0 }: BucketsView): string {
+  const properties = new Map(buckets.map((one) => [one.bucket, one.properties]));
+  const counts = new Map(usage?.map((one) => [one.bucket, one]));
+  const rows = [...properties.keys(), ...others]
+    .sort()
+    .map((bucket) => [bucket, ...countCells(counts.get(bucket)), propertyCell(properties.get(bucket))]);
+  const lines = [rows.length === 0 ? 'No buckets.\n' : table([HEADINGS, ...rows])];
+  if (missingPartitions > 0) lines.push(`No owner could count ${missingPartitions} partitions: keys may be missing.\n`);
+  else if (!complete) lines.push('There may be more buckets.\n');
+  if (usage === undefined && complete) lines.push('Keys are counted once all members run release 0.6.0.\n');
+  return lines.join('');
+}
+
+const HEADINGS = ['BUCKET', 'KEYS', 'SIZE', 'ACCURACY', 'PROPERTIES'];
+
+const countCells = (usage: BucketUsage | undefined): readonly (string | number)[] =>
+  usage === undefined ? ['-', '-', '-'] : [usage.keys, readableSize(usage.bytes), usage.accuracy];
+
+const propertyCell = (properties: BucketProperties = {}): string =>
+  Object.entries(properties)
+    .map(([name, value]) => `${name}=${value}`)
+    .join(' ');

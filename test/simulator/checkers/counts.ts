@@ -1,0 +1,61 @@
+import { decodeContainer, encodeContainer } from '../../../src/core/causality/container.ts';
+import { EMPTY_DOTS } from '../../../src/core/causality/dot-set.ts';
+import { NO_TIMESTAMP } from '../../../src/core/causality/timestamp.ts';
+import { bucketOf, type Partition, partition as partitionOf } from '../../../src/core/ids.ts';
+import { visible } from '../../../src/core/kinds/reduction.ts';
+import { isPageKey, ownerKeyOf } from '../../../src/core/pages/page.ts';
+import type { Store } from '../../../src/ports.ts';
+import type { Simulation } from '../simulation.ts';
+
+/**
+ * Every node's counts of keys and bytes equal those of a scan, also in partitions that it has handed over. The scan
+ * counts what a listing would show if nothing had expired.
+ *
+ * During the run, each node compares its counts with its scan after every start. `watchContents` hears of a difference.
+ */
+export function checkCounts(simulation: Simulation): void {
+  const { machines, clusterState, plan } = simulation;
+  // An object that a disk loses silently is counted until the next scrub.
+  if (plan.faults.some(({ kind }) => kind === 'damage')) return;
+  for (const { id, store, node, isLost } of machines) {
+    if (store === undefined || node === undefined || isLost) continue;
+    for (const partition of clusterState?.ownership.map((_, index) => partitionOf(index)) ?? []) {
+      const scanned = store.counts.isExact(partition) ? scannedCounts(store, partition) : undefined;
+      if (scanned === undefined) continue;
+      const kept = store.counts
+        .after(partition, undefined, Infinity)
+        .map(({ bucket, counts: { keys, bytes } }) => [bucket, { keys, bytes }]);
+      if (JSON.stringify(kept) !== scanned)
+        simulation.violated(
+          'counts',
+          `${id}, partition ${partition}: ${JSON.stringify(kept)}, but a scan has ${scanned}`,
+        );
+    }
+  }
+}
+
+/** Once all is repaired, no owner is left with stale counts. */
+export function checkRecounts(simulation: Simulation): void {
+  for (const { id, store, node, isLost } of simulation.machines) {
+    if (store === undefined || node === undefined || isLost || simulation.plan.isDense) continue;
+    for (const partition of node.membership.view?.partitionsOf(id) ?? [])
+      if (node.replicas.of(partition).hasAllData && store.needsRecount(partition))
+        simulation.violated('counts', `${id} has not recounted partition ${partition}`);
+  }
+}
+
+/** Undefined if a record is damaged. */
+function scannedCounts(store: Store, partition: Partition): string | undefined {
+  const buckets = new Map<string, { keys: number; bytes: number }>();
+  for (const { key, object } of store.scan(partition, undefined, Infinity)) {
+    if (object === undefined) return undefined;
+    const { siblings } = decodeContainer(object);
+    if (visible(siblings, NO_TIMESTAMP, 0).length === 0) continue;
+    const bucket = bucketOf(ownerKeyOf(key));
+    const { keys = 0, bytes = 0 } = buckets.get(bucket) ?? {};
+    // An empty context takes one byte.
+    const size = Buffer.byteLength(key) + encodeContainer({ siblings, context: EMPTY_DOTS }).length - 1;
+    buckets.set(bucket, { keys: keys + Number(!isPageKey(key)), bytes: bytes + size });
+  }
+  return JSON.stringify([...buckets].sort(([a], [b]) => (a < b ? -1 : 1)));
+}
