@@ -1,4 +1,4 @@
-import { hasDot } from '../../src/core/causality/dot-set.ts';
+import { EMPTY_DOTS, hasDot } from '../../src/core/causality/dot-set.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { shownBy, type WriteEvent } from './history.ts';
 import { hintsOf, type Machine, settledVoters } from './machine.ts';
@@ -106,11 +106,15 @@ export class Ledger {
     ];
   }
 
-  /** What a power cut has taken before anybody else had it counts no more. */
-  private isSomewhere(event: WriteEvent): boolean {
-    const { key, dot } = event;
+  /**
+   * What a power cut has taken before anybody else had it counts no more. A write in a clock does count, even if its
+   * record is damaged, or a later change of that clock waits for a slow disk.
+   */
+  private isSomewhere({ partition, key, dot }: WriteEvent): boolean {
     return this.simulation.machines.some(
-      (machine) => this.isOnDisk(machine, key, event) || hintsOf(machine, key).some(({ dots }) => hasDot(dots, dot)),
+      (machine) =>
+        hasDot(machine.store?.causalClock(partition) ?? EMPTY_DOTS, dot) ||
+        hintsOf(machine, key).some(({ dots }) => hasDot(dots, dot)),
     );
   }
 }
