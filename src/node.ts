@@ -59,7 +59,10 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     examine: (state) => replica.recovery.examine(state),
     hasHints: () => !replica.hints.isEmpty,
     seesQuorums: () => api.seesQuorums,
-    onView: () => repair.antiEntropy.viewChanged(),
+    onView() {
+      repair.antiEntropy.viewChanged();
+      repair.purge.viewChanged();
+    },
   });
   const replica: ReplicaLayer = createReplicaLayer(base, {
     notifyChanged: (node, name) => calls.notify(node, METHOD.changed, new ByteWriter().string(name).view()),

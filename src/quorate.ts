@@ -4,6 +4,7 @@ export type {
   BucketsView,
   CatchUpView,
   ClusterView,
+  DeletionView,
   DrainView,
   EffectiveProperties,
   KeyPlacement,

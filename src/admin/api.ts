@@ -4,7 +4,7 @@ import type { ChangeFeeds } from '../coordinator/change-feed.ts';
 import type { KeyWatch } from '../coordinator/key-watch.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
-import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
+import type { BucketProperties, Consistency } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, MemberState, StagedChange } from '../core/cluster/cluster-state.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { Trouble } from './findings.ts';
@@ -49,8 +49,14 @@ export interface StoreApi {
   buckets(): readonly { readonly bucket: string; readonly properties: BucketProperties }[];
   /** The effective properties of a bucket: its own, with the cluster's as defaults. */
   bucket(bucket: string): EffectiveProperties;
+  consistency(bucket: string): Consistency;
   /** Replaces all properties of the bucket. Errors: no-leader, deadline-exceeded. */
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void>;
+  /**
+   * Deletes the bucket with its keys and properties. Returns the nodes that have not finished yet, and go on by
+   * themselves. Errors: as putBucket; not-found; conflict if a member runs an earlier release.
+   */
+  deleteBucket(bucket: string, timeoutMs: number): Promise<readonly NodeId[]>;
   /** Changes the given settings, and keeps the others. Errors: as putBucket. */
   putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void>;
   tokens(): readonly AccessToken[];
@@ -90,7 +96,16 @@ export interface ClusterChanges {
 }
 
 /** Values expire only if `ttl` is set, or if their write specified a TTL. */
-export type EffectiveProperties = Required<Omit<BucketProperties, 'ttl'>> & Pick<BucketProperties, 'ttl'>;
+export type EffectiveProperties = Required<Omit<BucketProperties, 'ttl'>> &
+  Pick<BucketProperties, 'ttl'> &
+  DeletionView;
+
+/** Both fields are present only while the bucket is being deleted. */
+export interface DeletionView {
+  readonly deleting?: true;
+  /** The nodes that have yet to remove it. */
+  readonly waitsFor?: readonly string[];
+}
 
 export interface BucketsView {
   /** The buckets that have properties of their own. */

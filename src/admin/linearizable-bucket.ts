@@ -1,12 +1,10 @@
 import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
-import { ByteWriter, tryDecode } from '../core/bytes.ts';
 import { type BucketProperties, consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
 import { decodedObjectKey, keyOf } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { Membership } from '../membership/membership.ts';
-import { type MemberReply, queryMembers } from '../membership/query-members.ts';
-import { METHOD } from '../protocol.ts';
-import { firstKeyOnDisk, readEmptyBucketReply, writeEmptyBucketRequest } from '../replica/empty-bucket.ts';
+import { checkNotDeleting } from '../replica/deleted-buckets.ts';
+import { type FirstKeyReply, firstKeys } from './first-keys.ts';
 
 /**
  * Sets the properties of a linearizable bucket (`conflict=refuse`), or makes a bucket linearizable. The latter takes
@@ -30,10 +28,11 @@ export async function putLinearizableBucket(
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const leftMs = (): number => Math.max(1, deadlineMs - clock.monotonicMs());
   const { state } = requireView(deps);
+  checkNotDeleting(state, bucket);
   if (consistencyOf(state, bucket) === 'linearizable') {
     const { conflict = 'refuse' } = properties;
     if (conflict !== 'refuse')
-      throw conflictError(`${bucket} is linearizable, which cannot be changed: use another bucket`);
+      throw conflictError(`${bucket} is linearizable, which cannot be changed: use another bucket, or delete this one`);
     return membership.putBucket(bucket, { ...properties, conflict }, leftMs());
   }
   const before = state.buckets.get(bucket);
@@ -58,24 +57,14 @@ async function whyNotEmpty(
   leftMs: () => number,
 ): Promise<StoreError | undefined> {
   await membership.refresh(leftMs());
-  const { epoch, state } = requireView(deps);
-  const request = new ByteWriter();
-  writeEmptyBucketRequest(request, bucket, epoch);
-  const members = state.members.filter((member) => member.state !== 'down');
-  const replies = await queryMembers(deps, members, {
-    method: METHOD.vacancy,
-    body: request.view(),
-    withinMs: leftMs() / 2,
-    own: async () => ({ key: await firstKeyOnDisk(deps, bucket, epoch) }),
-    read: (body) => tryDecode(() => ({ key: readEmptyBucketReply(body) })),
-  });
+  const replies = await firstKeys(deps, bucket, leftMs() / 2);
   const used = replies.find((one) => 'reply' in one && one.reply.key !== undefined);
   const why = (used === undefined ? replies : [used]).map(describeReply).find((text) => text !== undefined);
   if (why === undefined) return undefined;
   return conflictError(`${bucket} cannot become linearizable: ${why}`, used === undefined);
 }
 
-function describeReply(result: MemberReply<{ readonly key: string | undefined }>): string | undefined {
+function describeReply(result: FirstKeyReply): string | undefined {
   const { node } = result;
   if ('failure' in result)
     return result.failure.kind === 'unreadable'

@@ -2,7 +2,12 @@ import type { KeyApi } from '../coordinator/api.ts';
 import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
-import { type BucketProperties, consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
+import {
+  type BucketProperties,
+  type Consistency,
+  consistencyOf,
+  propertiesIn,
+} from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
 import { olderMember } from '../core/cluster/member-status.ts';
@@ -24,6 +29,7 @@ import type {
   RingView,
   StoreApi,
 } from './api.ts';
+import { deleteBucket, deletionWaitsFor } from './delete-bucket.ts';
 import { type HealthView, healthOf } from './health.ts';
 import { putLinearizableBucket } from './linearizable-bucket.ts';
 import { LocalChanges } from './local-changes.ts';
@@ -213,14 +219,24 @@ export class LocalApi implements StoreApi {
   }
 
   bucket(bucket: string): EffectiveProperties {
-    const { settings, buckets } = requireView(this.deps).state;
-    const { r, w } = settings;
-    const own = propertiesIn(buckets.get(bucket));
-    return { r, w, conflict: 'siblings', valueBytes: this.valueBytesMax, ...own };
+    const { state } = requireView(this.deps);
+    const { r, w } = state.settings;
+    const own = propertiesIn(state.buckets.get(bucket));
+    const waitsFor = deletionWaitsFor(state, bucket);
+    const deletion = waitsFor && ({ deleting: true, waitsFor } as const);
+    return { r, w, conflict: 'siblings', valueBytes: this.valueBytesMax, ...own, ...deletion };
+  }
+
+  consistency(bucket: string): Consistency {
+    return consistencyOf(requireView(this.deps).state, bucket);
+  }
+
+  deleteBucket(bucket: string, timeoutMs: number): Promise<readonly NodeId[]> {
+    return deleteBucket(this.deps, this.membership, bucket, timeoutMs);
   }
 
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
-    if (properties.conflict === 'refuse' || consistencyOf(requireView(this.deps).state, bucket) === 'linearizable')
+    if (properties.conflict === 'refuse' || this.consistency(bucket) === 'linearizable')
       return putLinearizableBucket(this.deps, this.membership, bucket, properties, timeoutMs);
     return this.membership.putBucket(bucket, properties, timeoutMs);
   }

@@ -1,4 +1,5 @@
 import type { ClusterAccess } from '../core/cluster/access.ts';
+import { withRecoveredDeletions } from '../core/cluster/bucket-deletion.ts';
 import type { Addresses, ClusterState } from '../core/cluster/cluster-state.ts';
 import { isMember } from '../core/cluster/member-status.ts';
 import { newRecoveryId, recoveredState } from '../core/cluster/recovery.ts';
@@ -50,8 +51,8 @@ const NOWHERE: Addresses = { host: '', http: 0, rpc: 0 };
  *
  * 1. It has an id and a secret of its own, so it never talks to the old cluster (H7), and rejects its context tokens.
  * 2. Its metadata log begins above every incarnation in any of the backups, so that no dot is reused (invariant 2).
- * 3. Members, owners, settings and buckets are those of the backup with the latest state. Partition moves that were in
- *    progress continue.
+ * 3. Members, owners, settings and buckets are those of the backup with the latest state. Partition moves and
+ *    deletions of buckets that were in progress continue.
  * 4. It has no addresses of its members, and so never contacts the old cluster. Each node takes them from its own
  *    cluster.yaml until all have started.
  * 5. The folders get the merge of all backups ({@link mergeBackups}), so that no node has to catch up. This holds only
@@ -84,7 +85,7 @@ export function restoredCluster(
   const { access: earlier } = latest.metadata.state;
   const access = withoutTokens ? { ...earlier, tokens: [] } : earlier;
   const before: ClusterState = {
-    ...latest.metadata.state,
+    ...withRecoveredDeletions(latest.metadata.state),
     members: latest.metadata.state.members.map(({ machine: _, ...member }) => ({ ...member, ...NOWHERE, store: '' })),
     access,
     clusterId,

@@ -1,4 +1,4 @@
-import type { EffectiveProperties, StoreApi } from '../admin/api.ts';
+import type { DeletionView, EffectiveProperties, StoreApi } from '../admin/api.ts';
 import type { UsageOfBucket } from '../coordinator/api.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import { rejectUnknown, type SignalOption } from './call-options.ts';
@@ -14,7 +14,7 @@ const PROPERTIES = Object.keys({ r: true, w: true, conflict: true, ttl: true, va
   true
 >);
 
-/** The properties and counts of one bucket. */
+/** One bucket as a whole: its properties, its counts, and its deletion. */
 export class Bucket {
   constructor(
     private readonly name: string,
@@ -41,6 +41,17 @@ export class Bucket {
     const own = buckets.find(({ bucket }) => bucket === this.name)?.properties;
     const named = Object.entries(changes).filter(([, value]) => value !== undefined);
     const properties = definedFields({ ...own, ...Object.fromEntries(named) });
+    // Without `conflict`, a linearizable bucket would stay so, and the node would report success.
+    if (changes.conflict === null && own?.conflict === 'refuse') properties.conflict = 'siblings';
     await this.calls.change('PUT', `/v1/buckets/${this.name}`, options, properties);
+  }
+
+  /**
+   * Deletes the bucket with all keys and properties. If the result has `deleting`, the nodes go on by themselves, and
+   * {@link properties} shows when they are done. Errors: `not-found` if it has neither keys nor properties.
+   */
+  async delete(options: SignalOption = {}): Promise<DeletionView> {
+    const response = await this.calls.request('DELETE', `/v1/buckets/${this.name}`, options);
+    return response.status === 204 ? {} : documentOf<DeletionView>(response, 'deleting', 'waitsFor');
   }
 }

@@ -418,7 +418,7 @@ export class QuorateClient extends ClusterAdmin {
     return changeFeed({ bucket, target, since: since ?? 'now', signal }, this.order, this.credentials);
   }
 
-  /** The properties of a bucket. Errors: `bad-bucket`. */
+  /** The properties of a bucket, and its deletion. Errors: `bad-bucket`. */
   bucket(name: string): Bucket {
     bucketPath(name);
     return new Bucket(name, this.calls);

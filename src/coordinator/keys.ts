@@ -89,7 +89,7 @@ export class Keys implements KeyApi {
     throw Object.assign(error, shown === undefined ? { returnsValue: false } : { current: shown });
   }
 
-  /** Also true for a converting bucket. */
+  /** Also true while the bucket is converting or being deleted: that path rejects the request. */
   private isLinearizable(bucket: string): boolean {
     const view = this.eventual.currentView();
     return view !== undefined && consistencyOf(view.state, bucket) !== 'eventual';

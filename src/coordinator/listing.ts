@@ -11,6 +11,7 @@ import { resolveLevel } from '../core/quorum/quorum-spec.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { readableClock } from '../replica/changed-keys.ts';
+import { checkNotDeleting } from '../replica/deleted-buckets.ts';
 import {
   hasContainers,
   type Listed,
@@ -53,6 +54,7 @@ export async function listKeys(
     throw new StoreError('not-supported', 'reverse: not available until all members run 0.6.0', { field: 'reverse' });
   const whole = keyRange(bucket, request);
   const range = cursor === undefined ? whole : order.rest(whole, boundaryIn(bucket, cursor, order, macOf));
+  checkNotDeleting(view.state, bucket);
   const isEventual = consistencyOf(view.state, bucket) === 'eventual';
   const r = resolveLevel(request.r ?? (isEventual ? 1 : 'quorum'), view.state.n);
   if (r === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });

@@ -18,7 +18,7 @@ const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '/v1/version': { GET: 'any' },
   '/v1/buckets': { GET: 'admin' },
   '/v1/buckets/:bucket/usage': { GET: 'admin' },
-  '/v1/buckets/:bucket': { GET: 'admin', PUT: 'admin' },
+  '/v1/buckets/:bucket': { GET: 'admin', PUT: 'admin', DELETE: 'admin' },
   '/v1/cluster': { GET: 'any' },
   '/v1/cluster/health': { GET: 'any' },
   '/v1/cluster/nodes': { GET: 'admin' },

@@ -105,6 +105,8 @@ const command = z.discriminatedUnion('kind', [
     stamp: natural.default(0),
     stage: z.enum(['closed', 'opened']).exactOptional(),
   }),
+  z.strictObject({ kind: z.literal('deleteBucket'), origin, bucket: text }),
+  z.strictObject({ kind: z.literal('purged'), origin, bucket: text, since: natural }),
   z.strictObject({
     kind: z.literal('retire'),
     origin,
@@ -129,7 +131,7 @@ const command = z.discriminatedUnion('kind', [
 ]);
 
 /** The commands that the previous release cannot read, each with the first protocol version that has it. */
-export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = {};
+export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = { deleteBucket: 17, purged: 17 };
 
 /**
  * The first protocol version whose nodes can read the command; 0 if the previous release reads it too. It is proposed

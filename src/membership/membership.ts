@@ -1,5 +1,6 @@
 import { timestampAt } from '../core/causality/timestamp.ts';
 import type { AccessChange } from '../core/cluster/access.ts';
+import type { RunningDeletion } from '../core/cluster/bucket-deletion.ts';
 import type { BucketProperties, ConversionStage } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, ClusterState, Member, Origin, StagedChange } from '../core/cluster/cluster-state.ts';
 import type { Command, RetireCommand } from '../core/cluster/command.ts';
@@ -299,6 +300,15 @@ export class Membership {
     const timestamp = timestampAt(this.peerClocks.nowMs() + 2 * SKEW_MS_MAX);
     const change = { bucket, properties, stamp: timestamp, ...(stage && { stage }) };
     return this.propose((origin) => ({ kind: 'bucket', origin, ...change }), timeoutMs);
+  }
+
+  /** Errors: as putSettings; conflict if a member runs an earlier release, or too many deletions are running. */
+  deleteBucket(bucket: string, timeoutMs: number): Promise<void> {
+    return this.propose((origin) => ({ kind: 'deleteBucket', origin, bucket }), timeoutMs, 'conflict');
+  }
+
+  reportPurge({ bucket, since }: RunningDeletion): Promise<void> {
+    return this.propose((origin) => ({ kind: 'purged', origin, bucket, since }), STEP_MS);
   }
 
   putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void> {

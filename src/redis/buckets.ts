@@ -16,29 +16,33 @@ const CREATE_MS = 10_000;
  * `INCR` could not keep their guarantees. A bucket that was never used becomes linearizable at the first write.
  */
 export class Buckets {
-  /** Buckets known to be linearizable, which is permanent. */
+  /** Buckets that have served a read since they became linearizable. */
   private readonly ready = new Set<string>();
   private readonly converting = new Map<string, Promise<void>>();
   /** Negative cache of unsuitable buckets, since clients keep retrying. */
   private readonly rejected = new Map<string, { readonly error: StoreError; readonly atMs: number }>();
 
   constructor(
-    private readonly api: Pick<StoreApi, 'bucket' | 'buckets' | 'putBucket' | 'keys'>,
+    private readonly api: Pick<StoreApi, 'buckets' | 'consistency' | 'putBucket' | 'keys'>,
     private readonly clock: Clock,
   ) {}
 
   isReady(bucket: string): boolean {
-    return this.ready.has(bucket);
+    if (!this.ready.has(bucket)) return false;
+    if (this.api.consistency(bucket) === 'linearizable') return true;
+    // It was deleted.
+    this.ready.delete(bucket);
+    return false;
   }
 
-  /** Whether the bucket is linearizable, or converting. No other has values for Redis clients. */
+  /** Whether the bucket is linearizable, converting, or being deleted. No other has values for Redis clients. */
   isLinearizable(bucket: string): boolean {
-    return this.ready.has(bucket) || this.api.bucket(bucket).conflict === 'refuse';
+    return this.api.consistency(bucket) !== 'eventual';
   }
 
   /** Waits while the bucket is converting, which rejects all requests. Undefined if it is not. Errors: as a read. */
   whenReadable(bucket: string): Promise<void> | undefined {
-    if (this.ready.has(bucket) || !this.isLinearizable(bucket)) return undefined;
+    if (this.isReady(bucket) || !this.isLinearizable(bucket)) return undefined;
     return this.awaitServing(bucket, CREATE_MS).then((rejection) => {
       if (rejection !== undefined) throw rejection;
       this.ready.add(bucket);
@@ -61,7 +65,7 @@ export class Buckets {
 
   private async convert(bucket: string): Promise<void> {
     const { api } = this;
-    if (api.bucket(bucket).conflict !== 'refuse') await this.create(bucket);
+    if (!this.isLinearizable(bucket)) await this.create(bucket);
     // Another node may be converting the bucket.
     if ((await this.awaitServing(bucket, CREATE_MS)) !== undefined) {
       // That node was lost. This one completes the change, unless another has.
@@ -100,7 +104,7 @@ export class Buckets {
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       // Two nodes may create it concurrently: the slower one then finds the first keys.
-      if (this.api.bucket(bucket).conflict === 'refuse') return;
+      if (this.isLinearizable(bucket)) return;
       throw error.code === 'conflict' && error.details.retryable !== true ? this.reject(bucket, error.message) : error;
     }
   }

@@ -9,12 +9,14 @@
  *    node has lost.
  * 4. What still differs after that is reported as corrupt.
  */
+
 import { formatDot } from '../core/causality/dot.ts';
 import { equalDotSets } from '../core/causality/dot-set.ts';
 import { keyOf, type NodeId, type ObjectKey, type Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type Clock, type Logger, sleep } from '../ports.ts';
+import { mayBeDeleted } from '../replica/deleted-buckets.ts';
 import type { PartitionReplica } from '../replica/partition-replica.ts';
 import type { Mismatch } from '../replica/peer-replica.ts';
 import type { Replicas } from '../replica/replicas.ts';
@@ -244,6 +246,7 @@ export class ContentRepair {
 
   private repairPage(page: CompareReply, { causalClock }: CompareReply, changed: ReadonlySet<ObjectKey>): void {
     for (const { key, theirs } of page.keys) {
+      if (mayBeDeleted(this.deps.currentView(), { epoch: this.view.epoch, key })) continue;
       if (changed.has(key) || !this.replica.repairSiblings(key, theirs, causalClock)) continue;
       this.repairedKeys++;
       if (this.repairedKeys > LOGGED_MAX) continue;

@@ -83,7 +83,7 @@ beforeEach(async () => {
   for (const peer of [n2, n3]) await callsOf(network, peer, reply);
   const contents = new ContentChecks({ self, replicas, clock, logger, currentView });
   const scan = new ContentScan({ store, replicas, clock, logger, keys: 10 });
-  const deps = { replicas, store, calls, clock, logger, contents, scan };
+  const deps = { replicas, store, calls, clock, logger, contents, scan, currentView };
   repairFrom = (peer) => new ContentRepair(deps, view, peer, at);
 });
 

@@ -7,6 +7,7 @@ import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type Clock, type Logger, type Store, type StoredObject, sleep } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
+import { checkNotDeleted } from '../replica/deleted-buckets.ts';
 import type { FullComparison, PartitionReplica, Pull } from '../replica/partition-replica.ts';
 import type { Replicas } from '../replica/replicas.ts';
 import type { Calls } from '../rpc/calls.ts';
@@ -28,6 +29,7 @@ export interface PullDeps {
   readonly calls: Calls;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly currentView: () => MembershipView | undefined;
 }
 
 export interface PullCounts {
@@ -202,13 +204,17 @@ export class PartitionPull implements Pull {
     return requestCompare(this.deps.calls, this.peer, request, this.noteTimeout);
   }
 
-  /** An unreadable key stays missing, and does not block the others. Errors: conflict, if no longer an owner. */
+  /**
+   * A key that is unreadable, or that the peer has yet to purge, stays missing, and does not block the others. Errors:
+   * conflict, if no longer an owner.
+   */
   private mergeKeys(keys: readonly ReceivedKey[], theirClock: DotSet): Damage | undefined {
     // A late reply must not bring back a part of a replica that was dropped meanwhile.
     this.deps.replicas.ownership.check({ epoch: this.view.epoch, partition: this.partition });
     let damage: Damage | undefined;
     for (const { key, dots, theirs, bytes } of keys) {
       try {
+        if (theirs.siblings.length > 0) checkNotDeleted(this.deps.currentView(), { epoch: this.view.epoch, key });
         this.replica.mergeSynced(key, theirs, theirClock, dots);
       } catch (error) {
         if (!(error instanceof StoreError)) throw error;

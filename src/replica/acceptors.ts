@@ -16,6 +16,7 @@ import type { Sequence, Store } from '../ports.ts';
 import type { KeyAddress } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { type Admit, checkBackpressure } from './admission.ts';
+import { checkNotDeleted } from './deleted-buckets.ts';
 import type { HybridClock } from './hybrid-clock.ts';
 import type { KeyHistories } from './key-histories.ts';
 import type { PartitionReplica } from './partition-replica.ts';
@@ -176,6 +177,7 @@ export class Acceptors {
     const { partition } = address;
     replicas.ownership.check(address);
     const view = currentView();
+    checkNotDeleted(view, address);
     if (view !== undefined && consistencyOf(view.state, bucketOf(address.key)) !== 'linearizable')
       throw new StoreError('conflict', 'the bucket does not refuse conflicts, as far as this node knows');
     if (permissions.actorOf(partition) === undefined)

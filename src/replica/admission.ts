@@ -6,6 +6,7 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import { NO_INCARNATION, type Permissions } from '../membership/permissions.ts';
 import type { Store } from '../ports.ts';
 import type { KeyAddress, ReplicateRequest } from '../protocol.ts';
+import { checkNotDeleted } from './deleted-buckets.ts';
 import type { Ownership, PartitionRole } from './ownership.ts';
 
 interface Precondition {
@@ -62,8 +63,11 @@ export function admission({ ownership, permissions, store, checkIncarnation, cur
     if (readiness !== undefined && !isReady[readiness](address.partition))
       throw new StoreError('not-ready', NO_INCARNATION);
     if (isWrite !== true) return;
-    checkEventualAllowed(currentView(), address as ReplicateRequest);
-    checkIncarnation(address as ReplicateRequest);
+    const write = address as ReplicateRequest;
+    // The hints of a deleted bucket are delivered without their values.
+    if (write.isHintDelivery !== true || write.container.siblings.length > 0) checkNotDeleted(currentView(), write);
+    checkEventualAllowed(currentView(), write);
+    checkIncarnation(write);
     checkBackpressure(store);
   };
 }
@@ -73,7 +77,8 @@ export function checkEventualAllowed(
   view: MembershipView | undefined,
   { key, container }: Pick<ReplicateRequest, 'key' | 'container'>,
 ): void {
-  if (view === undefined || consistencyOf(view.state, bucketOf(key)) === 'eventual') return;
+  const consistency = view === undefined ? 'eventual' : consistencyOf(view.state, bucketOf(key));
+  if (consistency === 'eventual' || consistency === 'deleting') return;
   if (!areLinearizable(container.siblings))
     throw new StoreError('conflict', 'the bucket refuses conflicts, and takes no ordinary writes');
 }

@@ -1,9 +1,11 @@
 /** Checks that a node holds nothing of a bucket, before the bucket becomes linearizable. */
-import { type ByteReader, ByteWriter } from '../core/bytes.ts';
+
+import { type ByteReader, ByteWriter, tryDecode } from '../core/bytes.ts';
+import { decodeContainer } from '../core/causality/container.ts';
 import { type Epoch, epoch, type ObjectKey, objectKey, partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { Store } from '../ports.ts';
+import type { Store, StoredObject } from '../ports.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { HintStore } from './hint-store.ts';
 
@@ -33,14 +35,22 @@ function firstKey({ store, hints, currentView }: EmptyBucketDeps, bucket: string
   if (view === undefined || view.epoch < from) throw new StoreError('conflict', `epoch ${from} is not known here yet`);
   const first = objectKey(bucket, '');
   for (const index of view.state.ownership.keys()) {
-    const [found] = store.scanOutlines(partition(index), first, { limit: 1, withTombstones: true });
-    if (found?.key.startsWith(first)) return found.key;
+    for (let after = first; ; ) {
+      const [found] = store.scanOutlines(partition(index), after, { limit: 1, withTombstones: true });
+      if (!found?.key.startsWith(first)) break;
+      if (!isOnlyContext(found)) return found.key;
+      after = found.key;
+    }
   }
   for (const { target } of hints.totals()) {
     for (const key of hints.keysFor(target)) if (key.startsWith(first)) return key;
   }
   return undefined;
 }
+
+/** A read of a deleted key may leave its context until the owners' clocks agree. That mixes with no later write. */
+const isOnlyContext = ({ object }: StoredObject): boolean =>
+  object !== undefined && tryDecode(() => decodeContainer(object))?.siblings.length === 0;
 
 export function writeEmptyBucketRequest(out: ByteWriter, bucket: string, from: Epoch): void {
   out.varint(from).string(bucket);

@@ -128,6 +128,16 @@ export class DamagedHints {
     if (this.logged <= LOGGED_MAX) this.logger.warn({ record: hintKey(target, key) }, 'a hint can be read after all');
   }
 
+  /** Forgets the hints of all keys with this prefix, and returns the names of their records. */
+  takeAll(prefix: ObjectKey): readonly string[] {
+    const taken = [...this.keys].filter(([key]) => key.startsWith(prefix));
+    for (const [key, targets] of taken) {
+      this.keys.delete(key);
+      this.count -= targets.size;
+    }
+    return taken.flatMap(([key, targets]) => Array.from(targets.keys(), (target) => hintKey(target, key)));
+  }
+
   due(): readonly HintState[] {
     const nowMs = this.clock.monotonicMs();
     if (this.count === 0 || nowMs < this.recheckAtMs) return [];

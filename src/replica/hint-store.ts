@@ -201,6 +201,12 @@ export class HintStore {
     }
   }
 
+  /** Removes the unreadable hints of a deleted bucket, whose keys begin with this prefix. */
+  discardDamaged(prefix: ObjectKey): void {
+    const records = this.damaged.takeAll(prefix);
+    if (records.length > 0) this.store.applyMeta(records.map((key) => ({ key, value: undefined })));
+  }
+
   /** Oldest first. */
   keysFor(target: MemberNumber): Iterable<ObjectKey> {
     return this.targets.get(target)?.entries.keys() ?? [];

@@ -48,6 +48,15 @@ export class KeyHistories {
     return history;
   }
 
+  /** Forgets all keys of a deleted bucket, which begin with this prefix. No write to a new one is a retry of theirs. */
+  forgetAll(prefix: ObjectKey): void {
+    for (const [key, { size }] of this.histories) {
+      if (!key.startsWith(prefix)) continue;
+      this.histories.delete(key);
+      this.writes -= size;
+    }
+  }
+
   /** Second-chance eviction: cheaper per write than LRU. */
   private evict(): void {
     const evictCount = this.writesMax * EVICTED_FRACTION;

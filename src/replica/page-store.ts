@@ -7,11 +7,13 @@ import { decodeVersion, encodeVersion, NO_CONTENT } from '../core/kinds/version.
 import { type Page, pageKeyOf } from '../core/pages/page.ts';
 import { type Ballot, readBallot, writeBallot } from '../core/paxos/ballot.ts';
 import { StoreError } from '../errors.ts';
+import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import type { Sequence, Store } from '../ports.ts';
 import { type KeyAddress, readAddress } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { type Admit, checkBackpressure } from './admission.ts';
+import { checkNotDeleted } from './deleted-buckets.ts';
 import type { HybridClock } from './hybrid-clock.ts';
 import { type PageChange, type PageChanges, readNames, readPageChanges, writePages } from './page-messages.ts';
 import type { Replicas } from './replicas.ts';
@@ -22,6 +24,7 @@ export interface PageStoreDeps {
   readonly hlc: HybridClock;
   readonly permissions: Permissions;
   readonly admit: Admit;
+  readonly currentView: () => MembershipView | undefined;
 }
 
 export interface StoredPage {
@@ -103,8 +106,9 @@ export class PageStore {
   }
 
   private actorFor(address: KeyAddress): Actor {
-    const { replicas, permissions, store } = this.deps;
+    const { replicas, permissions, store, currentView } = this.deps;
     replicas.ownership.check(address);
+    checkNotDeleted(currentView(), address);
     checkBackpressure(store);
     const actor = permissions.actorOf(address.partition);
     if (actor !== undefined) return actor;

@@ -425,14 +425,30 @@ export class PartitionReplica {
 
   /** Removes a key while the replica is being dropped. */
   discard(key: ObjectKey): void {
-    let before = EMPTY_CONTAINER;
-    try {
-      before = this.container(key);
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-    }
-    this.replace(key, before, EMPTY_CONTAINER, []);
+    this.replace(key, this.readable(key) ?? EMPTY_CONTAINER, EMPTY_CONTAINER, []);
     this.droppedThrough = key;
+  }
+
+  /**
+   * Removes a key of a deleted bucket, by a write of this owner if it may write. It needs no context, since no value of
+   * the bucket is accepted any more (rule C15). False if a context must stay for now.
+   */
+  purge(key: ObjectKey): boolean {
+    const before = this.readable(key);
+    if (before === undefined) this.content.invalidate();
+    const unwritten = { stored: EMPTY_CONTAINER, added: [] };
+    const { added } = before?.siblings.length === 0 ? unwritten : this.withOwnDelete(unwritten, EMPTY_DOTS, []);
+    this.apply(key, before ?? EMPTY_CONTAINER, EMPTY_CONTAINER, added);
+    return this.unstripped?.has(key) !== true;
+  }
+
+  private readable(key: ObjectKey): Container | undefined {
+    try {
+      return this.container(key);
+    } catch (error) {
+      if (error instanceof StoreError) return undefined;
+      throw error;
+    }
   }
 
   /**

@@ -154,6 +154,11 @@ export class PromiseStore {
     this.remove(recordOf(partition, key));
   }
 
+  /** Drops the promises for all keys of a deleted bucket, which begin with this prefix. */
+  discardAll(prefix: ObjectKey): void {
+    for (const record of this.open.keys()) if (parse(record).key.startsWith(prefix)) this.remove(record);
+  }
+
   private remove(record: string): void {
     const open = this.open.get(record);
     this.open.delete(record);

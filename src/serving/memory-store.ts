@@ -15,7 +15,7 @@ import {
   changedAccess,
   UNSECURED,
 } from '../core/cluster/access.ts';
-import { type BucketProperties, UNLIMITED } from '../core/cluster/bucket-properties.ts';
+import { type BucketProperties, type Consistency, UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings } from '../core/cluster/cluster-state.ts';
 import {
   bucketOf,
@@ -260,6 +260,19 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   async putBucket(bucket: string, properties: BucketProperties): Promise<void> {
     this.version++;
     this.properties.set(bucket, properties);
+  }
+
+  consistency(bucket: string): Consistency {
+    return this.properties.get(bucket)?.conflict === 'refuse' ? 'linearizable' : 'eventual';
+  }
+
+  async deleteBucket(bucket: string): Promise<readonly NodeId[]> {
+    const keys = [...this.entries.keys()].filter((key) => bucketOf(key) === bucket);
+    if (!this.properties.delete(bucket) && keys.length === 0)
+      throw new StoreError('not-found', 'there is no such bucket');
+    for (const key of keys) this.entries.delete(key);
+    this.version++;
+    return [];
   }
 
   async putSettings(settings: Partial<ClusterSettings>): Promise<void> {

@@ -41,7 +41,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
   const { calls, backups } = layers;
   const { replicas, hints, promises, recovery } = layers.replica;
   const { readRepairs, distances, promiseResolver, linearizableExpiry, pageSweeper } = layers.coordinator;
-  const { antiEntropy, handoff, expiry } = layers.repair;
+  const { antiEntropy, handoff, expiry, purge } = layers.repair;
   const { antiEntropy: hasAntiEntropy = true } = ports;
   let isStopped = false;
   const lifecycle: Lifecycle = {
@@ -66,7 +66,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
     settle: (withinMs) => settle(clock, membership, calls, withinMs),
     async stop() {
       isStopped = true;
-      const syncsDone = antiEntropy.stop();
+      const repairsDone = Promise.all([antiEntropy.stop(), purge.stop()]);
       membership.stop();
       readRepairs.stop();
       handoff.stop();
@@ -77,7 +77,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       promiseResolver.stop();
       recovery.stop();
       await calls.stop();
-      await syncsDone;
+      await repairsDone;
       hints.close();
       promises.persistAll();
       replicas.persistDotLogs();

@@ -1,8 +1,10 @@
 import { incomingTransfers } from '../admin/transfers.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { type DotSet, writeDotSet } from '../core/causality/dot-set.ts';
+import type { RunningDeletion } from '../core/cluster/bucket-deletion.ts';
 import { floorAfterLoss } from '../core/paxos/acceptor.ts';
 import { AntiEntropy } from '../repair/anti-entropy.ts';
+import { BucketPurge } from '../repair/bucket-purge.ts';
 import { CausalStability } from '../repair/causal-stability.ts';
 import { ContentChecks } from '../repair/content-repair.ts';
 import { ContentScan } from '../repair/content-scan.ts';
@@ -29,10 +31,10 @@ export function createSyncState({ ports, common }: NodeBase, { replicas }: Repli
   return { digest: clockDigest(ports.hash64), contents, limits, runId, scan, inSync };
 }
 
-/** The background work on replicas: expiry, ownership changes, anti-entropy and hinted handoff. */
+/** The background work on replicas: expiry, ownership changes, anti-entropy, hinted handoff and purges. */
 export function createRepairLayer(
   { config, membership, common, nowMs }: NodeBase,
-  { replicas, hints, promises, recovery, hlc, ingest, lwwUntilOf }: ReplicaLayer,
+  { replicas, hints, promises, histories, recovery, hlc, ingest, lwwUntilOf }: ReplicaLayer,
   { digest, contents, scan, inSync }: SyncState,
   { deps: { calls }, linearizableExpiry }: CoordinatorLayer,
 ) {
@@ -71,8 +73,10 @@ export function createRepairLayer(
     inSync,
   });
   const handoff = new HintedHandoff({ ...common, calls, hints, ingest });
+  const report = (deletion: RunningDeletion) => membership.reportPurge(deletion);
+  const purge = new BucketPurge({ ...common, replicas, hints, promises, histories, report });
   const incoming = () => incomingTransfers({ ...common, replicas, steps });
-  return { expiry, antiEntropy, handoff, incoming };
+  return { expiry, antiEntropy, handoff, purge, incoming };
 }
 
 /** The encoding is canonical, so equal clocks have equal digests. Cached, because every sync needs all of them. */

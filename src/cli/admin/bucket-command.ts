@@ -2,10 +2,12 @@ import type { Command } from 'commander';
 import type { EffectiveProperties } from '../../admin/api.ts';
 import type { BucketChanges } from '../../client/bucket.ts';
 import { formatBytes, parseBytes } from '../../config/units.ts';
-import type { ExitWith } from '../exit-codes.ts';
+import { FatalError } from '../../errors.ts';
+import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { expecting, levelFrom, ttl } from '../option-values.ts';
-import { clientOf, remote, show, type UrlOptions } from '../remote-command.ts';
+import { clientOf, remote, show } from '../remote-command.ts';
 import { table } from '../terminal.ts';
+import { type DeleteBucketOptions, deleteBucket } from './delete-bucket.ts';
 
 const RULES = ['siblings', 'lww', 'refuse'] as const;
 const rule = expecting('siblings, lww or refuse', (text) => RULES.find((known) => known === text));
@@ -14,6 +16,8 @@ const size = expecting('a size such as 65536 or 64KiB', (text) => parseBytes(tex
 const DEFAULT = 'default';
 
 type Changes = { readonly [Name in keyof BucketChanges]: BucketChanges[Name] | typeof DEFAULT };
+
+type BucketOptions = DeleteBucketOptions & Changes & { readonly delete?: true };
 
 export function addBucket(program: Command, exitWith: ExitWith): void {
   remote(program, 'bucket', 'print the properties of a bucket, or change some of them; `default` restores the default')
@@ -27,18 +31,26 @@ export function addBucket(program: Command, exitWith: ExitWith): void {
       orDefault(rule),
     )
     .option('--value-bytes <size>', 'the largest value, such as 64KiB', orDefault(size))
+    .option('--delete', 'instead, delete the bucket with all keys and properties; asks first')
+    .option('--yes', 'with --delete: do not ask')
     .option('--json', "print the server's JSON response")
     .action(exitWith(bucket));
 }
 
-async function bucket(name: string, { url, json, ...requested }: UrlOptions & Changes): Promise<number> {
+async function bucket(name: string, options: BucketOptions): Promise<number> {
+  const { url, json, delete: deletes, yes, ...requested } = options;
+  if (deletes && Object.keys(requested).length > 0)
+    throw new FatalError('--delete goes with no change of properties', EXIT.usage);
+  if (deletes) return deleteBucket(name, options);
+  if (yes) throw new FatalError('--yes goes with --delete', EXIT.usage);
   const properties = clientOf({ url }).bucket(name);
   const changes = Object.entries(requested).map(([option, value]) => [option, value === DEFAULT ? null : value]);
   if (changes.length > 0) await properties.configure(Object.fromEntries(changes));
   return show(await properties.properties(), json, describe);
 }
 
-function describe({ r, w, ttl, conflict, valueBytes }: EffectiveProperties): string {
+function describe({ r, w, ttl, conflict, valueBytes, waitsFor }: EffectiveProperties): string {
+  if (waitsFor !== undefined) return `the bucket is being deleted, and waits for ${waitsFor.join(', ')}\n`;
   return table([
     ['r', r],
     ['w', w],

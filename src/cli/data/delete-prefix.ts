@@ -4,7 +4,7 @@ import { FatalError } from '../../errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import { countOf, progressText, readableCount } from '../progress.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';
-import { confirm, forTerminal, LiveLines, print, say } from '../terminal.ts';
+import { confirm, forTerminal, LiveLines, ownCommand, print, say } from '../terminal.ts';
 import { BULK_TIMEOUT_MS, KeyWriter } from './key-writer.ts';
 
 export interface DeletePrefixOptions extends Pick<DeleteOptions, 'w' | 'pw' | 'sloppy'>, UrlOptions {
@@ -31,7 +31,10 @@ export async function deletePrefix(bucket: string, prefix: string, options: Dele
     return EXIT.ok;
   }
   // An empty prefix is more likely an empty variable.
-  if (yes && prefix === '') throw new FatalError(`--yes needs a prefix: this would delete ${which}`, EXIT.usage);
+  if (prefix === '' && (yes || !process.stdin.isTTY)) {
+    const instead = `\`${ownCommand()} bucket ${bucket} --delete --yes\` deletes the bucket with its properties`;
+    throw new FatalError(`${yes ? '--yes needs a prefix: ' : ''}this would delete ${which}. ${instead}`, EXIT.usage);
+  }
   if (!yes && !process.stdin.isTTY) throw new FatalError(`this would delete ${which}: --yes does it`, EXIT.usage);
   if (!yes && !(await confirm(`Delete ${which}?`))) {
     say('nothing was deleted');

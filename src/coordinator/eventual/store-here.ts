@@ -1,4 +1,5 @@
 /** The step in which a coordinator stores a write: as an owner, or as a fallback in a hint. It is synchronous. */
+
 import { EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import type { Actor } from '../../core/causality/dot.ts';
 import { hasDot } from '../../core/causality/dot-set.ts';
@@ -16,6 +17,7 @@ import { StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkBackpressure, checkEventualAllowed } from '../../replica/admission.ts';
 import type { WriteToStore } from '../../replica/client-write.ts';
+import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
 import type { Fallback } from '../../replica/fallback.ts';
 import type { KeySummaries } from '../../replica/key-summaries.ts';
 import { acceptsReducingWrites } from '../../replica/legacy-full-disk.ts';
@@ -59,7 +61,8 @@ export function storeHere(deps: StoreDeps, message: StoreMessage): Extract<Write
   const tally = tallyOf(plan, message);
   if (local === undefined) throw new Rejection('conflict', 'no owner is away for whom this node would stand in');
   return asOneStep(deps, () => {
-    // Since the request began, the partition may have moved, or its bucket may have become linearizable.
+    // Since the request began, the partition may have moved, or its bucket may be linearizable or deleted.
+    checkNotDeleted(deps.currentView(), write);
     checkEventualAllowed(deps.currentView(), { key: write.key, container: EMPTY_CONTAINER });
     const { epoch } = view;
     const { partition, key } = write;

@@ -6,6 +6,7 @@ import { readSummary } from '../../core/kinds/key-summary.ts';
 import { HedgeDelay, WRITES } from '../../core/quorum/hedge-delay.ts';
 import { messageOf, StoreError } from '../../errors.ts';
 import { readLackingWrites, writeHintRequest, writeReplicateRequest } from '../../protocol.ts';
+import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
 import { writeSummaryRequest } from '../../replica/key-summaries.ts';
 import { Rejection } from '../../rpc/rejection.ts';
 import type { Channel, Channels, LocalChannel } from '../driver/channel.ts';
@@ -98,9 +99,9 @@ const flushChannel = (deps: StoreDeps): LocalChannelOf<'flush'> => ({
   },
 });
 
-const keepChannel = ({ hints }: StoreDeps): LocalChannelOf<'keep'> => ({
+const keepChannel = ({ hints, currentView }: StoreDeps): LocalChannelOf<'keep'> => ({
   local({ owner, address, writes }, _, listener) {
-    hints.addOptional(owner, address, writes);
+    if (!mayBeDeleted(currentView(), address)) hints.addOptional(owner, address, writes);
     listener.done(ACK);
   },
 });

@@ -1,4 +1,5 @@
 /** Requests for keys of linearizable buckets, at the node that receives them from clients. */
+
 import { sameDot } from '../../core/causality/dot.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { expiryTimeMs, NO_TIMESTAMP, timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
@@ -12,6 +13,7 @@ import { type LinearizableWrite, lastWriteOf, receiptOf } from '../../core/paxos
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
+import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
 import { isRejection } from '../../rpc/rejection.ts';
 import type { GetRequest, GetResult, SiblingView, WriteRequest, WriteResult } from '../api.ts';
@@ -36,9 +38,14 @@ export interface LinearizableDeps extends ProposerDeps {
   readonly versions: Pick<NewVersions, 'digest'>;
 }
 
-/** Errors: not-ready. A converting bucket serves nothing, so that eventual and linearizable writes never mix. */
-function requireNotConverting(deps: LinearizableDeps, bucket: string): void {
-  if (consistencyOf(requireView(deps).state, bucket) !== 'converting') return;
+/**
+ * Errors: conflict, if the bucket is being deleted; not-ready, if it is converting: eventual and linearizable writes must
+ * never mix.
+ */
+function requireServing(deps: LinearizableDeps, bucket: string): void {
+  const { state } = requireView(deps);
+  checkNotDeleting(state, bucket);
+  if (consistencyOf(state, bucket) !== 'converting') return;
   const detail = `${bucket} is becoming linearizable: if that change was interrupted, repeat it`;
   throw new StoreError('not-ready', detail, { outcome: 'not_applied', retryable: true });
 }
@@ -49,7 +56,7 @@ export async function readLinearizable(
   request: GetRequest,
   seen?: Sibling | undefined,
 ): Promise<GetResult> {
-  requireNotConverting(deps, request.bucket);
+  requireServing(deps, request.bucket);
   rejectParameter(request.explain === true, 'explain');
   rejectParameter(request.dot !== undefined, 'dot');
   const { total } = requireQuorum(requireView(deps), 'r', request.bucket, request.r, request.pr);
@@ -73,7 +80,7 @@ export async function writeLinearizable(
   request: WriteRequest,
   batchSize: number,
 ): Promise<WriteResult> {
-  requireNotConverting(deps, request.bucket);
+  requireServing(deps, request.bucket);
   rejectParameter(request.explain === true, 'explain');
   const { bucket, change, returnValue } = request;
   if (change.kind === 'operate') {

@@ -10,6 +10,7 @@
  *    metadata group, and with an incarnation only if an address changes.
  * 5. The floor below which a member's actors are retired only rises, and stays below its latest incarnation.
  */
+
 import { isValidRetirement, mergeRetirements } from '../causality/retirement.ts';
 import { type Epoch, epoch, type LogIndex, type MemberNumber, memberNumber } from '../ids.ts';
 import { invariant, unreachable } from '../invariant.ts';
@@ -17,6 +18,7 @@ import { isWithin } from '../quorum/quorum-spec.ts';
 import { isPartitionCount } from '../ring/partitioner.ts';
 import type { OwnershipTable } from '../ring/planner.ts';
 import { changedAccess, UNSECURED } from './access.ts';
+import { deletionOf, RUNNING_DELETIONS_MAX, withDeletion, withPurge } from './bucket-deletion.ts';
 import { type BucketProperties, nextRecord } from './bucket-properties.ts';
 import {
   type ClusterState,
@@ -34,10 +36,12 @@ import type {
   BucketCommand,
   Command,
   CreateCommand,
+  DeleteBucketCommand,
   DiscardCommand,
   IncarnationCommand,
   IntroduceCommand,
   LocateCommand,
+  PurgedCommand,
   ReadmitCommand,
   ReconfigureCommand,
   RetireCommand,
@@ -74,6 +78,10 @@ export function applyCommand(state: ClusterState | undefined, command: Command, 
       return once(state, command.origin, () => changeSettings(state, command));
     case 'bucket':
       return once(state, command.origin, () => changeBucket(state, command));
+    case 'deleteBucket':
+      return once(state, command.origin, () => deleteBucket(state, command));
+    case 'purged':
+      return once(state, command.origin, () => notePurge(state, command));
     case 'retire':
       return once(state, command.origin, () => retire(state, command));
     case 'introduce':
@@ -189,9 +197,28 @@ function changeSettings(state: ClusterState, command: SettingsCommand): Applied 
 function changeBucket(state: ClusterState, { bucket, properties, stamp: timestamp, stage }: BucketCommand): Applied {
   const problem = levelProblem(properties, leastN(state));
   if (problem !== undefined) return rejected(state, 'invalid', problem);
-  const buckets = withEntry(state.buckets, bucket, nextRecord(state.buckets.get(bucket), properties, timestamp, stage));
+  if (deletionOf(state, bucket) !== undefined) return rejected(state, 'moved', `${bucket} is being deleted`);
+  const before = state.buckets.get(bucket);
+  // Such a command was made for the deleted bucket. The new one would become linearizable unchecked (L9).
+  const skipsConversion = properties.conflict === 'refuse' && stage !== 'closed' && before?.conflict !== 'refuse';
+  if (skipsConversion && state.deletions?.ended.some((one) => one.bucket === bucket))
+    return rejected(state, 'moved', `${bucket} was deleted meanwhile`);
+  const buckets = withEntry(state.buckets, bucket, nextRecord(before, properties, timestamp, stage));
   if (buckets.size > BUCKETS_MAX) return rejected(state, 'invalid', `at most ${BUCKETS_MAX} buckets have properties`);
   return done({ ...state, buckets, epoch: nextEpoch(state) });
+}
+
+function deleteBucket(state: ClusterState, { bucket }: DeleteBucketCommand): Applied {
+  if (deletionOf(state, bucket) !== undefined) return done(state);
+  if (state.deletions?.running.length === RUNNING_DELETIONS_MAX)
+    return rejected(state, 'invalid', `at most ${RUNNING_DELETIONS_MAX} buckets can be deleted at a time`);
+  return done(withDeletion(state, bucket));
+}
+
+function notePurge(state: ClusterState, { origin, bucket, since }: PurgedCommand): Applied {
+  const deletion = deletionOf(state, bucket);
+  const member = state.members.find(({ id }) => id === origin.member);
+  return done(deletion?.since === since && member !== undefined ? withPurge(state, deletion, member.number) : state);
 }
 
 function retire(state: ClusterState, command: RetireCommand): Applied {

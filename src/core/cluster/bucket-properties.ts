@@ -2,6 +2,8 @@ import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { bucketOf, type ObjectKey } from '../ids.ts';
 import { LWW_FOREVER } from '../kinds/kind.ts';
 import type { QuorumLevel } from '../quorum/quorum-spec.ts';
+import { deletionOf } from './bucket-deletion.ts';
+import type { ClusterState } from './cluster-state.ts';
 
 export interface BucketProperties {
   readonly r?: QuorumLevel;
@@ -29,10 +31,12 @@ export function propertiesIn({ lastWonUntil: _, isClosed: __, ...properties }: B
   return properties;
 }
 
-export function consistencyOf(
-  { buckets }: { readonly buckets: ReadonlyMap<string, BucketRecord> },
-  bucket: string,
-): 'eventual' | 'converting' | 'linearizable' {
+/** A bucket that is `converting` or `deleting` serves no requests. */
+export type Consistency = 'eventual' | 'converting' | 'linearizable' | 'deleting';
+
+export function consistencyOf(state: Pick<ClusterState, 'buckets' | 'deletions'>, bucket: string): Consistency {
+  if (deletionOf(state, bucket) !== undefined) return 'deleting';
+  const { buckets } = state;
   const record = buckets.size === 0 ? undefined : buckets.get(bucket);
   if (record?.conflict !== 'refuse') return 'eventual';
   return record.isClosed === undefined ? 'linearizable' : 'converting';

@@ -2,12 +2,14 @@
  * The replicated cluster state: members, owners and settings. Every node holds the same sequence of states, because
  * Raft orders the commands and a pure function applies them ({@link ./apply-command.ts}).
  */
+
 import type { Retirement } from '../causality/retirement.ts';
 import type { Epoch, LogIndex, MemberNumber, NodeId } from '../ids.ts';
 import type { QuorumLevel } from '../quorum/quorum-spec.ts';
 import { type Configuration, type RaftId, raftId } from '../raft/types.ts';
 import type { OwnershipTable } from '../ring/planner.ts';
 import type { ClusterAccess } from './access.ts';
+import type { Deletions } from './bucket-deletion.ts';
 import type { BucketRecord } from './bucket-properties.ts';
 
 export interface ClusterState {
@@ -31,6 +33,8 @@ export interface ClusterState {
   /** Changes that take effect together, when an operator applies them. */
   readonly staged: readonly StagedChange[];
   readonly buckets: ReadonlyMap<string, BucketRecord>;
+  /** Absent until a bucket is deleted for the first time. */
+  readonly deletions?: Deletions;
   readonly metadata: MetadataConfiguration;
   /** The last proposal of each member, for deduplication (R10). */
   readonly proposals: ReadonlyMap<NodeId, AppliedProposal>;
@@ -164,7 +168,7 @@ export type CommandRejection =
   | 'restored'
   /** An operator has declared the member lost. */
   | 'removed'
-  /** The metadata group has changed since the command was made. */
+  /** The metadata group or the bucket has changed since the command was made. */
   | 'moved'
   /** A later start or proposal has superseded this one. */
   | 'superseded'

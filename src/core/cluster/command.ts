@@ -22,6 +22,8 @@ export type Command =
   | ReconfigureCommand
   | SettingsCommand
   | BucketCommand
+  | DeleteBucketCommand
+  | PurgedCommand
   | RetireCommand
   | IntroduceCommand
   | StageCommand
@@ -111,6 +113,21 @@ export interface BucketCommand {
   readonly stamp: Timestamp;
   /** Set if the bucket is to become linearizable. */
   readonly stage?: ConversionStage;
+}
+
+/** Begins the deletion of a bucket, unless it is running ({@link ./bucket-deletion.ts}). */
+export interface DeleteBucketCommand {
+  readonly kind: 'deleteBucket';
+  readonly origin: Origin;
+  readonly bucket: string;
+}
+
+/** The proposing member holds nothing of the bucket. Ignored unless the deletion that began in `since` is running. */
+export interface PurgedCommand {
+  readonly kind: 'purged';
+  readonly origin: Origin;
+  readonly bucket: string;
+  readonly since: Epoch;
 }
 
 /** Retires previous incarnations of one member, with the entries that the owners of every partition agree on (C9). */

@@ -16,9 +16,11 @@
  *    up (C8).
  * 4. Two recoveries from folders of one group get different numbers, except in one of 2^43 cases.
  */
+
 import { epoch, type LogIndex, logIndex, type NodeId, term } from '../ids.ts';
 import { invariant } from '../invariant.ts';
 import type { EntryId } from '../raft/types.ts';
+import { withRecoveredDeletions } from './bucket-deletion.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { foundingConfiguration, laterRaftId } from './metadata-configuration.ts';
 import { advanceOwnership } from './ownership-change.ts';
@@ -70,8 +72,9 @@ export function recoveredState(
     const former = members.map(({ number }) => number).filter((number) => !owners.includes(number));
     return former.length === 0 ? { owners, since } : { owners, since, former };
   });
+  const state = { ...before, epoch: since, members, ownership, metadata, proposals: new Map() };
   return {
-    state: advanceOwnership({ ...before, epoch: since, members, ownership, metadata, proposals: new Map() }),
+    state: withRecoveredDeletions(advanceOwnership(state), own.number),
     // The indexes before this one are taken: the members' Raft ids were made of them.
     at: { index: logIndex(first + members.length), term: term(first) },
   };

@@ -51,6 +51,14 @@ describe('the properties of a bucket', () => {
   });
 });
 
+test('a bucket is deleted with its keys and properties, once', async () => {
+  await http.request('PUT', '/v1/buckets/gone', [JSON_TYPE], '{"r":1}');
+  await http.request('PUT', '/v1/kv/gone/k', [], 'v');
+  expect((await http.request('DELETE', '/v1/buckets/gone')).status).toBe(204);
+  expect((await http.request('GET', '/v1/kv/gone/k')).status).toBe(404);
+  expect((await http.request('DELETE', '/v1/buckets/gone')).json()).toMatchObject({ status: 404, code: 'not-found' });
+});
+
 const BAD: readonly (readonly [body: string, code: string, field: string | undefined])[] = [
   ['', 'bad-body', undefined],
   ['{', 'bad-body', undefined],
@@ -130,6 +138,6 @@ test('names, parameters and methods are checked', async () => {
   expect(await ask('GET', '/v1/buckets/a?x=1')).toEqual([400, 'bad-parameter']);
   expect(await ask('GET', '/v1/buckets?x=1')).toEqual([400, 'bad-parameter']);
   expect(await ask('PUT', '/v1/buckets/a?r=1')).toEqual([400, 'bad-parameter']);
-  expect(await ask('DELETE', '/v1/buckets/a')).toEqual([405, 'method-not-allowed']);
+  expect(await ask('POST', '/v1/buckets/a')).toEqual([405, 'method-not-allowed']);
   expect(await ask('POST', '/v1/buckets')).toEqual([405, 'method-not-allowed']);
 });

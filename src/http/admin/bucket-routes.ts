@@ -1,7 +1,7 @@
 import { Hono } from 'hono';
 import { validator } from 'hono/validator';
 import { z } from 'zod';
-import type { BucketsView, StoreApi } from '../../admin/api.ts';
+import type { BucketsView, DeletionView, StoreApi } from '../../admin/api.ts';
 import { parseTtl, TTL_FORMS } from '../../core/cluster/bucket-properties.ts';
 import { StoreError } from '../../errors.ts';
 import { isBucket } from '../../serving/names.ts';
@@ -48,6 +48,11 @@ export const bucketRoutes = new Hono<Environment>()
     const { bucket } = c.req.valid('param');
     await c.env.http.api.putBucket(bucket, c.req.valid('json'), timeLeft(c, c.req.valid('query').timeout));
     return c.body(null, 204);
+  })
+  .delete('/:bucket', allow('admin'), bucketName, accept({ query: CHANGE_QUERY }), async (c) => {
+    const { bucket } = c.req.valid('param');
+    const waitsFor = await c.env.http.api.deleteBucket(bucket, timeLeft(c, c.req.valid('query').timeout));
+    return waitsFor.length === 0 ? c.body(null, 204) : c.json({ deleting: true, waitsFor } satisfies DeletionView, 202);
   });
 
 async function bucketsAfter(api: StoreApi, after: string, timeoutMs: number): Promise<BucketsView> {

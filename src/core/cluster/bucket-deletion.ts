@@ -1,0 +1,89 @@
+/**
+ * The deletion of a bucket, as the cluster state records it (rule C15).
+ *
+ * 1. It *begins* with one command. A member that has applied it stores nothing more of the bucket.
+ * 2. Each member *purges* what it holds, and reports that.
+ * 3. It *ends* once all members have reported. The bucket's properties go, and its name is free again. Messages about
+ *    its keys from before that epoch stay rejected, so that none of them reaches a new bucket of the same name.
+ */
+import { type Epoch, epoch, type MemberNumber } from '../ids.ts';
+import type { ClusterState, Member } from './cluster-state.ts';
+import { withEntry } from './with-entry.ts';
+
+export interface Deletions {
+  readonly running: readonly RunningDeletion[];
+  /** The latest ones, the oldest first. */
+  readonly ended: readonly { readonly bucket: string; readonly epoch: Epoch }[];
+}
+
+export interface RunningDeletion {
+  readonly bucket: string;
+  /** The epoch in which it began. */
+  readonly since: Epoch;
+  readonly purged: readonly MemberNumber[];
+}
+
+export const RUNNING_DELETIONS_MAX = 100;
+/** A message that is older than this many deletions is rejected, whatever its bucket. */
+export const ENDED_DELETIONS_MAX = 100;
+
+const NO_DELETIONS: Deletions = { running: [], ended: [] };
+
+type WithDeletions = Pick<ClusterState, 'deletions'>;
+
+export const deletionOf = ({ deletions }: WithDeletions, bucket: string): RunningDeletion | undefined =>
+  deletions?.running.find((one) => one.bucket === bucket);
+
+/** Whether any bucket is being deleted, or was after that epoch. It spares most messages a look at their bucket. */
+export function hasDeletionsSince({ deletions }: WithDeletions, since: Epoch): boolean {
+  return deletions !== undefined && (deletions.running.length > 0 || (deletions.ended.at(-1)?.epoch ?? 0) > since);
+}
+
+/** Whether a deletion of the bucket has ended after that epoch, or may have. */
+export function wasDeletedSince({ deletions }: WithDeletions, bucket: string, since: Epoch): boolean {
+  const later = deletions?.ended.filter((one) => one.epoch > since) ?? [];
+  return later.length === ENDED_DELETIONS_MAX || later.some((one) => one.bucket === bucket);
+}
+
+/** The members that have yet to report. Those that an operator has declared lost never return with their data. */
+export const waitsFor = ({ members }: ClusterState, { purged }: RunningDeletion): readonly Member[] =>
+  members.filter(({ number, state }) => state !== 'down' && !purged.includes(number));
+
+export function withDeletion(state: ClusterState, bucket: string): ClusterState {
+  const { running, ended } = state.deletions ?? NO_DELETIONS;
+  const since = epoch(state.epoch + 1);
+  return { ...state, epoch: since, deletions: { running: [...running, { bucket, since, purged: [] }], ended } };
+}
+
+/** Records a member's report. A repeated one ends the deletion if the missing members have been removed since. */
+export function withPurge(state: ClusterState, deletion: RunningDeletion, member: MemberNumber): ClusterState {
+  const reported = { ...deletion, purged: [...new Set([...deletion.purged, member])] };
+  if (waitsFor(state, reported).length === 0) return withEnd(state, deletion);
+  return withRunning(state, (one) => (one === deletion ? reported : one));
+}
+
+/**
+ * The deletions of a cluster that is rebuilt from one member's state. If that member had reported, the lost group may
+ * have ended the deletion, and other folders may hold a new bucket: it ends. Otherwise, or if the folders are merged
+ * from backups, it begins again.
+ */
+export function withRecoveredDeletions(state: ClusterState, survivor?: MemberNumber): ClusterState {
+  if (state.deletions === undefined) return state;
+  const ending = state.deletions.running.filter(({ purged }) => purged.some((number) => number === survivor));
+  return withRunning(ending.reduce(withEnd, state), (one) => ({ ...one, purged: [] }));
+}
+
+function withRunning(state: ClusterState, change: (one: RunningDeletion) => RunningDeletion): ClusterState {
+  const { running, ended } = state.deletions ?? NO_DELETIONS;
+  return { ...state, deletions: { running: running.map(change), ended } };
+}
+
+function withEnd(state: ClusterState, { bucket }: RunningDeletion): ClusterState {
+  const { running, ended } = state.deletions ?? NO_DELETIONS;
+  const next = epoch(state.epoch + 1);
+  const deletions = {
+    running: running.filter((one) => one.bucket !== bucket),
+    ended: [...ended, { bucket, epoch: next }].slice(-ENDED_DELETIONS_MAX),
+  };
+  return { ...state, epoch: next, buckets: withEntry(state.buckets, bucket, undefined), deletions };
+}

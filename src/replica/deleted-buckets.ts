@@ -1,0 +1,34 @@
+/** Keeps the data of a deleted bucket from being stored again (rule C15). */
+import { deletionOf, hasDeletionsSince, waitsFor, wasDeletedSince } from '../core/cluster/bucket-deletion.ts';
+import type { ClusterState } from '../core/cluster/cluster-state.ts';
+import { bucketOf } from '../core/ids.ts';
+import { ownerKeyOf } from '../core/pages/page.ts';
+import { StoreError } from '../errors.ts';
+import type { MembershipView } from '../membership/membership-view.ts';
+import type { KeyAddress } from '../protocol.ts';
+
+type Origin = Pick<KeyAddress, 'epoch' | 'key'>;
+
+/**
+ * Whether data that was sent or requested in that epoch may belong to a deleted bucket. Such data is rejected, never
+ * dropped: a sender that knows the end of the deletion already has the data of a new bucket.
+ */
+export function mayBeDeleted(view: MembershipView | undefined, { epoch, key }: Origin): boolean {
+  if (view === undefined || !hasDeletionsSince(view.state, epoch)) return false;
+  const bucket = bucketOf(ownerKeyOf(key));
+  return deletionOf(view.state, bucket) !== undefined || wasDeletedSince(view.state, bucket, epoch);
+}
+
+/** Errors: conflict, if {@link mayBeDeleted}. */
+export function checkNotDeleted(view: MembershipView | undefined, origin: Origin): void {
+  if (mayBeDeleted(view, origin)) throw new StoreError('conflict', 'the bucket is being deleted, or was meanwhile');
+}
+
+/** Rejects a client's request. Errors: conflict. */
+export function checkNotDeleting(state: ClusterState, bucket: string): void {
+  const deletion = deletionOf(state, bucket);
+  if (deletion === undefined) return;
+  const nodes = waitsFor(state, deletion).map(({ id }) => id);
+  const rest = nodes.length === 0 ? '' : `: its name is free again once it is gone from ${nodes.join(', ')}`;
+  throw new StoreError('conflict', `${bucket} is being deleted${rest}`, { outcome: 'not_applied', retryable: true });
+}
