@@ -89,7 +89,7 @@ describe('the deletion of a bucket', () => {
     for (let i = 0; i < 12; i++) await write(`hinted-${i}`, {}, `n${[1, 2, 4][i % 3]}`);
     expect(await remove()).toContain('n3');
     expect(api().bucket('b')).toMatchObject({ deleting: true, waitsFor: expect.arrayContaining(['n3']) });
-    const list = api().keys.list({ bucket: 'b', limit: 10, timeoutMs: 2000 });
+    const list = api().keys.list({ bucket: 'b', limit: 10, values: false, timeoutMs: 2000 });
     for (const request of [errorOf(list), errorOf(write('k')), errorOf(values('before'))])
       expect(await request).toMatchObject({ code: 'conflict', message: expect.stringMatching(/being deleted.*n3/) });
     for (const conflict of ['lww', 'refuse'] as const)
@@ -131,8 +131,11 @@ describe('the deletion of a bucket', () => {
     await errorOf(write('k', { timeoutMs: 100 }));
     const [[writer = ''] = []] = late;
     const heldBack = late.filter(([from]) => from === writer);
-    await cluster.crash(writer, (bytes) => bytes);
-    await cluster.start([writer]);
+    if (conflict === 'siblings') {
+      // Nor does a hint: the writer keeps none before its messages have timed out.
+      await cluster.crash(writer, (bytes) => bytes);
+      await cluster.start([writer]);
+    }
     cluster.loses = (_from, _to, message) => requestMethod(message) === METHOD.missing;
     expect(await remove()).toEqual([]);
     await create();
@@ -212,7 +215,7 @@ describe.each(Array.from({ length: SEEDS }, (_, i) => i + 1))('with late message
       return (await cluster.settle(Promise.all(writes))).flat();
     };
     for (let round = 0; round < 3; round++) {
-      const conflict = (['siblings', 'lww', 'refuse'] as const)[below(3)];
+      const conflict = (['siblings', 'lww', 'refuse'] as const)[below(3)] ?? 'lww';
       while (!(await cluster.settle(attempt(api(anyNode()).putBucket('b', { conflict }, 500)))))
         await cluster.pass(200);
       const written = [...(await writeSome(round))];

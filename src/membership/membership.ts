@@ -1,8 +1,14 @@
 import { timestampAt } from '../core/causality/timestamp.ts';
 import type { AccessChange } from '../core/cluster/access.ts';
-import type { RunningDeletion } from '../core/cluster/bucket-deletion.ts';
 import type { BucketProperties, ConversionStage } from '../core/cluster/bucket-properties.ts';
-import type { ClusterSettings, ClusterState, Member, Origin, StagedChange } from '../core/cluster/cluster-state.ts';
+import type {
+  ClusterSettings,
+  ClusterState,
+  Member,
+  Origin,
+  RunningDeletion,
+  StagedChange,
+} from '../core/cluster/cluster-state.ts';
 import type { Command, RetireCommand } from '../core/cluster/command.ts';
 import { isPausing } from '../core/health/symptoms.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';

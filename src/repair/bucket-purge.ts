@@ -1,4 +1,5 @@
-import { deletionOf, type RunningDeletion, waitsFor } from '../core/cluster/bucket-deletion.ts';
+import { deletionOf, waitsFor } from '../core/cluster/bucket-deletion.ts';
+import type { RunningDeletion } from '../core/cluster/cluster-state.ts';
 import { type NodeId, type ObjectKey, objectKey, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { PAGES_BUCKET } from '../core/pages/page.ts';
 import { StoreError } from '../errors.ts';

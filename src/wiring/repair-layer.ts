@@ -1,7 +1,7 @@
 import { incomingTransfers } from '../admin/transfers.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { type DotSet, writeDotSet } from '../core/causality/dot-set.ts';
-import type { RunningDeletion } from '../core/cluster/bucket-deletion.ts';
+import type { RunningDeletion } from '../core/cluster/cluster-state.ts';
 import { floorAfterLoss } from '../core/paxos/acceptor.ts';
 import { AntiEntropy } from '../repair/anti-entropy.ts';
 import { BucketPurge } from '../repair/bucket-purge.ts';

@@ -7,21 +7,8 @@
  *    its keys from before that epoch stay rejected, so that none of them reaches a new bucket of the same name.
  */
 import { type Epoch, epoch, type MemberNumber } from '../ids.ts';
-import type { ClusterState, Member } from './cluster-state.ts';
+import type { ClusterState, Deletions, Member, RunningDeletion } from './cluster-state.ts';
 import { withEntry } from './with-entry.ts';
-
-export interface Deletions {
-  readonly running: readonly RunningDeletion[];
-  /** The latest ones, the oldest first. */
-  readonly ended: readonly { readonly bucket: string; readonly epoch: Epoch }[];
-}
-
-export interface RunningDeletion {
-  readonly bucket: string;
-  /** The epoch in which it began. */
-  readonly since: Epoch;
-  readonly purged: readonly MemberNumber[];
-}
 
 export const RUNNING_DELETIONS_MAX = 100;
 /** A message that is older than this many deletions is rejected, whatever its bucket. */

@@ -2,8 +2,6 @@ import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { bucketOf, type ObjectKey } from '../ids.ts';
 import { LWW_FOREVER } from '../kinds/kind.ts';
 import type { QuorumLevel } from '../quorum/quorum-spec.ts';
-import { deletionOf } from './bucket-deletion.ts';
-import type { ClusterState } from './cluster-state.ts';
 
 export interface BucketProperties {
   readonly r?: QuorumLevel;
@@ -34,9 +32,13 @@ export function propertiesIn({ lastWonUntil: _, isClosed: __, ...properties }: B
 /** A bucket that is `converting` or `deleting` serves no requests. */
 export type Consistency = 'eventual' | 'converting' | 'linearizable' | 'deleting';
 
-export function consistencyOf(state: Pick<ClusterState, 'buckets' | 'deletions'>, bucket: string): Consistency {
-  if (deletionOf(state, bucket) !== undefined) return 'deleting';
-  const { buckets } = state;
+interface BucketStates {
+  readonly buckets: ReadonlyMap<string, BucketRecord>;
+  readonly deletions?: { readonly running: readonly { readonly bucket: string }[] };
+}
+
+export function consistencyOf({ buckets, deletions }: BucketStates, bucket: string): Consistency {
+  if (deletions?.running.some((one) => one.bucket === bucket)) return 'deleting';
   const record = buckets.size === 0 ? undefined : buckets.get(bucket);
   if (record?.conflict !== 'refuse') return 'eventual';
   return record.isClosed === undefined ? 'linearizable' : 'converting';

@@ -9,7 +9,6 @@ import type { QuorumLevel } from '../quorum/quorum-spec.ts';
 import { type Configuration, type RaftId, raftId } from '../raft/types.ts';
 import type { OwnershipTable } from '../ring/planner.ts';
 import type { ClusterAccess } from './access.ts';
-import type { Deletions } from './bucket-deletion.ts';
 import type { BucketRecord } from './bucket-properties.ts';
 
 export interface ClusterState {
@@ -41,6 +40,20 @@ export interface ClusterState {
   /** The last retirement of each member, with entries of some earlier ones for late replicas and messages. */
   readonly retirements: ReadonlyMap<MemberNumber, Retirement>;
   readonly access: ClusterAccess;
+}
+
+/** Of buckets: see {@link ./bucket-deletion.ts}. */
+export interface Deletions {
+  readonly running: readonly RunningDeletion[];
+  /** The latest ones, the oldest first. */
+  readonly ended: readonly { readonly bucket: string; readonly epoch: Epoch }[];
+}
+
+export interface RunningDeletion {
+  readonly bucket: string;
+  /** The epoch in which it began. */
+  readonly since: Epoch;
+  readonly purged: readonly MemberNumber[];
 }
 
 /** An empty host and ports of 0 stand for a member of a restored cluster that has not started there yet. */
