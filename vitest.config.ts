@@ -80,6 +80,7 @@ const LONGEST = [
     'simulation',
     'centres',
     'cluster/image',
+    'cluster/installed-package',
     'cluster/killed-commands',
     'cluster/nightly-backup',
     'first-minute',

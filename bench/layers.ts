@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { freePorts } from './cluster/free-ports.ts';
+import { freePorts } from '../src/testing/free-ports.ts';
 import { checkMachine } from './cluster/machine.ts';
 import { serverTarget } from './command/memory-target.ts';
 import { positive, whole } from './command/options.ts';

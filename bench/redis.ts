@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import type { Command } from 'commander';
 import { messageOf } from '../src/errors.ts';
-import { LocalCluster } from './cluster/local-cluster.ts';
+import { LocalCluster } from '../src/testing/local-cluster.ts';
 import { checkMachine } from './cluster/machine.ts';
 import { positive, whole } from './command/options.ts';
 import { machineText } from './report/method.ts';
@@ -53,7 +53,7 @@ async function redis(options: RedisOptions): Promise<void> {
   const where = await checkMachine();
   const peers = peer === undefined ? [] : [await peerAt(peer)];
   // A node that has just started is slow, and an error would end the measurement.
-  const cluster = await LocalCluster.start({ settings: 'timeouts: { request: 20s }' });
+  const cluster = await LocalCluster.start({ settings: { timeouts: { request: '20s' } } });
   const own = { name: OWN, addresses: cluster.urls.map((url) => new URL(url).host) };
   const targets: readonly Target[] = [own, ...peers, { ...own, name: 'the same keys over HTTP', isHttp: true }];
   const rates = new Map<string, number[]>();

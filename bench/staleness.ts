@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { QuorateClient } from '../src/client/quorate-client.ts';
-import { LocalCluster } from './cluster/local-cluster.ts';
+import { LocalCluster } from '../src/testing/local-cluster.ts';
 import { checkMachine } from './cluster/machine.ts';
 import { SlowLink } from './cluster/slow-link.ts';
 import { positive, whole } from './command/options.ts';

@@ -1,4 +1,5 @@
 import { Registry } from 'prom-client';
+import { assetUrl } from './asset-url.ts';
 import type { RunningNode } from './cli/start/node-process.ts';
 import { isSupervised } from './cli/start/stop-signals.ts';
 import { type ClusterConfig, clientUrl, hasHttps, machineUrl, type NodeConfig } from './config/cluster-config.ts';
@@ -115,7 +116,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   const { origins, strictHosts } = config;
   const hosts = [own.host, own.bind, ...config.hosts];
   const { pauseDetector } = node.membership;
-  const page = readUiFiles(new URL('./ui/', import.meta.url));
+  const page = readUiFiles(assetUrl('ui/'));
   const httpOptions = { metrics, version, backup, page, origins, hosts, strictHosts };
   const writeRate = () => store.writeRate;
   const { permissions } = node.membership;

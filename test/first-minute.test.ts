@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { freePorts } from '../bench/cluster/free-ports.ts';
+import { freePorts } from '../src/testing/free-ports.ts';
 import { Program } from './support/child-process.ts';
 import { isPromised, stepsOf } from './tidy/document-rules.ts';
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { freePorts } from '../cluster/free-ports.ts';
+import { freePorts } from '../../src/testing/free-ports.ts';
 import { PeerLinks, RELAY_HOST } from './peer-links.ts';
 
 const LOST = Number.POSITIVE_INFINITY;

@@ -1,8 +1,8 @@
 import { ClientError } from '../../src/client/client-error.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { ByteWriter } from '../../src/core/bytes.ts';
+import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { get } from '../cluster/get.ts';
-import { LocalCluster, type LocalClusterOptions } from '../cluster/local-cluster.ts';
 import { parseMetrics } from '../cluster/metrics.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
 import { BUCKET, quorate, refusing } from '../stores/quorate.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../src/errors.ts';
-import { removedAtTheEnd } from '../cluster/server-process.ts';
+import { removedAtTheEnd } from '../cluster/removed-at-the-end.ts';
 import type { Unavailable } from './subject.ts';
 
 export const FLUSH_DELAY_MS = 300;

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { KeyWriter } from '../../src/cli/data/key-writer.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import type { LocalCluster } from '../cluster/local-cluster.ts';
+import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { measurement } from '../command/parts.ts';
 import { runnerOf } from '../command/runner.ts';
 import { ownTarget } from '../command/target.ts';

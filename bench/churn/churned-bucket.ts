@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import type { LocalCluster } from '../cluster/local-cluster.ts';
+import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { type Client, connectClients } from '../load/client.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
 import { quorate, redisAddress, refusing } from '../stores/quorate.ts';

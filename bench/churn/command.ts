@@ -1,6 +1,6 @@
 /** Keys that come and go for a long time, and whether anything grows with that. */
 import type { Command } from 'commander';
-import { LocalCluster } from '../cluster/local-cluster.ts';
+import { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { checkMachine } from '../cluster/machine.ts';
 import { expectPackage, REDIS } from '../command/bench.ts';
 import { partOf, positive, several, whole } from '../command/options.ts';

@@ -1,9 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClientError } from '../../src/client/client-error.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
+import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { folderBytes } from '../cluster/folder-size.ts';
 import { get } from '../cluster/get.ts';
-import type { LocalCluster } from '../cluster/local-cluster.ts';
 import { metric, parseMetrics } from '../cluster/metrics.ts';
 import { ProcessMeter, readings } from '../cluster/process-meter.ts';
 import { median } from '../statistics.ts';

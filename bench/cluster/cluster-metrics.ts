@@ -1,4 +1,5 @@
-import { get, until } from './get.ts';
+import { until } from '../../src/testing/until.ts';
+import { get } from './get.ts';
 import { metric, parseMetrics, sentBytes } from './metrics.ts';
 
 /**

@@ -3,7 +3,6 @@ import { request as secureRequest } from 'node:https';
 import { operatorAt } from './operator.ts';
 
 const TIMEOUT_MS = 30_000;
-const LOOK_MS = 50;
 
 export interface Ask {
   readonly method?: string;
@@ -36,12 +35,3 @@ export async function get(url: string): Promise<string> {
 }
 
 export const getJson = async (url: string): Promise<unknown> => JSON.parse(await get(url));
-
-/** Looks again and again until it is so. Rejects, saying `what`, when it is not so within the time. */
-export async function until(isSo: () => Promise<boolean>, withinMs: number, what: string): Promise<void> {
-  const endMs = performance.now() + withinMs;
-  while (!(await isSo())) {
-    if (performance.now() > endMs) throw new Error(`not so within ${withinMs} ms: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-  }
-}

@@ -6,7 +6,7 @@ import { isBusy } from '../report/method.ts';
 import { percent } from '../report/units.ts';
 import { quantile } from '../statistics.ts';
 import { measureBusyShare } from './busy-share.ts';
-import { removedAtTheEnd } from './server-process.ts';
+import { removedAtTheEnd } from './removed-at-the-end.ts';
 
 /** Before the benchmark adds its own. */
 const LOAD_AT_START = loadavg()[0] ?? 0;

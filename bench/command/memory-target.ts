@@ -1,5 +1,6 @@
-import { freePorts } from '../cluster/free-ports.ts';
-import { removedAtTheEnd, startServer } from '../cluster/server-process.ts';
+import { freePorts } from '../../src/testing/free-ports.ts';
+import { startServer } from '../../src/testing/server-process.ts';
+import { removedAtTheEnd } from '../cluster/removed-at-the-end.ts';
 import { memory } from '../stores/quorate.ts';
 import { infoOf, type Target } from './target.ts';
 

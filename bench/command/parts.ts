@@ -1,5 +1,5 @@
 /** What each part of the benchmark measures. */
-import type { LocalClusterOptions } from '../cluster/local-cluster.ts';
+import type { LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { putFill, putLoad } from '../costs/load.ts';
 import { measureCosts } from '../costs/measure-costs.ts';
 import { GET, HALF_AND_HALF, type Mix, PUT, READ_MODIFY_WRITE, YCSB } from '../load/operations.ts';

@@ -1,6 +1,6 @@
 import { messageOf } from '../../src/errors.ts';
+import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { settledMetrics } from '../cluster/cluster-metrics.ts';
-import { LocalCluster, type LocalClusterOptions } from '../cluster/local-cluster.ts';
 import { fill } from '../load/fill.ts';
 import type { TargetInfo } from '../report/bench-report.ts';
 import { count, plural } from '../report/units.ts';

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
+import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { type ClusterMetrics, settledMetrics } from '../cluster/cluster-metrics.ts';
-import { LocalCluster, type LocalClusterOptions } from '../cluster/local-cluster.ts';
 import { diskWrites, ProcessMeter, readings } from '../cluster/process-meter.ts';
 import type { Costs } from '../report/bench-report.ts';
 import { median } from '../statistics.ts';

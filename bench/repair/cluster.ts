@@ -1,8 +1,9 @@
 import { Agent } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import { z } from 'zod';
-import { ask, get, getJson, until } from '../cluster/get.ts';
-import type { LocalCluster } from '../cluster/local-cluster.ts';
+import type { LocalCluster } from '../../src/testing/local-cluster.ts';
+import { until } from '../../src/testing/until.ts';
+import { ask, get, getJson } from '../cluster/get.ts';
 import { type Metrics, metric, parseMetrics, sentBytes } from '../cluster/metrics.ts';
 
 /** The node that goes and comes back. */

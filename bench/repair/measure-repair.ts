@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { LocalCluster } from '../cluster/local-cluster.ts';
+import { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { type Metrics, metric, sentBytes } from '../cluster/metrics.ts';
 import { liveLine } from '../report/table.ts';
 import { AWAY, each, type RepairCluster, repairCluster } from './cluster.ts';
@@ -12,7 +12,7 @@ import { PARTITIONS, storedBytes, type Writes, writesTo } from './writes.ts';
 const HINT_METHODS = ['replicate'];
 const EXCHANGE_METHODS = ['sync', 'unchanged', 'missing', 'compare'];
 /** Room for hints of a small part of what is missed. */
-const FEW_HINTS = 'limits: { objectBytes: 1MiB, hintBytes: 1MiB }';
+const FEW_HINTS = { limits: { objectBytes: '1MiB', hintBytes: '1MiB' } };
 
 interface Prepared {
   readonly cluster: RepairCluster;
@@ -75,14 +75,14 @@ export type Findings = Awaited<ReturnType<typeof measureRepair>>;
 export async function measureRepair(options: RepairOptions) {
   const { keys, part: parts = PARTS } = options;
   const wanted = (absences: typeof HINTED) => absences.filter(([name]) => parts.includes(name));
-  const hinted = await comeBack('', options, wanted(HINTED), parts.includes('at-rest'));
+  const hinted = await comeBack({}, options, wanted(HINTED), parts.includes('at-rest'));
   const unhinted = await comeBack(FEW_HINTS, options, wanted(UNHINTED), false);
-  const deletion = parts.includes('deletes') ? await withCluster('', options, (one) => deletes(one, keys)) : undefined;
+  const deletion = parts.includes('deletes') ? await withCluster({}, options, (one) => deletes(one, keys)) : undefined;
   return { keys, atRest: hinted.atRest, returns: [...hinted.returns, ...unhinted.returns], deletion };
 }
 
 async function withCluster<T>(
-  settings: string,
+  settings: object,
   { keys, value: valueBytes }: RepairOptions,
   use: (prepared: Prepared) => Promise<T>,
 ): Promise<T> {
@@ -95,7 +95,7 @@ async function withCluster<T>(
 }
 
 /** All that is measured in one cluster. */
-async function comeBack(settings: string, options: RepairOptions, absences: typeof HINTED, isRestWanted: boolean) {
+async function comeBack(settings: object, options: RepairOptions, absences: typeof HINTED, isRestWanted: boolean) {
   if (absences.length === 0 && !isRestWanted)
     return { atRest: undefined, returns: [] as Awaited<ReturnType<typeof returnFrom>>[] };
   return withCluster(settings, options, async (prepared) => {

@@ -1,6 +1,6 @@
 /** Every way to be a 400, against real nodes: each names what is wrong, and nothing was done. */
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { LocalCluster } from '../../bench/cluster/local-cluster.ts';
+import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { type Answer, headerOf, jsonOf, type Sent, send } from './http-request.ts';
 import { sharedCluster } from './shared-cluster.ts';
 

@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { get } from '../../bench/cluster/get.ts';
-import { LocalCluster } from '../../bench/cluster/local-cluster.ts';
 import { metric, parseMetrics } from '../../bench/cluster/metrics.ts';
 import { type Load, putFill, putLoad } from '../../bench/costs/load.ts';
 import { measureCosts } from '../../bench/costs/measure-costs.ts';
 import { quorate } from '../../bench/stores/quorate.ts';
 import type { Store, Way } from '../../bench/stores/store.ts';
+import { LocalCluster } from '../../src/testing/local-cluster.ts';
 
 const KEYS = 300;
 const VALUE_BYTES = 100;

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freePorts } from '../../bench/cluster/free-ports.ts';
+import { freePorts } from '../../src/testing/free-ports.ts';
 import type { Finished, Program } from '../support/child-process.ts';
 import { type Answer, jsonOf, type Sent, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';

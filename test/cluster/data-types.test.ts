@@ -1,7 +1,7 @@
 /** Counters, sets and maps as programs and shells use them. Real processes. */
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { LocalCluster } from '../../bench/cluster/local-cluster.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
+import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { quorate } from '../support/command-line.ts';
 import { sharedCluster } from './shared-cluster.ts';
 

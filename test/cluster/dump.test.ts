@@ -3,9 +3,9 @@
  * processes.
  */
 import { beforeAll, expect, it } from 'vitest';
-import type { LocalCluster } from '../../bench/cluster/local-cluster.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { compareKeys } from '../../src/core/ids.ts';
+import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { quorate } from '../support/command-line.ts';
 import { sharedCluster } from './shared-cluster.ts';
 

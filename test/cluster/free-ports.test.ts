@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { freePorts } from '../../bench/cluster/free-ports.ts';
+import { freePorts } from '../../src/testing/free-ports.ts';
 import { Program } from '../support/child-process.ts';
 
 /** Of 22,000 that there are: drawn twice at random, about 100 would be the same. */

@@ -6,8 +6,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { freePorts } from '../../bench/cluster/free-ports.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
+import { freePorts } from '../../src/testing/free-ports.ts';
 import { type Finished, Program } from '../support/child-process.ts';
 import { quorate } from '../support/command-line.ts';
 

@@ -1,5 +1,5 @@
 /** What `npm pack` puts into the package, in a folder of its own: all that a user has after `npm install`. */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import {
   chmodSync,
   existsSync,
@@ -13,9 +13,10 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { promisify, stripVTControlCharacters } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { freePorts } from '../../bench/cluster/free-ports.ts';
+import { freePorts } from '../../src/testing/free-ports.ts';
 import { Program } from '../support/child-process.ts';
 import { TestClient } from '../support/redis-server.ts';
 import { stepsOf } from '../tidy/document-rules.ts';
@@ -25,6 +26,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 const npx = execFileSync('sh', ['-c', 'command -v npx'], { encoding: 'utf8' }).trim();
 const folder = mkdtempSync(join(tmpdir(), 'quorate-installed-'));
 const programs: Program[] = [];
+const MANUAL_TESTS = stepsOf(readFileSync(join(root, 'docs/testing.md'), 'utf8')).files;
 
 /** As `npm install` leaves it, but with the dependencies that are here: no registry is asked. */
 beforeAll(() => {
@@ -38,6 +40,7 @@ beforeAll(() => {
   symlinkSync(join(root, 'node_modules'), join(modules, 'quorate/node_modules'));
   symlinkSync(program, join(modules, '.bin/quorate'));
   chmodSync(program, 0o755);
+  symlinkSync(join(root, 'node_modules/vitest'), join(modules, 'vitest'));
   writeFileSync(join(folder, 'package.json'), '{}');
 });
 
@@ -53,15 +56,66 @@ function quorate(...args: readonly string[]): Program {
   return program;
 }
 
-it("has types with which the README's program compiles as strict TypeScript", () => {
+/** Saves the tests of docs/testing.md in a project that has vitest, and expects all of them to pass. */
+async function passesTheManualsTests(project: string): Promise<void> {
+  for (const { name, text } of MANUAL_TESTS) writeFileSync(join(project, name), text);
+  const vitest = new Program(join(project, 'node_modules/vitest/vitest.mjs'), ['run'], {}, project);
+  const { code, stdout, stderr } = await vitest.finish();
+  const output = stripVTControlCharacters(`${stdout}${stderr}`);
+  expect(code, output).toBe(0);
+  expect(output).toMatch(new RegExp(`Tests +${MANUAL_TESTS.length} passed`));
+}
+
+it('passes the tests of the manual, which have fewer than 20 lines', async () => {
+  expect(MANUAL_TESTS.map(({ name }) => name)).toEqual(['outage.test.ts', 'merge.test.ts']);
+  for (const { text } of MANUAL_TESTS) expect(text.trimEnd().split('\n').length).toBeLessThan(20);
+  await passesTheManualsTests(folder);
+});
+
+// npm clones the last commit, builds it, and installs its dependencies: from its cache, as far as `npm ci` filled it.
+it.runIf(existsSync(join(root, '.git')))(
+  'passes them in an empty folder, installed from a git URL',
+  { timeout: 900_000 },
+  async ({ onTestFinished }) => {
+    const project = mkdtempSync(join(tmpdir(), 'quorate-from-git-'));
+    onTestFinished(() => rmSync(project, { recursive: true }));
+    const commit = execFileSync('git', ['rev-parse', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim();
+    const { version } = JSON.parse(readFileSync(join(root, 'node_modules/vitest/package.json'), 'utf8'));
+    const packages = [`git+${pathToFileURL(root)}#${commit}`, `vitest@${version}`];
+    writeFileSync(join(project, 'package.json'), '{}');
+    await promisify(execFile)('npm', ['install', '--prefer-offline', '--no-audit', ...packages], { cwd: project });
+    await passesTheManualsTests(project);
+  },
+);
+
+it.each([
+  ['quorate', /\/src\/(client\/|core\/|encoding\/|errors\.js|quorate\.js)/],
+  ['quorate/testing', /\/src\/(client\/|core\/|encoding\/|errors\.js|testing\/|cli\/)/],
+])('loads neither the server nor a dependency for an import of %s', (name, allowed) => {
+  const hooks = `import { writeSync } from 'node:fs';
+    export const load = (url, context, next) => (writeSync(1, url + '\\n'), next(url, context));`;
+  const program = `import { register } from 'node:module';
+    register(${JSON.stringify(`data:text/javascript,${encodeURIComponent(hooks)}`)});
+    await import('${name}');`;
+  const output = execFileSync(process.execPath, ['--input-type=module', '-e', program], { cwd: folder });
+  const files = `${output}`.split('\n').filter((url) => url.startsWith('file:'));
+  expect(files).toContainEqual(expect.stringContaining('/src/client/quorate-client.js'));
+  expect(files.filter((url) => !allowed.test(url))).toEqual([]);
+});
+
+it("has types with which the README's program and the manual's tests compile as strict TypeScript", () => {
   const { files } = stepsOf(readFileSync(join(root, 'README.md'), 'utf8'));
   expect(files.map(({ name }) => name)).toEqual(['first.mjs']);
   writeFileSync(join(folder, 'first.mts'), files[0]?.text ?? '');
+  for (const { name, text } of MANUAL_TESTS) writeFileSync(join(folder, name.replace('.test.ts', '.mts')), text);
   const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')];
   const options = ['--strict', '--noEmit', '--module', 'nodenext', '--target', 'es2022', ...types];
   const tsc = join(root, 'node_modules/.bin/tsc');
-  const { status, stdout } = spawnSync(tsc, [...options, 'first.mts'], { cwd: folder, encoding: 'utf8' });
-  expect({ status, stdout }).toEqual({ status: 0, stdout: '' });
+  // The declarations of vitest need the types of browsers and of optional packages.
+  for (const args of [['first.mts'], ['--skipLibCheck', 'outage.mts', 'merge.mts']]) {
+    const { status, stdout } = spawnSync(tsc, [...options, ...args], { cwd: folder, encoding: 'utf8' });
+    expect({ status, stdout }).toEqual({ status: 0, stdout: '' });
+  }
 });
 
 it('has the licences of the Lua interpreter', () => {

@@ -6,7 +6,6 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, sta
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freePorts } from '../../bench/cluster/free-ports.ts';
 import { loadConfig } from '../../src/config/load-config.ts';
 import { hasLoggedChanges } from '../../src/storage/file-log-device.ts';
 import { isLockFile } from '../../src/storage/folder-lock.ts';
@@ -14,6 +13,7 @@ import { openStoreFolder } from '../../src/storage/store-folder.ts';
 import { readClusterSecret } from '../../src/system/cluster-secret.ts';
 import { loadHashes } from '../../src/system/hash.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
+import { freePorts } from '../../src/testing/free-ports.ts';
 import { killedAt, Program } from '../support/child-process.ts';
 import { quorate } from '../support/command-line.ts';
 import { TestLogger } from '../support/storage.ts';

@@ -1,9 +1,9 @@
 /** Large Redis collections as HTTP clients and the command line see them. Real processes. */
 import { createHash } from 'node:crypto';
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { LocalCluster } from '../../bench/cluster/local-cluster.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { CONTENT_TYPES } from '../../src/core/collections/json-form.ts';
+import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { quorate } from '../support/command-line.ts';
 import { sharedCluster } from './shared-cluster.ts';
 

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { clusterMetrics, settledMetrics } from '../../bench/cluster/cluster-metrics.ts';
-import { LocalCluster } from '../../bench/cluster/local-cluster.ts';
 import { machine } from '../../bench/cluster/machine.ts';
 import { metric, parseMetrics, sentBytes } from '../../bench/cluster/metrics.ts';
 import { ProcessMeter, readings } from '../../bench/cluster/process-meter.ts';
 import { memoryTarget } from '../../bench/command/memory-target.ts';
+import { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { Program } from '../support/child-process.ts';
 import { eventually, send } from './http-request.ts';
 
@@ -83,7 +83,7 @@ describe('a local cluster of one node', () => {
   });
 
   it('says what the node said, and leaves nothing behind, when it cannot start', async () => {
-    const start = LocalCluster.start({ nodes: 1, folder, settings: 'limits: { siblings: many }' });
+    const start = LocalCluster.start({ nodes: 1, folder, settings: { limits: { siblings: 'many' } } });
     await expect(start).rejects.toThrow('limits.siblings');
     expect(readdirSync(folder)).toEqual([]);
   });
@@ -128,11 +128,12 @@ describe('the end of a benchmark', () => {
     await gone(Number(pid));
   });
 
-  it('by SIGKILL takes its nodes with it', async () => {
+  it('by SIGKILL takes its nodes and their data with it', async () => {
     const { program, pid } = await started('waits');
     program.child.kill('SIGKILL');
     await program.ended();
     await gone(pid);
+    expect(readdirSync(folder)).toEqual([]);
   });
 });
 

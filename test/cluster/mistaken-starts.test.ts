@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freePorts } from '../../bench/cluster/free-ports.ts';
+import { freePorts } from '../../src/testing/free-ports.ts';
 import type { Program } from '../support/child-process.ts';
 import { send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';

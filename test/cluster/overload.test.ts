@@ -1,7 +1,7 @@
 /** More requests than a real node can serve. */
 import { Agent } from 'node:http';
 import { beforeAll, expect, it } from 'vitest';
-import type { LocalCluster } from '../../bench/cluster/local-cluster.ts';
+import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { type Answer, headerOf, jsonOf, send } from './http-request.ts';
 import { sharedCluster } from './shared-cluster.ts';
 

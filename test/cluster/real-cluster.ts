@@ -1,8 +1,8 @@
 import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '../../bench/cluster/free-ports.ts';
 import { clusterSecret } from '../../src/system/cluster-secret.ts';
+import { freePorts } from '../../src/testing/free-ports.ts';
 import { type Finished, Program } from '../support/child-process.ts';
 import { ProxiedNetwork } from './faults/link-proxy.ts';
 import { eventually, jsonOf, send } from './http-request.ts';

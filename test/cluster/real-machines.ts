@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '../../bench/cluster/free-ports.ts';
+import { freePorts } from '../../src/testing/free-ports.ts';
 import { Program } from '../support/child-process.ts';
 import { eventually, send } from './http-request.ts';
 

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { LocalCluster } from '../../bench/cluster/local-cluster.ts';
+import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { besideItsPackages, MISSING, PYTHON } from './redis-packages.ts';
 import { sharedCluster } from './shared-cluster.ts';
 

@@ -1,4 +1,4 @@
-import { LocalCluster } from '../../bench/cluster/local-cluster.ts';
+import { LocalCluster } from '../../src/testing/local-cluster.ts';
 
 /** Vitest runs many test files in one process, each with modules of its own. */
 const shared = globalThis as { quorateSharedCluster?: Promise<LocalCluster> };
@@ -8,6 +8,6 @@ const shared = globalThis as { quorateSharedCluster?: Promise<LocalCluster> };
  * end with the process, and what they keep is removed. Requests have more time than a busy machine takes for them.
  */
 export function sharedCluster(): Promise<LocalCluster> {
-  shared.quorateSharedCluster ??= LocalCluster.start({ settings: 'timeouts: { request: 30s }' });
+  shared.quorateSharedCluster ??= LocalCluster.start({ settings: { timeouts: { request: '30s' } } });
   return shared.quorateSharedCluster;
 }

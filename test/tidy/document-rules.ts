@@ -107,7 +107,7 @@ export interface Command {
 }
 
 const BLOCK = /^```(\w+)\n([\s\S]*?)^```$/gm;
-const FILE_NAME = /^(?:\/\/|#) ([\w-]+\.\w+)\n/;
+const FILE_NAME = /^(?:\/\/|#) ([\w.-]+\.\w+)\n/;
 
 export function stepsOf(page: string): DocumentSteps {
   const files: { name: string; text: string }[] = [];

@@ -22,8 +22,14 @@ const EDGE_AREAS: ReadonlySet<string> = new Set([
   'cli',
   'client',
   'ui',
+  'testing',
 ]);
-const EDGE_FILES: ReadonlySet<string> = new Set(['src/main.ts', 'src/product-version.ts', 'src/run-node.ts']);
+const EDGE_FILES: ReadonlySet<string> = new Set([
+  'src/main.ts',
+  'src/bundled-node.ts',
+  'src/product-version.ts',
+  'src/run-node.ts',
+]);
 
 const AMBIENT = [
   'Date',
@@ -144,6 +150,7 @@ const FLOORS: readonly (readonly string[])[] = [
   ['client'],
   ['serving'],
   ['http', 'redis', 'cli', 'ui'],
+  ['testing'],
   ['wiring'],
 ];
 
@@ -152,6 +159,7 @@ const SERVER_AREAS: ReadonlySet<string> = new Set(['serving', 'http', 'redis']);
 
 /** Files of `src` itself that everybody shares. All others there are wiring, which nobody imports. */
 const CONTRACTS: ReadonlySet<string> = new Set([
+  'asset-url.ts',
   'errors.ts',
   'pause-meter.ts',
   'periodic-task.ts',

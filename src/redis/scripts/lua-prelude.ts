@@ -1,9 +1,10 @@
 /** The Lua code that runs once, before all scripts, and replaces what the interpreter does differently from Redis. */
 import { readFileSync } from 'node:fs';
+import { assetUrl } from '../../asset-url.ts';
 import { REDIS_VERSION } from '../redis-version.ts';
 import { DEPTH_MAX } from './lua-values.ts';
 
-export const luaFile = (name: string): Buffer => readFileSync(new URL(`lua/${name}`, import.meta.url));
+export const luaFile = (name: string): Buffer => readFileSync(assetUrl(`redis/scripts/lua/${name}`));
 
 /** Returns the `ARGV` of {@link LOAD} for each file, in order. */
 export function preludeChunks(): readonly (readonly string[])[] {

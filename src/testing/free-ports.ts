@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto';
 import { createServer, type Server } from 'node:net';
 
 const FIRST_PORT = 10_000;
@@ -38,24 +39,29 @@ export async function freePortRange(count: number): Promise<number> {
 }
 
 /**
- * Of a block whose first port this process keeps to itself from now on: who cannot have that one leaves the others
- * alone.
+ * Claims a block by listening on its first port until this process ends, and returns its other ports. Other processes
+ * skip a block whose first port is taken.
  */
 async function claimedPorts(): Promise<number[]> {
-  for (;;) {
-    const first = FIRST_PORT + Math.floor(Math.random() * BLOCKS) * BLOCK_PORTS;
+  const start = randomInt(BLOCKS);
+  for (let i = 0; i < BLOCKS; i++) {
+    const first = FIRST_PORT + ((start + i) % BLOCKS) * BLOCK_PORTS;
     const guard = await listening(first);
     if (guard === undefined) continue;
     guard.unref();
     return Array.from({ length: BLOCK_PORTS - 1 }, (_, i) => first + 1 + i);
   }
+  throw new Error(`no ports of 127.0.0.1 are free between ${FIRST_PORT} and ${FIRST_PORT + BLOCKS * BLOCK_PORTS}`);
 }
 
-/** Undefined: somebody else does. */
+/** Returns undefined if the port is taken. Rejects on any other error, as in a sandbox that forbids listening. */
 function listening(port: number): Promise<Server | undefined> {
-  return new Promise((resolve) => {
+  return new Promise((resolve, reject) => {
     const server = createServer((socket) => socket.destroy());
-    server.once('error', () => resolve(undefined));
-    server.listen(port, '127.0.0.1', () => resolve(server));
+    // Windows reports its reserved ports as EACCES.
+    server.once('error', (error: NodeJS.ErrnoException) =>
+      error.code === 'EADDRINUSE' || error.code === 'EACCES' ? resolve(undefined) : reject(error),
+    );
+    server.listen({ port, host: '127.0.0.1', exclusive: true }, () => resolve(server));
   });
 }

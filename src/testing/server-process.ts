@@ -2,9 +2,8 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { SIGNALS } from '../../src/cli/process-signals.ts';
-import { nodeFlags } from '../../src/cli/start/node-flags.ts';
-import { SUPERVISION } from '../../src/cli/start/stop-signals.ts';
+import { nodeFlags } from '../cli/start/node-flags.ts';
+import { SUPERVISION } from '../cli/start/stop-signals.ts';
 
 /** What is kept of a process's output, in characters. */
 const OUTPUT_MAX = 16_384;
@@ -12,6 +11,8 @@ const OUTPUT_MAX = 16_384;
 export type ServerProcess = ReturnType<typeof startServer>;
 
 export interface LaunchOptions {
+  /** Names it in errors. */
+  readonly name?: string;
   /** Of Node.js, besides those that nodes always have. */
   readonly flags?: readonly string[] | undefined;
   /** Added to the environment of this process. */
@@ -20,6 +21,10 @@ export interface LaunchOptions {
   readonly nice?: number | undefined;
   /** It starts processes of its own, and is not supervised by this one. */
   readonly isSupervisor?: boolean;
+  /** It inherits no flags of Node.js from this process, such as a test runner's loader or a debugger's port. */
+  readonly isIsolated?: boolean | undefined;
+  /** Called whenever its `pids` may have changed. */
+  readonly onProcesses?: () => void;
 }
 
 /** The program and its arguments. Threads and child processes inherit a priority only if it is set before the start. */
@@ -29,28 +34,40 @@ export function withPriority(program: string, args: readonly string[], nice = 0)
 
 /**
  * Runs a program of this build that says `ready ...` once it serves. It stops when its channel to this process breaks.
+ * It inherits no `QUORATE_` variables, because they would override its configuration.
  */
 export function startServer(script: string, args: readonly string[], options: LaunchOptions = {}) {
-  const { flags = [], nice, isSupervisor } = options;
+  const { name = 'a server', flags = [], nice, isSupervisor, isIsolated, onProcesses } = options;
   // This file runs compiled, beside the program, or from its source.
   const places = [`../../${script}`, `../../dist/${script}`].map((path) =>
     fileURLToPath(new URL(path, import.meta.url)),
   );
   const program = places.find((place) => existsSync(place));
   if (program === undefined) throw new Error(`${script} is not compiled: npm run build`);
-  const env = { ...process.env, ...(isSupervisor ? {} : SUPERVISION), ...options.env };
-  const command = withPriority(process.execPath, [...nodeFlags(process), ...flags, program, ...args], nice);
+  const inherited = Object.fromEntries(
+    Object.entries(process.env).filter(
+      ([name]) => !name.startsWith('QUORATE_') && !(isIsolated && name === 'NODE_OPTIONS'),
+    ),
+  );
+  const env = { ...inherited, ...(isSupervisor ? {} : SUPERVISION), ...options.env };
+  const usual = nodeFlags({ execArgv: isIsolated ? [] : process.execArgv, env });
+  const command = withPriority(process.execPath, [...usual, ...flags, program, ...args], nice);
   const child = spawn(...command, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], env });
   const { pid } = child;
-  if (pid === undefined) throw new Error(`${process.execPath} could not be started`);
+  if (pid === undefined) {
+    // The event that follows would otherwise end this process.
+    child.on('error', () => {});
+    throw new Error(`${process.execPath} could not be started: this machine may be out of processes or open files`);
+  }
+  child.once('exit', () => onProcesses?.());
   const ended = new Promise((resolve) => child.once('close', resolve));
   const isRunning = (): boolean => child.exitCode === null && child.signalCode === null;
   let output = '';
   /** The process ids of a supervisor's nodes, as it reports them. */
   const supervised = new Map<string, number>();
-  const signal = (name: NodeJS.Signals): void => {
-    if (!child.kill(name)) return;
-    for (const one of supervised.values()) signalUnlessGone(one, name);
+  const signal = (which: NodeJS.Signals): void => {
+    if (!child.kill(which)) return;
+    for (const one of supervised.values()) signalUnlessGone(one, which);
   };
   const ready = new Promise<boolean>((resolve) => {
     for (const stream of [child.stdout, child.stderr]) {
@@ -58,6 +75,7 @@ export function startServer(script: string, args: readonly string[], options: La
         output = `${output}${chunk}`.slice(-OUTPUT_MAX);
         for (const [, id = '', number] of output.matchAll(/(\S+) runs as process (\d+)\n/g)) {
           supervised.set(id, Number(number));
+          onProcesses?.();
         }
         if (/^ready .*\n/m.test(output)) resolve(true);
       });
@@ -66,18 +84,21 @@ export function startServer(script: string, args: readonly string[], options: La
   });
   return {
     pid,
+    /** Its process id and those of the nodes that it supervises, while it runs. */
+    pids: (): readonly number[] => (isRunning() ? [pid, ...supervised.values()] : []),
     isRunning,
     /** The end of what it has written. */
     output: () => output,
     /** Rejects with its output when it ends before it serves, or does not serve in time. */
     async serves(withinMs: number): Promise<void> {
-      const isReady = await Promise.race([ready, pause(withinMs, false, { ref: false })]);
-      if (!isReady) throw new Error(`a server ${isRunning() ? 'is not ready in time' : 'has ended'}:\n${output}`);
+      if (await Promise.race([ready, pause(withinMs, false, { ref: false })])) return;
+      const end = `has ended with ${child.signalCode ?? `exit code ${child.exitCode}`}`;
+      throw new Error(`${name} ${isRunning() ? `is not ready after ${withinMs} ms` : end}:\n${output}`);
     },
     /** Signals it, and all nodes that it supervises. */
     signal,
-    async end(name: NodeJS.Signals): Promise<void> {
-      signal(name);
+    async end(which: NodeJS.Signals): Promise<void> {
+      signal(which);
       await ended;
     },
     kill: () => signal('SIGKILL'),
@@ -90,36 +111,4 @@ function signalUnlessGone(pid: number, signal: NodeJS.Signals): void {
   } catch (error) {
     if (!(error instanceof Error && 'code' in error && error.code === 'ESRCH')) throw error;
   }
-}
-
-const removals = new Set<() => void>();
-
-/**
- * Calls `remove` when this process ends by a signal, by `process.exit` or by an error that nobody caught. It must do
- * its work in one step: in the last moment of a process nothing can be waited for. Returns what to call once the work
- * was done before.
- */
-export function removedAtTheEnd(remove: () => void): () => void {
-  if (removals.size === 0) watch('on');
-  removals.add(remove);
-  return () => {
-    if (removals.delete(remove) && removals.size === 0) watch('off');
-  };
-}
-
-/** While nothing is to be removed, a signal does what it does without us. */
-function watch(which: 'on' | 'off'): void {
-  for (const signal of SIGNALS) process[which](signal, endBy);
-  process[which]('exit', removeAll);
-}
-
-function endBy(signal: NodeJS.Signals): void {
-  removeAll();
-  process.kill(process.pid, signal);
-}
-
-function removeAll(): void {
-  for (const remove of removals) remove();
-  removals.clear();
-  watch('off');
 }

@@ -1,12 +1,15 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
+import { get, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { z } from 'zod';
-import { processName } from '../../src/core/cluster/processes.ts';
-import type { Durability } from '../../src/ports.ts';
+import { json } from 'node:stream/consumers';
+import type { ClusterView } from '../admin/api.ts';
+import { processName } from '../core/cluster/processes.ts';
+import type { Durability } from '../ports.ts';
 import { freePortRange } from './free-ports.ts';
-import { getJson, until } from './get.ts';
-import { type LaunchOptions, removedAtTheEnd, type ServerProcess, startServer } from './server-process.ts';
+import { type LaunchOptions, type ServerProcess, startServer } from './server-process.ts';
+import { until } from './until.ts';
+import { Workspace } from './workspace.ts';
 
 export interface LocalClusterOptions {
   readonly nodes?: number;
@@ -15,8 +18,15 @@ export interface LocalClusterOptions {
   readonly durability?: Durability;
   /** Of each node, which is then a machine with a supervisor. Default 1. */
   readonly processes?: number;
-  /** Further lines of cluster.yaml. */
-  readonly settings?: string;
+  /** Further settings of cluster.yaml. */
+  readonly settings?: object;
+  /**
+   * The cluster serves another program's tests: nodes start from the bundle, which is faster, and inherit no flags of
+   * Node.js. Otherwise they run as `quorate start`. Not with several `processes`.
+   */
+  readonly isEmbedded?: boolean;
+  /** How long a node may take to be ready. Default: five minutes, for nodes with much data. */
+  readonly readyWithinMs?: number;
   /** The nodes keep their data in a new folder within this one. */
   readonly folder?: string | undefined;
   /** An address of this machine at which the nodes reach each other, although they listen at 127.0.0.1. */
@@ -41,15 +51,14 @@ async function freeNodePorts(processes: number): Promise<Ports> {
 }
 
 const NODES = 3;
-/** What a node may take to be ready, however much it keeps. */
+const FILE = 'cluster.yaml';
 const READY_WITHIN_MS = 300_000;
 const MEET_WITHIN_MS = 60_000;
-const View = z.object({ members: z.array(z.object({ id: z.string(), seenAs: z.string() })) });
+const RESPONSE_WITHIN_MS = 5000;
 
 /**
- * Nodes of this build as processes of this machine: n1, n2, ... They end, and what they keep is removed, with
- * {@link remove} or with this process; when SIGKILL ends this process, the nodes still stop, and only the folder is
- * left.
+ * Nodes of this build as processes of this machine: n1, n2, ... They end, and their data is removed, with
+ * {@link remove} or with this process, however it ends. `startCluster` and the benchmarks are built on this class.
  */
 export class LocalCluster {
   readonly folder: string;
@@ -57,7 +66,7 @@ export class LocalCluster {
   readonly durability: Durability;
   private nodes: readonly string[];
   private readonly latest = new Map<string, ServerProcess>();
-  private readonly forget: () => void;
+  private readonly workspace: Workspace;
   private isRemoved = false;
   private readonly processes: number;
 
@@ -65,25 +74,29 @@ export class LocalCluster {
     private readonly options: LocalClusterOptions,
     private ports: readonly Ports[],
   ) {
-    const { nodes = NODES, n = Math.min(3, nodes), durability = 'flush', settings, folder = tmpdir() } = options;
+    const { nodes = NODES, n = Math.min(3, nodes), durability = 'flush', folder = tmpdir() } = options;
     this.nodes = Array.from({ length: nodes }, (_, i) => `n${i + 1}`);
     this.n = n;
     this.durability = durability;
     this.processes = options.processes ?? 1;
-    this.folder = mkdtempSync(join(folder, 'quorate-bench-'));
-    this.forget = removedAtTheEnd(() => this.removeNow());
-    const head = ['cluster: bench', `replication: { n: ${n} }`, `durability: ${durability}`, 'nodes:'];
-    const members = this.ids.map((id) => this.entryOf(id));
-    writeFileSync(join(this.folder, 'cluster.yaml'), [...head, ...members, settings, ''].join('\n'));
+    this.workspace = new Workspace(folder);
+    this.folder = this.workspace.folder;
   }
 
-  private entryOf(id: string): string {
-    const i = this.ids.indexOf(id);
-    const { reachedAt } = this.options;
-    const host = reachedAt === undefined ? '127.0.0.1' : `${reachedAt}, bind: 127.0.0.1`;
-    const place = `host: ${host}, http: ${this.httpPort(id)}, rpc: ${this.rpcPort(id)}, data: ${id}`;
-    const processes = this.processes === 1 ? '' : `, processes: ${this.processes}`;
-    return `  - { id: ${id}, zone: z${i % 3}, ${place}${processes} }`;
+  /** Writes a cluster.yaml with these nodes. JSON is valid YAML. */
+  private writeConfig(file: string, ids: readonly string[], settings: object): void {
+    const { reachedAt: host = '127.0.0.1' } = this.options;
+    const nodes = ids.map((id) => ({
+      id,
+      zone: `z${this.ids.indexOf(id) % 3}`,
+      host,
+      bind: '127.0.0.1',
+      http: this.httpPort(id),
+      rpc: this.rpcPort(id),
+      data: id,
+      processes: this.processes,
+    }));
+    writeFileSync(join(this.folder, file), JSON.stringify({ cluster: 'local', nodes, ...settings }, undefined, 2));
   }
 
   /**
@@ -96,7 +109,9 @@ export class LocalCluster {
     while (ports.length < nodes) ports.push(await freeNodePorts(processes));
     const cluster = new LocalCluster(options, ports);
     try {
-      for (const id of cluster.ids) {
+      const { ids, n, durability } = cluster;
+      cluster.writeConfig(FILE, ids, { replication: { n }, durability, ...options.settings });
+      for (const id of ids) {
         for (let i = 0; i < processes; i++) await options.between?.(cluster.rpcPort(id) + i, id);
       }
       await cluster.start();
@@ -129,7 +144,7 @@ export class LocalCluster {
     return Array.from({ length: this.processes }, (_, i) => `http://127.0.0.1:${this.httpPort(id) + 1 + i}`);
   }
 
-  private get running(): readonly string[] {
+  get running(): readonly string[] {
     return this.ids.filter((id) => this.latest.get(id)?.isRunning());
   }
 
@@ -148,14 +163,16 @@ export class LocalCluster {
    * others.
    */
   async start(ids: readonly string[] = this.ids): Promise<void> {
-    await Promise.all(ids.map((id) => this.startOne(id)));
-    await this.meet();
+    for (const id of ids) this.launch(id);
+    await this.ready(ids);
+    if (this.ids.length * this.processes > 1) await this.meet();
   }
 
   /** Starts a node that does not run, and resolves as soon as it serves, to the seconds since its process was made. */
   async startOne(id: string, options: Pick<LaunchOptions, 'nice'> = {}): Promise<number> {
     const startMs = performance.now();
-    await this.launch(id, 'cluster.yaml', options).serves(READY_WITHIN_MS);
+    this.launch(id, FILE, options);
+    await this.ready([id]);
     return (performance.now() - startMs) / 1000;
   }
 
@@ -164,36 +181,56 @@ export class LocalCluster {
     const id = `n${this.ids.length + 1}`;
     this.ports = [...this.ports, await freeNodePorts(this.processes)];
     this.nodes = [...this.ids, id];
-    const lines = ['cluster: bench', `join: ['127.0.0.1:${this.rpcPort('n1')}']`, 'nodes:', this.entryOf(id), ''];
-    writeFileSync(join(this.folder, `${id}.yaml`), lines.join('\n'));
+    this.writeConfig(`${id}.yaml`, [id], { join: [`127.0.0.1:${this.rpcPort('n1')}`] });
     this.launch(id, `${id}.yaml`);
-    const isKnown = async (): Promise<boolean> =>
-      View.parse(await getJson(`${this.url('n1')}/v1/cluster`)).members.some((member) => member.id === id);
-    await until(isKnown, MEET_WITHIN_MS, `${id} waits to be admitted`);
+    const isKnown = (members: Members): boolean => members.some((member) => member.id === id);
+    await this.untilSeen('n1', isKnown, `${id} waits to be admitted`);
     return id;
   }
 
-  private launch(id: string, file: string, { nice }: LaunchOptions = {}): ServerProcess {
+  /** Starts the process of a node that does not run, without waiting for it. */
+  launch(id: string, file = FILE, { nice }: Pick<LaunchOptions, 'nice'> = {}): void {
     if (this.isRemoved) throw new Error('the cluster was removed');
     if (this.running.includes(id)) throw new Error(`${id} runs already`);
-    const args = ['start', '--config', join(this.folder, file), '--node', id];
-    const { flags, env } = this.options;
-    const isSupervisor = this.processes > 1;
-    const node = startServer('src/main.js', args, { flags, env: env?.[id], nice, isSupervisor });
-    this.latest.set(id, node);
-    return node;
+    const { flags, env, isEmbedded } = this.options;
+    const path = join(this.folder, file);
+    const [script, ...args] = isEmbedded
+      ? (['src/bundled-node.js', path, id] as const)
+      : (['src/main.js', 'start', '--config', path, '--node', id] as const);
+    const onProcesses = () => this.workspace.track([...this.latest.values()].flatMap((node) => node.pids()));
+    const kind = { isSupervisor: this.processes > 1, isIsolated: isEmbedded };
+    this.latest.set(id, startServer(script, args, { name: id, flags, env: env?.[id], nice, onProcesses, ...kind }));
+    onProcesses();
   }
 
-  /** Resolves once each node that runs sees every other one that does. Rejects after a minute. */
-  async meet(): Promise<void> {
-    const ids = this.running.flatMap((id) => this.processUrls(id).map((_, i) => processName(id, i + 1)));
-    const seesAll = async (url: string): Promise<boolean> => {
+  /** Resolves once these nodes have been ready. Rejects with the output of one that ends first, or takes too long. */
+  async ready(ids: readonly string[]): Promise<void> {
+    const { readyWithinMs = READY_WITHIN_MS } = this.options;
+    await Promise.all(ids.map((id) => this.latest.get(id)?.serves(readyWithinMs)));
+  }
+
+  /** Resolves once each of these nodes sees all the others as up. Default: the nodes that run. */
+  async meet(ids: readonly string[] = this.running): Promise<void> {
+    const names = ids.flatMap((id) => this.processUrls(id).map((_, i) => processName(id, i + 1)));
+    const seesAll = (members: Members): boolean =>
+      names.every((name) => members.some(({ id, seenAs }) => id === name && seenAs === 'up'));
+    await Promise.all(ids.map((id) => this.untilSeen(id, seesAll, `${id} sees ${names.join(', ')}`)));
+  }
+
+  /** Resolves once each process of a node responds, and its list of members passes. Rejects if the node ends. */
+  async untilSeen(id: string, passes: (members: Members) => boolean, what: string): Promise<void> {
+    const passesAt = async (url: string): Promise<boolean> => {
+      if (!this.running.includes(id)) throw new Error(`${id} has ended:\n${this.output(id)}`);
       // A machine is ready as soon as one of its processes is: the others may not listen yet.
-      const { members = [] } = View.safeParse(await getJson(`${url}/v1/cluster`).catch(() => undefined)).data ?? {};
-      return ids.every((id) => members.some((member) => member.id === id && member.seenAs === 'up'));
+      const members = await membersAt(url).catch(() => undefined);
+      return members !== undefined && passes(members);
     };
-    const urls = this.running.flatMap((id) => this.processUrls(id));
-    await Promise.all(urls.map((url) => until(() => seesAll(url), MEET_WITHIN_MS, `${url} sees ${ids}`)));
+    await Promise.all(this.processUrls(id).map((url) => until(() => passesAt(url), MEET_WITHIN_MS, what)));
+  }
+
+  /** The end of what the node's latest process has printed. */
+  output(id: string): string {
+    return this.latest.get(id)?.output() ?? '';
   }
 
   /** Signals all processes of a node, without waiting for the effect. */
@@ -223,13 +260,17 @@ export class LocalCluster {
   async remove(): Promise<void> {
     this.isRemoved = true;
     await this.kill();
-    this.removeNow();
-    this.forget();
+    await this.workspace.remove();
   }
+}
 
-  private removeNow(): void {
-    for (const node of this.latest.values()) node.kill();
-    // A process that was told to end a moment ago may still make a file.
-    rmSync(this.folder, { recursive: true, force: true, maxRetries: 20, retryDelay: 50 });
-  }
+type Members = ClusterView['members'];
+
+/** Uses a new connection, since nodes come and go. Empty if the node does not know its cluster yet. */
+async function membersAt(url: string): Promise<Members> {
+  const options = { agent: false, signal: AbortSignal.timeout(RESPONSE_WITHIN_MS) };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    get(`${url}/v1/cluster`, options, resolve).on('error', reject);
+  });
+  return ((await json(response)) as Partial<ClusterView>).members ?? [];
 }
