@@ -21,7 +21,7 @@ import { DEFAULT_RPC_LIMITS } from './rpc/limits.ts';
 import { TcpTransport } from './rpc/tcp-transport.ts';
 import { MachineProcess } from './serving/machine-process.ts';
 import { openStoreFolder, withFolderErrors } from './storage/store-folder.ts';
-import { Authorities, isExposed, readClusterSecret } from './system/cluster-secret.ts';
+import { Authorities, EXPOSED_SECRET, isExposed, readClusterSecret } from './system/cluster-secret.ts';
 import { loadHashes } from './system/hash.ts';
 import { LogOutput } from './system/log-output.ts';
 import { certificateInFiles, ownCertificate } from './system/node-certificate.ts';
@@ -53,8 +53,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   let isStopping = false;
   // Nodes that are stopped together lose their connections to each other, which is not worth a warning.
   const logger: Logger = { ...log, warn: (...line) => (isStopping ? log.info : log.warn)(...line) };
-  if (config.secret !== undefined && isExposed(config.secret))
-    logger.warn({ file: config.secret }, 'other users of this machine can read the secret of the cluster: chmod 600');
+  if (config.secret !== undefined && isExposed(config.secret)) logger.warn({ file: config.secret }, EXPOSED_SECRET);
   const limits = configuredLimits(config, openFilesMax());
   const { hash64, checksum32 } = await loadHashes();
   const ports = { clock: systemClock, random: systemRandom(), logger };

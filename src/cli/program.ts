@@ -122,6 +122,14 @@ function addStart(program: Command, runNode: RunNode, exitWith: ExitWith): void 
       ),
     );
   program
+    .command('config')
+    .description('work with the configuration on this machine')
+    .command('check')
+    .description('validate the file and the environment as `start` would, and print the effective settings')
+    .option('--config <file>', 'the cluster file; default: cluster.yaml here, otherwise the packaged one')
+    .option('--node <id>', 'the node that is to run here')
+    .action(exitWith(async (options: StartOptions) => (await import('./start/check-command.ts')).checkConfig(options)));
+  program
     .command('ca')
     .description('print the certificates that clients must trust, for `curl --cacert` and applications')
     .option('--config <file>', 'the cluster file; default: cluster.yaml here')

@@ -35,8 +35,16 @@ export function crossCheck(raw: unknown, folder: string): readonly Problem[] {
       : nodes.flatMap((node) => nodes.slice(0, node.index).flatMap((earlier) => conflicts(node, earlier)))),
     ...(isProtected(file) ? [] : nodes.flatMap(exposure)),
     ...(file.tls !== undefined && file.secret === undefined ? ['tls: needs a secret as well'] : []),
+    ...pastedPemProblems(fieldsOf(file.tls)),
     ...limitProblems(fieldsOf(file.limits ?? {})),
   ];
+}
+
+/** Otherwise the error about the missing file would print the private key. */
+function pastedPemProblems(tls: Fields): Problem[] {
+  return ['cert', 'key']
+    .filter((name) => String(tls[name]).includes('-----BEGIN'))
+    .map((name) => `tls.${name}: expected the name of a PEM file, not its contents`);
 }
 
 function isProtected({ insecure, secret }: Fields): boolean {
@@ -100,7 +108,7 @@ export function defaultN(nodes: number): number {
 
 /**
  * Checks `n` only if it is present. A file without it may be that of a node which joins a cluster, or of a member which
- * lists only some others. Whether a cluster can be created is checked when that happens ({@link ownersProblem}).
+ * lists only some others. Whether a cluster can be created is checked when that happens ({@link creationProblem}).
  */
 function sizeProblems({ replication }: Fields, nodes: readonly DraftNode[]): Problem[] {
   const given = fieldsOf(replication).n;
@@ -109,7 +117,13 @@ function sizeProblems({ replication }: Fields, nodes: readonly DraftNode[]): Pro
   return problem === undefined ? [] : [problem];
 }
 
-export function ownersProblem(n: number, nodes: number): Problem | undefined {
+/** Why these nodes cannot create a cluster, if they cannot. */
+export function creationProblem(n: number, nodes: readonly { readonly weight: number }[]): string | undefined {
+  const problem = ownersProblem(n, nodes.filter(({ weight }) => weight > 0).length);
+  return problem && `the configuration cannot create a cluster: ${problem}`;
+}
+
+function ownersProblem(n: number, nodes: number): Problem | undefined {
   if (n <= nodes) return undefined;
   return `replication.n: ${n} owners need ${n} nodes, not ${nodes}. To join a cluster that is there already, name a member of it under \`join\``;
 }

@@ -18,7 +18,7 @@
  */
 import { pack } from 'msgpackr';
 import { type ClusterConfig, clientUrl } from '../config/cluster-config.ts';
-import { ownersProblem } from '../config/config-checks.ts';
+import { creationProblem } from '../config/config-checks.ts';
 import { firstRaftId } from '../core/cluster/cluster-state.ts';
 import type { CreateCommand } from '../core/cluster/command.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
@@ -146,8 +146,8 @@ function newCluster(
   { nodes, partitions, replication }: ClusterConfig,
   folders: ReadonlyMap<NodeId, string>,
 ): JoinedCluster {
-  const problem = ownersProblem(replication.n, nodes.filter(({ weight }) => weight > 0).length);
-  if (problem !== undefined) throw new FatalError(`the configuration cannot create a cluster: ${problem}`, 2);
+  const problem = creationProblem(replication.n, nodes);
+  if (problem !== undefined) throw new FatalError(problem, 2);
   const members = nodes.map((node, index) => {
     const { id, host, http, rpc } = node;
     const number = memberNumber(index + 1);

@@ -31,6 +31,8 @@ const SECRET_BYTES = 32;
 const LENGTH_MIN = 43;
 /** The secret in use, and its successor or predecessor. */
 const SECRETS_MAX = 2;
+/** The end of a path that is a secret in base64url or hex, or in padded base64, which may contain slashes. */
+const SECRET_AS_NAME = new RegExp(`(?:[\\w-]{${LENGTH_MIN}}|[\\w+/]{${LENGTH_MIN - 1}}=+)$`);
 const OPERATOR = 'qt_operator_';
 
 export function newSecret(): string {
@@ -42,6 +44,8 @@ export function readClusterSecret(file: string, environment = process.env): Clus
   const given = environment[SECRET_VARIABLE];
   return given ? clusterSecret(given, SECRET_VARIABLE) : clusterSecret(textOf(file), file);
 }
+
+export const EXPOSED_SECRET = 'other users of this machine can read the secret of the cluster: chmod 600';
 
 /** Whether other users can read the file. Only worth a warning: containers mount secrets like that. */
 export function isExposed(file: string, environment = process.env): boolean {
@@ -71,6 +75,12 @@ function textOf(file: string): string {
   try {
     return readFileSync(file, 'utf8');
   } catch (error) {
+    // The name may be the secret itself, pasted in the wrong place: then it must not be printed.
+    if (SECRET_AS_NAME.test(file))
+      throw new FatalError(
+        `secret: cannot read the file, whose name looks like a secret: name a file, or put the secret in ${SECRET_VARIABLE}`,
+        2,
+      );
     throw new FatalError(`secret: cannot read ${file}: ${messageOf(error)}`, 2, { cause: error });
   }
 }
