@@ -88,10 +88,24 @@ it.runIf(existsSync(join(root, '.git')))(
   },
 );
 
+/** The client itself, pure modules, and what it needs to encode batches and to place keys. */
+const CLIENT = [
+  '/src/quorate.js',
+  '/src/errors.js',
+  '/src/client/',
+  '/src/core/',
+  '/src/encoding/',
+  '/src/admin/quorums-view.js',
+  '/src/system/system-clock.js',
+  '/src/system/hash.js',
+  '/node_modules/msgpackr/',
+  '/node_modules/xxhash-wasm/',
+];
+
 it.each([
-  ['quorate', /\/src\/(client\/|core\/|encoding\/|errors\.js|quorate\.js)/],
-  ['quorate/testing', /\/src\/(client\/|core\/|encoding\/|errors\.js|testing\/|cli\/)/],
-])('loads neither the server nor a dependency for an import of %s', (name, allowed) => {
+  ['quorate', CLIENT],
+  ['quorate/testing', [...CLIENT, '/src/testing/', '/src/cli/']],
+])('loads no code of the server for an import of %s', (name, allowed) => {
   const hooks = `import { writeSync } from 'node:fs';
     export const load = (url, context, next) => (writeSync(1, url + '\\n'), next(url, context));`;
   const program = `import { register } from 'node:module';
@@ -100,7 +114,7 @@ it.each([
   const output = execFileSync(process.execPath, ['--input-type=module', '-e', program], { cwd: folder });
   const files = `${output}`.split('\n').filter((url) => url.startsWith('file:'));
   expect(files).toContainEqual(expect.stringContaining('/src/client/quorate-client.js'));
-  expect(files.filter((url) => !allowed.test(url))).toEqual([]);
+  expect(files.filter((url) => !allowed.some((part) => url.includes(part)))).toEqual([]);
 });
 
 it("has types with which the README's program and the manual's tests compile as strict TypeScript", () => {
