@@ -143,6 +143,8 @@ export class MetadataGroup {
     this.publish();
     this.time.start();
     this.pump();
+    // The only voter of a new cluster waits for nobody: one step elects it, and the next creates the cluster.
+    if (this.state === undefined && this.voters.length === 1) for (let step = 0; step < 2; step++) this.tick(0);
   }
 
   /** Fails all waiting callers. Nothing is sent or applied any more. */
