@@ -25,6 +25,7 @@ export const ERROR_CODES = [
   'conditional-unsupported',
   'idempotency-mismatch',
   'sibling-limit',
+  'quota-exceeded',
   'wrong-type',
   'conflict',
   'precondition-failed',

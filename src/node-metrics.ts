@@ -110,6 +110,7 @@ export function registerNodeMetrics(
     'Writes refused because the disk is nearly full, from clients and from other nodes',
     () => replicas.capacity.rejected,
   );
+  total('quota_rejections', "Writes rejected because of their bucket's quota", () => replicas.quotas.rejected);
   total('log_lines_lost', 'Log lines that could not be written', () => log.lost);
   gauge('rpc_pending', 'Calls to other nodes that wait for a response.', () => calls.stats().pending);
   total('rpc_timeouts', 'Calls to other nodes that timed out', () => calls.stats().timeouts);

@@ -8,7 +8,6 @@ import type { EventualDeps } from './coordinator/eventual/eventual-writes.ts';
 import type { ReadRepairs } from './coordinator/eventual/read-repairs.ts';
 import { KeyWatch } from './coordinator/key-watch.ts';
 import { Keys } from './coordinator/keys.ts';
-import { OwnerQueries } from './coordinator/owner-queries.ts';
 import { ByteWriter } from './core/bytes.ts';
 import type { NodeId } from './core/ids.ts';
 import type { HedgeDelay } from './core/quorum/hedge-delay.ts';
@@ -62,6 +61,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     onView() {
       repair.antiEntropy.viewChanged();
       repair.purge.viewChanged();
+      coordinator.quotaPolls.viewChanged();
     },
   });
   const replica: ReplicaLayer = createReplicaLayer(base, {
@@ -110,10 +110,9 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
 function createApi(
   { config, ports, membership }: NodeBase,
   { followed }: ReplicaLayer,
-  { deps, eventual, linearizable }: CoordinatorLayer,
+  { deps, eventual, linearizable, ownerQueries }: CoordinatorLayer,
   { incoming }: RepairLayer,
 ): LocalApi {
-  const ownerQueries = new OwnerQueries(deps);
   const feeds = new ChangeFeeds(linearizable, ownerQueries, followed);
   const watch = new KeyWatch(deps, followed);
   const { valueBytes } = config.limits;

@@ -96,8 +96,8 @@ export interface ClusterChanges {
 }
 
 /** Values expire only if `ttl` is set, or if their write specified a TTL. */
-export type EffectiveProperties = Required<Omit<BucketProperties, 'ttl'>> &
-  Pick<BucketProperties, 'ttl'> &
+export type EffectiveProperties = Required<Omit<BucketProperties, 'ttl' | 'quotaBytes'>> &
+  Pick<BucketProperties, 'ttl' | 'quotaBytes'> &
   DeletionView;
 
 /** Both fields are present only while the bucket is being deleted. */

@@ -9,10 +9,14 @@ import { documentOf } from './response.ts';
 /** Null resets a property to the cluster's. Missing properties stay as they are. */
 export type BucketChanges = { readonly [Name in keyof BucketProperties]?: BucketProperties[Name] | null | undefined };
 
-const PROPERTIES = Object.keys({ r: true, w: true, conflict: true, ttl: true, valueBytes: true } satisfies Record<
-  keyof BucketProperties,
-  true
->);
+const PROPERTIES = Object.keys({
+  r: true,
+  w: true,
+  conflict: true,
+  ttl: true,
+  valueBytes: true,
+  quotaBytes: true,
+} satisfies Record<keyof BucketProperties, true>);
 
 /** One bucket as a whole: its properties, its counts, and its deletion. */
 export class Bucket {

@@ -60,6 +60,18 @@ export async function usageOf(deps: UsageDeps, bucket: string, timeoutMs: number
   return { ...sums.usageOf(bucket), missingPartitions: sums.missingPartitions };
 }
 
+/** The bucket's bytes in all but the given partitions, from one owner of each. Errors: not-ready. */
+export async function bytesOutside(
+  deps: UsageDeps,
+  bucket: string,
+  excluded: ReadonlySet<Partition>,
+  timeoutMs: number,
+): Promise<{ readonly bytes: number; readonly isComplete: boolean }> {
+  const partitions = allPartitions(requireView(deps)).filter((partition) => !excluded.has(partition));
+  const sums = new Sums(await new Census(deps, timeoutMs).take('one', bucket, partitions, 1));
+  return { bytes: sums.usageOf(bucket).bytes, isComplete: sums.missingPartitions === 0 };
+}
+
 /**
  * Counts the keys of a linearizable bucket as a listing would. A partition's count is certain if a majority of its
  * owners have equal causal clocks: then they have every acknowledged write. Equal counts would not prove that, since

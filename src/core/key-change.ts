@@ -23,6 +23,8 @@ export interface Update {
   readonly kind: 'update';
   /** The update as it is sent to the coordinator, see {@link DecodeUpdate}. */
   readonly input: Uint8Array;
+  /** It puts back what an earlier update took. That must not be lost, so the bucket's quota does not apply. */
+  readonly isRestoring?: boolean;
   /**
    * Pure. `before`: undefined if the key has no value. `ttlMs`: the bucket's default for a new value.
    * Errors: MissingPages.

@@ -100,6 +100,7 @@ const command = z.discriminatedUnion('kind', [
       conflict: z.enum(['siblings', 'lww', 'refuse']).exactOptional(),
       ttl: text.exactOptional(),
       valueBytes: natural.exactOptional(),
+      quotaBytes: natural.exactOptional(),
     }),
     /** HLC timestamp. Legacy: release 0.1.0 omits it. The default can go when its Raft logs need not be read. */
     stamp: natural.default(0),
@@ -133,13 +134,16 @@ const command = z.discriminatedUnion('kind', [
 /** The commands that the previous release cannot read, each with the first protocol version that has it. */
 export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = { deleteBucket: 17, purged: 17 };
 
+const FIRST_WITH_QUOTAS = 17;
+
 /**
  * The first protocol version whose nodes can read the command; 0 if the previous release reads it too. It is proposed
  * only once all members know that version, because a node that cannot read an entry of the log stops. Each kind that
  * the schema above gains needs an entry in {@link NEW_COMMANDS}, and each new field a condition here.
  */
-export function readableFrom({ kind }: Command): number {
-  return NEW_COMMANDS[kind] ?? 0;
+export function readableFrom(command: Command): number {
+  if (command.kind === 'bucket' && command.properties.quotaBytes !== undefined) return FIRST_WITH_QUOTAS;
+  return NEW_COMMANDS[command.kind] ?? 0;
 }
 
 export function encodeCommand(value: Command): Uint8Array {

@@ -30,6 +30,7 @@ const WORDS: Partial<Record<ErrorCode, string>> = {
   'clock-skew': 'TRYAGAIN',
   'not-ready': 'LOADING',
   'disk-full': 'OOM',
+  'quota-exceeded': 'OOM',
 };
 
 export const wrongBucket = (bucket: string, why: string): StoreError =>

@@ -271,10 +271,12 @@ export class KeyGroup implements Work {
   }
 }
 
-const isOutOfSpace = (error: unknown): boolean =>
-  error instanceof StoreError && error.code === 'disk-full' && error.details.outcome === 'not_applied';
+const NO_SPACE: readonly ErrorCode[] = ['disk-full', 'quota-exceeded'];
 
-const CLIENT_ERRORS: readonly ErrorCode[] = ['conflict', 'wrong-type', 'bad-parameter'];
+const isOutOfSpace = (error: unknown): boolean =>
+  error instanceof StoreError && NO_SPACE.includes(error.code) && error.details.outcome === 'not_applied';
+
+const CLIENT_ERRORS: readonly ErrorCode[] = ['conflict', 'wrong-type', 'bad-parameter', 'quota-exceeded'];
 const MISSED: readonly ErrorCode[] = ['overloaded', 'quorum-not-met', 'deadline-exceeded'];
 
 /** Classifies an error: some are the client's own, and not failures of the store. */

@@ -76,15 +76,14 @@ class RedisUpdate implements Update {
     private readonly valueBytesMax: number,
   ) {}
 
+  get isRestoring(): boolean {
+    return this.steps[0]?.command === UNTAKE;
+  }
+
   apply(before: CurrentValue | undefined, nowMs: number, ttlMs?: number, paging?: Paging): Updated {
     const entry = before && entryOf(before, nowMs, paging?.pages);
     const defaultExpiresMs = ttlMs === undefined ? NEVER : Math.floor(nowMs) + ttlMs;
-    const encoder = new ValueEncoder(
-      before,
-      entry,
-      this.steps[0]?.command === UNTAKE ? undefined : this.valueBytesMax,
-      paging,
-    );
+    const encoder = new ValueEncoder(before, entry, this.isRestoring ? undefined : this.valueBytesMax, paging);
     const call = { nowMs, seed: this.seed, bytesMax: encoder.bytesMax, defaultExpiresMs };
     let [replies, after, isChanged] = applySteps(this.steps, entry, call);
     let change = isChanged ? encoder.changeTo(after) : undefined;

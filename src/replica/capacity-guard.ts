@@ -5,9 +5,11 @@ import type { ObjectKey } from '../core/ids.ts';
 import { visibleEntries } from '../core/kinds/crdt/crdt-kind.ts';
 import { isRemoval, isTombstone } from '../core/kinds/encoded-version.ts';
 import { contentBytes, crdtBytes, statsOf, valuesIn } from '../core/kinds/sibling-stats.ts';
+import type { Page } from '../core/pages/page.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { SpaceClaim, Store } from '../ports.ts';
+import type { Quotas } from './quotas.ts';
 
 /** Limits for everything that concurrent writers leave in one key. A single value is always within them. */
 export interface ObjectLimits {
@@ -21,8 +23,8 @@ export interface ObjectLimits {
 }
 
 /**
- * Rejects changes that exceed the limits of a key, or the space on the disk. A change is judged by its effect: a key
- * that is above a limit may stay as large as it is, or shrink.
+ * Rejects changes that exceed the limits of a key, the quota of its bucket, or the space on the disk. A change is
+ * judged by its effect: a key that is above a limit may stay as large as it is, or shrink.
  */
 export class CapacityGuard {
   /** Changes rejected because the disk was full, since the start. */
@@ -33,6 +35,7 @@ export class CapacityGuard {
     private readonly limits: ObjectLimits,
     private readonly currentView: () => Pick<MembershipView, 'state'> | undefined,
     private readonly nowMs: () => number,
+    private readonly quotas?: Quotas,
   ) {}
 
   /** The size limit of the key's value: this node's, or that of its bucket. */
@@ -50,12 +53,23 @@ export class CapacityGuard {
     return view === undefined ? Infinity : valueBytesIn(view.state, key);
   }
 
-  /** Checks a client's write. Deletes always pass. Errors: sibling-limit, value-too-large, overloaded, disk-full. */
+  /**
+   * Checks a client's write. Deletes always pass. Errors: sibling-limit, value-too-large, overloaded, quota-exceeded,
+   * disk-full.
+   */
   checkWrite(key: ObjectKey, before: Container, after: Container): void {
     const values = valuesIn(after.siblings);
     if (values.length > 1) this.checkSiblings(valuesIn(before.siblings), values);
     if (values !== after.siblings) this.checkCrdt(key, before, after);
+    this.checkQuota(key, before.siblings, after.siblings);
     this.checkDisk(before, after);
+  }
+
+  /** Only for a client's write, at its coordinator. `pages` are new. Errors: quota-exceeded, if it adds data. */
+  checkQuota(key: ObjectKey, before: Siblings, after: Siblings, pages: readonly Page[] = NO_NEW_PAGES): void {
+    if (!this.quotas?.has(key) || contentBytes(after) <= contentBytes(before)) return;
+    const pageBytes = pages.reduce((sum, { bytes }) => sum + bytes.length, 0);
+    this.quotas.check(key, Math.max(1, statsOf(after).bytes - statsOf(before).bytes + pageBytes));
   }
 
   /** `growth` is the claim of a change that adds data. Deletes need no space. Errors: disk-full. */
@@ -104,6 +118,8 @@ export class CapacityGuard {
     throw new StoreError('overloaded', detail, { outcome: 'not_applied', retryable: true, retryAfterS: 60 });
   }
 }
+
+const NO_NEW_PAGES: readonly Page[] = [];
 
 /** No client sees tombstones, so none could merge them. */
 const valueCount = (siblings: Siblings): number => siblings.filter(({ version }) => !isTombstone(version)).length;

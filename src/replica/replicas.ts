@@ -19,6 +19,7 @@ import { ExpiryIndex } from './expiry-index.ts';
 import type { NewVersions } from './new-versions.ts';
 import { Ownership } from './ownership.ts';
 import { PartitionReplica, type PartitionReplicaDeps } from './partition-replica.ts';
+import { Quotas } from './quotas.ts';
 import { StoredContainers } from './stored-containers.ts';
 import { SweepBacklog } from './sweep-backlog.ts';
 
@@ -82,6 +83,7 @@ export const DOTS_LOOKED_UP_MAX = 1000;
 export class Replicas {
   readonly ownership: Ownership;
   readonly capacity: CapacityGuard;
+  readonly quotas: Quotas;
   readonly expiryIndex: ExpiryIndex;
   readonly sweepBacklog = new SweepBacklog();
   readonly damaged = new DamageTotals();
@@ -91,7 +93,8 @@ export class Replicas {
   constructor(private readonly deps: ReplicasDeps) {
     const { store, currentView } = deps;
     this.ownership = new Ownership(deps.self, currentView, deps.clock);
-    this.capacity = new CapacityGuard(store, deps.limits, currentView, deps.nowMs);
+    this.quotas = new Quotas(deps);
+    this.capacity = new CapacityGuard(store, deps.limits, currentView, deps.nowMs, this.quotas);
     this.expiryIndex = new ExpiryIndex(store);
     const { expiryIndex, sweepBacklog, capacity, damaged } = this;
     const containers = new StoredContainers(store);
@@ -131,7 +134,8 @@ export class Replicas {
 
   /**
    * Coordinates a client's write. A retry of an applied one only gets its result. Errors: sibling-limit, wrong-type,
-   * value-too-large, idempotency-mismatch, disk-full, storage-failed (the record is damaged); nothing was stored.
+   * value-too-large, idempotency-mismatch, quota-exceeded, disk-full, storage-failed (the record is damaged); nothing
+   * was stored.
    */
   coordinate(write: WriteToStore, actor: Actor): LocalWrite {
     const repeated = this.repeat(write);

@@ -6,6 +6,8 @@ import { storeHandler } from '../coordinator/eventual/store-handler.ts';
 import { writeChannels } from '../coordinator/eventual/write-channels.ts';
 import { firstOwnerHandler } from '../coordinator/legacy/first-owner-write.ts';
 import { NodeDistances } from '../coordinator/node-distances.ts';
+import { OwnerQueries } from '../coordinator/owner-queries.ts';
+import { QuotaPolls } from '../coordinator/quota-polls.ts';
 import { RequestLatencies } from '../coordinator/request-latencies.ts';
 import { RequestPlans } from '../coordinator/request-plan.ts';
 import { SlowLog } from '../coordinator/slow-log.ts';
@@ -37,8 +39,11 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
     unique: idempotencyKeyGenerator(() => random.bytes(6)),
     counts: { unchecked: 0, hedged: 0, missed: 0 },
   };
+  const ownerQueries = new OwnerQueries(deps);
   return {
     deps,
+    ownerQueries,
+    quotaPolls: new QuotaPolls({ ...deps, ownerQueries }),
     eventual,
     readRepairs,
     distances,

@@ -40,7 +40,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
   const { self, clock, store } = common;
   const { calls, backups } = layers;
   const { replicas, hints, promises, recovery } = layers.replica;
-  const { readRepairs, distances, promiseResolver, linearizableExpiry, pageSweeper } = layers.coordinator;
+  const { readRepairs, distances, promiseResolver, linearizableExpiry, pageSweeper, quotaPolls } = layers.coordinator;
   const { antiEntropy, handoff, expiry, purge } = layers.repair;
   const { antiEntropy: hasAntiEntropy = true } = ports;
   let isStopped = false;
@@ -74,6 +74,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       expiry.stop();
       linearizableExpiry.stop();
       pageSweeper.stop();
+      quotaPolls.stop();
       promiseResolver.stop();
       recovery.stop();
       await calls.stop();

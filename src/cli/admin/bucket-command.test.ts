@@ -54,6 +54,14 @@ describe('quorate bucket', () => {
     expect(JSON.parse(text)).toEqual({ r: 'quorum', w: 'quorum', ttl: '12h', conflict: 'lww', valueBytes: 65_536 });
   });
 
+  it('sets and removes a quota', async () => {
+    expect((await bucket('--quota-bytes 10GiB')).text).toContain('quota-bytes  10GiB\n');
+    await http?.server.close();
+    expect((await bucket('--quota-bytes 1MiB --r 1', '--quota-bytes default')).own).toEqual([
+      { bucket: 'sessions', properties: { r: 1 } },
+    ]);
+  });
+
   it.each([
     ['--ttl forever', /Expected a time from 1s to 3650d/],
     ['--conflict last', /Expected siblings, lww or refuse/],

@@ -31,6 +31,7 @@ export function addBucket(program: Command, exitWith: ExitWith): void {
       orDefault(rule),
     )
     .option('--value-bytes <size>', 'the largest value, such as 64KiB', orDefault(size))
+    .option('--quota-bytes <size>', 'the most bytes in one replica of the bucket, such as 10GiB', orDefault(size))
     .option('--delete', 'instead, delete the bucket with all keys and properties; asks first')
     .option('--yes', 'with --delete: do not ask')
     .option('--json', "print the server's JSON response")
@@ -49,7 +50,7 @@ async function bucket(name: string, options: BucketOptions): Promise<number> {
   return show(await properties.properties(), json, describe);
 }
 
-function describe({ r, w, ttl, conflict, valueBytes, waitsFor }: EffectiveProperties): string {
+function describe({ r, w, ttl, conflict, valueBytes, quotaBytes, waitsFor }: EffectiveProperties): string {
   if (waitsFor !== undefined) return `the bucket is being deleted, and waits for ${waitsFor.join(', ')}\n`;
   return table([
     ['r', r],
@@ -57,6 +58,7 @@ function describe({ r, w, ttl, conflict, valueBytes, waitsFor }: EffectiveProper
     ['ttl', ttl ?? 'none'],
     ['conflict', conflict],
     ['value-bytes', formatBytes(valueBytes)],
+    ...(quotaBytes === undefined ? [] : [['quota-bytes', formatBytes(quotaBytes)]]),
   ]);
 }
 

@@ -4,6 +4,7 @@ import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { isAbsent } from '../../core/kinds/linearizable.ts';
 import { MissingPages } from '../../core/pages/page.ts';
+import { isPaged } from '../../core/pages/page-format.ts';
 import { type Ballot, isNack, NO_BALLOT, nextBallot } from '../../core/paxos/ballot.ts';
 import type { Electorate } from '../../core/paxos/electorate.ts';
 import { hasExpired } from '../../core/paxos/linearizable-write.ts';
@@ -343,6 +344,7 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
         fullOwners = this.ownersWithoutSpace(proposed, electorate);
         const pages = proposer.unstoredPages(proposed);
         const before = proposer.current === undefined ? [] : [proposer.current];
+        if (!this.hasPassedQuota) deps.replicas.capacity.checkQuota(address.key, before, [proposed], pages);
         if (pages.length > 0) throw new UnstoredPages(pages, isGrowth(before, [proposed]));
         return proposed;
       });
@@ -352,6 +354,11 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
       if (error instanceof UnstoredPages) return error;
       throw error;
     }
+  }
+
+  /** A write is checked before its pages are stored. Afterwards they would count against it. */
+  private get hasPassedQuota(): boolean {
+    return this.hasStoredPages || this.requests.every(isExemptFromQuota);
   }
 
   /**
@@ -483,6 +490,12 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     if (actor === undefined) throw new StoreError('not-ready', permissions.notReadyReason(this.key.partition));
     return actor;
   }
+}
+
+/** The put of a paged value was checked before its pages were staged. */
+function isExemptFromQuota({ task: { write } }: QueuedRequest): boolean {
+  const change = write?.change;
+  return change?.kind === 'update' ? change.isRestoring === true : change?.kind === 'put' && isPaged(change);
 }
 
 function ignore(): void {}

@@ -123,7 +123,7 @@ export async function writeLinearizable(
   return returnValue ? { ...result, siblings: [returned] } : result;
 }
 
-/** Stores the pages of a put. Errors: not-ready, value-too-large, and those of {@link stagePages}. */
+/** Stores the pages of a put. Errors: not-ready, value-too-large, quota-exceeded, and those of {@link stagePages}. */
 function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPages): Promise<void> {
   const { change, timeoutMs } = request;
   invariant(change.kind === 'put' && isPaged(change), 'only a head has pages');
@@ -132,6 +132,7 @@ function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPage
   if (!deps.isUpgraded()) throw new StoreError('not-ready', 'a member runs an earlier release', { retryable: true });
   if (summaryOfHead(change.value).contentBytes > bytesMax)
     throw new StoreError('value-too-large', `the value would have more than ${bytesMax} bytes`);
+  if (staged.isShrinking !== true) deps.replicas.quotas.check(key, staged.bytes);
   return stagePages(deps, deps.partitionOf(key), key, staged, timeoutMs);
 }
 

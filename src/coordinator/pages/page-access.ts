@@ -21,4 +21,6 @@ export interface StagedPages {
   readonly batches: AsyncIterable<readonly Page[]> | Iterable<readonly Page[]>;
   /** About their total size. */
   readonly bytes: number;
+  /** The value replaces a larger one, so the bucket's quota does not apply. */
+  readonly isShrinking?: boolean;
 }

@@ -12,6 +12,8 @@ export interface BucketProperties {
   readonly ttl?: string;
   /** The maximum size of a value. The node's own limit applies too. */
   readonly valueBytes?: number;
+  /** The most bytes that one replica of the bucket may take, approximately. */
+  readonly quotaBytes?: number;
 }
 
 export interface BucketRecord extends BucketProperties {

@@ -75,6 +75,8 @@ const BAD: readonly (readonly [body: string, code: string, field: string | undef
   ['{"valueBytes":0}', 'bad-body', 'valueBytes'],
   ['{"valueBytes":1048577}', 'bad-body', 'valueBytes'],
   ['{"valueBytes":"1MiB"}', 'bad-body', 'valueBytes'],
+  ['{"quotaBytes":0}', 'bad-body', 'quotaBytes'],
+  ['{"quotaBytes":"1GiB"}', 'bad-body', 'quotaBytes'],
   ['{"conflict":"latest"}', 'bad-body', 'conflict'],
   ['{"ttl":"1 day"}', 'bad-body', 'ttl'],
   ['{"ttl":3600}', 'bad-body', 'ttl'],

@@ -22,6 +22,7 @@ function propertiesSchema(n: number, valueBytesMax: number) {
       .refine((text) => parseTtl(text) !== undefined, { error: `expected a time ${TTL_FORMS}` })
       .exactOptional(),
     valueBytes: z.int().min(1).max(valueBytesMax).exactOptional(),
+    quotaBytes: z.int().min(1).exactOptional(),
   });
 }
 

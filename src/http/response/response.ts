@@ -133,6 +133,7 @@ export const PROBLEMS: Readonly<Record<ErrorCode, ProblemKind>> = {
   'forbidden-host': { status: 403, title: 'Forbidden host', retryable: false },
   'conditional-unsupported': { status: 409, title: 'Conditional writes are not supported', retryable: false },
   'idempotency-mismatch': { status: 409, title: 'Idempotency key used for another request', retryable: false },
+  'quota-exceeded': { status: 409, title: 'Bucket quota exceeded', retryable: false },
   'sibling-limit': { status: 409, title: 'Too many siblings', retryable: false },
   'wrong-type': { status: 409, title: 'The key holds another type', retryable: false },
   conflict: { status: 409, title: 'Conflict', retryable: false },

@@ -30,7 +30,8 @@ export class Contents {
     const generation = wasPaged ? summaryOfHead(base.value).generation : this.newPageId();
     const { pages, ...head } = pagedValue(value, generation, this.newPageId);
     const bytes = pages.reduce((sum, page) => sum + page.bytes.length, 0);
-    return { ...head, meta: [], ...expiry, staged: { batches: [pages], bytes } };
+    const isShrinking = wasPaged && summaryOfHead(head.value).contentBytes < summaryOfHead(base.value).contentBytes;
+    return { ...head, meta: [], ...expiry, staged: { batches: [pages], bytes, isShrinking } };
   }
 
   /** Pages belong to one key, so a copy takes time in proportion to its size. */
