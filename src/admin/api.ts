@@ -47,6 +47,8 @@ export interface StoreApi {
   /** Predicts staleness and latency for each r and w, and selects the setting that meets the aim. Errors: not-ready. */
   quorums(aim: QuorumAim): Promise<QuorumsView>;
   buckets(): readonly { readonly bucket: string; readonly properties: BucketProperties }[];
+  /** The names of the buckets that are being deleted, ascending. */
+  deletingBuckets(): readonly string[];
   /** The effective properties of a bucket: its own, with the cluster's as defaults. */
   bucket(bucket: string): EffectiveProperties;
   consistency(bucket: string): Consistency;
@@ -114,6 +116,8 @@ export interface BucketsView {
   readonly others: readonly string[];
   /** False if there may be more. */
   readonly complete: boolean;
+  /** The buckets that are being deleted, whether or not they still have keys. Absent if there are none. */
+  readonly deleting?: readonly string[];
   /** The counts of the buckets of both lists, ascending, up to `next`. Absent while a member runs release 0.5.0. */
   readonly usage?: readonly BucketUsage[];
   /** With `usage`: the number of partitions that no owner could count. */

@@ -218,6 +218,10 @@ export class LocalApi implements StoreApi {
       .sort((a, b) => (a.bucket < b.bucket ? -1 : 1));
   }
 
+  deletingBuckets(): readonly string[] {
+    return (requireView(this.deps).state.deletions?.running ?? []).map(({ bucket }) => bucket).sort();
+  }
+
   bucket(bucket: string): EffectiveProperties {
     const { state } = requireView(this.deps);
     const { r, w } = state.settings;

@@ -68,6 +68,23 @@ describe('with three nodes', () => {
     expect((await usage('n3')).keys).toBe(20);
   });
 
+  it('a bucket that has lost its properties is among the others', async () => {
+    await cluster.settle(api().putBucket('b', { conflict: 'lww' }, 2000));
+    await fill(1);
+    await cluster.settle(api().putBucket('b', {}, 2000));
+    expect((await list()).others).toEqual(['b']);
+  });
+
+  it('a bucket is named while it is being deleted, and has no counts afterwards', async () => {
+    await fill(20);
+    await cluster.stop('n3');
+    await cluster.settle(api().deleteBucket('b', 2000));
+    expect(api().deletingBuckets()).toEqual(['b']);
+    await cluster.start(['n3']);
+    await cluster.until(() => api().deletingBuckets().length === 0, 'the deletion has ended');
+    expect(await usage('n3')).toMatchObject({ keys: 0, bytes: 0, accuracy: 'exact' });
+  });
+
   it('folders without counts are counted in the background', async () => {
     await fill(20);
     for (const id of cluster.ids) await cluster.stop(id);

@@ -1,9 +1,10 @@
 /** The keys and bytes of buckets in the whole cluster, summed from the counts that owners keep. */
 import { dotCount, equalDotSets } from '../core/causality/dot-set.ts';
-import { consistencyOf } from '../core/cluster/bucket-properties.ts';
+import { consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
 import { compareKeys, type NodeId, type Partition, partition as partitionOf } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
+import { checkNotDeleting } from '../replica/deleted-buckets.ts';
 import type { BucketRow, CountsRequest, PartitionCounts } from '../replica/owned-counts.ts';
 import type { Accuracy, BucketPage, BucketUsage, KeyCount, UsageOfBucket } from './api.ts';
 import { type CoordinatorDeps, requireView } from './coordinator-deps.ts';
@@ -23,7 +24,7 @@ const AGREEMENT_TRIES = 3;
 /** Lists buckets after the named one, until the page is full or half of the time is over. Errors: not-ready. */
 export async function listBuckets(deps: UsageDeps, after: string, timeoutMs: number): Promise<BucketPage> {
   const view = requireView(deps);
-  const { buckets: configured } = view.state;
+  const configured = configuredBuckets(view);
   const census = new Census(deps, timeoutMs);
   const found = new Map<string, BucketUsage>();
   const others: string[] = [];
@@ -34,7 +35,7 @@ export async function listBuckets(deps: UsageDeps, after: string, timeoutMs: num
     const sums: Sums = new Sums(await census.take('after', from, allPartitions(view), majorityOf(view)));
     missingPartitions = Math.max(missingPartitions, sums.missingPartitions);
     last = sums.last;
-    for (const bucket of sums.bucketsWith(configured.keys(), from)) {
+    for (const bucket of sums.bucketsWith(configured, from)) {
       const usage = sums.usageOf(bucket);
       if (usage.keys === 0 && !configured.has(bucket)) continue;
       if (!configured.has(bucket) && others.push(bucket) > BUCKETS_MAX) {
@@ -75,10 +76,11 @@ export async function bytesOutside(
 /**
  * Counts the keys of a linearizable bucket as a listing would. A partition's count is certain if a majority of its
  * owners have equal causal clocks: then they have every acknowledged write. Equal counts would not prove that, since
- * each owner may lack another key. Errors: not-ready.
+ * each owner may lack another key. Errors: not-ready; conflict while the bucket is being deleted.
  */
 export async function countKeys(deps: UsageDeps, bucket: string, timeoutMs: number): Promise<KeyCount> {
   const view = requireView(deps);
+  checkNotDeleting(view.state, bucket);
   let uncounted = allPartitions(view);
   let keys = 0;
   if (!deps.isUpgraded()) return { keys, uncounted };
@@ -98,6 +100,12 @@ function isCertain({ missing, replies: [first, ...others] }: Poll): boolean {
   if (missing > 0 || first === undefined) return false;
   const keysOf = ({ rows }: PartitionCounts): number => rows[0]?.keys ?? 0;
   return others.every((one) => equalDotSets(one.causalClock, first.causalClock) && keysOf(one) === keysOf(first));
+}
+
+/** A bucket that was LWW keeps a record, even without properties. */
+function configuredBuckets({ state }: MembershipView): ReadonlySet<string> {
+  const hasProperties = (bucket: string) => Object.keys(propertiesIn(state.buckets.get(bucket))).length > 0;
+  return new Set([...state.buckets.keys()].filter(hasProperties));
 }
 
 const allPartitions = ({ state }: MembershipView): readonly Partition[] =>

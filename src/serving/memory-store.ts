@@ -252,6 +252,10 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     return [...this.properties].map(([bucket, properties]) => ({ bucket, properties }));
   }
 
+  deletingBuckets(): readonly string[] {
+    return [];
+  }
+
   bucket(bucket: string): admin.EffectiveProperties {
     const { r, w } = this.settings;
     return { r, w, conflict: 'siblings', valueBytes: VALUE_BYTES_MAX, ...this.properties.get(bucket) };

@@ -21,29 +21,31 @@ async function buckets({ url, json }: UrlOptions): Promise<number> {
 }
 
 async function allBuckets(client: QuorateClient): Promise<BucketsView> {
-  let page = await client.buckets();
-  if (page.next === undefined) return page;
-  const pages = [page];
-  while (page.next !== undefined) {
-    page = await client.buckets({ after: page.next });
-    pages.push(page);
-  }
+  const { next, ...first } = await client.buckets();
+  if (next === undefined) return first;
+  const pages: BucketsView[] = [first];
+  for (let after: string | undefined = next; after !== undefined; after = pages.at(-1)?.next)
+    pages.push(await client.buckets({ after }));
   const missingPartitions = Math.max(...pages.map((one) => one.missingPartitions ?? 0));
   return {
-    buckets: pages[0]?.buckets ?? [],
+    ...first,
     others: pages.flatMap(({ others }) => others),
-    complete: page.complete && missingPartitions === 0,
+    complete: pages.at(-1)?.complete === true && missingPartitions === 0,
     usage: pages.flatMap(({ usage = [] }) => usage),
     missingPartitions,
   };
 }
 
-function describe({ buckets, others, complete, usage, missingPartitions = 0 }: BucketsView): string {
+function describe({ buckets, others, deleting = [], complete, usage, missingPartitions = 0 }: BucketsView): string {
   const properties = new Map(buckets.map((one) => [one.bucket, one.properties]));
   const counts = new Map(usage?.map((one) => [one.bucket, one]));
-  const rows = [...properties.keys(), ...others]
+  const rows = [...new Set([...properties.keys(), ...others, ...deleting])]
     .sort()
-    .map((bucket) => [bucket, ...countCells(counts.get(bucket)), propertyCell(properties.get(bucket))]);
+    .map((bucket) => [
+      bucket,
+      ...countCells(counts.get(bucket)),
+      deleting.includes(bucket) ? '(being deleted)' : propertyCell(properties.get(bucket)),
+    ]);
   const lines = [rows.length === 0 ? 'No buckets.\n' : table([HEADINGS, ...rows])];
   if (missingPartitions > 0) lines.push(`No owner could count ${missingPartitions} partitions: keys may be missing.\n`);
   else if (!complete) lines.push('There may be more buckets.\n');

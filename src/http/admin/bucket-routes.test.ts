@@ -115,7 +115,12 @@ describe('a change of a bucket', () => {
 });
 
 test.each([
-  ['PUT', '/v1/buckets/b', '{"ttll":"1h"}', 'ttll: there is no such field: expected r, w, conflict, ttl, valueBytes'],
+  [
+    'PUT',
+    '/v1/buckets/b',
+    '{"ttll":"1h"}',
+    'ttll: there is no such field: expected r, w, conflict, ttl, valueBytes, quotaBytes',
+  ],
   ['POST', '/v1/types/set/b/k', '{"ad":["x"]}', 'ad: there is no such field: expected add, remove'],
   [
     'POST',

@@ -58,13 +58,15 @@ export const bucketRoutes = new Hono<Environment>()
 
 async function bucketsAfter(api: StoreApi, after: string, timeoutMs: number): Promise<BucketsView> {
   const buckets = api.buckets().filter(({ bucket }) => bucket > after);
+  const deleting = api.deletingBuckets().filter((bucket) => bucket > after);
+  const known = { buckets, ...(deleting.length > 0 && { deleting }) };
   try {
     const { others, isComplete: complete, counted } = await api.keys.listBuckets(after, timeoutMs);
-    if (counted === undefined) return { buckets, others, complete };
+    if (counted === undefined) return { ...known, others, complete };
     const { usage, missingPartitions, next } = counted;
-    return { buckets, others, complete, usage, missingPartitions, ...(next !== undefined && { next }) };
+    return { ...known, others, complete, usage, missingPartitions, ...(next !== undefined && { next }) };
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
-    return { buckets, others: [], complete: false };
+    return { ...known, others: [], complete: false };
   }
 }
