@@ -16,6 +16,7 @@ const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '/readyz': { GET: 'none' },
   '/metrics': { GET: 'metrics' },
   '/v1/version': { GET: 'any' },
+  '/v1/openapi.json': { GET: 'any' },
   '/v1/buckets': { GET: 'admin' },
   '/v1/buckets/:bucket/usage': { GET: 'admin' },
   '/v1/buckets/:bucket': { GET: 'admin', PUT: 'admin', DELETE: 'admin' },

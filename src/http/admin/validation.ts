@@ -58,7 +58,7 @@ export function parameter<T>(read: (text: string) => T | undefined, expected: st
       return value;
     })
     .optional()
-    .describe(expected);
+    .describe(`Expected: ${expected}.`);
 }
 
 /** The query of a change of the cluster state. */

@@ -1,0 +1,316 @@
+/** The responses of the admin routes. The comments of their types, and so the client reference, explain the fields. */
+import { z } from 'zod';
+import type {
+  BucketsView,
+  CatchUpView,
+  ClusterView,
+  DeletionView,
+  DrainView,
+  EffectiveProperties,
+  HintsView,
+  Holding,
+  KeyPlacement,
+  NewToken,
+  PlanView,
+  PlanWarning,
+  RingView,
+  TokenRights,
+  TokensView,
+  TokenView,
+  TransfersView,
+} from '../../admin/api.ts';
+import type { HealthView } from '../../admin/health.ts';
+import type { NodeState, NodesView } from '../../admin/node-states.ts';
+import type { Percentiles, QuorumRow, QuorumsView } from '../../admin/quorums-view.ts';
+import type { RequestSteps, RequestsView } from '../../admin/request-history.ts';
+import type { SyncView } from '../../admin/sync-view.ts';
+import type { BucketUsage, UsageOfBucket } from '../../coordinator/api.ts';
+import type { BucketProperties } from '../../core/cluster/bucket-properties.ts';
+import type { StagedChange } from '../../core/cluster/cluster-state.ts';
+import { LEVEL_WORDS, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
+import { STAGED_CHANGE } from '../admin/cluster-routes.ts';
+import { EXPLANATION } from './explanation-schemas.ts';
+import { schemaOf } from './schema-of.ts';
+
+const text = z.string();
+const texts = z.array(text);
+const int = z.int();
+const number = z.number();
+const time = z.string().meta({ format: 'date-time' });
+
+export const QUORUM_LEVEL = schemaOf<QuorumLevel>()('QuorumLevel', z.union([int.min(1), z.enum(LEVEL_WORDS)]));
+
+const properties = z.object({
+  r: QUORUM_LEVEL,
+  w: QUORUM_LEVEL,
+  conflict: z.enum(['siblings', 'lww', 'refuse']),
+  ttl: text.optional(),
+  valueBytes: int,
+  quotaBytes: int.optional(),
+});
+const deletion = z.object({ deleting: z.literal(true).optional(), waitsFor: texts.optional() });
+const usage = z.object({ bucket: text, keys: int, bytes: int, accuracy: z.enum(['exact', 'approximate', 'partial']) });
+
+export const DELETION = schemaOf<DeletionView>()('DeletionView', deletion);
+export const USAGE = schemaOf<UsageOfBucket>()('UsageOfBucket', usage.extend({ missingPartitions: int }));
+
+export const EFFECTIVE_PROPERTIES = schemaOf<EffectiveProperties>()(
+  'EffectiveProperties',
+  properties.extend(deletion.shape),
+);
+const BUCKET_PROPERTIES = schemaOf<BucketProperties>()('BucketProperties', properties.partial());
+
+export const BUCKETS = schemaOf<BucketsView>()(
+  'BucketsView',
+  z.object({
+    buckets: z.array(z.object({ bucket: text, properties: BUCKET_PROPERTIES })),
+    others: texts,
+    complete: z.boolean(),
+    deleting: texts.optional(),
+    usage: z.array(schemaOf<BucketUsage>()('BucketUsage', usage)).optional(),
+    missingPartitions: int.optional(),
+    next: text.optional(),
+  }),
+);
+
+const rights = z.object({ read: texts, write: texts, metrics: z.boolean(), admin: z.boolean() });
+const token = rights.extend({ name: text, id: text });
+
+export const TOKENS = schemaOf<TokensView>()(
+  'TokensView',
+  z.object({ tokens: z.array(schemaOf<TokenView>()('TokenView', token)) }),
+);
+export const NEW_TOKEN = schemaOf<NewToken>()('NewToken', token.extend({ token: text }));
+
+const STAGED_CHANGES = z.array(schemaOf<StagedChange>()('StagedChange', STAGED_CHANGE));
+
+const MEMBER = schemaOf<ClusterView['members'][number]>()(
+  'Member',
+  z.object({
+    id: text,
+    number: int.nullable(),
+    zone: text,
+    machine: text.optional(),
+    weight: number,
+    host: text,
+    http: int,
+    rpc: int,
+    state: z.enum(['active', 'joining', 'leaving', 'down', 'waiting']),
+    seenAs: z.enum(['up', 'suspect', 'down']),
+    trouble: z.enum(['paused', 'busy', 'slow-disk', 'slow-network', 'receives-nothing', 'sends-nothing']).optional(),
+  }),
+);
+
+export const CLUSTER = schemaOf<ClusterView>()(
+  'ClusterView',
+  z.object({
+    creation: text.optional(),
+    cluster: text,
+    epoch: int,
+    leader: text.nullable(),
+    n: int,
+    partitions: int,
+    settings: z.object({ r: QUORUM_LEVEL, w: QUORUM_LEVEL, durability: z.enum(['flush', 'os']) }),
+    localQuorums: z.literal(true).optional(),
+    members: z.array(MEMBER),
+    staged: STAGED_CHANGES,
+    sharedMachines: z.object({ partitions: int, withoutQuorum: int, hasMixedZones: z.boolean() }).optional(),
+    access: z.object({ closed: z.boolean(), waitsFor: texts }).optional(),
+    processes: texts.optional(),
+    rights: schemaOf<TokenRights>()('TokenRights', rights).optional(),
+    problems: texts,
+  }),
+);
+
+export const HEALTH = schemaOf<HealthView>()(
+  'HealthView',
+  z.object({
+    node: text,
+    epoch: int,
+    status: z.enum(['ok', 'degraded', 'failing']),
+    summary: text,
+    problems: z.array(z.object({ problem: text, effect: text, action: text })),
+  }),
+);
+
+const NODE_STATE = schemaOf<NodeState>()(
+  'NodeState',
+  z.object({
+    node: text,
+    requestsPerS: number,
+    cpu: number.nullable(),
+    memoryBytes: number.nullable(),
+    objects: int,
+    dataBytes: number,
+    diskFreeBytes: number.nullable(),
+    diskBytes: number.nullable(),
+    hints: int,
+    divergentPartitions: int,
+    catchingUp: int,
+    uptimeS: number,
+    version: text,
+    secrets: texts.optional(),
+  }),
+);
+
+export const NODES = schemaOf<NodesView>()(
+  'NodesView',
+  z.object({ nodes: z.array(z.union([NODE_STATE, z.object({ node: text, failed: text })])) }),
+);
+
+export const RING = schemaOf<RingView>()(
+  'RingView',
+  z.object({ epoch: int, partitions: z.array(z.object({ partition: int, owners: texts, next: texts.nullable() })) }),
+);
+
+export const KEY_PLACEMENT = schemaOf<KeyPlacement>()(
+  'KeyPlacement',
+  z.object({ epoch: int, partition: int, owners: texts, preferenceList: texts }),
+);
+
+const beforeAndAfter = <Schema extends z.ZodType>(schema: Schema) => z.object({ before: schema, after: schema });
+const HOLDING = schemaOf<Holding>()('Holding', z.object({ partitions: int, share: number }));
+
+const PLAN_WARNING = schemaOf<PlanWarning>()(
+  'PlanWarning',
+  z.object({
+    code: z.enum([
+      'impossible',
+      'quorum-above-n',
+      'quorums-apart',
+      'dead-is-up',
+      'leaving-is-down',
+      'joining-is-down',
+      'owner-is-down',
+      'quorum-loss',
+      'already-changing',
+      'size-unknown',
+    ]),
+    detail: text,
+    prevents: z.boolean(),
+    bucket: text.optional(),
+  }),
+);
+
+export const PLAN = schemaOf<PlanView>()(
+  'PlanView',
+  z.object({
+    epoch: int,
+    changes: STAGED_CHANGES,
+    moves: z.array(z.object({ partition: int, from: texts, to: texts, bytes: number.nullable() })),
+    bytes: number,
+    balance: z.record(text, beforeAndAfter(HOLDING)),
+    zones: z.record(text, beforeAndAfter(HOLDING)),
+    spread: beforeAndAfter(int),
+    machines: beforeAndAfter(int).optional(),
+    warnings: z.array(PLAN_WARNING),
+  }),
+);
+
+export const TRANSFERS = schemaOf<TransfersView>()(
+  'TransfersView',
+  z.object({
+    transfers: z.array(
+      z.object({
+        partition: int,
+        from: text.nullable(),
+        to: text.nullable(),
+        bytes: number.nullable(),
+        doneBytes: number,
+        bytesPerSecond: number,
+        waitsFor: text.nullable(),
+      }),
+    ),
+  }),
+);
+
+const PERCENTILES = schemaOf<Percentiles>()('Percentiles', z.object({ p50Ms: number, p99Ms: number }));
+
+const QUORUM_ROW = schemaOf<QuorumRow>()(
+  'QuorumRow',
+  z.object({
+    r: int,
+    w: int,
+    read: PERCENTILES,
+    write: PERCENTILES,
+    survives: z.object({ reads: int, writes: int }),
+    stale: z.array(z.object({ afterMs: number, probability: number, writtenBack: number })),
+  }),
+);
+
+export const QUORUMS = schemaOf<QuorumsView>()(
+  'QuorumsView',
+  z.object({
+    node: text,
+    n: int,
+    model: z.literal('store'),
+    samples: int,
+    runs: int,
+    rows: z.array(QUORUM_ROW),
+    waitsFor: texts,
+    aim: z
+      .object({ stale: number, afterMs: number, readsMs: number, writesMs: number, survives: int })
+      .partial()
+      .optional(),
+    best: z.object({ r: int, w: int }).nullable().optional(),
+  }),
+);
+
+const latencies = z.array(number.nullable());
+const REQUEST_STEPS = schemaOf<RequestSteps>()(
+  'RequestSteps',
+  z.object({ count: z.array(int), errors: z.array(int), p50Ms: latencies, p99Ms: latencies }),
+);
+
+export const REQUESTS = schemaOf<RequestsView>()(
+  'RequestsView',
+  z.object({
+    node: text,
+    from: time,
+    stepS: number,
+    reads: REQUEST_STEPS,
+    writes: REQUEST_STEPS,
+    slow: z.array(
+      z.object({
+        at: time,
+        kind: z.enum(['read', 'write']),
+        bucket: text,
+        key: text,
+        ms: number,
+        outcome: text,
+        explain: EXPLANATION.optional(),
+      }),
+    ),
+  }),
+);
+
+export const SYNC = schemaOf<SyncView>()(
+  'SyncView',
+  z.object({
+    node: text,
+    oldestMs: number.nullable(),
+    unheard: int,
+    partitions: z.array(z.object({ partition: int, peer: text, missingHere: int, missingThere: int, forMs: number })),
+  }),
+);
+
+export const HINTS = schemaOf<HintsView>()(
+  'HintsView',
+  z.object({
+    bytes: int,
+    bytesMax: int,
+    refused: int,
+    damaged: int,
+    targets: z.array(z.object({ target: text, count: int, bytes: int, oldestMs: number })),
+  }),
+);
+
+export const CATCH_UP = schemaOf<CatchUpView>()(
+  'CatchUpView',
+  z.object({ node: text, partitions: z.array(z.object({ partition: int, waitsFor: texts })), excepted: texts }),
+);
+
+export const DRAIN = schemaOf<DrainView>()(
+  'DrainView',
+  z.object({ node: text, draining: z.boolean(), waitsFor: texts, withoutQuorum: int.optional() }),
+);
