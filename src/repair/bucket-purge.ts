@@ -1,12 +1,19 @@
-import { deletionOf, waitsFor } from '../core/cluster/bucket-deletion.ts';
+import { waitsFor } from '../core/cluster/bucket-deletion.ts';
 import type { RunningDeletion } from '../core/cluster/cluster-state.ts';
-import { type NodeId, type ObjectKey, objectKey, type Partition, partition as partitionAt } from '../core/ids.ts';
+import {
+  type Epoch,
+  type NodeId,
+  type ObjectKey,
+  objectKey,
+  type Partition,
+  partition as partitionAt,
+} from '../core/ids.ts';
 import { PAGES_BUCKET } from '../core/pages/page.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import { PeriodicTask } from '../periodic-task.ts';
-import { type Clock, type Logger, type Store, sleep } from '../ports.ts';
+import type { Clock, Logger, Store } from '../ports.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import type { KeyHistories } from '../replica/key-histories.ts';
 import type { PromiseStore } from '../replica/promise-store.ts';
@@ -27,47 +34,44 @@ export interface BucketPurgeDeps {
   readonly report: (deletion: RunningDeletion) => Promise<void>;
 }
 
-/** The work of one step, and the pause after it, so that requests take precedence. */
-const KEYS_PER_STEP = 100;
+/** The work of one step. */
+const KEYS_PER_STEP = 50;
 const BYTES_PER_STEP = 1024 * 1024;
-const PAUSE_MS = 2;
-/** One pass over a large bucket is interrupted after this time, so that it does not hold up other deletions. */
-const TIME_SLICE_MS = 1000;
+/** Requests take precedence: the pause after a step is twice as long as the step, and at least this long. */
+const PAUSE_MS = 1;
 const RETRY_MS = 100;
 
+/** Yields the share of a step that it has just used. Returns whether nothing is left. Errors: storage-failed. */
+type Work = Generator<number, boolean>;
+
+/** One pass over all that this node holds of a bucket. */
+interface Pass {
+  work: Work;
+  dueMs: number;
+}
+
 /**
- * This node's part in the deletion of buckets ({@link ../core/cluster/bucket-deletion.ts}).
+ * This node's part in the deletion of buckets ({@link ../core/cluster/bucket-deletion.ts}). Deletions take turns, step
+ * by step, so that a large bucket does not hold up a small one.
  *
  * An owner deletes each key by a write of its own, rather than dropping a range of keys. So change feeds report the
  * deletes, and an older copy of a folder or a backup meets clocks that say what became of its keys.
  */
 export class BucketPurge {
   private readonly task: PeriodicTask;
-  private running: Promise<void> | undefined;
-  private keysInStep = 0;
-  private bytesInStep = 0;
+  /** By the epoch in which the deletion began. */
+  private readonly passes = new Map<Epoch, Pass>();
 
   constructor(private readonly deps: BucketPurgeDeps) {
-    this.task = new PeriodicTask(deps.clock, () => {
-      this.running = this.run().then((delayMs) => {
-        this.running = undefined;
-        this.schedule(delayMs);
-      });
-    });
+    this.task = new PeriodicTask(deps.clock, () => this.run());
   }
 
   viewChanged(): void {
-    if (this.running === undefined) this.schedule(0);
+    if (this.dueDeletions().length > 0) this.task.runAfter(0);
   }
 
-  /** Resolves when nothing more is written to the store. */
-  async stop(): Promise<void> {
+  stop(): void {
     this.task.stop();
-    await this.running;
-  }
-
-  private schedule(delayMs: number): void {
-    if (this.dueDeletions().length > 0) this.task.runAfter(delayMs);
   }
 
   /** Those that wait for this node, or for nobody since a member was removed. */
@@ -80,101 +84,110 @@ export class BucketPurge {
     });
   }
 
-  /** Returns the delay before the next run. */
-  private async run(): Promise<number> {
-    const { permissions, clock, store, logger, report } = this.deps;
+  /** Takes one step of one deletion. Only while that is running can no key belong to a new bucket. */
+  private run(): void {
+    const { permissions, store, clock } = this.deps;
+    const due = this.dueDeletions();
+    for (const since of this.passes.keys()) if (!due.some((one) => one.since === since)) this.passes.delete(since);
+    if (due.length === 0) return;
     // Until it has an incarnation, this node may have an old view, in which a bucket of the same name is being deleted.
-    if (permissions.actor === undefined) return RETRY_MS;
+    if (permissions.actor === undefined) return this.task.runAfter(RETRY_MS);
+    const passes = due.map((deletion) => ({ deletion, pass: this.passOf(deletion) }));
+    const { deletion, pass } = passes.reduce((a, b) => (b.pass.dueMs < a.pass.dueMs ? b : a));
     const startMs = clock.monotonicMs();
-    for (const deletion of this.dueDeletions()) {
-      try {
-        if (!(await this.purge(deletion, clock.monotonicMs() + TIME_SLICE_MS))) continue;
-        // The report must hold after a crash: the deletes, and the view that rejects further data.
-        await store.durable(store.lastSequence, 'flush');
-        await report(deletion);
-      } catch (error) {
-        if (!(error instanceof StoreError)) throw error;
-        const log = error.code === 'storage-failed' ? 'warn' : 'debug';
-        logger[log]({ bucket: deletion.bucket, reason: error.message }, 'the deletion of a bucket has to wait');
-      }
-    }
-    return clock.monotonicMs() - startMs >= TIME_SLICE_MS ? 0 : RETRY_MS;
+    const waitMs = Math.min(pass.dueMs - startMs, RETRY_MS);
+    if (waitMs <= 0 && !store.isBehind) this.step(deletion, pass);
+    this.task.runAfter(Math.max(waitMs, PAUSE_MS, 2 * (clock.monotonicMs() - startMs)));
   }
 
-  /** Returns whether nothing of the bucket is left. Errors: storage-failed. */
-  private async purge(deletion: RunningDeletion, endMs: number): Promise<boolean> {
+  private passOf({ since, bucket }: RunningDeletion): Pass {
+    const pass = this.passes.get(since) ?? { work: this.purge(bucket), dueMs: 0 };
+    this.passes.set(since, pass);
+    return pass;
+  }
+
+  private step(deletion: RunningDeletion, pass: Pass): void {
+    const { clock, store, logger, report } = this.deps;
+    const repeatLater = (): void => {
+      pass.work = this.purge(deletion.bucket);
+      pass.dueMs = clock.monotonicMs() + RETRY_MS;
+    };
+    const failed = (error: unknown): void => {
+      if (!(error instanceof StoreError)) throw error;
+      const level = error.code === 'storage-failed' ? 'warn' : 'debug';
+      logger[level]({ bucket: deletion.bucket, reason: error.message }, 'the deletion of a bucket has to wait');
+      repeatLater();
+    };
+    pass.dueMs = clock.monotonicMs();
+    try {
+      const isEmpty = advance(pass.work);
+      if (isEmpty === undefined) return;
+      if (!isEmpty) return repeatLater();
+    } catch (error) {
+      return failed(error);
+    }
+    pass.dueMs = Number.POSITIVE_INFINITY;
+    // The report must hold after a crash: the deletes, and the view that rejects further data.
+    store
+      .durable(store.lastSequence, 'flush')
+      .then(() => report(deletion))
+      .then(repeatLater, failed);
+  }
+
+  private *purge(bucket: string): Work {
     const { currentView, promises, histories } = this.deps;
-    const keys = objectKey(deletion.bucket, '');
-    let isEmpty = await this.purgeHints(deletion, keys);
+    const keys = objectKey(bucket, '');
+    let isEmpty = yield* this.purgeHints(keys);
     for (const index of currentView()?.state.ownership.keys() ?? [])
-      for (const prefix of [keys, objectKey(PAGES_BUCKET, keys)]) {
-        const result = await this.purgeObjects(deletion, partitionAt(index), prefix, endMs);
-        if (result === 'interrupted') return false;
-        isEmpty &&= result === 'empty';
-      }
-    if (!isEmpty || !this.mayGoOn(deletion)) return false;
+      for (const prefix of [keys, objectKey(PAGES_BUCKET, keys)])
+        isEmpty = (yield* this.purgeObjects(partitionAt(index), prefix)) && isEmpty;
     promises.discardAll(keys);
     histories.forgetAll(keys);
-    return true;
+    return isEmpty;
   }
 
   /** Hints lose their values, but are still delivered: without their dots, the owners' clocks would keep gaps. */
-  private async purgeHints(deletion: RunningDeletion, prefix: ObjectKey): Promise<boolean> {
+  private *purgeHints(prefix: ObjectKey): Work {
     const { hints } = this.deps;
-    const found = hints
-      .totals()
-      .flatMap(({ target }) =>
-        [...hints.keysFor(target)].flatMap((key) => (key.startsWith(prefix) ? { target, key } : [])),
-      );
-    for (const { target, key } of found) {
-      if (!this.mayGoOn(deletion)) return false;
-      const hint = hints.hint(target, key);
-      if (hint === undefined || hint.container.siblings.length === 0) continue;
-      hints.reduce(hint, []);
-      await this.pace(1, hint.bytes);
-    }
-    if (this.mayGoOn(deletion)) hints.discardDamaged(prefix);
-    return found.length === 0;
+    let isEmpty = true;
+    for (const { target } of hints.totals())
+      for (const key of [...hints.keysFor(target)].filter((one) => one.startsWith(prefix))) {
+        const hint = hints.hint(target, key);
+        if (hint === undefined) continue;
+        isEmpty = false;
+        if (hint.container.siblings.length > 0) hints.reduce(hint, []);
+        yield shareOf(hint.bytes);
+      }
+    hints.discardDamaged(prefix);
+    return isEmpty;
   }
 
-  /** Removes the partition's objects with this prefix. `kept`: some must stay for now. */
-  private async purgeObjects(
-    deletion: RunningDeletion,
-    partition: Partition,
-    prefix: ObjectKey,
-    endMs: number,
-  ): Promise<'empty' | 'kept' | 'interrupted'> {
-    const { store, replicas, clock } = this.deps;
+  private *purgeObjects(partition: Partition, prefix: ObjectKey): Work {
+    const { store, replicas } = this.deps;
     let isEmpty = true;
-    await this.pace(1, 0);
     // Continues after the last removed key: until the next checkpoint, a scan would skip every removed key again.
-    for (let after = prefix; this.mayGoOn(deletion); ) {
+    for (let after = prefix; ; ) {
+      yield shareOf(0);
       const limit = after === prefix ? 1 : KEYS_PER_STEP;
       const found = store.scan(partition, after, limit, BYTES_PER_STEP).filter(({ key }) => key.startsWith(prefix));
-      const last = found.at(-1);
-      if (last === undefined) return isEmpty ? 'empty' : 'kept';
-      const replica = replicas.of(partition);
-      for (const { key } of found) isEmpty = replica.purge(key) && isEmpty;
-      after = last.key;
-      const bytes = found.reduce((sum, { object }) => sum + (object?.length ?? 0), 0);
-      await this.pace(found.length, bytes);
-      if (isEmpty && clock.monotonicMs() >= endMs) break;
+      if (found.length === 0) return isEmpty;
+      for (const { key, object } of found) {
+        isEmpty = replicas.of(partition).purge(key) && isEmpty;
+        after = key;
+        yield shareOf(object?.length ?? 0);
+      }
     }
-    return 'interrupted';
   }
+}
 
-  /** Check it after each pause: only while the deletion runs can no key belong to a new bucket. */
-  private mayGoOn({ bucket, since }: RunningDeletion): boolean {
-    const view = this.deps.currentView();
-    return !this.task.isStopped && view !== undefined && deletionOf(view.state, bucket)?.since === since;
-  }
+const shareOf = (bytes: number): number => 1 / KEYS_PER_STEP + bytes / BYTES_PER_STEP;
 
-  private async pace(keys: number, bytes: number): Promise<void> {
-    this.keysInStep += keys;
-    this.bytesInStep += bytes;
-    if (this.keysInStep < KEYS_PER_STEP && this.bytesInStep < BYTES_PER_STEP) return;
-    this.keysInStep = this.bytesInStep = 0;
-    do await sleep(this.deps.clock, PAUSE_MS);
-    while (this.deps.store.isBehind && !this.task.isStopped);
+/** Does one step of the work. Returns its result, or undefined if there is more. */
+function advance(work: Work): boolean | undefined {
+  for (let used = 0; used < 1; ) {
+    const { done, value } = work.next();
+    if (done) return value;
+    used += value;
   }
+  return undefined;
 }

@@ -66,7 +66,8 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
     settle: (withinMs) => settle(clock, membership, calls, withinMs),
     async stop() {
       isStopped = true;
-      const repairsDone = Promise.all([antiEntropy.stop(), purge.stop()]);
+      const syncsDone = antiEntropy.stop();
+      purge.stop();
       membership.stop();
       readRepairs.stop();
       handoff.stop();
@@ -78,7 +79,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       promiseResolver.stop();
       recovery.stop();
       await calls.stop();
-      await repairsDone;
+      await syncsDone;
       hints.close();
       promises.persistAll();
       replicas.persistDotLogs();
