@@ -23,7 +23,7 @@ import {
   type Partition,
   partition,
 } from './core/ids.ts';
-import { DELETE, type KeyChange, type Operate, type Put } from './core/key-change.ts';
+import { DELETE, type KeyChange, type Operate, type Put, TOUCH } from './core/key-change.ts';
 import { NO_FACTS, readFacts, writeFacts } from './core/kinds/context-facts.ts';
 import { decodeOperation, encodeOperation } from './core/kinds/crdt/operation.ts';
 import type { SumState } from './core/kinds/crdt/sum-states.ts';
@@ -349,6 +349,7 @@ const RETURNS_VALUE = 4;
 const SLOPPY = 8;
 const HAS_TTL = 16;
 const HAS_IDEMPOTENCY_KEY = 32;
+/** With a value, the write is a CRDT operation. Without one, it is a touch. */
 const HAS_TYPE = 64;
 const HAS_FACTS = 128;
 
@@ -361,12 +362,12 @@ export function writeForwardedWrite(out: ByteWriter, request: ForwardedWrite): v
   writeLevel(out, request.pw);
   out.u8(
     (context === undefined ? 0 : HAS_CONTEXT) |
-      (change.kind === 'delete' ? 0 : HAS_VALUE) |
+      (change.kind === 'put' || change.kind === 'operate' ? HAS_VALUE : 0) |
       (request.returnValue ? RETURNS_VALUE : 0) |
       (request.sloppy ? SLOPPY : 0) |
       (ttlMs === undefined ? 0 : HAS_TTL) |
       (idempotencyKey === undefined ? 0 : HAS_IDEMPOTENCY_KEY) |
-      (change.kind === 'operate' ? HAS_TYPE : 0) |
+      (change.kind === 'operate' || change.kind === 'touch' ? HAS_TYPE : 0) |
       (hasFacts ? HAS_FACTS : 0),
   );
   if (context !== undefined) writeDotSet(out, context);
@@ -404,11 +405,12 @@ export function readForwardedWrite(source: ByteReader): ForwardedWrite {
   const context = (flags & HAS_CONTEXT) === 0 ? undefined : readDotSet(source);
   const ttlMs = (flags & HAS_TTL) === 0 ? undefined : source.varint();
   const idempotencyKey = (flags & HAS_IDEMPOTENCY_KEY) === 0 ? undefined : source.string();
-  const type = (flags & HAS_TYPE) === 0 ? undefined : CRDT_TYPES[source.u8()];
+  const isTouch = (flags & (HAS_TYPE | HAS_VALUE)) === HAS_TYPE;
+  const type = (flags & HAS_TYPE) === 0 || isTouch ? undefined : CRDT_TYPES[source.u8()];
   const facts = (flags & HAS_FACTS) === 0 ? undefined : readFacts(source);
   const put = (flags & HAS_VALUE) === 0 ? undefined : readPut(source);
   source.end();
-  const change = (flags & HAS_TYPE) === 0 ? (put ?? DELETE) : operationIn(put, type);
+  const change = (flags & HAS_TYPE) === 0 ? (put ?? DELETE) : isTouch ? TOUCH : operationIn(put, type);
   const [sloppy, returnValue] = [(flags & SLOPPY) !== 0, (flags & RETURNS_VALUE) !== 0];
   return { epoch, partition, key, w, pw, sloppy, returnValue, context, change, ttlMs, idempotencyKey, ...facts };
 }

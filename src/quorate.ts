@@ -33,6 +33,7 @@ export type {
   PutOptions,
   ReadOptions,
   SignalOption,
+  TouchOptions,
   UpdateOptions,
 } from './client/call-options.ts';
 export type { FeedEvent, KeyChange } from './client/change-feed.ts';

@@ -29,6 +29,19 @@ async function against(response: CannedAnswer, args: readonly string[], input?: 
 
 const VALUE = { ...FACTS, 'content-type': 'text/plain', 'quorate-meta-by': 'ann' };
 
+describe('quorate touch', () => {
+  it('sends the new expiry alone', async () => {
+    const { code, request } = await against({ status: 204, headers: FACTS }, ['touch', 'b', 'k', '--ttl', '30m']);
+    expect([code, request]).toMatchObject([0, { method: 'PATCH', target: '/v1/kv/b/k?ttl=30m', body: '' }]);
+  });
+
+  it('exits with 3 if the key does not exist', async () => {
+    const missing = problem(404, 'not-found', 'Not found', 'the key does not exist', { epoch: 17 });
+    const result = await against(missing, ['touch', 'b', 'k', '--expires', 'never']);
+    expect(result).toMatchObject({ code: 3, stderr: expect.stringContaining('b/k does not exist') });
+  });
+});
+
 describe('quorate get', () => {
   it('prints the value byte by byte and nothing else', async () => {
     const bytes = Uint8Array.of(0, 10, 255, 13);

@@ -7,7 +7,7 @@ import { type HttpMessage, HttpRequest, readResponse, reasonOf } from './http-re
 import type { NodeResponse } from './response.ts';
 
 export interface NodeRequest extends HttpMessage {
-  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
   /** The timeout that is sent to the node, if any. */
   readonly timeoutMs?: number | undefined;
   readonly isRead: boolean;

@@ -105,6 +105,14 @@ export function expiryIn(options: Pick<PutOptions, 'expires'>): string | undefin
   return expires.toISOString();
 }
 
+/** The options of `touch`. Without `ttl` and `expires`, the bucket's `ttl` applies. */
+export interface TouchOptions extends Omit<DeleteOptions, 'context' | 'idempotencyKey'>, Pick<PutOptions, 'ttl'> {
+  /** Instead of `ttl`: a `Date`, a time as text, or `never`. */
+  readonly expires?: Date | string | undefined;
+  /** The quorum of the read that finds the values, in buckets that are not linearizable. */
+  readonly r?: QuorumLevel | undefined;
+}
+
 /** The options of the read and the write of an update. */
 export interface UpdateOptions
   extends Omit<ReadOptions, 'dot'>,
@@ -189,6 +197,17 @@ const OPTIONS = {
     sloppy: true,
     signal: true,
   } satisfies Record<keyof ReadOptions | keyof PutOptions, true>),
+  touch: Object.keys({
+    ttl: true,
+    expires: true,
+    r: true,
+    w: true,
+    pw: true,
+    ifMatch: true,
+    timeoutMs: true,
+    sloppy: true,
+    signal: true,
+  } satisfies Record<keyof TouchOptions, true>),
   keys: Object.keys({
     prefix: true,
     start: true,
@@ -263,7 +282,7 @@ export function checkOptions(options: object, kind: keyof typeof OPTIONS = 'call
   if (hedge !== undefined && typeof hedge !== 'boolean')
     throw badOption(`hedge: expected true or false, not ${String(hedge)}`);
   // Without its precondition the write would replace anything.
-  if (kind === 'call' && 'ifMatch' in options && options.ifMatch === undefined)
+  if ('ifMatch' in options && OPTIONS[kind].includes('ifMatch') && options.ifMatch === undefined)
     throw badOption('ifMatch: expected an ETag, not undefined');
   if (signal !== undefined && !(signal instanceof AbortSignal))
     throw badOption(`signal: expected an AbortSignal, not ${String(signal)}`);

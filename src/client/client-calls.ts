@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { headerBytes } from '../encoding/header-text.ts';
 import { messageOf } from '../errors.ts';
-import { checkOptions, expiryIn, type PutOptions, type SignalOption } from './call-options.ts';
+import { checkOptions, expiryIn, type PutOptions, type SignalOption, type TouchOptions } from './call-options.ts';
 import { ClientError } from './client-error.ts';
 import { definedEntries } from './defined-fields.ts';
 import { badResponse, type NodeResponse, problemOf } from './response.ts';
@@ -63,7 +63,7 @@ export class ClientCalls {
 
   /** `returnsValue`: the response is that of a read, with everything that the coordinator holds after the write. */
   async write(
-    method: 'PUT' | 'POST' | 'DELETE',
+    method: 'PUT' | 'POST' | 'PATCH' | 'DELETE',
     { path, ...target }: KeyTarget,
     options: SentOptions,
     value?: EncodedValue,
@@ -80,7 +80,7 @@ export class ClientCalls {
     const response = await this.send({
       method,
       path,
-      query: { w, pw, sloppy, ...ofValue },
+      query: { r: method === 'PATCH' ? options.r : undefined, w, pw, sloppy, ...ofValue },
       timeoutMs,
       signal,
       headers,
@@ -101,7 +101,7 @@ export class ClientCalls {
   }
 }
 
-export type SentOptions = PutOptions & Partial<Pick<WriteId, 'firstSentMs'>>;
+export type SentOptions = PutOptions & Pick<TouchOptions, 'r'> & Partial<Pick<WriteId, 'firstSentMs'>>;
 
 type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 

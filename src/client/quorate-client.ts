@@ -24,6 +24,7 @@ import {
   type PutOptions,
   type ReadOptions,
   type ScanOptions,
+  type TouchOptions,
   type UpdateOptions,
 } from './call-options.ts';
 import { changeFeed, type FeedEvent } from './change-feed.ts';
@@ -169,6 +170,24 @@ export class QuorateClient extends ClusterAdmin {
         writeResult(await this.calls.write('DELETE', targetOf(bucket, key), call));
       return isAlone(call) ? alone() : this.batchWrite(bucket, deleteItem(key, options), options, alone);
     });
+  }
+
+  /**
+   * Changes when a key's value expires, without sending it again: `touch('sessions', id, { ttl: '30m' })`. Returns
+   * undefined if the key has no value. It never undoes a concurrent put or delete.
+   */
+  async touch(bucket: string, key: string, options: TouchOptions = {}): Promise<WriteResult | undefined> {
+    checkOptions(options, 'touch');
+    try {
+      return await this.withRetries(options, async (call) =>
+        writeResult(await this.calls.write('PATCH', targetOf(bucket, key), call)),
+      );
+    } catch (error) {
+      // Without an epoch, it is the path that was not found, maybe by a proxy.
+      const isMissing = error instanceof ClientError && error.code === 'not-found' && error.problem.epoch !== undefined;
+      if (isMissing) return undefined;
+      throw error;
+    }
   }
 
   /**

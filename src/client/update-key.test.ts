@@ -223,6 +223,17 @@ describe('ttl and idempotencyKey', () => {
     expect(store.asked.map(({ ttlMs }) => ttlMs)).toEqual(Array(6).fill(end.getTime()));
   });
 
+  it('is changed by a touch, which returns nothing for a missing key', async () => {
+    const { client, store } = await start();
+    expect(await client.touch('b', 'k', { ttl: '30m' })).toBeUndefined();
+    await client.put('b', 'k', 'v');
+    const expires = new Date('2131-05-01T12:00:00Z');
+    expect(await client.touch('b', 'k', { expires, r: 'all', w: 2 })).toMatchObject({ context: '' });
+    expect(store.asked.at(-1)).toMatchObject({ change: { kind: 'touch' }, r: 'all', w: 2 });
+    expect(await client.get('b', 'k')).toMatchObject({ expires: expires.toUTCString() });
+    await expect(client.touch('b', 'k', { ifMatch: undefined })).rejects.toThrow('expected an ETag');
+  });
+
   it('of a batch are those of its items, and the ttl of the batch holds for the others', async () => {
     const { client, store } = await start();
     const items = [

@@ -1,5 +1,6 @@
 /** Requests for keys and their results, as data. Errors are `StoreError`s. */
 import type { Dot } from '../core/causality/dot.ts';
+import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { Epoch, NodeId } from '../core/ids.ts';
 import type { KeyChange, Update, Updated } from '../core/key-change.ts';
 import type { KeyBounds } from '../core/key-range.ts';
@@ -14,7 +15,10 @@ import type { PageAccess, StagedPages } from './pages/page-access.ts';
 export interface KeyApi {
   /** Errors: bad-parameter, not-ready, quorum-impossible, deadline-exceeded, overloaded, storage-failed. */
   get(request: GetRequest): Promise<GetResult>;
-  /** Errors: those of `get`, and bad-context, sibling-limit, value-too-large, quorum-not-met (504, outcome unknown). */
+  /**
+   * Errors: those of `get`, and bad-context, sibling-limit, value-too-large, quorum-not-met (504, outcome unknown). For
+   * a touch also not-found.
+   */
   write(request: WriteRequest): Promise<WriteResult>;
   /** Writes several keys concurrently, in no order. Each has its own outcome. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[];
@@ -143,6 +147,8 @@ export interface SiblingView {
   readonly timestampMs: number;
   /** When the value expires, in ms since 1970. */
   readonly expiresMs?: number | undefined;
+  /** In eventual buckets: the timestamp of the last touch. */
+  readonly touchedAt?: Timestamp | undefined;
   /** Only in linearizable buckets: a fencing token, which grows with each write to the key. */
   readonly fencingToken?: number | undefined;
   /** Set for a CRDT. Its value is JSON, merged from its entries; `dot` and the times are those of the latest. */
@@ -179,6 +185,8 @@ export interface WriteRequest {
   readonly condition?: Condition | undefined;
   /** The `Causal-Context` token as the client sent it; undefined for a blind write. */
   readonly context: string | undefined;
+  /** For the read that precedes a touch in an eventual bucket. */
+  readonly r?: QuorumLevel | undefined;
   readonly w?: QuorumLevel | undefined;
   readonly pw?: QuorumLevel | undefined;
   /** Whether fallbacks may replace unreachable owners (sloppy quorum). Default: true. */

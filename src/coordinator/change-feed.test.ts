@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { get, put, remove, valuesOf } from '../../test/support/requests.ts';
+import { touch } from '../../test/support/touches.ts';
 import type { FeedEvent, FeedRequest, FeedStep } from './change-feed.ts';
 
 const all = (since: string, more: Partial<FeedRequest> = {}): FeedRequest => ({
@@ -71,6 +72,14 @@ describe('a feed', () => {
       const { events } = await until(node, all(cursor));
       expect(changed(events).toSorted()).toEqual(['three=', 'two=new']);
     }
+  });
+
+  it('reports a touch, with the new expiry', async () => {
+    const { cursor } = await until('n1', all('now'));
+    const expiresMs = Date.parse('2131-05-01T12:00:00Z');
+    await cluster.settle(api('n1').keys.write(touch('one', expiresMs, { w: 'all' })));
+    const { events } = await until('n4', all(cursor));
+    expect(events).toMatchObject([{ entry: { key: 'one', found: { siblings: [{ expiresMs }] } } }]);
   });
 
   it('wakes its readers at once, and shares the work among them', async () => {

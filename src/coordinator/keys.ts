@@ -15,7 +15,9 @@ import type {
   WriteResult,
 } from './api.ts';
 import { countKeys, listBuckets, usageOf } from './bucket-usage.ts';
+import { requireView } from './coordinator-deps.ts';
 import { readEventual } from './eventual/eventual-reads.ts';
+import { touchEventual } from './eventual/eventual-touches.ts';
 import { type EventualDeps, writeEventual } from './eventual/eventual-writes.ts';
 import { writeViaFirstOwner } from './legacy/first-owner-write.ts';
 import { scanBuckets } from './legacy/scanned-buckets.ts';
@@ -45,6 +47,7 @@ export class Keys implements KeyApi {
 
   /** `batchSize`: how many writes share messages with it, itself included. 0 if it is in no batch. */
   write(request: WriteRequest, batchSize = 0): Promise<WriteResult> {
+    if (request.change.kind === 'touch') return this.touch(request);
     if (this.isLinearizable(request.bucket)) {
       const result = writeLinearizable(this.linearizable, request, batchSize);
       return request.returnValue ? result.catch((error: unknown) => this.rejectWithoutHead(request, error)) : result;
@@ -75,6 +78,20 @@ export class Keys implements KeyApi {
 
   countKeys(bucket: string, timeoutMs: number): Promise<KeyCount> {
     return countKeys(this.listing, bucket, timeoutMs);
+  }
+
+  private async touch(request: WriteRequest): Promise<WriteResult> {
+    const { bucket, ttlMs } = request;
+    const { state } = requireView(this.eventual);
+    const details = { outcome: 'not_applied', retryable: false } as const;
+    if (!this.eventual.isUpgraded())
+      throw new StoreError('not-supported', 'a touch is not available until all members run 0.6.0', details);
+    if (ttlMs === undefined && state.buckets.get(bucket)?.ttl === undefined) {
+      const detail = `expected ttl or expires, since ${bucket} has no ttl of its own`;
+      throw new StoreError('bad-parameter', detail, { ...details, field: 'ttl' });
+    }
+    if (this.isLinearizable(bucket)) return writeLinearizable(this.linearizable, request, 0);
+    return touchEventual(this.eventual, request);
   }
 
   /** A failed condition returns the current value. If its pages cannot be read, the error itself is enough. */

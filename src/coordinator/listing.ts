@@ -1,5 +1,6 @@
 import { sameSiblings } from '../core/causality/container.ts';
 import { type DotSet, hasDot, isSubset } from '../core/causality/dot-set.ts';
+import { touchIn } from '../core/causality/touch.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, keyOf, type ObjectKey, type Partition, partition } from '../core/ids.ts';
 import { type KeyOrder, keyOrder } from '../core/key-order.ts';
@@ -308,7 +309,8 @@ export class KeySearch {
     for (const { key, container } of entries) {
       if (container === undefined) continue;
       const others = clocks.get(this.deps.partitionOf(key)) ?? [];
-      if (container.siblings.some(({ dot }) => others.some((clock) => !hasDot(clock, dot)))) this.recent.add(key);
+      const writes = container.siblings.map(({ dot, version }) => touchIn(version)?.dot ?? dot);
+      if (writes.some((dot) => others.some((clock) => !hasDot(clock, dot)))) this.recent.add(key);
     }
   }
 

@@ -51,9 +51,11 @@ function mergedView({ type, json, operation, latest, dots, sums }: MergedValue):
 
 export function siblingView(sibling: Sibling): SiblingView {
   const version = decodeVersion(sibling.version, 1);
-  const { value, contentType, meta, timestamp, written, expiresMs } = version;
-  if (written === undefined)
-    return { dot: sibling.dot, value, contentType, meta, timestampMs: timestampMs(timestamp), expiresMs };
+  const { value, contentType, meta, timestamp, written, expiresMs, touch } = version;
+  if (written === undefined) {
+    const touchedAt = touch?.timestamp;
+    return { dot: sibling.dot, value, contentType, meta, timestampMs: timestampMs(timestamp), expiresMs, touchedAt };
+  }
   const dot = dotOfWrite(sibling.dot, version);
   return { dot, value, contentType, meta, timestampMs: timestampMs(written), expiresMs, fencingToken: written };
 }

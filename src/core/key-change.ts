@@ -3,7 +3,7 @@ import type { Operation } from './kinds/crdt/operation.ts';
 import type { Version } from './kinds/version.ts';
 import type { Page, PageSource } from './pages/page.ts';
 
-export type KeyChange = Put | Delete | Operate;
+export type KeyChange = Put | Delete | Operate | ChangeExpiry;
 
 export interface Put extends Pick<Version, 'value' | 'contentType' | 'meta'> {
   readonly kind: 'put';
@@ -16,6 +16,11 @@ export interface Delete {
 export interface Operate {
   readonly kind: 'operate';
   readonly operation: Operation;
+}
+
+/** A touch: gives the key's values the expiry of the request, and changes nothing else. */
+export interface ChangeExpiry {
+  readonly kind: 'touch';
 }
 
 /** A read-modify-write in a linearizable bucket. The key's coordinator computes the new value from the one before. */
@@ -54,9 +59,11 @@ export interface Updated {
   readonly pages?: readonly Page[] | undefined;
   /** The TTL or expiry time, as in a write request; undefined: the bucket's default. */
   readonly lifeMs: number | undefined;
+  /** If it is empty, the request gets the new version instead, as after a put. */
   readonly reply: Uint8Array;
   /** 32 bits of the reply, stored in the receipt's `digest`. A retry gets only these. */
   readonly summary: number;
 }
 
 export const DELETE: Delete = { kind: 'delete' };
+export const TOUCH: ChangeExpiry = { kind: 'touch' };

@@ -42,7 +42,12 @@ const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '/v1/batch/:bucket': { POST: 'any' },
   '/v1/changes/:bucket': { GET: 'read carts', POST: 'read carts' },
   '/v1/kv/:bucket': { GET: 'read carts', POST: 'write carts' },
-  '/v1/kv/:bucket/eu/7': { GET: 'read carts/eu/7', PUT: 'write carts/eu/7', DELETE: 'write carts/eu/7' },
+  '/v1/kv/:bucket/eu/7': {
+    GET: 'read carts/eu/7',
+    PUT: 'write carts/eu/7',
+    PATCH: 'write carts/eu/7',
+    DELETE: 'write carts/eu/7',
+  },
   '/v1/types/counter/:bucket/eu/7': { GET: 'read carts/eu/7', POST: 'write carts/eu/7' },
   '/v1/collections/:bucket/eu/7': { GET: 'read carts/eu/7', PUT: 'write carts/eu/7', POST: 'write carts/eu/7' },
 };

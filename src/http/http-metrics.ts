@@ -4,7 +4,7 @@ import { liveCounter, liveGauge } from '../system/live-metrics.ts';
 
 /** Upper bounds of the latency buckets. One more bucket is unbounded. */
 const BOUNDS_S = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10];
-const METHODS: readonly string[] = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'other'];
+const METHODS: readonly string[] = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 'other'];
 /** All statuses are below this. 0 stands for a client that disconnected. */
 const STATUSES = 600;
 

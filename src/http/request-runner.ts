@@ -182,7 +182,7 @@ function finish(http: HttpContext, ctx: RequestContext, status: number): void {
 /** For the statistics. Listings and streams do not count. Batches count by item, unless all of it is rejected. */
 function kindOf({ method, path }: RequestContext, status: number): RequestKind | undefined {
   if (path.startsWith(KV_PREFIX) || path.startsWith(TYPES_PREFIX)) {
-    if (method === 'PUT' || method === 'DELETE' || method === 'POST') return 'writes';
+    if (method === 'PUT' || method === 'DELETE' || method === 'POST' || method === 'PATCH') return 'writes';
     return (method === 'GET' || method === 'HEAD') && namesKey(path) ? 'reads' : undefined;
   }
   if (path.startsWith(COLLECTIONS_PREFIX)) return method === 'PUT' || method === 'POST' ? 'writes' : undefined;
@@ -215,7 +215,7 @@ export function rejectBody(ctx: RequestContext): void {
   if (ctx.hasBody) throw new StoreError('bad-body', `${ctx.method} takes no body here`);
 }
 
-const METHODS = 'GET, HEAD, PUT, POST, DELETE';
+const METHODS = 'GET, HEAD, PUT, POST, PATCH, DELETE';
 const MAX_AGE_S = 600;
 
 function isPreflight({ method, allowedOrigin, incoming }: RequestContext): boolean {

@@ -44,7 +44,7 @@ describe('a connection', () => {
       alive('PUT', '/v1/kv/b/k', 'x'),
       alive('GET', '/v1/kv/b/k?bad=1'),
       alive('PUT', '/v1/kv/b/k?bad=1', 'unread'),
-      alive('PATCH', '/v1/kv/b/k', 'unread'),
+      alive('POST', '/v1/kv/b/k', 'unread'),
       alive('GET', '/v1/kv/b/nothing'),
       alive('GET', '/nowhere'),
       alive('DELETE', '/v1/kv/b/.'),

@@ -3,6 +3,8 @@ import { encodeContainer, isEmptyContainer } from '../core/causality/container.t
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotsIn, EMPTY_DOTS, hasDot, hasFloor, subtract, union } from '../core/causality/dot-set.ts';
 import { adoptableFloors, type Retirement } from '../core/causality/retirement.ts';
+import type { Sibling } from '../core/causality/sibling-list.ts';
+import { hasTouch } from '../core/causality/touch.ts';
 import { type Epoch, epoch as epochOf, type NodeId, type ObjectKey, type Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { NO_INCARNATION } from '../membership/permissions.ts';
@@ -234,9 +236,10 @@ function keysAfter(
 export function withoutSeen(partition: Partition, { key, object }: StoredObject, seen: DotSet): ComparedKey {
   if (object === undefined || seen.length === 0) return { key, object, omitted: [] };
   const { siblings, context } = decodeStored(partition, object);
-  const omitted = siblings.map(({ dot }) => dot).filter((dot) => hasDot(seen, dot));
+  const isKnown = ({ dot, version }: Sibling): boolean => hasDot(seen, dot) && !hasTouch(version);
+  const omitted = siblings.filter(isKnown).map(({ dot }) => dot);
   if (omitted.length === 0) return { key, object, omitted };
-  const rest = { siblings: siblings.filter(({ dot }) => !hasDot(seen, dot)), context };
+  const rest = { siblings: siblings.filter((one) => !isKnown(one)), context };
   return { key, object: isEmptyContainer(rest) ? undefined : Buffer.from(encodeContainer(rest)), omitted };
 }
 

@@ -22,6 +22,7 @@ it('looks ever more rarely at what has to stay, as deletes do while an owner is 
       }),
     },
     ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => false, lwwUntil: () => NO_TIMESTAMP },
+    isUpgraded: () => true,
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   expiryIndex.add(p1, key('k'), 0);
@@ -47,6 +48,7 @@ it('looks once at a key that is due many times, as a set is whose members were a
       }),
     },
     ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
+    isUpgraded: () => true,
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   for (let ms = 0; ms < 20; ms++) expiryIndex.add(p1, key('set'), ms);
@@ -75,6 +77,7 @@ async function looksAtBacklog(blockedSinceMs: number | undefined): Promise<numbe
     },
     clock: { after: (ms, run) => clock.after(ms, run), monotonicMs: () => clock.monotonicMs() + 0.2 * looks },
     ...{ nowMs: () => 0, isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
+    isUpgraded: () => true,
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   for (let i = 0; i < 10_000; i++) expiryIndex.add(p1, key(`k${i}`), 0);

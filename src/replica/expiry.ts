@@ -16,6 +16,7 @@ export interface ExpiryDeps {
   };
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
+  readonly isUpgraded: () => boolean;
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
   /** The wall clock that most nodes agree on. Undefined while this node's disagrees: then nothing expires here. */
   readonly nowMs: () => number | undefined;
@@ -50,7 +51,7 @@ export class Expiry {
   private readonly task: PeriodicTask;
   /** The number of keys from which something was dropped, since the start. */
   dropped = 0;
-  /** The time that this batch has spent on keys that could not be dropped. */
+  /** The time that this batch has spent on keys of which nothing could be dropped. */
   private wastedMs = 0;
   private scheduledAtMs = 0;
 
@@ -108,12 +109,13 @@ export class Expiry {
     // A large set may be due once for each member, and each check takes milliseconds.
     for (const one of new Map(keys.map((one) => [one.key, one])).values()) {
       const begunMs = clock.monotonicMs();
+      const { dropped } = this;
       const { blockedSinceMs: sinceMs, hasValue } = this.drop(one, nowMs);
       if (sinceMs === undefined) continue;
       const retryMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, (nowMs - sinceMs) / 2));
       if (isFirstTry && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
       else this.expiryIndex.postpone(one, Math.floor(nowMs + retryMs), hasValue);
-      this.wastedMs += clock.monotonicMs() - begunMs;
+      if (this.dropped === dropped) this.wastedMs += clock.monotonicMs() - begunMs;
     }
     this.expiryIndex.remove(keys.filter(({ key }) => !left.has(key)));
   }
@@ -136,10 +138,10 @@ export class Expiry {
 
   /** Drops expired values from hints too: a hint may wait long for an unreachable owner. */
   private reduceHints(key: ObjectKey, nowMs: number): void {
-    const { hints, lwwUntil } = this.deps;
+    const { hints, lwwUntil, isUpgraded } = this.deps;
     for (const hint of hints.hintsOf(key)) {
       const before = hint.container.siblings;
-      const { siblings } = withoutExpired(before, lwwUntil(key), nowMs, () => false);
+      const { siblings } = withoutExpired(before, lwwUntil(key), nowMs, () => false, isUpgraded());
       if (siblings.length < before.length || siblings.some((one, i) => one !== before[i])) hints.reduce(hint, siblings);
     }
   }

@@ -10,7 +10,7 @@ import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import type { Receipt } from '../core/kinds/receipt.ts';
 import { isForwardedName, receiptsLifeMs, receiptsOf, receiptWith } from '../core/kinds/receipts.ts';
-import { lastTimestamp } from '../core/kinds/reduction.ts';
+import { lastTimestamp, visible } from '../core/kinds/reduction.ts';
 import { valuesIn } from '../core/kinds/sibling-stats.ts';
 import { encodeVersion, headOf, NO_CONTENT } from '../core/kinds/version.ts';
 import { StoreError } from '../errors.ts';
@@ -18,6 +18,7 @@ import type { Sequence } from '../ports.ts';
 import type { ClientWrite, MayContinue, NewWrite } from './client-write.ts';
 import { CrdtOperations, type CrdtOperationsDeps } from './crdt-operations.ts';
 import type { HybridClock } from './hybrid-clock.ts';
+import { touchValues } from './touch-values.ts';
 
 export interface NewVersionsDeps extends CrdtOperationsDeps {
   readonly hlc: Pick<HybridClock, 'next' | 'reserve'>;
@@ -34,12 +35,18 @@ export class NewVersions {
   }
 
   /**
-   * The container after the write; stores nothing. A fallback's clock is empty. Errors: wrong-type, value-too-large.
+   * The container after the write; stores nothing. A fallback's clock is empty. Errors: wrong-type, value-too-large,
+   * and those of {@link touchValues}.
    */
   make(write: ClientWrite, dot: Dot, container: Container, causalClock: DotSet, mayContinue: MayContinue): NewWrite {
     const { change } = write;
     if (change.kind === 'operate')
       return this.operations.make(write, change.operation, dot, { container, causalClock, mayContinue });
+    if (change.kind === 'touch') {
+      const nowMs = this.deps.nowMs();
+      const shown = visible(container.siblings, this.deps.lwwUntil(write.key), nowMs);
+      return touchValues(write, dot, { container, visible: shown, causalClock, nowMs });
+    }
     // Later than all siblings, replaced or not: under LWW, the write must not lose to an earlier one.
     const latest = Math.max(write.rank ?? NO_TIMESTAMP, lastTimestamp(container.siblings)) as Timestamp;
     const timestamp = write.timestamp ?? this.deps.hlc.next(latest);

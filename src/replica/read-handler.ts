@@ -1,5 +1,6 @@
 import { ByteWriter } from '../core/bytes.ts';
 import { decodeContainer } from '../core/causality/container.ts';
+import { hasTouch } from '../core/causality/touch.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import type { Clock, Store } from '../ports.ts';
 import { readReadRequest, writeReadDigest, writeReadReply } from '../protocol.ts';
@@ -34,8 +35,8 @@ export function readHandler(deps: ReadHandlerDeps): RequestHandler {
       const snapshot = replicas.read(address);
       if (snapshot.sequence !== 0) await store.durable(snapshot.sequence, replicas.ownership.durability(address.epoch));
       const { stored } = snapshot;
-      if (digest && stored !== undefined && stored.length > digestBytes)
-        writeReadDigest(out.reset(), snapshot, decodeContainer(stored));
+      const large = digest && stored !== undefined && stored.length > digestBytes ? decodeContainer(stored) : undefined;
+      if (large?.siblings.every(({ version }) => !hasTouch(version))) writeReadDigest(out.reset(), snapshot, large);
       else writeReadReply(out.reset(), snapshot, stored);
       request.reply(out.view());
     }

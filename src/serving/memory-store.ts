@@ -112,6 +112,7 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     if (!holds(request.condition, before))
       throw new StoreError('precondition-failed', 'the key has another value', { outcome: 'not_applied' });
     if (change.kind === 'update') return this.update(request, change, before);
+    if (change.kind === 'touch') return this.touch(object, before, ttlMs);
     const [upTo = 0, ...single] = context === undefined ? [before.newest] : parseContext(context);
     const kept = before.siblings.filter(({ dot }) => dot.counter > upTo && !single.includes(dot.counter));
     const newest = ++this.counter;
@@ -128,6 +129,16 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     const result = { context: formatContext([upTo, ...single, newest]), durable: 'os' as const, quorum: this.report() };
     const [written] = this.properties.get(bucket)?.conflict === 'refuse' ? added : [];
     return { ...result, ...(returnValue ? { siblings } : {}), ...(written === undefined ? {} : { written }) };
+  }
+
+  private touch(object: ObjectKey, before: Entry, ttlMs = UNLIMITED): api.WriteResult {
+    const quorum = this.report();
+    if (currentIn(before) === undefined)
+      throw new StoreError('not-found', 'the key does not exist', { epoch: quorum.epoch });
+    const expiresMs = ttlMs === UNLIMITED ? undefined : expiryTimeMs(timestampAt(Date.now()), Date.now(), ttlMs);
+    this.entries.set(object, { ...before, siblings: before.siblings.map((sibling) => ({ ...sibling, expiresMs })) });
+    this.signal.changed(object);
+    return { context: '', durable: 'os', quorum };
   }
 
   private async update(request: api.WriteRequest, change: Update, before: Entry): Promise<api.WriteResult> {

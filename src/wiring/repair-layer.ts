@@ -46,6 +46,7 @@ export function createRepairLayer(
     clock,
     hints,
     lwwUntil: lwwUntilOf,
+    isUpgraded: common.isUpgraded,
     nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
     onBlocked: (partition, key) => linearizableExpiry.onExpired(partition, key),

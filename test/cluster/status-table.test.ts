@@ -210,9 +210,8 @@ describe('403, 404 and 405', () => {
   );
 
   it.each([
-    ['POST', '/v1/kv/b/k', 'GET, HEAD, PUT, DELETE'],
-    ['PATCH', '/v1/kv/b/k', 'GET, HEAD, PUT, DELETE'],
-    ['OPTIONS', '/v1/kv/b/k', 'GET, HEAD, PUT, DELETE'],
+    ['POST', '/v1/kv/b/k', 'GET, HEAD, PUT, PATCH, DELETE'],
+    ['OPTIONS', '/v1/kv/b/k', 'GET, HEAD, PUT, PATCH, DELETE'],
     ['PUT', '/v1/kv/b', 'GET, HEAD, POST'],
     ['DELETE', '/v1/buckets/b', 'GET, PUT, HEAD'],
     ['POST', '/v1/buckets', 'GET, HEAD'],

@@ -1,6 +1,7 @@
 import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
 import { writeDot } from '../../src/core/causality/dot.ts';
-import { HAS_TIMESTAMPS, roundOffset } from '../../src/core/kinds/encoded-version.ts';
+import { HAS_TIMESTAMPS } from '../../src/core/causality/version-flags.ts';
+import { roundOffset } from '../../src/core/kinds/encoded-version.ts';
 import { RADIX, TIMESTAMPS } from '../../src/core/kinds/legacy-receipts.ts';
 import { readReceipts } from '../../src/core/kinds/receipt.ts';
 

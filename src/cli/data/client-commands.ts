@@ -1,7 +1,7 @@
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { KeyPlacement, RingView } from '../../admin/api.ts';
-import type { PutOptions, ReadOptions } from '../../client/call-options.ts';
+import type { PutOptions, ReadOptions, TouchOptions } from '../../client/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { definedFields } from '../../client/defined-fields.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
@@ -58,6 +58,12 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
         return write(options, (client, call) => client.put(bucket, key, bytes, call));
       }),
     );
+  withQuorum(remote(program, 'touch', 'change when a value expires; exit with 3 if there is none'))
+    .arguments('<bucket> <key>')
+    .option('--ttl <duration>', "the value expires this long from now; default: the bucket's ttl", ttl)
+    .option('--expires <time>', 'instead of --ttl: never, or a time such as 2030-01-31T12:00:00Z')
+    .option('--json', 'print one JSON document: the quorum, and the new ETag in a linearizable bucket')
+    .action(exitWith(touch));
   withWrite(remote(program, 'delete', 'delete a key, or all keys with a prefix'))
     .arguments('<bucket> [key]')
     .option(
@@ -114,14 +120,18 @@ interface DeleteOptions extends PutOptions, KeyOptions {
 }
 
 function withWrite(command: Command): Command {
-  return withOutput(command)
+  return withQuorum(withOutput(command))
+    .option('--context <token>', 'replace only the versions that the read with this context returned')
+    .option('--idempotency-key <name>', 'a name for this write: retries with the same name are applied once');
+}
+
+function withQuorum(command: Command): Command {
+  return command
     .option('--w <level>', 'replicas that must acknowledge', levelFrom(1))
     .option('--pw <level>', 'how many of them must be owners', levelFrom(0))
     .option('--sloppy <boolean>', 'whether fallbacks may replace unreachable owners', trueOrFalse)
     .option('--timeout <duration>', "the request's deadline", timeoutMs)
-    .option('--if-match <etag>', 'only if the value still has this ETag (linearizable buckets); otherwise exit with 6')
-    .option('--context <token>', 'replace only the versions that the read with this context returned')
-    .option('--idempotency-key <name>', 'a name for this write: retries with the same name are applied once');
+    .option('--if-match <etag>', 'only if the value still has this ETag (linearizable buckets); otherwise exit with 6');
 }
 
 function withOutput(command: Command): Command {
@@ -140,12 +150,21 @@ async function get(bucket: string, key: string, options: ReadOptions & KeyOption
   return { value: EXIT.ok, siblings: EXIT.siblings, missing: EXIT.notFound }[result.kind];
 }
 
+async function touch(bucket: string, key: string, options: TouchOptions & KeyOptions): Promise<number> {
+  const code = await write(options, (client, call) => client.touch(bucket, key, call));
+  if (code === EXIT.notFound) say(`${bucket}/${key} does not exist`);
+  return code;
+}
+
+/** `send` returns undefined if the key does not exist. */
 async function write(
   { url, json, showContext, timeout, ...call }: PutOptions & KeyOptions,
-  send: (client: QuorateClient, call: PutOptions) => Promise<WriteResult>,
+  send: (client: QuorateClient, call: PutOptions) => Promise<WriteResult | undefined>,
 ): Promise<number> {
   try {
-    const { facts, ...written } = await send(clientOf({ url }), { ...call, timeoutMs: timeout });
+    const result = await send(clientOf({ url }), { ...call, timeoutMs: timeout });
+    if (result === undefined) return EXIT.notFound;
+    const { facts, ...written } = result;
     if (showContext) say(`context: ${written.context}`);
     if (json) await print(`${JSON.stringify({ ...written, ...facts })}\n`);
     return EXIT.ok;

@@ -43,8 +43,20 @@ export interface WriteCounts {
 }
 
 export function writeEventual(deps: EventualDeps, request: WriteRequest, batchSize: number): Promise<WriteResult> {
+  try {
+    return runWrite(deps, request, taskOf(deps, request, batchSize), batchSize);
+  } catch (error) {
+    return Promise.reject(error);
+  }
+}
+
+export function runWrite(
+  deps: EventualDeps,
+  request: WriteRequest,
+  task: WriteTask,
+  batchSize: number,
+): Promise<WriteResult> {
   return new Promise((resolve, reject) => {
-    const task = taskOf(deps, request, batchSize);
     const machine = new WriteMachine(deps, task);
     drive(deps, {
       machine,

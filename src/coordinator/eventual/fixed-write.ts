@@ -4,6 +4,7 @@
  */
 import { EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
+import { invariant } from '../../core/invariant.ts';
 import type { KeyChange } from '../../core/key-change.ts';
 import { NO_FACTS } from '../../core/kinds/context-facts.ts';
 import { TOKEN_LATEST_RECEIPTS } from '../../core/kinds/context-token.ts';
@@ -26,6 +27,7 @@ export function needsRead({ change, context, idempotencyKey }: WriteToStore, isL
 }
 
 export function purposeOf(change: KeyChange): SummaryRequest['purpose'] {
+  invariant(change.kind !== 'touch', 'a touch reads values, not summaries');
   if (change.kind !== 'operate') return change.kind;
   const removesField = change.operation.steps.some((step) => step.kind === 'remove' && step.member === undefined);
   return removesField ? 'remove field' : 'operate';

@@ -60,6 +60,7 @@ export function storeHere(deps: StoreDeps, message: StoreMessage): Extract<Write
   checkBackpressure(deps.store);
   const tally = tallyOf(plan, message);
   if (local === undefined) throw new Rejection('conflict', 'no owner is away for whom this node would stand in');
+  if (write.change.kind === 'touch' && !isOwner(local)) throw new Rejection('conflict', 'a touch needs an owner');
   return asOneStep(deps, () => {
     // Since the request began, the partition may have moved, or its bucket may be linearizable or deleted.
     checkNotDeleted(deps.currentView(), write);
@@ -67,7 +68,7 @@ export function storeHere(deps: StoreDeps, message: StoreMessage): Extract<Write
     const { epoch } = view;
     const { partition, key } = write;
     deps.replicas.ownership.check({ epoch, partition }, isOwner(local) ? 'owner' : 'fallback');
-    if (mode !== 'tentative' || !mustObject(deps, message, local))
+    if (mode !== 'tentative' || write.change.kind === 'touch' || !mustObject(deps, message, local))
       return { kind: 'stored', written: store(deps, message, local), plan, tally };
     const purpose = purposeOf(write.change);
     const summary = deps.summaries.of({ epoch, partition, key, purpose, name: undefined, ofHints: !isOwner(local) });
@@ -115,7 +116,8 @@ function mustObject(deps: StoreDeps, message: StoreMessage, local: Contact): boo
 
 function isStale({ peerClocks }: StoreDeps, { view, write }: StoreMessage): boolean {
   const { timestamp, key, change } = write;
-  if (timestamp === undefined || change.kind === 'operate' || timestamp > lwwUntil(view.state, key)) return false;
+  if (change.kind === 'operate' || change.kind === 'touch') return false;
+  if (timestamp === undefined || timestamp > lwwUntil(view.state, key)) return false;
   return timestampMs(timestamp) < peerClocks.nowMs() - LWW_AGE_MS_MAX;
 }
 

@@ -6,6 +6,7 @@ import type { Epoch } from '../../core/ids.ts';
 import { DELETE, type DecodeUpdate, type Put, type Update } from '../../core/key-change.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../core/kinds/version.ts';
 import { type Condition, type LinearizableWrite, VERDICTS } from '../../core/paxos/linearizable-write.ts';
+import { isTouchInput, TOUCH_UPDATE } from '../../core/paxos/touch-update.ts';
 import { LEVEL_WORDS, parseLevel } from '../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { readAddress, writeAddress } from '../../protocol.ts';
@@ -65,7 +66,8 @@ export function readForwardedTask(source: ByteReader, readUpdate: DecodeUpdate):
   if ((flags & HAS_TIME) === 0) throw new DecodeError('a request without its time');
   const sent = source.varint() as Timestamp;
   const fence = (flags & HAS_FENCE) === 0 ? undefined : (source.varint() as Timestamp);
-  const write = (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, (input) => readUpdate(input, key));
+  const updateOf = (input: Uint8Array): Update => (isTouchInput(input) ? TOUCH_UPDATE : readUpdate(input, key));
+  const write = (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, updateOf);
   source.end();
   const [isHedge, withValue] = [(flags & IS_HEDGE) !== 0, (flags & WITH_VALUE) !== 0];
   return { epoch, partition, key, write, level, sent, fence, isHedge, withValue };
@@ -151,7 +153,8 @@ export function writeProposerReply(
     out.u8(FENCE_REJECTED).u8(cancelled).varint(outcome.nextFence);
     return;
   }
-  const { verdict, current, durable, quorum, reply } = outcome;
+  const { verdict, current, durable, quorum } = outcome;
+  const reply = outcome.reply?.length === 0 ? undefined : outcome.reply;
   out
     .u8(reply === undefined ? DONE : DONE_WITH_REPLY)
     .u8(VERDICTS.indexOf(verdict))

@@ -7,9 +7,11 @@ import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { objectKey } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { isAbsent } from '../../core/kinds/linearizable.ts';
+import { NO_CONTENT } from '../../core/kinds/version.ts';
 import { isPaged, summaryOfHead } from '../../core/pages/page-format.ts';
 import { mayBeChosenLater } from '../../core/paxos/acceptor.ts';
 import { type LinearizableWrite, lastWriteOf, receiptOf } from '../../core/paxos/linearizable-write.ts';
+import { TOUCH_UPDATE, TOUCHED } from '../../core/paxos/touch-update.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
@@ -82,7 +84,8 @@ export async function writeLinearizable(
 ): Promise<WriteResult> {
   requireServing(deps, request.bucket);
   rejectParameter(request.explain === true, 'explain');
-  const { bucket, change, returnValue } = request;
+  const { bucket, returnValue } = request;
+  const change = request.change.kind === 'touch' ? TOUCH_UPDATE : request.change;
   if (change.kind === 'operate') {
     const detail = `${bucket} is linearizable: counters, sets and maps need another bucket`;
     throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });
@@ -106,21 +109,39 @@ export async function writeLinearizable(
   const outcome = await coordinate(deps, request, total, write, batchSize);
   const { verdict, current, durable, quorum } = outcome;
   const [found] = valueIn(current);
+  if (change === TOUCH_UPDATE && verdict !== 'unmet') return resultOfTouch(write, outcome);
   if (change.kind === 'update' && verdict !== 'unmet') {
     const { reply } = outcome;
     const summary = reply === undefined ? (receiptOf(current, write)?.digest ?? 0) : 0;
     return { context: '', durable, quorum, updated: { reply, summary } };
   }
   if (verdict === 'unmet') throw new PreconditionFailed(write, found, returnValue);
-  if (verdict === 'mismatch') {
-    const detail = 'Idempotency-Key: expected a new one, since another write to this key came with it';
-    const details = { field: 'Idempotency-Key', outcome: 'not_applied', retryable: false } as const;
-    throw new StoreError('idempotency-mismatch', detail, details);
-  }
+  if (verdict === 'mismatch') throw idempotencyMismatch();
   const returned = verdict === 'repeated' ? valueWrittenBy(write, current) : found;
   if (returned === undefined) return { context: '', durable, quorum };
   const result = { context: '', durable, quorum, written: returned };
   return returnValue ? { ...result, siblings: [returned] } : result;
+}
+
+function idempotencyMismatch(): StoreError {
+  const detail = 'Idempotency-Key: expected a new one, since another write to this key came with it';
+  const details = { field: 'Idempotency-Key', outcome: 'not_applied', retryable: false } as const;
+  return new StoreError('idempotency-mismatch', detail, details);
+}
+
+/** Names the version that the touch has left, even if others have followed. Errors: not-found, wrong-type. */
+function resultOfTouch(write: LinearizableWrite, outcome: LinearizableOutcome): WriteResult {
+  const { verdict, current, durable, quorum } = outcome;
+  if (verdict === 'unneeded') {
+    const details = { outcome: 'not_applied', retryable: false, epoch: quorum.epoch } as const;
+    if (isAbsent(current)) throw new StoreError('not-found', 'the key does not exist', details);
+    throw new StoreError('wrong-type', 'the key holds a hash with expiring fields: use EXPIRE', details);
+  }
+  const receipt = receiptOf(current, write);
+  if (receipt?.digest !== TOUCHED) throw idempotencyMismatch();
+  const { dot, timestamp: fencingToken } = receipt;
+  const written = { ...NO_CONTENT, dot, timestampMs: timestampMs(fencingToken), fencingToken };
+  return { context: '', durable, quorum, written };
 }
 
 /** Stores the pages of a put. Errors: not-ready, value-too-large, quota-exceeded, and those of {@link stagePages}. */

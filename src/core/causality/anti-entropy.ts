@@ -11,6 +11,7 @@ import { type Container, hasSibling, versionOf } from './container.ts';
 import type { Dot } from './dot.ts';
 import { addDots, type DotSet, hasDot } from './dot-set.ts';
 import { inOrder, type Sibling } from './sibling-list.ts';
+import { compareCopies } from './touch.ts';
 
 const dotOf = ({ dot }: Sibling): Dot => dot;
 
@@ -50,7 +51,7 @@ export function withoutReplaced(arriving: Container, mine: Container, startClock
  * Laws, with `a ⊕ b` the siblings of `repairSiblings(a, b, shared)`:
  * 1. If `shared` has all dots, `⊕` is associative, commutative and idempotent.
  * 2. `a ⊕ b` has every dot of `a`, those of `b` that `shared` has, and no others.
- * 3. If a dot has two versions, both sides keep the one whose bytes are greater.
+ * 3. If a dot has two versions, both sides keep the one with the later touch, or else with the greater bytes.
  * 4. `repairSiblings(a, b, shared)` is `a` itself if it changes nothing. It never changes the context.
  */
 export function repairSiblings(mine: Container, theirs: Container, shared: DotSet): Container {
@@ -61,5 +62,7 @@ export function repairSiblings(mine: Container, theirs: Container, shared: DotSe
 }
 
 function greaterVersion(sibling: Sibling, other: Uint8Array | undefined): Sibling {
-  return other !== undefined && Buffer.compare(other, sibling.version) > 0 ? { ...sibling, version: other } : sibling;
+  if (other === undefined) return sibling;
+  const order = compareCopies(other, sibling.version) || Buffer.compare(other, sibling.version);
+  return order > 0 ? { ...sibling, version: other } : sibling;
 }

@@ -12,7 +12,8 @@
  * Laws, with `⊔` = {@link merge}, on filled containers of one key:
  * 1. `⊔` is associative, commutative and idempotent. Every message that brings another replica's container is merged by
  *    it (H5).
- * 2. A sibling of `a ⊔ b` is a sibling of both, or of one whose dot the other's context lacks.
+ * 2. A sibling of `a ⊔ b` is a sibling of both, or of one whose dot the other's context lacks. If both have it, its
+ *    expiry is that of the later touch ({@link ./touch.ts}).
  * 3. The context has the dots of all siblings; `strip(fill(stored, clock), clock) = stored` for a stripped `stored`.
  * 4. A client's write adds one sibling, or none if it deletes. It removes exactly the siblings that its context has
  *    (H2); a blind write, one without a context, removes all. The new context has the dots of the old one, those of the
@@ -37,7 +38,8 @@ import {
   union,
   writeDotSet,
 } from './dot-set.ts';
-import { lowerBound, replaced, type Sibling, siblingsIn } from './sibling-list.ts';
+import { lowerBound, replaced, type Sibling, type Siblings, siblingsIn } from './sibling-list.ts';
+import { compareCopies, mayBeLaterCopy } from './touch.ts';
 
 export interface Container {
   /** Ascending by dot. */
@@ -63,7 +65,18 @@ const EXTRA_RUNS_MAX = 16;
 export function merge(a: Container, b: Container): Container {
   const removed = siblingsIn(a.siblings, b.context).filter(({ dot }) => !hasSibling(b, dot));
   const added = b.siblings.filter(({ dot }) => !hasDot(a.context, dot) && !hasSibling(a, dot));
-  return { siblings: replaced(a.siblings, removed, added), context: union(a.context, b.context) };
+  const siblings = withLaterCopies(replaced(a.siblings, removed, added), b.siblings);
+  return { siblings, context: union(a.context, b.context) };
+}
+
+function withLaterCopies(siblings: Siblings, others: Siblings): Siblings {
+  let list = siblings;
+  for (const other of others) {
+    const own = mayBeLaterCopy(other.version) ? list[lowerBound(list, other.dot)] : undefined;
+    if (own !== undefined && sameDot(own.dot, other.dot) && compareCopies(other.version, own.version) > 0)
+      list = replaced(list, [own], [other]);
+  }
+  return list;
 }
 
 export function nextDot(causalClock: DotSet, actor: Actor): Dot {
@@ -149,7 +162,10 @@ export function isEmptyContainer(stripped: Container): boolean {
 export function sameSiblings(a: Container, b: Container): boolean {
   if (a.siblings === b.siblings) return true;
   if (a.siblings.length !== b.siblings.length) return false;
-  return a.siblings.every(({ dot }, i) => sameDot(dot, b.siblings[i]?.dot ?? dot));
+  return a.siblings.every((one, i) => {
+    const other = b.siblings[i] ?? one;
+    return sameDot(one.dot, other.dot) && compareCopies(one.version, other.version) === 0;
+  });
 }
 
 export function hasSibling(container: Pick<Container, 'siblings'>, dot: Dot): boolean {

@@ -1,25 +1,19 @@
 /** Reads single fields of encoded versions: a busy node needs them of every version, and a whole head takes 0.4 us. */
 import { type Dot, dotOf } from '../causality/dot.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
+import {
+  EXPIRES,
+  FORMAT,
+  FORMAT_1,
+  HAS_RECEIPTS,
+  HAS_TIMESTAMPS,
+  hasAnyFlag,
+  IS_CHECKED,
+  IS_CRDT_ENTRY,
+  IS_LINEARIZABLE,
+  IS_TOMBSTONE,
+} from '../causality/version-flags.ts';
 
-/** The first byte of an encoded version. */
-export const FORMAT = 2;
-/** Legacy: release 0.1.0, with timestamps in ms and no flags. It can go once its data need not be opened. */
-export const FORMAT_1 = 1;
-
-export const EXPIRES = 1;
-export const IS_TOMBSTONE = 2;
-export const HAS_RECEIPTS = 4;
-export const IS_CRDT_ENTRY = 8;
-export const IS_LINEARIZABLE = 16;
-/** Legacy: unset before 0.4.0, and in linearizable versions before 0.5.0. See ./legacy-receipts.ts. */
-export const HAS_TIMESTAMPS = 32;
-/** The put has read a majority. Without `HAS_RANK`, that was one of all owners. */
-export const IS_CHECKED = 64;
-/** The rank and the zone of the check come last in the head. */
-export const HAS_RANK = 128;
-/** Only in linearizable versions: their `Fences` come last in the head. */
-export const HAS_FENCES = 128;
 /** In a linearizable version, the write's timestamp comes next. Then follows the expiry time, if any. */
 const TIMESTAMP_AT = 2;
 /** Varint continuation bit. */
@@ -45,24 +39,24 @@ export function hasCrdtEntries(siblings: readonly { readonly version: Uint8Array
 }
 
 export function isCrdtEntry(version: Uint8Array): boolean {
-  return version[0] === FORMAT && ((version[1] ?? 0) & IS_CRDT_ENTRY) !== 0;
+  return hasAnyFlag(version, IS_CRDT_ENTRY);
 }
 
 export function mayExpire(version: Uint8Array): boolean {
-  return version[0] === FORMAT && ((version[1] ?? 0) & EXPIRES) !== 0;
+  return hasAnyFlag(version, EXPIRES);
 }
 
 export function isLinearizable(version: Uint8Array): boolean {
-  return version[0] === FORMAT && ((version[1] ?? 0) & IS_LINEARIZABLE) !== 0;
+  return hasAnyFlag(version, IS_LINEARIZABLE);
 }
 
 export function isTombstone(version: Uint8Array): boolean {
-  return version[0] === FORMAT && ((version[1] ?? 0) & IS_TOMBSTONE) !== 0;
+  return hasAnyFlag(version, IS_TOMBSTONE);
 }
 
 /** Whether the version may go without a write that covers it: it expires, or is a tombstone or a removal. */
 export function isCollectable(version: Uint8Array): boolean {
-  return version[0] === FORMAT && ((version[1] ?? 0) & (EXPIRES | IS_TOMBSTONE)) !== 0;
+  return hasAnyFlag(version, EXPIRES | IS_TOMBSTONE);
 }
 
 /** Whether the version removes CRDT entries that its coordinator had not seen. */

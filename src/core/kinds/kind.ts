@@ -17,8 +17,14 @@ export interface SiblingKind {
   visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings;
   /** The siblings that owners with equal clocks must both have. One owner may have dropped the others already. */
   permanent(siblings: Siblings): Siblings;
-  /** Drops expired values and tombstones, unless they are still needed. */
-  withoutExpired(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): ExpiryResult;
+  /** Drops expired values and tombstones, unless they are still needed. `hasTouches`: all members support touches. */
+  withoutExpired(
+    siblings: Siblings,
+    lwwUntil: Timestamp,
+    nowMs: number,
+    isStable: IsStable,
+    hasTouches?: boolean,
+  ): ExpiryResult;
   /** Whether the sibling hides older ones until it is dropped, which needs no write that covers it. */
   masksOlder(sibling: Sibling, lwwUntil: Timestamp): boolean;
 }

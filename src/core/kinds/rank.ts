@@ -45,7 +45,7 @@ export function losersAmong(values: Siblings): Siblings {
 
 /**
  * Undefined if no value loses. The delete also covers tombstones that only keep receipts which are no longer due, so
- * that a key with many racing writers does not grow. Those up to `lwwUntil` have another job, and stay.
+ * that a key with many racing writers does not grow. Those up to `lwwUntil` or with a touch have another job, and stay.
  */
 export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: number): LosersDelete | undefined {
   if (values.length < 2) return undefined;
@@ -57,7 +57,10 @@ export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: num
   if (losses.length === 0) return undefined;
   const due = { receipts: receiptsStillDue(all) };
   const isSpent = (one: Ranked): boolean =>
-    one.isTombstone && one.timestamp > lwwUntil && !one.receipts.some((receipt) => hasReceipt(due, receipt));
+    one.isTombstone &&
+    one.touch === undefined &&
+    one.timestamp > lwwUntil &&
+    !one.receipts.some((receipt) => hasReceipt(due, receipt));
   const tombstones = losses.flatMap(({ loser, winner }) => {
     const keepers = all.filter((one) => one === winner || (one.isTombstone && compareRanks(one, loser) > 0));
     const isOrphan = (receipt: Receipt): boolean =>

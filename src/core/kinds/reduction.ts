@@ -61,8 +61,9 @@ export function withoutExpired(
   lwwUntil: Timestamp,
   nowMs: number,
   isStable: IsStable,
+  hasTouches = false,
 ): ExpiryResult {
-  const all = byKind(siblings).map(([kind, own]) => kind.withoutExpired(own, lwwUntil, nowMs, isStable));
+  const all = byKind(siblings).map(([kind, own]) => kind.withoutExpired(own, lwwUntil, nowMs, isStable, hasTouches));
   const sinceMs = Math.min(...all.map(({ blockedSinceMs = Number.POSITIVE_INFINITY }) => blockedSinceMs));
   const blockedSinceMs = Number.isFinite(sinceMs) ? sinceMs : undefined;
   return { siblings: joined(all.map((one) => one.siblings)), blockedSinceMs };

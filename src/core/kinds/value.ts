@@ -1,6 +1,7 @@
 import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causality/timestamp.ts';
+import type { Touch } from '../causality/touch.ts';
 import { type ExpiryResult, type IsStable, LWW_FOREVER, type SiblingKind } from './kind.ts';
 import { losersAmong } from './rank.ts';
 import { areReceiptsInherited, receiptsLifeMs } from './receipts.ts';
@@ -44,10 +45,11 @@ export function dropReplaced(
 
 /** Keeps a losing write's receipts, unless later versions have them. Otherwise a retry would win as a new write. */
 function tombstoneOfLoser(lost: CandidateWithReceipts, later: readonly CandidateWithReceipts[]): Siblings {
-  const { sibling, timestamp, isTombstone, receipts } = lost;
+  const { sibling, timestamp, isTombstone, touch, receipts } = lost;
   if (areReceiptsInherited(lost, later)) return [];
   const expiresMs = timestampMs(timestamp) + receiptsLifeMs(receipts);
-  return [isTombstone ? sibling : { ...sibling, version: tombstoneOf(sibling.version, expiresMs) }];
+  // Without a touch, the tombstone is final.
+  return [isTombstone && touch === undefined ? sibling : tombstoneOf(sibling, undefined, expiresMs)];
 }
 
 /** At most one sibling if the last write wins. */
@@ -93,8 +95,16 @@ function compareTimestamps(a: Candidate, b: Candidate): number {
  *   last one.
  * - A tombstone that hides an older version stays as long as that. If the older version has no order, only a write that
  *   covers both ends this.
+ * - An expired value leaves a tombstone while this replica may have missed a touch (rule C16). Without its sibling, the
+ *   value would count as deleted, and the other owners would drop it too.
  */
-function withoutExpired(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): ExpiryResult {
+function withoutExpired(
+  siblings: Siblings,
+  lwwUntil: Timestamp,
+  nowMs: number,
+  isStable: IsStable,
+  hasTouches = false,
+): ExpiryResult {
   let blockedSinceMs: number | undefined;
   const all =
     lwwUntil === LWW_FOREVER && siblings.length > 1 ? siblings.map(candidate).toSorted(compareTimestamps) : [];
@@ -104,13 +114,15 @@ function withoutExpired(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, 
     const head = headWithReceipts(sibling.version);
     const isDead = head.expiresMs === undefined ? head.isTombstone : isExpired(head, nowMs);
     if (!isDead) return [sibling];
+    const touch = head.touch ?? (hasTouches ? { timestamp: NO_TIMESTAMP, dot: sibling.dot } : undefined);
     if (head.expiresMs !== undefined && !head.isTombstone && head.receipts.length > 0)
-      return [{ ...sibling, version: tombstoneOf(sibling.version, head.expiresMs + receiptsLifeMs(head.receipts)) }];
-    if (sibling !== masking && canDrop(head, lwwUntil, isStable)) return [];
+      return [tombstoneOf(sibling, touch, head.expiresMs + receiptsLifeMs(head.receipts))];
+    const awaitsTouch = (hasTouches || head.touch !== undefined) && mayHaveMissedTouch(head, isStable);
+    if (sibling !== masking && !awaitsTouch && canDrop(head, lwwUntil, isStable)) return [];
     if (sibling !== masking || willBeAlone) {
       blockedSinceMs = Math.min(blockedSinceMs ?? nowMs, head.expiresMs ?? timestampMs(head.timestamp));
     }
-    return [head.isTombstone ? sibling : { ...sibling, version: tombstoneOf(sibling.version) }];
+    return [head.isTombstone ? sibling : tombstoneOf(sibling, touch, head.expiresMs)];
   });
   return { siblings: kept, blockedSinceMs };
 }
@@ -127,6 +139,19 @@ function canDrop(
   return timestamp > lwwUntil || isStable(timestamp);
 }
 
-function tombstoneOf(version: Uint8Array, expiresMs = headOf(version).expiresMs): Uint8Array {
-  return encodeVersion({ ...headWithReceipts(version), ...NO_CONTENT, expiresMs, isTombstone: true });
+/**
+ * Most values are never touched. A replica that is in contact with all members, and was in sync this long before such a
+ * value expired, drops it in one step. Waiting for a later sync would double the writes of every expiry.
+ */
+const UNTOUCHED_LAG_MS = 30_000;
+
+function mayHaveMissedTouch({ expiresMs, touch, isTombstone }: VersionHead, isStable: IsStable): boolean {
+  if (expiresMs === undefined) return false;
+  if (touch !== undefined) return !isStable(timestampAt(expiresMs));
+  return !isTombstone && !isStable(timestampAt(expiresMs - UNTOUCHED_LAG_MS));
+}
+
+function tombstoneOf({ dot, version }: Sibling, touch: Touch | undefined, expiresMs: number | undefined): Sibling {
+  const head = headWithReceipts(version);
+  return { dot, version: encodeVersion({ ...head, ...NO_CONTENT, touch, expiresMs, isTombstone: true }) };
 }

@@ -1,11 +1,12 @@
 import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../bytes.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
-import { PAGED_TYPE, summaryOfHead } from '../pages/page-format.ts';
+import { readTouch, type Touch, writeTouch } from '../causality/touch.ts';
 import {
   EXPIRES,
   FORMAT,
   FORMAT_1,
+  FORMAT_WITH_TOUCH,
   HAS_FENCES,
   HAS_RANK,
   HAS_RECEIPTS,
@@ -14,7 +15,8 @@ import {
   IS_CRDT_ENTRY,
   IS_LINEARIZABLE,
   IS_TOMBSTONE,
-} from './encoded-version.ts';
+} from '../causality/version-flags.ts';
+import { PAGED_TYPE, summaryOfHead } from '../pages/page-format.ts';
 import { withTimestamps } from './legacy-receipts.ts';
 import { type Receipt, type ReceiptBytes, readReceipts, writeReceipts } from './receipt.ts';
 
@@ -41,6 +43,8 @@ export interface VersionHead {
   readonly isOrdered: boolean;
   /** From this time on, in ms since 1970, the version is not visible and may be dropped. Undefined: never. */
   readonly expiresMs: number | undefined;
+  /** The last change of the expiry, if a client has made one. Only in eventual buckets. */
+  readonly touch?: Touch | undefined;
   /** A delete that must be remembered, because an older write could still arrive. */
   readonly isTombstone: boolean;
   /** Undefined for a plain value. */
@@ -98,6 +102,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
     timestamp,
     written,
     expiresMs,
+    touch,
     isTombstone,
     crdtTag,
     receipts,
@@ -110,7 +115,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
     value,
   } = version;
   const hasRank = written === undefined && (rank !== timestamp || (checkedIn ?? ALL_ZONES) !== ALL_ZONES);
-  const out = scratch.reset().u8(FORMAT);
+  const out = scratch.reset().u8(touch === undefined ? FORMAT : FORMAT_WITH_TOUCH);
   out.u8(
     (expiresMs === undefined ? 0 : EXPIRES) |
       (isTombstone ? IS_TOMBSTONE : 0) |
@@ -124,6 +129,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   out.varint(timestamp);
   if (written !== undefined) out.varint(written);
   if (expiresMs !== undefined) out.varint(expiresMs);
+  if (touch !== undefined) writeTouch(out, touch);
   if (receipts.length > 0) writeReceipts(written === undefined ? out : out.varint(roundSize), receipts);
   if (crdtTag !== undefined) out.u8(CRDT_TAGS.indexOf(crdtTag));
   if (hasRank) out.varint(rank).string(checkedIn ?? '');
@@ -147,6 +153,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
     written,
     isOrdered,
     expiresMs,
+    touch: head.touch,
     isTombstone,
     crdtTag,
     receipts,
@@ -223,13 +230,14 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
     const timestamp = timestampAt(source.varint());
     return { ...UNKNOWN_HEAD, timestamp, rank: timestamp };
   }
-  if (format !== FORMAT) throw new DecodeError(`version format ${format}`);
+  if (format !== FORMAT && format !== FORMAT_WITH_TOUCH) throw new DecodeError(`version format ${format}`);
   const flags = source.u8();
   if ((flags & (HAS_RECEIPTS | HAS_TIMESTAMPS)) === HAS_TIMESTAMPS)
     throw new DecodeError(`a version with the flags ${flags}`);
   const timestamp = source.varint() as Timestamp;
   const written = (flags & IS_LINEARIZABLE) === 0 ? undefined : (source.varint() as Timestamp);
   const expiresMs = (flags & EXPIRES) === 0 ? undefined : source.varint();
+  const touch = format === FORMAT ? undefined : readTouch(source);
   const hasReceipts = (flags & HAS_RECEIPTS) !== 0;
   const areTimestamped = (flags & HAS_TIMESTAMPS) !== 0;
   const isLegacy = written !== undefined && hasReceipts && !areTimestamped && receiptsMax > 0;
@@ -249,6 +257,7 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
     fences,
     isOrdered: true,
     expiresMs,
+    touch,
     isTombstone,
     crdtTag,
     receipts,
@@ -273,6 +282,7 @@ const UNKNOWN_HEAD: HeadWithReceipts = {
   fences: undefined,
   isOrdered: false,
   expiresMs: undefined,
+  touch: undefined,
   isTombstone: false,
   crdtTag: undefined,
   receipts: NO_RECEIPTS,

@@ -20,7 +20,7 @@ describe('a preflight', () => {
       204,
       {
         'access-control-allow-origin': APP,
-        'access-control-allow-methods': 'GET, HEAD, PUT, POST, DELETE',
+        'access-control-allow-methods': 'GET, HEAD, PUT, POST, PATCH, DELETE',
         'access-control-allow-headers':
           'causal-context, content-type, quorate-meta-author, Quorate-Meta-a.b, traceparent',
         'access-control-max-age': '600',

@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto';
 import type { GetRequest, WriteRequest } from '../../coordinator/api.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
-import { DELETE, type KeyChange, type Put } from '../../core/key-change.ts';
+import { DELETE, type KeyChange, type Put, TOUCH } from '../../core/key-change.ts';
 import type { Condition } from '../../core/paxos/linearizable-write.ts';
 import { StoreError } from '../../errors.ts';
 import type { Clock, Random } from '../../ports.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
 import type { HttpContext } from '../http-context.ts';
 import { CONTENT_TYPE_BYTES_MAX, CONTEXT_CHARS_MAX, IDEMPOTENCY_KEY_BYTES_MAX } from '../http-limits.ts';
-import { readParameters, TIMEOUT_MS_MAX, writeParameters } from '../request/query-parameters.ts';
+import { readParameters, TIMEOUT_MS_MAX, touchParameters, writeParameters } from '../request/query-parameters.ts';
 import { ClientGone, collectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
@@ -33,6 +33,7 @@ export function kvRoutes(http: HttpContext): Router {
     serve: (ctx) => change(http, ctx, 'PUT'),
   };
   const remove: Route = { permission: put.permission, serve: (ctx) => change(http, ctx, 'DELETE') };
+  const patch: Route = { permission: put.permission, serve: (ctx) => touch(http, ctx) };
   const keys: Route = { permission: listPermission, serve: (ctx) => list(http, ctx) };
   const post: Route = {
     permission: ({ path }) => ({ kind: 'write', bucket: bucketIn(path), prefix: '' }),
@@ -44,8 +45,9 @@ export function kvRoutes(http: HttpContext): Router {
     if (method === 'GET' || method === 'HEAD') return isOfKey ? get : keys;
     if (isOfKey && method === 'PUT') return put;
     if (isOfKey && method === 'DELETE') return remove;
+    if (isOfKey && method === 'PATCH') return patch;
     if (!isOfKey && method === 'POST') return post;
-    throw methodNotAllowed(ctx, isOfKey ? 'GET, HEAD, PUT, DELETE' : 'GET, HEAD, POST');
+    throw methodNotAllowed(ctx, isOfKey ? 'GET, HEAD, PUT, PATCH, DELETE' : 'GET, HEAD, POST');
   };
 }
 
@@ -83,6 +85,24 @@ async function change(http: HttpContext, ctx: RequestContext, method: 'PUT' | 'D
     method === 'PUT' ? putOf(ctx.headers, await collectValue(http, ctx, address.bucket, address.key)) : DELETE;
   const request = writeRequest(http, ctx, address, parameters, change, condition);
   respondToWrite(http, ctx, await http.api.keys.write(request), undefined);
+}
+
+/** Changes only the expiry of the key's values. */
+async function touch(http: HttpContext, ctx: RequestContext): Promise<void> {
+  const address = kvAddress(ctx.path);
+  const parameters = touchParameters(ctx.query);
+  checkWriteHeaders(ctx.headers);
+  rejectBody(ctx);
+  const { causalContext, ifNoneMatch, meta } = ctx.headers;
+  const [field] =
+    Object.entries({ 'Causal-Context': causalContext, 'If-None-Match': ifNoneMatch, 'Quorate-Meta-*': meta }).find(
+      ([, value]) => value !== undefined,
+    ) ?? [];
+  if (field !== undefined)
+    throw new StoreError('bad-header', `${field}: expected none, since PATCH changes only the expiry`, { field });
+  const condition = writeCondition(http, address.bucket, ctx.headers);
+  const request = writeRequest(http, ctx, address, parameters, TOUCH, condition);
+  respondToWrite(http, ctx, await http.api.keys.write({ ...request, r: parameters.r }), undefined);
 }
 
 async function create(http: HttpContext, ctx: RequestContext): Promise<void> {

@@ -7,6 +7,31 @@ beforeAll(async () => {
 });
 afterAll(() => http.server.close());
 
+describe('PATCH', () => {
+  const PATH = '/v1/kv/b/session?expires=2131-05-01T12:00:00Z';
+
+  test('changes the expiry of a value, and is 404 without one', async () => {
+    expect((await http.request('PATCH', PATH)).json()).toMatchObject({ status: 404, code: 'not-found' });
+    await http.request('PUT', '/v1/kv/b/session?ttl=1m', [], 'ann');
+    expect((await http.request('PATCH', PATH)).status).toBe(204);
+    const { text, headers } = await http.request('GET', '/v1/kv/b/session');
+    expect([text, headers.expires]).toEqual(['ann', 'Tue, 01 May 2131 12:00:00 GMT']);
+  });
+
+  test.each([
+    ['Causal-Context: AAAA', 'Causal-Context'],
+    ['If-None-Match: *', 'If-None-Match'],
+    ['Quorate-Meta-User: ann', 'Quorate-Meta-*'],
+    ['If-Match: *', 'If-Match'],
+  ])('does not ignore %s', async (header, field) => {
+    expect((await http.request('PATCH', PATH, [header])).json()).toMatchObject({ field });
+  });
+
+  test('has no body', async () => {
+    expect((await http.request('PATCH', PATH, [], '{"name":"ann"}')).status).toBe(400);
+  });
+});
+
 describe('a write', () => {
   test('is 204 and says what it proved', async () => {
     const response = await http.request('PUT', '/v1/kv/b/k', [], 'x');
@@ -160,8 +185,7 @@ test('methods that a path does not have are 405 with Allow', async () => {
     const response = await http.request(method, path);
     return [response.status, response.headers.allow];
   };
-  expect(await allow('POST', '/v1/kv/b/k')).toEqual([405, 'GET, HEAD, PUT, DELETE']);
-  expect(await allow('PATCH', '/v1/kv/b/k')).toEqual([405, 'GET, HEAD, PUT, DELETE']);
-  expect(await allow('OPTIONS', '/v1/kv/b/k')).toEqual([405, 'GET, HEAD, PUT, DELETE']);
+  expect(await allow('POST', '/v1/kv/b/k')).toEqual([405, 'GET, HEAD, PUT, PATCH, DELETE']);
+  expect(await allow('OPTIONS', '/v1/kv/b/k')).toEqual([405, 'GET, HEAD, PUT, PATCH, DELETE']);
   expect(await allow('PUT', '/v1/kv/b')).toEqual([405, 'GET, HEAD, POST']);
 });

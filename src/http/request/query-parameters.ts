@@ -10,6 +10,7 @@ import { decodeQueryText } from './request-target.ts';
 const READ_NAMES = ['r', 'pr', 'sloppy', 'timeout', 'dot', 'explain'];
 const DELETE_NAMES = ['w', 'pw', 'sloppy', 'timeout', 'explain'];
 const PUT_NAMES = [...DELETE_NAMES, 'ttl', 'expires', 'returnvalue'];
+const TOUCH_NAMES = ['ttl', 'expires', 'r', 'w', 'pw', 'sloppy', 'timeout'];
 const BATCH_NAMES = ['r', 'pr', 'w', 'pw', 'sloppy', 'timeout', 'ttl', 'expires', 'returnvalue', 'explain'];
 const LIST_NAMES = ['prefix', 'start', 'end', 'reverse', 'limit', 'cursor', 'values', 'partition', 'r', 'timeout'];
 const NOTHING: ReadonlyMap<string, string> = new Map();
@@ -41,6 +42,11 @@ const writeOf = (given: ReadonlyMap<string, string>) => ({
   timeoutMs: timeoutOf(given.get('timeout')),
   ttlMs: expiryOf(given.get('ttl'), given.get('expires')),
 });
+
+export function touchParameters(query: string | undefined) {
+  const given = readQuery(query, TOUCH_NAMES);
+  return { ...writeOf(given), r: level('r', given.get('r'), 1) };
+}
 
 export function batchParameters(query: string | undefined) {
   const given = readQuery(query, BATCH_NAMES);

@@ -125,6 +125,6 @@ describe('what is not valid HTTP', () => {
   test('a tunnel is refused with a problem document', async () => {
     const [response] = await http.raw('CONNECT a:1 HTTP/1.1\r\nHost: a:1\r\n\r\n');
     expect([response?.status, response?.json()]).toMatchObject([405, { code: 'method-not-allowed' }]);
-    expect(response?.headers.allow).toBe('GET, HEAD, PUT, POST, DELETE');
+    expect(response?.headers.allow).toBe('GET, HEAD, PUT, POST, PATCH, DELETE');
   });
 });

@@ -210,7 +210,7 @@ export function rawProblemResponse(error: StoreError): string {
     'X-Content-Type-Options: nosniff',
     'Connection: close',
     ...(retryAfter === undefined ? [] : [`Retry-After: ${retryAfter}`]),
-    ...(error.code === 'method-not-allowed' ? ['Allow: GET, HEAD, PUT, POST, DELETE'] : []),
+    ...(error.code === 'method-not-allowed' ? ['Allow: GET, HEAD, PUT, POST, PATCH, DELETE'] : []),
   ];
   return `${head.join('\r\n')}\r\n\r\n${body}`;
 }

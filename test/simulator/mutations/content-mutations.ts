@@ -57,7 +57,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
     name: 'of two versions of one dot each owner keeps its own',
     rule: 'C10',
     file: 'core/causality/anti-entropy.js',
-    find: 'other !== undefined && Buffer.compare(other, sibling.version) > 0',
+    find: 'order > 0',
     replace: 'false',
     checkers: ['contents', 'convergence'],
     seedsMax: 1,

@@ -1,0 +1,24 @@
+/** The first two bytes of an encoded version: its format and its flags. `src/core/kinds/version.ts` has the rest. */
+
+export const FORMAT = 2;
+/** The same, with a touch after the expiry time ({@link ./touch.ts}). Written only once all members run 0.6.0. */
+export const FORMAT_WITH_TOUCH = 3;
+/** Legacy: release 0.1.0, with timestamps in ms and no flags. It can go once its data need not be opened. */
+export const FORMAT_1 = 1;
+
+export const EXPIRES = 1;
+export const IS_TOMBSTONE = 2;
+export const HAS_RECEIPTS = 4;
+export const IS_CRDT_ENTRY = 8;
+export const IS_LINEARIZABLE = 16;
+/** Legacy: unset before 0.4.0, and in linearizable versions before 0.5.0. See ../kinds/legacy-receipts.ts. */
+export const HAS_TIMESTAMPS = 32;
+/** The put has read a majority. Without `HAS_RANK`, that was one of all owners. */
+export const IS_CHECKED = 64;
+/** The rank and the zone of the check come last in the head. */
+export const HAS_RANK = 128;
+/** Only in linearizable versions: their `Fences` come last in the head. */
+export const HAS_FENCES = 128;
+
+export const hasAnyFlag = (version: Uint8Array, flags: number): boolean =>
+  (version[0] === FORMAT || version[0] === FORMAT_WITH_TOUCH) && ((version[1] ?? 0) & flags) !== 0;
