@@ -156,6 +156,7 @@ export class BucketPurge {
         if (hint === undefined) continue;
         isEmpty = false;
         if (hint.container.siblings.length > 0) hints.reduce(hint, []);
+        hints.expedite(hint);
         yield shareOf(hint.bytes);
       }
     hints.discardDamaged(prefix);

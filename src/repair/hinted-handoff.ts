@@ -123,7 +123,7 @@ export class HintedHandoff {
     this.inFlightMax = nextInFlightMax(this.inFlightMax, calls.stats().pending - this.inFlight + calls.serving);
     if (this.inFlight >= this.inFlightMax) return;
     let known = 0;
-    for (const key of hints.keysFor(number)) {
+    for (const key of hints.deliveryOrder(number)) {
       if (target.busy.has(key)) continue;
       if (this.removeIfKnown(number, key)) {
         if (++known < KNOWN_PER_STEP) continue;

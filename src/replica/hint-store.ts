@@ -52,6 +52,8 @@ interface TargetHints {
   bytes: number;
   /** Oldest first. */
   readonly entries: Map<ObjectKey, HintEntry>;
+  /** See {@link HintStore.expedite}. */
+  readonly expedited: Set<ObjectKey>;
 }
 
 /** The approximate memory of an entry, beside its key and record. */
@@ -212,6 +214,16 @@ export class HintStore {
     return this.targets.get(target)?.entries.keys() ?? [];
   }
 
+  /** Puts a hint ahead of the others, which may take long or be rejected by a full disk. */
+  expedite({ target, key }: StoredHint): void {
+    this.targets.get(target)?.expedited.add(key);
+  }
+
+  *deliveryOrder(target: MemberNumber): Iterable<ObjectKey> {
+    yield* this.targets.get(target)?.expedited ?? [];
+    yield* this.keysFor(target);
+  }
+
   /** Removes a hint that its owner has on disk. Keeps it and returns false if it has changed since the read (H17). */
   delivered({ target, partition, key, sequence, container }: StoredHint): boolean {
     const entry = this.targets.get(target)?.entries.get(key);
@@ -263,7 +275,7 @@ export class HintStore {
   }
 
   private index(target: MemberNumber, key: ObjectKey, entry: HintEntry): void {
-    const hints = this.targets.get(target) ?? { bytes: 0, entries: new Map<ObjectKey, HintEntry>() };
+    const hints = this.targets.get(target) ?? { bytes: 0, entries: new Map(), expedited: new Set() };
     const growth = entry.bytes - (hints.entries.get(key)?.bytes ?? 0);
     hints.entries.set(key, entry);
     hints.bytes += growth;
@@ -274,6 +286,7 @@ export class HintStore {
   private drop(target: MemberNumber, key: ObjectKey, entry: HintEntry): void {
     const hints = this.targets.get(target);
     if (hints?.entries.delete(key) !== true) return;
+    hints.expedited.delete(key);
     hints.bytes -= entry.bytes;
     this.bytes -= entry.bytes;
     if (hints.entries.size === 0) this.targets.delete(target);
