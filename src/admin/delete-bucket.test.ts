@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { roll } from '../../test/simulator/chance.ts';
 import { connectRedis } from '../../test/support/cluster-redis.ts';
 import { InProcessCluster, type InProcessOptions } from '../../test/support/in-process-cluster.ts';
@@ -168,6 +168,66 @@ describe('the deletion of a bucket', () => {
     await remove();
     const { events } = await cluster.settle(api().feeds.next(request, before));
     expect(events).toMatchObject([{ kind: 'change', entry: { key: 'k', found: { siblings: [] } } }]);
+  });
+
+  it('does not wait behind the hints of other buckets for a node whose disk is full', async () => {
+    const { cluster, api, remove } = await started();
+    cluster.disk('n3').freeBytes = 0;
+    await cluster.pass(3000);
+    for (const bucket of ['other', 'b']) {
+      const writes = Array.from({ length: 50 }, (_, i) => api().keys.write(put(`k${i}`, 'old', { bucket })));
+      await cluster.settle(Promise.all(writes));
+    }
+    await cluster.until(() => cluster.node('n1').hints.count === 100, 'the hints');
+    expect(await cluster.settle(api().deleteBucket('b', 10_000))).toEqual([]);
+    expect([cluster.node('n1').hints.count, await remove('other')]).toEqual([50, []]);
+  });
+
+  it('keeps a failed conversion from giving the old properties to the next bucket', async () => {
+    const { cluster, api, remove } = await started();
+    await cluster.settle(api().putBucket('b', { ttl: '1s' }, 2000));
+    const isConverting = () => api('n2').consistency('b') === 'converting';
+    cluster.loses = (from, _to, message) =>
+      from === 'n2' && requestMethod(message) === METHOD.vacancy && isConverting();
+    const conversion = errorOf(api('n2').putBucket('b', { conflict: 'refuse' }, 2000));
+    await cluster.until(isConverting, 'the conversion');
+    await cluster.pass(20);
+    expect(await remove()).toEqual([]);
+    expect([(await cluster.settle(conversion)).code, api().buckets()]).toEqual(['conflict', []]);
+  });
+
+  it('rejects a write whose condition was made for the bucket before', async () => {
+    const { cluster, api, write, values, remove } = await started();
+    await cluster.settle(api().putBucket('b', { conflict: 'refuse' }, 2000));
+    expect(await remove()).toEqual([]);
+    await write('k');
+    const late = api().keys.write(put('k', 'late', { condition: { kind: 'absent' } }));
+    expect(await cluster.settle(errorOf(late))).toMatchObject({ details: { outcome: 'not_applied' } });
+    expect(await values('k')).toEqual(['old']);
+  });
+
+  it('keeps a Redis command from carrying a value into the next bucket', async () => {
+    const { cluster, api, remove, stored } = await started();
+    const redis = connectRedis(cluster, 'n2');
+    await cluster.settle(redis('SET', 'from', 'old'));
+    const { keys } = api('n2');
+    const read = keys.get.bind(keys);
+    // The command goes on with what it has read only after the deletion.
+    let goOn = (): void => {};
+    const slow = vi.spyOn(keys, 'get').mockImplementationOnce(async (request) => {
+      const found = await read(request);
+      await new Promise<void>((resolve) => {
+        goOn = resolve;
+      });
+      return found;
+    });
+    const reply = redis('COPY', 'from', 'to');
+    await cluster.pass(50);
+    expect([slow.mock.calls[0]?.[0].key, await remove('redis')]).toEqual(['from', []]);
+    await cluster.settle(api().putBucket('redis', { conflict: 'refuse' }, 2000));
+    await cluster.pass(20);
+    goOn();
+    expect([await cluster.settle(reply), stored()]).toEqual([expect.stringContaining('was deleted meanwhile'), []]);
   });
 
   it('is rejected until all members run this release', async () => {

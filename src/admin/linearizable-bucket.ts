@@ -1,9 +1,14 @@
 import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
-import { type BucketProperties, consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
-import { decodedObjectKey, keyOf } from '../core/ids.ts';
+import {
+  type BucketProperties,
+  type ConversionStage,
+  consistencyOf,
+  propertiesIn,
+} from '../core/cluster/bucket-properties.ts';
+import { decodedObjectKey, keyOf, objectKey } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { Membership } from '../membership/membership.ts';
-import { checkNotDeleting } from '../replica/deleted-buckets.ts';
+import { checkNotDeleting, mayBeDeleted } from '../replica/deleted-buckets.ts';
 import { type FirstKeyReply, firstKeys } from './first-keys.ts';
 
 /**
@@ -36,13 +41,19 @@ export async function putLinearizableBucket(
     return membership.putBucket(bucket, { ...properties, conflict }, leftMs());
   }
   const before = state.buckets.get(bucket);
+  // This node reports a purge only after it has proposed the step, so no deletion can end in between.
+  const step = (next: BucketProperties, stage?: ConversionStage): Promise<void> => {
+    if (mayBeDeleted(requireView(deps), { epoch: state.epoch, key: objectKey(bucket, '') }))
+      throw conflictError(`${bucket} was deleted meanwhile`, true);
+    return membership.putBucket(bucket, next, leftMs(), stage);
+  };
   // A bucket in use is not changed.
   const inUse = await whyNotEmpty(deps, membership, bucket, leftMs);
   if (inUse !== undefined) throw inUse;
-  await membership.putBucket(bucket, properties, leftMs(), 'closed');
+  await step(properties, 'closed');
   const found = await whyNotEmpty(deps, membership, bucket, leftMs);
-  if (found === undefined) return membership.putBucket(bucket, properties, leftMs(), 'opened');
-  await membership.putBucket(bucket, before?.isClosed === true ? {} : propertiesIn(before), leftMs());
+  if (found === undefined) return step(properties, 'opened');
+  await step(before?.isClosed === true ? {} : propertiesIn(before));
   throw found;
 }
 

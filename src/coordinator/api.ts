@@ -183,6 +183,8 @@ export interface WriteRequest {
   readonly ageMs?: number | undefined;
   /** A compare-and-set condition for the write. Only in linearizable buckets. */
   readonly condition?: Condition | undefined;
+  /** The epoch in which the value was read from the store. The write fails if its bucket was deleted since. */
+  readonly readIn?: Epoch | undefined;
   /** The `Causal-Context` token as the client sent it; undefined for a blind write. */
   readonly context: string | undefined;
   /** For the read that precedes a touch in an eventual bucket. */

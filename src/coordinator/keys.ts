@@ -2,6 +2,7 @@ import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { objectKey } from '../core/ids.ts';
 import { isPaged } from '../core/pages/page-format.ts';
 import { StoreError } from '../errors.ts';
+import { mayBeDeleted } from '../replica/deleted-buckets.ts';
 import type {
   BucketPage,
   GetRequest,
@@ -47,8 +48,13 @@ export class Keys implements KeyApi {
 
   /** `batchSize`: how many writes share messages with it, itself included. 0 if it is in no batch. */
   write(request: WriteRequest, batchSize = 0): Promise<WriteResult> {
+    const isLinearizable = this.isLinearizable(request.bucket);
+    if (this.isForDeletedBucket(request, isLinearizable)) {
+      const details = { outcome: 'not_applied', retryable: false } as const;
+      return Promise.reject(new StoreError('conflict', `${request.bucket} was deleted meanwhile`, details));
+    }
     if (request.change.kind === 'touch') return this.touch(request);
-    if (this.isLinearizable(request.bucket)) {
+    if (isLinearizable) {
       const result = writeLinearizable(this.linearizable, request, batchSize);
       return request.returnValue ? result.catch((error: unknown) => this.rejectWithoutHead(request, error)) : result;
     }
@@ -104,6 +110,17 @@ export class Keys implements KeyApi {
       if (!(cause instanceof StoreError)) throw cause;
     });
     throw Object.assign(error, shown === undefined ? { returnsValue: false } : { current: shown });
+  }
+
+  /** Callers have checked that a bucket is linearizable before they make a condition or pages (rule C15). */
+  private isForDeletedBucket(
+    { bucket, key, condition, staged, readIn }: WriteRequest,
+    isLinearizable: boolean,
+  ): boolean {
+    const view = this.eventual.currentView();
+    if (view === undefined) return false;
+    if (!isLinearizable && (condition !== undefined || staged !== undefined)) return true;
+    return readIn !== undefined && mayBeDeleted(view, { epoch: readIn, key: objectKey(bucket, key) });
   }
 
   /** Also true while the bucket is converting or being deleted: that path rejects the request. */

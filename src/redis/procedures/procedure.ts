@@ -4,6 +4,7 @@
  */
 
 import type { SiblingView, WriteResult } from '../../coordinator/api.ts';
+import type { Epoch } from '../../core/ids.ts';
 import { DELETE } from '../../core/key-change.ts';
 import { pageIdGenerator } from '../../core/pages/page.ts';
 import type { Condition } from '../../core/paxos/linearizable-write.ts';
@@ -53,6 +54,8 @@ const READ_BYTES_MAX = 64 * 1024 * 1024;
 export class KeyAccess {
   /** Since the first write, an error no longer means that nothing was changed. */
   private hasWritten = false;
+  /** The epoch of the first read. */
+  private readIn: Epoch | undefined;
   /** The deadline on the monotonic clock, which is set at the first access. */
   private endMs: number | undefined;
   private readonly extended = new Set<string>();
@@ -96,7 +99,8 @@ export class KeyAccess {
     const { buckets, service } = this.deps;
     const { bucket, key } = this.targetOf(name);
     await buckets.whenReadable(bucket);
-    const { siblings } = await service.api.keys.get({ bucket, key, timeoutMs: this.leftMs(), paged: true });
+    const { siblings, quorum } = await service.api.keys.get({ bucket, key, timeoutMs: this.leftMs(), paged: true });
+    this.readIn ??= quorum.epoch;
     if (siblings.length > 0 && !buckets.isLinearizable(bucket))
       throw wrongBucket(bucket, 'it is used over HTTP already');
     this.largest.set(name, Math.max(this.largest.get(name) ?? 0, siblings[0]?.value.length ?? 0));
@@ -116,7 +120,7 @@ export class KeyAccess {
     const common = { condition, context: undefined, returnValue: false, ttlMs, staged, timeoutMs: this.leftMs() };
     try {
       const startedMs = service.options.clock.monotonicMs();
-      const result = await service.api.keys.write({ bucket, key, change, ...common });
+      const result = await service.api.keys.write({ bucket, key, change, readIn: this.readIn, ...common });
       if (staged !== undefined) this.extendOnce(name, startedMs);
       this.hasWritten = true;
       written(result.quorum.owners);
