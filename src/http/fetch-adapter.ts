@@ -49,15 +49,14 @@ function bodyOf(http: HttpContext, ctx: RequestContext): ReadableStream<Uint8Arr
   );
 }
 
+/** A route marks a body that must be streamed by `Transfer-Encoding`. Any other is sent whole, with its length. */
 async function send(http: HttpContext, ctx: RequestContext, response: Response): Promise<void> {
   const { status, body } = response;
   const headers = flatHeaders(response.headers);
   if (status >= 400) closeIfUnread(ctx, status);
   if (body === null) return sendEmpty(ctx, status, headers);
-  if (response.headers.has('Content-Length')) {
-    const bytes = new Uint8Array(await response.arrayBuffer());
-    return sendBytes(ctx, status, flatHeaders(response.headers, 'content-length'), bytes);
-  }
+  if (!response.headers.has('Transfer-Encoding'))
+    return sendBytes(ctx, status, headers, new Uint8Array(await response.arrayBuffer()));
   const reader = body.getReader();
   const next = async (): Promise<ResponseChunk | undefined> => {
     const { value, done } = await reader.read();
@@ -74,9 +73,9 @@ async function send(http: HttpContext, ctx: RequestContext, response: Response):
 }
 
 /** Restores the usual spelling of names. Node chooses the transfer coding, by the client's version of HTTP. */
-function flatHeaders(headers: Headers, omitted?: string): FlatHeaders {
+function flatHeaders(headers: Headers): FlatHeaders {
   return [...headers].flatMap(([name, value]) => {
-    if (name === omitted || name === 'transfer-encoding') return [];
+    if (name === 'transfer-encoding') return [];
     // `Headers` joins the challenges, but browsers read only one from each line.
     if (name === 'www-authenticate') return value.split(/, (?=\w+ realm=)/).flatMap((one) => ['WWW-Authenticate', one]);
     return [name === 'etag' ? 'ETag' : name.replace(/\b[a-z]/g, (letter) => letter.toUpperCase()), value];

@@ -29,7 +29,7 @@ export function createAdminApp(): Hono<Environment> {
   // Generated for the first request, so that a node starts no later for it.
   let description: Promise<string> | undefined;
   return app
-    .use(contentLength, serveUi, commonHeaders, countProblems, rejectOtherMethods)
+    .use(lengthForHead, serveUi, commonHeaders, countProblems, rejectOtherMethods)
     .route('/', nodeRoutes)
     .route('/', bucketRoutes)
     .route('/', clusterRoutes)
@@ -48,14 +48,10 @@ const commonHeaders = createMiddleware<Environment>(async (c, next) => {
   for (const [name, value] of headerPairs(c.env.http.newHeaders())) c.res.headers.set(name, value);
 });
 
-/** Measures every body that is not streamed, before Hono drops it from the response to a HEAD. */
-const contentLength = createMiddleware<Environment>(async (c, next) => {
+/** Measures the body before Hono drops it from the response to a HEAD. */
+const lengthForHead = createMiddleware<Environment>(async (c, next) => {
   await next();
-  if (c.res.body === null || c.res.headers.has('Transfer-Encoding')) return;
-  const body = await c.res.arrayBuffer();
-  const measured = new Response(body, c.res);
-  measured.headers.set('Content-Length', String(body.byteLength));
-  // Otherwise Hono merges the two responses.
-  c.res = undefined;
-  c.res = measured;
+  if (c.req.method !== 'HEAD' || c.res.body === null) return;
+  const { byteLength } = await c.res.arrayBuffer();
+  c.res.headers.set('Content-Length', String(byteLength));
 });
