@@ -36,6 +36,7 @@ import {
   READ_QUERY,
   RETRY_AGE_HEADERS,
   RETRY_HEADERS,
+  TOUCH_QUERY,
   TRACE_HEADERS,
   VALUE_HEADERS,
 } from './parameters.ts';
@@ -117,6 +118,19 @@ const KEYS: readonly Operation[] = [
     headers: WRITE_HEADERS,
     body: ANY_VALUE,
     responses: { 204: written, 200: returned, ...SIBLING_RESPONSES, 412: conditionFailed },
+  },
+  {
+    method: 'PATCH',
+    path: KEY_PATH,
+    id: 'touchKey',
+    tag: 'keys',
+    summary: 'Change when a value expires, without sending it again',
+    description:
+      "Without `ttl` and `expires`, the bucket's `ttl` applies. Only linearizable buckets take `Idempotency-Key`.",
+    right: 'write',
+    query: TOUCH_QUERY,
+    headers: { 'If-Match': CONDITION_HEADERS['If-Match'], ...RETRY_HEADERS },
+    responses: { 204: written, 412: conditionFailed },
   },
   {
     method: 'DELETE',

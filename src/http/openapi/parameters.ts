@@ -51,6 +51,9 @@ export const PUT_QUERY = {
   returnvalue: flag('Respond like a read, with the value after the write.'),
 };
 
+const { w, pw, sloppy, ttl, expires } = EXPIRING_QUERY;
+export const TOUCH_QUERY = { ttl, expires, r: READ_QUERY.r, w, pw, sloppy, timeout };
+
 export const LIST_QUERY = {
   prefix,
   start: text('Only this key and later ones.'),
