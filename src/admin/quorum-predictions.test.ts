@@ -13,7 +13,7 @@ describe('the quorums of a cluster', () => {
     const idle = await query({ stale: 0.1 });
     expect(idle).toMatchObject({ node: 'n1', n: 3, runs: 0, rows: [], aim: { stale: 0.1 }, best: null });
     expect(idle.waitsFor).toHaveLength(3);
-    expect(idle.waitsFor[0]).toMatch(/^n1 to bring 100 writes to .*: 0 lately$/);
+    expect(idle.waitsFor[0]).toMatch(/^writes from n1 to .*: 0 of 100 measured$/);
 
     for (let i = 0; i < 100; i++) {
       const writes = Array.from({ length: 10 }, (_, j) =>

@@ -132,18 +132,19 @@ function percentiles([p50Ms = 0, p99Ms = 0]: readonly number[]): Percentiles {
 function lacking(view: MembershipView, reports: Reports): readonly string[] {
   return view.state.members.flatMap(({ id }) => {
     const report = reports.get(id);
-    if (report === undefined || typeof report === 'string') return [`${id}, which ${report ?? 'has just joined'}`];
+    if (report === undefined || typeof report === 'string')
+      return [`the latencies of ${id}, which ${report ?? 'has just joined'}`];
     const owners = view.partitionsOf(id).flatMap((partition) => view.readersOf(partition).map((owner) => owner.id));
     const countOf = (kind: LatencyKind, owner: NodeId): number => report[kind].get(owner)?.length ?? 0;
     const unwritten = owners.find((owner) => countOf('writes', owner) < SAMPLES_MIN);
     const unread = owners.find((owner) => owner !== id && countOf('reads', owner) < SAMPLES_MIN);
     if (unwritten !== undefined) {
       const to = unwritten === id ? 'its own disk' : unwritten;
-      return [`${id} to bring ${SAMPLES_MIN} writes to ${to}: ${countOf('writes', unwritten)} lately`];
+      return [`writes from ${id} to ${to}: ${countOf('writes', unwritten)} of ${SAMPLES_MIN} measured`];
     }
     return unread === undefined
       ? []
-      : [`${unread} to answer ${SAMPLES_MIN} reads of ${id}: ${countOf('reads', unread)} lately`];
+      : [`reads by ${id} from ${unread}: ${countOf('reads', unread)} of ${SAMPLES_MIN} measured`];
   });
 }
 

@@ -3,6 +3,7 @@ import { useEffect } from 'preact/hooks';
 import type { ClusterView } from '../admin/api.ts';
 import type { HealthView } from '../admin/health.ts';
 import { sentence, servedBy, Unreachable } from './api.ts';
+import { BucketsPage } from './buckets/buckets-page.tsx';
 import { ClusterPage } from './cluster/cluster-page.tsx';
 import { KeysPage } from './keys/keys-page.tsx';
 import { Name } from './name.tsx';
@@ -11,6 +12,7 @@ import type { Overview } from './overview.ts';
 import { QuorumsPage } from './quorums/quorums-page.tsx';
 import { RequestsPage } from './requests/requests-page.tsx';
 import { rights } from './rights.ts';
+import { RingPage } from './ring/ring-page.tsx';
 import { hrefTo, parse, route } from './route.ts';
 import { Prose } from './shared.tsx';
 import { useSignal } from './signal.ts';
@@ -21,7 +23,9 @@ import { OFTEN_MS, usePoll } from './use-poll.ts';
 
 const VIEWS = [
   { view: 'cluster', name: 'Cluster' },
+  { view: 'ring', name: 'Ring' },
   { view: 'requests', name: 'Requests' },
+  { view: 'buckets', name: 'Buckets' },
   { view: 'keys', name: 'Keys' },
   { view: 'quorums', name: 'Quorums' },
 ] as const;
@@ -91,7 +95,9 @@ interface ViewProps extends Overview {
 }
 
 function View({ name, address, ...overview }: ViewProps): VNode {
+  if (name === 'ring') return <RingPage cluster={overview.cluster} />;
   if (name === 'requests') return <RequestsPage />;
+  if (name === 'buckets') return <BucketsPage />;
   if (name === 'keys') return <KeysPage />;
   if (name === 'quorums') return <QuorumsPage key={address} n={overview.cluster.data?.n} />;
   return <ClusterPage {...overview} />;

@@ -1,3 +1,5 @@
+import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
+
 const SIZES = [
   [1024 ** 4, 'TiB'],
   [1024 ** 3, 'GiB'],
@@ -40,6 +42,11 @@ export function count(amount: number, one: string, many = `${one}s`): string {
 
 export function list(words: readonly string[]): string {
   return words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`;
+}
+
+export function propertyWords({ conflict, ttl }: BucketProperties): string {
+  const words = [conflict === 'lww' && 'last write wins', conflict === 'refuse' && 'linearizable', ttl && `ttl ${ttl}`];
+  return words.filter((word) => typeof word === 'string').join(', ');
 }
 
 /** The distance of a time from now, past or future, in whole seconds. The clocks of nodes and browser may differ. */

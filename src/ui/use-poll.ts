@@ -9,6 +9,8 @@ export interface Polled<T> {
 }
 
 export const OFTEN_MS = 2000;
+/** The ring is loaded again when the epoch changes. If that request fails, outdated data is shown for this long. */
+export const RING_EVERY_MS = 30_000;
 /** A node may hang, and the user should learn that soon. Requests that are sent rarely may take longer. */
 const SILENT_MS = 6000;
 /** The maximum timeout after an error. */

@@ -191,6 +191,53 @@ describe.skipIf(!hasBrowser)('the page', () => {
     await button('Write with w=3').waitFor();
     await page.getByLabel('Owners that may be down').selectOption('1');
     await page.getByText(/^The cheapest is r=\d, w=\d\.$/).waitFor();
+
+    await page.setViewportSize({ width: 360, height: 780 });
+    for (const cell of await page.locator('.matrix th, .matrix button').all()) {
+      const { x = 0, width = Number.NaN } = (await cell.boundingBox()) ?? {};
+      expect(x + width).toBeLessThanOrEqual(360);
+    }
+    await page.setViewportSize({ width: 1440, height: 900 });
+  });
+
+  it('draws the ring, and marks the owners of a key in their order', async () => {
+    const { partition, owners } = jsonOf(await send(cluster.httpPort('n1'), '/v1/cluster/ring?bucket=carts&key=a%26b'));
+    await open('ring');
+    await page.getByLabel('Bucket', { exact: true }).fill('carts');
+    await page.getByLabel('Key', { exact: true }).fill('a&b');
+    await button('Find').click();
+    await page.getByRole('img', { name: `the key is in partition ${partition},` }).waitFor();
+    expect(await page.locator('.replicas b').allInnerTexts()).toEqual(owners);
+    const ranks = ['n1', 'n2', 'n3'].map((id) => `${(owners as string[]).indexOf(id) + 1}`);
+    expect(await page.locator('.key-marks text').allTextContents()).toEqual(ranks);
+  });
+
+  it('lists buckets, sets a quota, and deletes a bucket once its name is typed', async () => {
+    const properties = () => send(cluster.httpPort('n1'), '/v1/buckets/scratch').then(jsonOf);
+    await send(cluster.httpPort('n1'), '/v1/buckets/scratch', { ...PUT, headers: JSON_TYPE, body: '{"ttl":"1d"}' });
+    for (const key of ['a', 'b']) await put(`scratch/${key}`, 'value');
+    await open('buckets');
+    const row = page.getByRole('row', { name: /^scratch/ });
+    await row.getByText('exact').waitFor();
+    await row.getByRole('cell', { name: '2', exact: true }).waitFor();
+    await row.getByRole('link', { name: 'Manage scratch' }).click();
+
+    await page.getByLabel('Quota, or empty').fill('much');
+    await button('Set the quota').click();
+    await page.getByRole('alert').getByText('expected a size above 0').waitFor();
+    await page.getByLabel('Quota, or empty').fill('2 MiB');
+    await button('Set the quota').click();
+    await row.getByText(/% of 2\sMiB/).waitFor();
+    expect(await properties()).toMatchObject({ quotaBytes: 2 << 20, ttl: '1d' });
+
+    await page.getByLabel('Type the bucket’s name').fill('scratc');
+    expect(await button('Delete the bucket').isDisabled()).toBe(true);
+    await page.getByLabel('Type the bucket’s name').fill('scratch');
+    await button('Delete the bucket').click();
+    await page.getByText('The bucket was deleted.').waitFor();
+    await row.waitFor({ state: 'detached' });
+    expect(await properties()).not.toHaveProperty('ttl');
+    expect((await send(cluster.httpPort('n1'), '/v1/kv/scratch/a')).status).toBe(404);
   });
 
   it('shows how clients were served, and whom a slow request has waited for', async () => {
@@ -241,6 +288,16 @@ describe.skipIf(!hasBrowser)('the page', () => {
     });
   });
 
+  it('suggests no change to a healthy cluster, and no node to remove', async () => {
+    await page.goto('about:blank');
+    await open('cluster');
+    const change = page.getByRole('combobox', { name: 'Change', exact: true });
+    expect([await change.inputValue(), await button('Stage').isDisabled()]).toEqual(['', true]);
+    await change.selectOption('leave');
+    const node = page.getByRole('combobox', { name: 'Node', exact: true });
+    expect([await node.inputValue(), await button('Stage').isDisabled()]).toEqual(['', true]);
+  });
+
   it('shows within seconds that a node is down, and names others when its own node is', async () => {
     await open('cluster');
     await cluster.kill(['n3']);
@@ -250,6 +307,13 @@ describe.skipIf(!hasBrowser)('the page', () => {
       .waitFor();
     await open('requests');
     await page.getByRole('status').getByText('n3').waitFor();
+    await open('buckets?bucket=mugs');
+    await page.getByLabel('Type the bucket’s name').fill('mugs');
+    await button('Delete the bucket').click();
+    await page.getByText(/is being deleted.*waits for .*n3/).waitFor();
+    await page.reload();
+    await page.getByText(/is being deleted.*waits for .*n3/).waitFor();
+    await page.getByRole('row', { name: /^mugs being deleted/ }).waitFor();
     await open('cluster');
     await cluster.kill(['n1']);
     await page.getByRole('alert').getByRole('link', { name: 'n2' }).click();

@@ -46,9 +46,9 @@ it('sends the aim, and names the setting that meets it', async () => {
 });
 
 it('says what is missing while too little is known', async () => {
-  const idle = { ...KNOWN, rows: [], runs: 0, waitsFor: ['n1 to bring 100 writes to n2: 12 lately'] };
+  const idle = { ...KNOWN, rows: [], runs: 0, waitsFor: ['writes from n1 to n2: 12 of 100 measured'] };
   expect((await against(idle)).text).toBe(
-    'too little is known yet. It waits for\n  n1 to bring 100 writes to n2: 12 lately\n',
+    'predictions need a few hundred recent writes and reads. Still missing:\n  writes from n1 to n2: 12 of 100 measured\n',
   );
 });
 

@@ -36,7 +36,7 @@ async function quorums(options: QuorumsOptions): Promise<number> {
 function describe({ rows, waitsFor, aim, best, samples, runs }: QuorumsView): string {
   const [first] = rows;
   if (first === undefined)
-    return `too little is known yet. It waits for\n${waitsFor.map((line) => `  ${line}\n`).join('')}`;
+    return `predictions need a few hundred recent writes and reads. Still missing:\n${waitsFor.map((line) => `  ${line}\n`).join('')}`;
   const after = first.stale.map(({ afterMs }, i) => `${i === 0 ? 'STALE AFTER ' : ''}${afterMs} MS`);
   const head = ['R', 'W', 'READ MS', '99 %', 'WRITE MS', '99 %', 'MAY LOSE', ...after];
   const lines = rows.map((row) => {

@@ -190,23 +190,25 @@ const KINDS = [
 ] as const;
 type Kind = (typeof KINDS)[number][0];
 
-/** A form that stages one change. Its initial values are what the cluster seems to need. */
+const UNCHOSEN = ['', 'Choose …'] as const;
+
+/** A form that stages one change. It suggests one only if a node waits to be admitted, and never a node to remove. */
 function StageForm({ cluster, isBusy, stage }: StageFormProps): VNode {
   const { members, n, staged } = cluster;
   const isStaged = (id: string): boolean => staged.some((change) => change.kind === 'join' && change.id === id);
   const waiting = members.filter(({ id, state }) => state === 'waiting' && !isStaged(id)).map(({ id }) => id);
   const own = members.filter(({ state }) => state !== 'waiting').map(({ id }) => id);
   const lost = members.find(({ seenAs, state }) => seenAs === 'down' && state !== 'waiting')?.id;
-  const [chosen, setKind] = useState<Kind | undefined>(undefined);
-  const kind = chosen ?? (lost !== undefined ? 'replace' : waiting.length > 0 ? 'join' : 'leave');
+  const [chosen, setKind] = useState<Kind | '' | undefined>(undefined);
+  const kind = chosen ?? (waiting.length === 0 ? '' : lost === undefined ? 'join' : 'replace');
   const [given, setGiven] = useState<Readonly<Record<string, string>>>({});
   const give = (name: string) => (value: string) => setGiven({ ...given, [name]: value });
   const leaving = members.filter(({ state }) => state === 'leaving').map(({ id }) => id);
   const nodes = kind === 'join' ? [...waiting, ...leaving] : own;
   const pick = (name: string, from: readonly string[], first = from[0]): string =>
     given[name] !== undefined && from.includes(given[name]) ? given[name] : (first ?? '');
-  const id = pick('id', nodes);
-  const dead = pick('dead', own, lost);
+  const id = pick('id', nodes, kind === 'join' ? nodes[0] : '');
+  const dead = pick('dead', own, lost ?? '');
   const substitutes = [...waiting, ...own.filter((one) => one !== dead)];
   const substitute = pick('with', substitutes);
   const member = members.find((one) => one.id === id);
@@ -219,22 +221,28 @@ function StageForm({ cluster, isBusy, stage }: StageFormProps): VNode {
     zone: { kind: 'zone', id, zone },
     replication: { kind: 'replication', n: Number(copies) },
   };
+  const isComplete = kind === 'replication' || (kind === 'replace' ? dead : id) !== '';
   return (
     <form
       class="row"
       onSubmit={(event) => {
         event.preventDefault();
-        stage(changes[kind]);
+        if (kind !== '') stage(changes[kind]);
         setGiven({});
       }}
     >
-      <Select label="Change" value={kind} options={KINDS} onChoose={(value) => setKind(value as Kind)} />
-      {kind === 'replace' && <Select label="Lost" value={dead} options={own} onChoose={give('dead')} />}
+      <Select
+        label="Change"
+        value={kind}
+        options={[UNCHOSEN, ...KINDS]}
+        onChoose={(value) => setKind(value as Kind | '')}
+      />
+      {kind === 'replace' && <Select label="Lost" value={dead} options={[UNCHOSEN, ...own]} onChoose={give('dead')} />}
       {kind === 'replace' && (
         <Select label="Replaced by" value={substitute} options={substitutes} onChoose={give('with')} />
       )}
-      {kind !== 'replace' && kind !== 'replication' && (
-        <Select label="Node" value={id} options={nodes} onChoose={give('id')} />
+      {kind !== '' && kind !== 'replace' && kind !== 'replication' && (
+        <Select label="Node" value={id} options={[UNCHOSEN, ...nodes]} onChoose={give('id')} />
       )}
       {kind === 'weight' && (
         <label>
@@ -266,10 +274,10 @@ function StageForm({ cluster, isBusy, stage }: StageFormProps): VNode {
           />
         </label>
       )}
-      <button type="submit" disabled={isBusy || (kind === 'join' && id === '')}>
+      <button type="submit" disabled={isBusy || kind === '' || !isComplete}>
         Stage
       </button>
-      {kind === 'join' && id === '' && <p class="soft">No node waits to be admitted.</p>}
+      {kind === 'join' && nodes.length === 0 && <p class="soft">No node waits to be admitted.</p>}
     </form>
   );
 }

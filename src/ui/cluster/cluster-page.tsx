@@ -6,12 +6,9 @@ import { bytes, count, list, seconds } from '../format.ts';
 import { lacksHealth } from '../legacy-nodes.ts';
 import type { Overview } from '../overview.ts';
 import { Bar, Missing, Prose, Section } from '../shared.tsx';
-import { usePoll } from '../use-poll.ts';
+import { RING_EVERY_MS, usePoll } from '../use-poll.ts';
 import { Changes } from './changes.tsx';
 import { Members } from './members.tsx';
-
-/** The ring is loaded again when the epoch changes. If that request fails, outdated data is shown for this long. */
-const RING_EVERY_MS = 30_000;
 
 export function ClusterPage({ cluster, health }: Overview): VNode {
   const view = cluster.data;

@@ -57,7 +57,7 @@ export function Members({ cluster, ring }: MembersProps): VNode {
                 name={
                   <>
                     {member.host === '' ? member.id : <NodeLink member={member} />}
-                    {member.id === leader && <small title="Leads the metadata group"> leader</small>}
+                    {member.id === leader && <small> metadata leader</small>}
                   </>
                 }
                 nodes={[member]}
@@ -75,6 +75,11 @@ export function Members({ cluster, ring }: MembersProps): VNode {
           })}
         </tbody>
       </table>
+      {leader !== null && (
+        <p class="soft after">
+          The metadata leader orders changes of members, settings and tokens. Reads and writes have no leader.
+        </p>
+      )}
       {isEmpty && (
         <p class="after">
           Nothing is stored yet. <a href={hrefTo('keys')}>How to begin</a>
@@ -177,11 +182,12 @@ function Row({ name, nodes, state, report, ring }: RowProps): VNode {
   );
 }
 
-function Disk({ dataBytes, diskBytes, diskFreeBytes }: NodeState): VNode {
-  if (diskBytes === null || diskFreeBytes === null) return <>{bytes(dataBytes)}</>;
+/** The bar is the node's share of the space that it could use. Other files on the disk are in neither number. */
+function Disk({ dataBytes, diskFreeBytes }: NodeState): VNode {
+  if (diskFreeBytes === null) return <>{bytes(dataBytes)}</>;
   return (
-    <Bar share={1 - diskFreeBytes / diskBytes}>
-      {bytes(dataBytes)}, {bytes(diskFreeBytes)} free
+    <Bar share={dataBytes / (dataBytes + diskFreeBytes || 1)}>
+      {bytes(dataBytes)} used, {bytes(diskFreeBytes)} free
     </Bar>
   );
 }

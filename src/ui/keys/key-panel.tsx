@@ -208,6 +208,8 @@ function Facts({ address: { bucket, key }, version }: FactsProps): VNode {
     <p class="soft">
       {[...facts, data && `on ${list(data.owners)}`].filter((fact) => fact).join(' · ')}
       {' · '}
+      <a href={hrefTo('ring', { bucket, key })}>On the ring</a>
+      {' · '}
       <a href={hrefTo('quorums', { bucket, key })}>How a quorum answers</a>
     </p>
   );

@@ -1,7 +1,9 @@
 import './keys.css';
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import type { BucketsView } from '../../admin/api.ts';
 import { getJson, type RequestOptions } from '../api.ts';
+import { propertyWords } from '../format.ts';
 import { Name } from '../name.tsx';
 import { useOneStop } from '../one-stop.ts';
 import { namedBuckets, rights } from '../rights.ts';
@@ -11,17 +13,11 @@ import { useSignal } from '../signal.ts';
 import { type Polled, usePoll } from '../use-poll.ts';
 import { KeyPanel } from './key-panel.tsx';
 
-interface Buckets {
-  readonly buckets: readonly { readonly bucket: string; readonly properties: Readonly<Record<string, unknown>> }[];
-  readonly others: readonly string[];
-  readonly complete: boolean;
-}
-
 export function KeysPage(): VNode {
   const { given } = useSignal(route);
   const [bucket, key] = [given.get('bucket') ?? undefined, given.get('key') ?? undefined];
   const [changes, setChanges] = useState(0);
-  const found = usePoll<Buckets>('/v1/buckets', BUCKETS_EVERY_MS, changes);
+  const found = usePoll<BucketsView>('/v1/buckets', BUCKETS_EVERY_MS, changes);
   const { data } = found;
   const isEmpty = data?.complete === true && data.others.length === 0 && bucket === undefined;
   const level = bucket === undefined ? 'buckets' : key === undefined ? 'list' : 'one';
@@ -40,7 +36,7 @@ export function KeysPage(): VNode {
 const BUCKETS_EVERY_MS = 4000;
 
 interface BucketListProps {
-  readonly found: Polled<Buckets>;
+  readonly found: Polled<BucketsView>;
   readonly chosen: string | undefined;
 }
 
@@ -49,7 +45,7 @@ function BucketList({ found: { data, error }, chosen }: BucketListProps): VNode 
   const own = useSignal(rights);
   const [name, setName] = useState('');
   const found = [
-    ...(data?.buckets ?? []).map(({ bucket, properties }) => [bucket, wordsFor(properties)] as const),
+    ...(data?.buckets ?? []).map(({ bucket, properties }) => [bucket, propertyWords(properties)] as const),
     ...(data?.others ?? namedBuckets(own)).map((bucket) => [bucket, ''] as const),
   ];
   // A bucket exists as soon as it is used, so the selected one may not be listed yet.
@@ -84,11 +80,6 @@ function BucketList({ found: { data, error }, chosen }: BucketListProps): VNode 
       </form>
     </section>
   );
-}
-
-function wordsFor({ conflict, ttl }: Readonly<Record<string, unknown>>): string {
-  const words = [conflict === 'lww' && 'last write wins', conflict === 'refuse' && 'linearizable', ttl];
-  return words.filter((word) => typeof word === 'string').join(', ');
 }
 
 interface Page {

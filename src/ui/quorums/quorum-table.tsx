@@ -31,12 +31,18 @@ export function QuorumTable({ r, w, choose }: QuorumTableProps): VNode {
         <Missing error={asked.error} what="what each quorum would give" />
         {data !== undefined && (
           <>
-            <p>Too few requests have been served to tell what each r and w would give. This node waits for:</p>
-            <ul>
-              {data.waitsFor.map((reason) => (
-                <li key={reason}>{reason}</li>
-              ))}
-            </ul>
+            <p>
+              The predictions for each r and w are made from this cluster’s own latencies. They appear once it has
+              served a few hundred writes and reads.
+            </p>
+            <details>
+              <summary>What is not measured yet</summary>
+              <ul>
+                {data.waitsFor.map((reason) => (
+                  <li key={reason}>{reason}</li>
+                ))}
+              </ul>
+            </details>
           </>
         )}
       </Section>
@@ -95,7 +101,7 @@ function Matrix({ data, r, w, choose }: QuorumTableProps & { readonly data: Quor
                   return (
                     <td key={w}>
                       <button type="button" aria-pressed={row === chosen} onClick={() => choose(r, w)}>
-                        <span class="unseen">{`r=${r}, w=${w}:`}</span>
+                        <span class="setting">{`r=${r}, w=${w}:`}</span>
                         {row !== undefined && <Stale row={row} of={data} />}
                         {best?.r === r && best.w === w && <small>cheapest that fits</small>}
                       </button>
@@ -119,7 +125,7 @@ interface CostProps {
 function Cost({ latency: { p50Ms, p99Ms }, survives }: CostProps): VNode {
   return (
     <small>
-      {ms(p50Ms)}, p99 {ms(p99Ms)}
+      {ms(p50Ms)}, p99&nbsp;{ms(p99Ms)}
       <br />
       {survives === 0 ? 'all owners must be up' : `${count(survives, 'owner')} may be down`}
     </small>
@@ -138,7 +144,7 @@ function Stale({ row: { r, w, stale }, of: { n, runs } }: StaleProps): VNode {
     <span class="stale">
       {stale.map(({ afterMs, probability }) => (
         <span key={afterMs}>
-          <small>{ms(afterMs)}</small> {probability === 0 ? `< ${percent(1 / runs)}` : percent(probability)}
+          <small>{ms(afterMs)}</small> {probability === 0 ? `<${percent(1 / runs)}` : percent(probability)}
         </span>
       ))}
     </span>

@@ -3,17 +3,16 @@ import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 import type { VNode } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import type { RequestSteps, RequestsView } from '../../admin/request-history.ts';
-import { clock, digits, lonePoints, ms, percent } from '../format.ts';
+import type { RequestsView } from '../../admin/request-history.ts';
+import { clock, digits, lonePoints, ms } from '../format.ts';
 import { Name } from '../name.tsx';
 import { useOneStop } from '../one-stop.ts';
 import { Timeline } from '../quorums/timeline.tsx';
 import { hrefTo } from '../route.ts';
 import { Missing, Section } from '../shared.tsx';
 import { usePoll } from '../use-poll.ts';
+import { lastMinute } from './last-minute.ts';
 
-/** "Now" is the last minute, because a single step is too short for a rate. */
-const NOW_S = 60;
 const EVERY_MS = 5000;
 
 export function RequestsPage(): VNode {
@@ -30,7 +29,7 @@ export function RequestsPage(): VNode {
     <>
       <div class="columns">
         {kinds.map(([title, series]) => (
-          <Section key={title} title={title} note={nowOf(series, stepS)}>
+          <Section key={title} title={title} note={lastMinute(series, stepS)}>
             <Chart
               title="Rate"
               unit="/s"
@@ -56,22 +55,6 @@ export function RequestsPage(): VNode {
       <SlowRequests requests={slow} node={node} />
     </>
   );
-}
-
-function nowOf({ count, errors, p50Ms, p99Ms }: RequestSteps, stepS: number): string {
-  const steps = -Math.max(1, Math.round(NOW_S / stepS));
-  const sum = (values: readonly number[]): number => values.slice(steps).reduce((all, one) => all + one, 0);
-  const worst = (values: readonly (number | null)[]): number => Math.max(...values.slice(steps).map((one) => one ?? 0));
-  const all = sum(count);
-  if (all === 0) return 'none in the last minute';
-  const spanS = Math.min(count.length, -steps) * stepS;
-  const failed = sum(errors);
-  return [
-    `${digits(all / spanS)}/s`,
-    failed === 0 ? 'no errors' : `${percent(failed / all)} errors`,
-    `p50 ${ms(worst(p50Ms))}`,
-    `p99 ${ms(worst(p99Ms))}`,
-  ].join(', ');
 }
 
 export interface Line {

@@ -1,0 +1,140 @@
+import './buckets.css';
+import type { VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import type { BucketsView, EffectiveProperties } from '../../admin/api.ts';
+import { formatBytes, parseBytes } from '../../config/units.ts';
+import type { BucketUsage } from '../../coordinator/api.ts';
+import { getJson, request, sendJson } from '../api.ts';
+import { bytes, count, list } from '../format.ts';
+import { Missing, Outcome, Text, takeFocus } from '../shared.tsx';
+import { useAction, usePoll } from '../use-poll.ts';
+
+export interface BucketPanelProps {
+  readonly bucket: string;
+  readonly usage: BucketUsage | undefined;
+  readonly changed: () => void;
+}
+
+const pathOf = (bucket: string): string => `/v1/buckets/${encodeURIComponent(bucket)}`;
+/** Shorter than the browser's own timeout, whatever the node's default is. */
+const CHANGE_QUERY = '?timeout=5s';
+
+/** Sets the quota of a bucket, or deletes it. */
+export function BucketPanel({ bucket, usage, changed }: BucketPanelProps): VNode {
+  const [hasDeletionBegun, setDeletionBegun] = useState(false);
+  const { data, error, refresh } = usePoll<EffectiveProperties>(hasDeletionBegun ? undefined : pathOf(bucket));
+  // Somebody else may have begun it, or this page before it was reloaded.
+  if (data?.deleting === true) setDeletionBegun(true);
+  const saved = (): void => {
+    refresh();
+    changed();
+  };
+  return (
+    <section class="bucket-panel" aria-label={`Bucket ${bucket}`}>
+      <h2 tabIndex={-1} ref={reveal}>
+        {bucket}
+      </h2>
+      <Missing error={error} what="the properties of a bucket" />
+      {hasDeletionBegun && <Deletion bucket={bucket} changed={changed} />}
+      {data !== undefined && (
+        <div class="columns">
+          <QuotaForm bucket={bucket} quotaBytes={data.quotaBytes} saved={saved} />
+          <DeleteForm bucket={bucket} usage={usage} begun={() => setDeletionBegun(true)} />
+        </div>
+      )}
+    </section>
+  );
+}
+
+/** The link that opens the panel may be far below it. */
+function reveal(heading: HTMLElement | null): void {
+  takeFocus(heading);
+  heading?.scrollIntoView({ block: 'center' });
+}
+
+interface QuotaFormProps {
+  readonly bucket: string;
+  readonly quotaBytes: number | undefined;
+  readonly saved: () => void;
+}
+
+function QuotaForm({ bucket, quotaBytes, saved }: QuotaFormProps): VNode {
+  const [typed, setTyped] = useState<string | undefined>(undefined);
+  const text = typed ?? (quotaBytes === undefined ? '' : formatBytes(quotaBytes));
+  const { isBusy, error, run } = useAction();
+  const save = async (): Promise<void> => {
+    const size = text.replaceAll(' ', '');
+    const wanted = parseBytes(size);
+    if (size !== '' && !wanted) throw new Error('quota: expected a size above 0, such as 500MiB or 2GiB, or nothing');
+    // A PUT replaces all properties, so the others are read just before it.
+    const { buckets } = await getJson<BucketsView>('/v1/buckets');
+    const own = buckets.find((one) => one.bucket === bucket)?.properties;
+    await sendJson('PUT', `${pathOf(bucket)}${CHANGE_QUERY}`, { ...own, quotaBytes: wanted });
+    saved();
+  };
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        run(save);
+      }}
+    >
+      <p role="status">
+        {quotaBytes === undefined ? 'It has no quota.' : `Its quota is ${bytes(quotaBytes)}.`} Above a quota, writes
+        that add data are rejected.
+      </p>
+      <div class="row">
+        <Text label="Quota, or empty for none" value={text} placeholder="500MiB" onInput={setTyped} />
+        <button type="submit" disabled={isBusy || typed === undefined}>
+          Set the quota
+        </button>
+      </div>
+      <Outcome error={error} />
+    </form>
+  );
+}
+
+function DeleteForm({ bucket, usage, begun }: Omit<BucketPanelProps, 'changed'> & { readonly begun: () => void }) {
+  const [typed, setTyped] = useState('');
+  const { isBusy, error, run } = useAction();
+  const remove = async (): Promise<void> => {
+    // Each attempt needs the name again: a second DELETE could hit a new bucket of that name.
+    setTyped('');
+    await request(`${pathOf(bucket)}${CHANGE_QUERY}`, { method: 'DELETE' });
+    begun();
+  };
+  const keys = usage?.accuracy === 'exact' ? `its ${count(usage.keys, 'key')}` : 'all its keys';
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (typed === bucket) run(remove);
+      }}
+    >
+      <p>Deleting the bucket removes {keys} and its properties from all nodes. That cannot be undone.</p>
+      <div class="row">
+        <Text label="Type the bucket’s name" value={typed} onInput={setTyped} />
+        <button type="submit" class="trouble" disabled={isBusy || typed !== bucket}>
+          {isBusy ? 'Deleting …' : 'Delete the bucket'}
+        </button>
+      </div>
+      <Outcome error={error} />
+    </form>
+  );
+}
+
+/** Follows a deletion that has begun. It polls for itself, so that no response from before counts as its end. */
+function Deletion({ bucket, changed }: Omit<BucketPanelProps, 'usage'>): VNode {
+  const { data, error } = usePoll<EffectiveProperties>(pathOf(bucket));
+  const isDone = data !== undefined && data.deleting !== true;
+  useEffect(changed, [isDone]);
+  const waits = data?.waitsFor === undefined ? '' : ` It waits for ${list(data.waitsFor)}.`;
+  return (
+    <>
+      <p role="status">
+        {isDone ? 'The bucket was deleted.' : `The bucket is being deleted, even if you close this page.${waits}`}
+      </p>
+      <Missing error={error} what="the state of a deletion" />
+    </>
+  );
+}
