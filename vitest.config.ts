@@ -14,6 +14,7 @@ const ONLY_IN_ALL = [
   'test/mutations.test.ts',
   'test/random-schedule.test.ts',
   'test/simulator/command.test.ts',
+  'src/admin/delete-bucket.test.ts',
   'src/admin/findings.test.ts',
   'src/admin/local-changes.test.ts',
   'src/admin/quorum-predictions.test.ts',

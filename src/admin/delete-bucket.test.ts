@@ -256,7 +256,7 @@ describe.each(Array.from({ length: SEEDS }, (_, i) => i + 1))('with late message
     const late: [string, string, Uint8Array][] = [];
     cluster.loses = (from, to, message) => {
       if (isHeartbeat(message) || isRaft(message) || below(isReply(message) ? 30 : 8) > 0) return false;
-      late.push([from, to, message.slice()]);
+      late.push([from, to, Uint8Array.from(message)]);
       return true;
     };
     const restartOne = async (meanwhile: () => Promise<unknown>) => {

@@ -1,5 +1,4 @@
 import type { ClusterAccess } from '../core/cluster/access.ts';
-import { withRecoveredDeletions } from '../core/cluster/bucket-deletion.ts';
 import type { Addresses, ClusterState } from '../core/cluster/cluster-state.ts';
 import { isMember } from '../core/cluster/member-status.ts';
 import { newRecoveryId, recoveredState } from '../core/cluster/recovery.ts';
@@ -85,7 +84,7 @@ export function restoredCluster(
   const { access: earlier } = latest.metadata.state;
   const access = withoutTokens ? { ...earlier, tokens: [] } : earlier;
   const before: ClusterState = {
-    ...withRecoveredDeletions(latest.metadata.state),
+    ...latest.metadata.state,
     members: latest.metadata.state.members.map(({ machine: _, ...member }) => ({ ...member, ...NOWHERE, store: '' })),
     access,
     clusterId,

@@ -49,16 +49,9 @@ export function withPurge(state: ClusterState, deletion: RunningDeletion, member
   return withRunning(state, (one) => (one === deletion ? reported : one));
 }
 
-/**
- * The deletions of a cluster that is rebuilt from one member's state. If that member had reported, the lost group may
- * have ended the deletion, and other folders may hold a new bucket: it ends. Otherwise, or if the folders are merged
- * from backups, it begins again.
- */
-export function withRecoveredDeletions(state: ClusterState, survivor?: MemberNumber): ClusterState {
-  if (state.deletions === undefined) return state;
-  const ending = state.deletions.running.filter(({ purged }) => purged.some((number) => number === survivor));
-  return withRunning(ending.reduce(withEnd, state), (one) => ({ ...one, purged: [] }));
-}
+/** In a cluster that is rebuilt from folders or backups, no report holds any more: all members purge again. */
+export const withoutPurges = (state: ClusterState): ClusterState =>
+  state.deletions === undefined ? state : withRunning(state, (one) => ({ ...one, purged: [] }));
 
 function withRunning(state: ClusterState, change: (one: RunningDeletion) => RunningDeletion): ClusterState {
   const { running, ended } = state.deletions ?? NO_DELETIONS;

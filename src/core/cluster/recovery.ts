@@ -20,7 +20,7 @@
 import { epoch, type LogIndex, logIndex, type NodeId, term } from '../ids.ts';
 import { invariant } from '../invariant.ts';
 import type { EntryId } from '../raft/types.ts';
-import { withRecoveredDeletions } from './bucket-deletion.ts';
+import { withoutPurges } from './bucket-deletion.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { foundingConfiguration, laterRaftId } from './metadata-configuration.ts';
 import { advanceOwnership } from './ownership-change.ts';
@@ -74,7 +74,7 @@ export function recoveredState(
   });
   const state = { ...before, epoch: since, members, ownership, metadata, proposals: new Map() };
   return {
-    state: withRecoveredDeletions(advanceOwnership(state), own.number),
+    state: advanceOwnership(withoutPurges(state)),
     // The indexes before this one are taken: the members' Raft ids were made of them.
     at: { index: logIndex(first + members.length), term: term(first) },
   };

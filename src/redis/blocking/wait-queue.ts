@@ -1,5 +1,6 @@
 import type { WriteRequest } from '../../coordinator/api.ts';
 import { type Entry, sizeOf } from '../../core/collections/value.ts';
+import type { Epoch } from '../../core/ids.ts';
 import { StoreError } from '../../errors.ts';
 import { sleep, type Timer } from '../../ports.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
@@ -246,11 +247,12 @@ export class WaitQueue implements Queue {
    * Returns the reply in RESP2. Retries the step until its outcome is known. If a retry finds nothing to take, that is
    * final: only a later version can have changed what was seen, and an earlier attempt cannot replace that one.
    */
-  private async write(step: Step): Promise<string> {
+  private async write(step: Step, readIn?: Epoch): Promise<string> {
     const { service, newIdempotencyKey } = this.deps;
     const { clock, limits } = service.options;
     const request: WriteRequest = {
       ...this.target,
+      readIn,
       idempotencyKey: newIdempotencyKey(),
       context: undefined,
       returnValue: false,
@@ -282,7 +284,12 @@ export class WaitQueue implements Queue {
     const bytes = HELD_ENTRY_BYTES + bytesOf(back.args);
     held.bytes += bytes;
     try {
-      for (let pauseMs = RETRY_MS; !(await this.tryToPutBack(back)); pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+      const { epoch } = service.api.cluster();
+      for (
+        let pauseMs = RETRY_MS;
+        !(await this.tryToPutBack(back, epoch));
+        pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)
+      ) {
         if (held.bytes > HELD_BYTES_MAX) throw new StoreError('overloaded', 'too many items wait to be put back');
         if (pauseMs === RETRY_MS) logger.warn(this.target, 'items of a disconnected client wait to be put back');
         await sleep(clock, pauseMs);
@@ -295,10 +302,10 @@ export class WaitQueue implements Queue {
   }
 
   /** Returns false if nothing was changed, and a later attempt may succeed. */
-  private async tryToPutBack({ name, args }: PopCommand): Promise<boolean> {
+  private async tryToPutBack({ name, args }: PopCommand, takenIn: Epoch): Promise<boolean> {
     const step = compatibleUntake(this.deps.service, { name: 'UNTAKE', command: UNTAKE, args: [name, ...args] });
     try {
-      const reply = await this.write(step);
+      const reply = await this.write(step, takenIn);
       if (reply.startsWith('-WRONGTYPE')) throw new StoreError('wrong-type', reply.trim());
       return !reply.startsWith('-');
     } catch (error) {
