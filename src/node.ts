@@ -110,12 +110,13 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
 function createApi(
   { config, ports, membership }: NodeBase,
   { followed }: ReplicaLayer,
-  { deps, eventual, linearizable, ownerQueries }: CoordinatorLayer,
+  { deps, eventual, linearizable, ownerQueries, relay }: CoordinatorLayer,
   { incoming }: RepairLayer,
 ): LocalApi {
   const feeds = new ChangeFeeds(linearizable, ownerQueries, followed);
   const watch = new KeyWatch(deps, followed);
   const { valueBytes } = config.limits;
   const keys = new Keys(eventual, linearizable, { ...deps, ownerQueries, valueBytes });
-  return new LocalApi(keys, deps, membership, valueBytes, incoming, { feeds, watch }, ports.security, ports.program);
+  const notifications = { feeds, watch, pubsub: relay };
+  return new LocalApi(keys, deps, membership, valueBytes, incoming, notifications, ports.security, ports.program);
 }

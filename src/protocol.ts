@@ -96,6 +96,9 @@ export const METHOD = {
   stagePages: 41,
   fetchPages: 42,
   holdPages: 43,
+  /** Pub/sub: messages for a node's subscribers, and a query of their numbers. */
+  publish: 60,
+  subscribers: 61,
 } as const;
 
 /** Requests that can be batched, and the method of the batch. */

@@ -1,4 +1,5 @@
 /** The API of a node, which serves HTTP and the simulator's clients: keys, monitoring and administration. */
+
 import type { BucketUsage, KeyApi } from '../coordinator/api.ts';
 import type { ChangeFeeds } from '../coordinator/change-feed.ts';
 import type { KeyWatch } from '../coordinator/key-watch.ts';
@@ -7,6 +8,7 @@ import type { AccessToken } from '../core/cluster/access.ts';
 import type { BucketProperties, Consistency } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, MemberState, StagedChange } from '../core/cluster/cluster-state.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
+import type { Relay } from '../pubsub/relay.ts';
 import type { Trouble } from './findings.ts';
 import type { HealthView } from './health.ts';
 import type { NodesView } from './node-states.ts';
@@ -20,6 +22,7 @@ export interface StoreApi {
   readonly keys: KeyApi;
   readonly feeds: Pick<ChangeFeeds, 'begin' | 'next'>;
   readonly watch: Pick<KeyWatch, 'follow'>;
+  readonly pubsub: Pick<Relay, 'local' | 'dropped' | 'publish' | 'census'>;
   /** A unique id, which differs if the cluster is created again under the same name. Errors: not-ready. */
   clusterId(): string;
   cluster(): ClusterView;

@@ -49,6 +49,7 @@ import type { IncomingTransfer } from './transfers.ts';
 export class LocalApi implements StoreApi {
   readonly feeds: StoreApi['feeds'];
   readonly watch: StoreApi['watch'];
+  readonly pubsub: StoreApi['pubsub'];
   readonly changes: LocalChanges;
   readonly requests: RequestHistory;
   private readonly sources: StateSources;
@@ -63,12 +64,13 @@ export class LocalApi implements StoreApi {
     private readonly membership: Membership,
     private readonly valueBytesMax: number,
     incoming: () => readonly IncomingTransfer[],
-    { feeds, watch }: Pick<StoreApi, 'feeds' | 'watch'>,
+    { feeds, watch, pubsub }: Pick<StoreApi, 'feeds' | 'watch' | 'pubsub'>,
     private readonly security?: PeerSecurity,
     program?: ProcessPort,
   ) {
     this.feeds = feeds;
     this.watch = watch;
+    this.pubsub = pubsub;
     this.requests = new RequestHistory(deps.clock);
     const requestsPerS = (): number => this.requests.perSecond();
     this.sources = { node: deps, membership, requestsPerS, startedMs: deps.clock.monotonicMs(), program };

@@ -169,3 +169,19 @@ it('clients may be encrypted', async () => {
   plain.close();
   await secured.server.close();
 });
+
+it('channels follow the rights of their bucket, also in scripts and for as long as a subscription lasts', async () => {
+  const token = tokenFor(['carts/news/'], ['carts/eu/']);
+  const denied = ['PUBLISH news/1 x', 'SUBSCRIBE news/1 us/1', 'PSUBSCRIBE n*', 'PUBSUB CHANNELS', 'PUBSUB NUMSUB us/1'];
+  expect(await repliesTo(`AUTH carts ${token}`, ...denied, "EVAL redis.call('PUBLISH','us/1','x') 0")).toMatch(
+    /^\+OK\r\n(?:-NOPERM [^\r]*\r\n){6}$/,
+  );
+  const subscriber = new TestClient(redis.port);
+  subscriber.socket.write([`AUTH carts ${token}`, 'PSUBSCRIBE eu/*'].map(encoded).join(''));
+  await subscriber.until(':1\r\n');
+  expect(await repliesTo(`AUTH carts ${token}`, 'PUBLISH eu/1 before')).toBe('+OK\r\n:1\r\n');
+  await subscriber.until('before\r\n');
+  access = { ...access, tokens: [] };
+  expect(await repliesTo(`AUTH carts ${OPERATOR}`, 'PUBLISH eu/1 after')).toBe('+OK\r\n:0\r\n');
+  expect(await subscriber.rest()).toBe('');
+});

@@ -160,7 +160,7 @@ it.each([
   ['GET \xff', 'ERR the key is not UTF-8'],
   ['SELECT 16', 'ERR DB index is out of range'],
   ['CLIENT SETNAME a\nb', 'ERR Client names cannot contain spaces, newlines or special characters.'],
-  ['SUBSCRIBE news', "ERR unknown command 'SUBSCRIBE'"],
+  ['XREAD STREAMS news 0', "ERR unknown command 'XREAD'"],
   ['CLIENT TRACKING on', "ERR unknown subcommand 'TRACKING' of CLIENT"],
   ['CLUSTER MEET a 1', "ERR unknown subcommand 'MEET' of CLUSTER"],
   ['EVALSHA abc 1 a', 'NOSCRIPT No matching script. Please use EVAL.'],

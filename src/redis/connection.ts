@@ -23,6 +23,8 @@ const ARGUMENTS_MAX = 1024 * 1024;
 const REQUEST_BYTES_MIN = 16 * 1024 * 1024;
 /** Backpressure: unsent reply bytes above which no new command starts. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
+/** A subscriber with more unsent bytes is disconnected, unless a few messages can be as long. */
+const UNREAD_MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 /** Limits on the commands that are read ahead. Clients write a whole pipeline before they read its replies. */
 const PIPELINE_MAX = 100_000;
 const PIPELINE_BYTES_MAX = 32 * 1024 * 1024;
@@ -53,6 +55,10 @@ export class Connection {
   private readonly queue: KeyQueue;
   private readonly interpreter: Interpreter;
   private readonly pending: PendingReply[] = [];
+  /** So many of the first pending replies are known to be complete. */
+  private complete = 0;
+  /** Messages for a subscriber that precede all pending replies. */
+  private pushed = '';
   private requestBytes = 0;
   private replyBytes = 0;
   private waitedMs = 0;
@@ -93,6 +99,8 @@ export class Connection {
     const origin = {
       waitedMs: () => this.waitedMs,
       quit: () => this.quit(),
+      push: (text: string) => this.push(text),
+      destroy: () => this.destroy(),
       setBlocked: (waiter: Waiter | undefined) => this.setBlocked(waiter),
     };
     this.interpreter = new Interpreter(deps, this.session, this.queue, origin);
@@ -145,7 +153,7 @@ export class Connection {
   /** Sends the replies that are next in order, unless the client reads too slowly: each write takes a buffer. */
   send(): void {
     if (!this.socket.destroyed && this.socket.writableLength >= UNSENT_BYTES_MAX) return;
-    let [text, count]: [string, number] = ['', 0];
+    let [text, count] = [this.pushed, 0];
     for (const pendingReply of this.pending) {
       // Strings have a maximum length, pipelines do not.
       if (pendingReply.text === undefined || text.length > WRITE_CHARS) break;
@@ -153,13 +161,34 @@ export class Connection {
       this.requestBytes -= pendingReply.requestBytes;
       count++;
     }
-    if (count === 0) return;
+    if (count === 0 && text === '') return;
     this.pending.splice(0, count);
+    this.complete = Math.max(0, this.complete - count);
+    this.pushed = '';
     this.replyBytes -= text.length;
     if (!this.socket.destroyed) this.socket.write(text, 'latin1');
-    if (this.pending.length === 0) this.endRequest();
+    if (this.pending.length === 0 && count > 0) this.endRequest();
     else if (this.pending[0]?.text !== undefined) this.deps.sendSoon(this);
     this.resume();
+  }
+
+  /** Sends a message after the replies that are complete, and before those of commands that still run. */
+  private push(text: string): boolean {
+    const { socket, pending, deps } = this;
+    if (socket.destroyed || this.isEnding) return false;
+    const bytesMax = Math.max(UNREAD_MESSAGE_BYTES_MAX, 4 * deps.service.options.limits.valueBytes);
+    if (this.replyBytes + socket.writableLength > bytesMax) {
+      this.disconnect('it does not take its messages');
+      return false;
+    }
+    while (pending[this.complete]?.text !== undefined) this.complete++;
+    const last = this.complete === 0 ? undefined : pending[this.complete - 1];
+    if (last === undefined) this.pushed += text;
+    else last.text += text;
+    this.replyBytes += text.length;
+    deps.sendSoon(this);
+    if (socket.writableLength > 0) this.count();
+    return !socket.destroyed;
   }
 
   /** Closes a connection that holds memory without making progress. Call it every `everyMs`. */
@@ -172,6 +201,7 @@ export class Connection {
     this.silentMs = socket.bytesRead === this.seenBytes ? this.silentMs + everyMs : 0;
     this.seenBytes = socket.bytesRead;
     this.count();
+    this.interpreter.subscriber.checkRights();
     if (this.unreadMs > UNREAD_FACTOR * progressMs) return this.disconnect('it does not take its answers');
     const mayBeSilentMs = isLoggedIn(deps.service, this.session) ? Number.POSITIVE_INFINITY : idleMs;
     const isIncomplete = parser.heldBytes > 0 && !this.isPaused;
@@ -198,7 +228,9 @@ export class Connection {
   private close(): void {
     const { socket } = this;
     if (socket.destroyed || socket.writableEnded) return;
-    socket.end();
+    socket.end(this.pushed, 'latin1');
+    this.replyBytes -= this.pushed.length;
+    this.pushed = '';
     socket.resume();
     const timer = setTimeout(() => socket.destroy(), LINGER_MS).unref();
     socket.once('close', () => clearTimeout(timer));
@@ -224,6 +256,7 @@ export class Connection {
     this.hasQuit = true;
     this.isDisconnected = true;
     this.queue.reject(GONE);
+    this.interpreter.subscriber.clear();
     this.send();
     this.stopWaiting();
     this.deps.service.backlog.closed(this);

@@ -17,6 +17,9 @@ import type { RedisMetrics } from './metrics.ts';
 import { COMBINATIONS, SET_QUERIES } from './procedures/combinations.ts';
 import { MOVES } from './procedures/moves.ts';
 import { type Procedure, runProcedure } from './procedures/procedure.ts';
+import { PUBSUB_COMMANDS, PubSubCommands } from './pubsub/pubsub-commands.ts';
+import type { PushTarget, Subscriber } from './pubsub/subscriber.ts';
+import type { Subscriptions } from './pubsub/subscriptions.ts';
 import { Encoded, encodeReply, Failure, Members, OK, type Reply, Status } from './reply.ts';
 import { SCRIPT_NAMES, scriptPlan } from './scripts/script-plan.ts';
 import type { Scripts } from './scripts/scripts.ts';
@@ -34,11 +37,12 @@ export interface InterpreterDeps {
   readonly buckets: Buckets;
   readonly scripts: Scripts;
   readonly waiting: WaitingClients;
+  readonly subscriptions: Subscriptions;
   readonly metrics: RedisMetrics;
   readonly clients: () => readonly string[];
 }
 
-export interface Origin {
+export interface Origin extends PushTarget {
   /** How long the commands may have waited already because the process was paused. */
   waitedMs(): number;
   quit(): void;
@@ -79,26 +83,40 @@ const WATCHED_MAX = 1024;
 export class Interpreter {
   private transaction: Transaction | undefined;
   private watched = new Map<string, Watch>();
+  private hasQuit = false;
+  private readonly pubsub: PubSubCommands;
 
   constructor(
     private readonly deps: InterpreterDeps,
     private readonly session: Session,
     private readonly queue: KeyQueue,
     private readonly origin: Origin,
-  ) {}
+  ) {
+    const { service, subscriptions } = deps;
+    const failureOf = (error: unknown): Failure => this.failureOf(error);
+    this.pubsub = new PubSubCommands({ service, subscriptions, session, queue, target: origin, failureOf });
+  }
 
-  /** Size of the commands that are queued until `EXEC`. */
+  get subscriber(): Subscriber {
+    return this.pubsub.subscriber;
+  }
+
+  /** Size of the subscriptions, and of the commands that are queued until `EXEC`. */
   get heldBytes(): number {
-    return this.transaction?.heldBytes ?? 0;
+    return this.subscriber.heldBytes + (this.transaction?.heldBytes ?? 0);
   }
 
   reject(problem: string, done: Done): void {
+    if (this.pubsub.isChanging) return this.pubsub.defer(() => this.reject(problem, done));
     if (this.transaction !== undefined) this.transaction.isAborted = true;
     done(new Failure(problem));
   }
 
   /** Runs a command. `done` is called exactly once, now or later. */
-  take([first = '', ...args]: readonly string[], done: Done): void {
+  take(request: readonly string[], done: Done): void {
+    if (this.pubsub.isChanging) return this.pubsub.defer(() => this.take(request, done));
+    if (this.hasQuit) return done(new Encoded(''));
+    const [first = '', ...args] = request;
     try {
       this.run(first.toUpperCase(), args, done);
     } catch (error) {
@@ -118,6 +136,8 @@ export class Interpreter {
     const { service, metrics } = this.deps;
     if (!isLoggedIn(service, this.session) && !BEFORE_LOGIN.includes(name))
       throw new CommandError('NOAUTH Authentication required.');
+    this.pubsub.admit(name);
+    if (PUBSUB_COMMANDS.has(name)) return this.runPubSub(name, args, done);
     if (name in this.controls) {
       metrics.count(name);
       if (args.length > 0 && WITHOUT_ARGUMENTS.includes(name)) {
@@ -153,13 +173,25 @@ export class Interpreter {
     }
     metrics.count(name);
     if (known !== undefined && (args.length < known.minArgs || args.length > known.maxArgs)) throw wrongArity(name);
-    if (plan !== undefined) return this.runPlan(plan, done);
+    if (plan !== undefined)
+      return this.runPlan(plan, SCRIPT_NAMES.includes(name) ? this.pubsub.publishing(done) : done);
     if (space !== undefined) return this.runInSpace(space, args, done);
-    if (name === 'RESET') this.discardTransaction();
+    if (name === 'PING' && this.pubsub.isInSubscribedMode) return done(['pong', args[0] ?? '']);
+    if (name === 'RESET') {
+      this.discardTransaction();
+      this.subscriber.clear();
+    }
     const compute = (): Reply => command?.run({ ...this.deps, session: this.session }, args) ?? null;
     if (this.transaction !== undefined) return this.enqueue(compute, args, done);
     // `HELLO` gets its reply in the protocol version that it selects.
     done(new Encoded(encodeReply(compute(), this.session.version)));
+  }
+
+  private runPubSub(name: string, args: readonly string[], done: Done): void {
+    this.deps.metrics.count(name);
+    if (this.transaction === undefined) return this.pubsub.run(name, args, done);
+    const reply = this.pubsub.inTransaction(name, args);
+    this.enqueue(() => reply, args, done);
   }
 
   private planOf(name: string, args: readonly string[]): KeyPlan | undefined {
@@ -282,6 +314,7 @@ export class Interpreter {
   private readonly controls: Readonly<Record<ControlCommand, (args: readonly string[], done: Done) => void>> = {
     QUIT: (_, done) => {
       done(OK);
+      this.hasQuit = true;
       this.origin.quit();
     },
     MULTI: (_, done) => {
@@ -323,7 +356,8 @@ export class Interpreter {
       const { transaction, watched } = this;
       if (transaction === undefined) throw new CommandError('ERR EXEC without MULTI');
       this.discardTransaction();
-      const parts = transaction.parts(watched, (key, isWrite) => this.targetOf(key, { isWrite }), done);
+      const publish = this.pubsub.publishing(done, transaction.hasKeys || watched.size > 0);
+      const parts = transaction.parts(watched, (key, isWrite) => this.targetOf(key, { isWrite }), publish);
       if (parts.length > 0) this.queue.addAtomic(parts);
     },
     /** Replies with the number of other owners that have the last write. It is on their disks already. */

@@ -2,7 +2,7 @@ import type { WriteRequest } from '../coordinator/api.ts';
 import type { StoreError } from '../errors.ts';
 import { failureOf } from './errors.ts';
 import { type GroupDeps, KeyGroup, keyIdOf, type Target, type Task, type WatchOptions } from './key-group.ts';
-import type { Failure, Reply } from './reply.ts';
+import { Failure, type Reply } from './reply.ts';
 import type { WatchedKey } from './watched-key.ts';
 
 export interface QueueDeps extends GroupDeps {
@@ -94,6 +94,14 @@ export class KeyQueue {
     };
     const stage = this.newStage(true);
     stage.open = stage.waiting.push({ wait, reject: (error) => done(failureOf(error, false)) });
+  }
+
+  /** Calls `run` once all earlier commands have ended, and before later ones start; or with the reason why not. */
+  whenIdle(run: (rejection: Failure | undefined) => void): void {
+    this.addExclusive(
+      async () => null,
+      (reply) => run(reply instanceof Failure ? reply : undefined),
+    );
   }
 
   /** Starts waiting groups. Call it once everything that has arrived together is added. */

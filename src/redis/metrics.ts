@@ -28,7 +28,7 @@ export class RedisMetrics {
     liveCounter(
       registry,
       'quorate_redis_clients_cut_off_total',
-      'Redis clients disconnected, by reason: protocol for malformed commands, unread for replies that they did not read.',
+      'Redis clients disconnected, by reason: protocol for malformed commands, unread for replies or messages that they did not read.',
       ['reason'],
       () => [
         [{ reason: 'protocol' }, this.malformed],
@@ -45,4 +45,27 @@ export class RedisMetrics {
     const word = /^[A-Z]+/.exec(text)?.[0] ?? 'ERR';
     this.errors.set(word, (this.errors.get(word) ?? 0) + 1);
   }
+}
+
+export function registerPubSubMetrics(
+  registry: Registry,
+  subscriptions: { readonly count: number; readonly delivered: number },
+  relay: { readonly dropped: number },
+): void {
+  liveGauge(
+    registry,
+    'quorate_redis_subscriptions',
+    'Channels and patterns that the clients of this node have subscribed to, counted for each client.',
+    () => subscriptions.count,
+  );
+  liveCounter(
+    registry,
+    'quorate_redis_messages_total',
+    'Pub/sub messages, by outcome: delivered to a subscriber of this node, or dropped on their way to a node that was unreachable or too slow.',
+    ['outcome'],
+    () => [
+      [{ outcome: 'delivered' }, subscriptions.delivered],
+      [{ outcome: 'dropped' }, relay.dropped],
+    ],
+  );
 }

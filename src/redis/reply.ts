@@ -1,3 +1,5 @@
+import type { Publication } from '../pubsub/messages.ts';
+
 /**
  * A reply before it is encoded in the connection's protocol version. Strings are *byte strings* everywhere in this
  * folder: each character stands for one byte. So nothing needs decoding, and `<` compares as Redis does.
@@ -18,6 +20,8 @@ export type Reply =
   | Pairs
   | Members
   | Rows
+  | Push
+  | Publishing
   | Encoded
   | LongReply
   | typeof NULL_ARRAY;
@@ -65,6 +69,19 @@ export class Rows {
   constructor(readonly all: readonly (readonly Reply[])[]) {}
 }
 
+/** Data that no command has asked for. RESP2 cannot tell it from a list. */
+export class Push {
+  constructor(readonly all: readonly Reply[]) {}
+}
+
+/** A reply that is due once these messages are published. Without `reply`: the number of receivers of the one message. */
+export class Publishing {
+  constructor(
+    readonly publications: readonly Publication[],
+    readonly reply?: Reply,
+  ) {}
+}
+
 export class Encoded {
   constructor(readonly text: string) {}
 }
@@ -107,6 +124,8 @@ export function encodeReply(reply: Reply, version: RespVersion): string {
     return version === 2 ? encodeList('*', reply.flat, version) : encodeList('%', reply.flat, version, 2);
   if (reply instanceof Members) return encodeList(version === 2 ? '*' : '~', reply.all, version);
   if (reply instanceof Rows) return encodeList('*', version === 2 ? reply.all.flat() : reply.all, version);
+  if (reply instanceof Push) return encodeList(version === 2 ? '*' : '>', reply.all, version);
+  if (reply instanceof Publishing) return encodeReply(reply.reply ?? null, version);
   if (typeof reply === 'boolean') return version === 2 ? `:${Number(reply)}\r\n` : `#${reply ? 't' : 'f'}\r\n`;
   if (reply instanceof BigNumber) return version === 2 ? encodeReply(reply.digits, 2) : `(${reply.digits}\r\n`;
   if (reply instanceof Verbatim)

@@ -7,7 +7,9 @@ import { hasKeys } from './command-list.ts';
 import { Connection, type ConnectionDeps } from './connection.ts';
 import { beginsWithCommand } from './inline-command.ts';
 import { KEYSPACE_COMMANDS } from './key-space.ts';
-import { RedisMetrics } from './metrics.ts';
+import { RedisMetrics, registerPubSubMetrics } from './metrics.ts';
+import { PUBSUB_COMMANDS } from './pubsub/pubsub-commands.ts';
+import { Subscriptions } from './pubsub/subscriptions.ts';
 import { encodeReply, Failure } from './reply.ts';
 import { Scripts } from './scripts/scripts.ts';
 import { describeClient, SESSION_COMMANDS } from './session-commands.ts';
@@ -19,7 +21,7 @@ const PERMITS = 256;
 /** Each takes up to 64 MiB while it is built. */
 const LONG_REPLIES_MAX = 2;
 
-const OTHER_COMMANDS: readonly string[] = ['MULTI', 'QUIT'];
+const OTHER_COMMANDS: readonly string[] = ['MULTI', 'QUIT', ...PUBSUB_COMMANDS];
 
 /** Whether a connection may begin with this inline command. `HELLO` may be of any protocol, so HTTP handles it. */
 const isCommand = (word: string): boolean =>
@@ -50,10 +52,14 @@ export class RedisServer implements OtherProtocol {
       writes: new Semaphore(PERMITS),
       longReplies: new Semaphore(LONG_REPLIES_MAX),
     };
+    const subscriptions = new Subscriptions();
+    service.api.pubsub.local = subscriptions;
+    registerPubSubMetrics(service.options.metrics, subscriptions, service.api.pubsub);
     this.deps = {
       service,
       buckets,
       permits,
+      subscriptions,
       scripts: new Scripts(service),
       waiting: new WaitingClients({ service, buckets, permits }),
       metrics: new RedisMetrics(service.options.metrics, () => connections.size),

@@ -1,10 +1,12 @@
 /** Commands on the connection and the node. They have no key, and reply immediately. */
+
 import { StoreError } from '../errors.ts';
 import type { Service } from '../serving/service.ts';
 import { cluster, sentinel } from './cluster-commands.ts';
 import { describeCommands } from './command-list.ts';
 import { CommandError, SYNTAX } from './commands/command.ts';
 import { glob } from './glob.ts';
+import { PUBSUB_COMMANDS } from './pubsub/pubsub-commands.ts';
 import { REDIS_VERSION } from './redis-version.ts';
 import { OK, Pairs, type Reply, Status } from './reply.ts';
 import type { Scripts } from './scripts/scripts.ts';
@@ -58,7 +60,9 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
     return OK;
   }),
   CLIENT: command(1, MANY, client),
-  COMMAND: command(0, MANY, (_, args) => describeCommands(Object.keys(SESSION_COMMANDS), args)),
+  COMMAND: command(0, MANY, (_, args) =>
+    describeCommands([...Object.keys(SESSION_COMMANDS), ...PUBSUB_COMMANDS], args),
+  ),
   CONFIG: command(1, MANY, ({ session }, [word, ...patterns]) => {
     const name = word?.toUpperCase();
     if (patterns.some((pattern) => pattern.toLowerCase() === 'databases')) session.expectsStandalone = true;

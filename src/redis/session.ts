@@ -32,6 +32,11 @@ export class Session {
     return this.bucketOf(this.database);
   }
 
+  /** As in Redis, all databases share their channels. */
+  get channelBucket(): string {
+    return this.bucketOf(0);
+  }
+
   get allBuckets(): readonly string[] {
     return Array.from({ length: DATABASES }, (_, database) => this.bucketOf(database));
   }

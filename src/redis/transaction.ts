@@ -24,6 +24,10 @@ export class Transaction {
 
   heldBytes = 0;
 
+  get hasKeys(): boolean {
+    return this.plans.some(({ steps }) => steps.length > 0);
+  }
+
   add(plan: KeyPlan, bytes = 0): void {
     this.plans.push(plan);
     this.heldBytes += STEP_BYTES + bytes;

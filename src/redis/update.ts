@@ -11,6 +11,7 @@ import { TAKE, UNTAKE } from './blocking/take.ts';
 import { type Call, CommandError, checkMembers, type Step, seedAt, tooLong, withExpiry } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { applyCommand, entryAt, toStore } from './hash-expiry.ts';
+import { encodePublications, withPublications } from './pubsub/publications.ts';
 import { Encoded, encodeReply, Failure, LongReply, type Reply, type RespVersion } from './reply.ts';
 import { LUA_COMMANDS } from './scripts/lua-command.ts';
 import { ValueEncoder } from './value-encoder.ts';
@@ -100,6 +101,7 @@ class RedisUpdate implements Update {
       this.steps[at]?.command.isWrite ? encodeWithin(reply, REPLY_BYTES_MAX, this.version) : '',
     );
     let leftBytes = REPLY_BYTES_MAX - written.reduce((bytes, text) => bytes + (text?.length ?? Infinity), 0);
+    leftBytes -= encodePublications(replies)?.length ?? 0;
     // The items of a pop are only in its reply.
     if (leftBytes < 0) {
       const problem = `ERR the reply would have more than ${REPLY_BYTES_MAX} bytes`;
@@ -115,7 +117,13 @@ class RedisUpdate implements Update {
     const expiresMs = after && toStore(after).expiresMs;
     const lifeMs = expiresMs === NEVER ? UNLIMITED : expiresMs;
     const pages = change?.kind === 'put' ? change.pages : undefined;
-    return { change, pages, lifeMs, reply: encodeReplies(texts), summary: summaryOf(texts) };
+    return {
+      change,
+      pages,
+      lifeMs,
+      reply: encodeReplies(texts, encodePublications(replies)),
+      summary: summaryOf(texts),
+    };
   }
 
   private readsAlone(entry: Entry | undefined, call: CallEnv, problem: string): readonly Reply[] {
@@ -187,16 +195,22 @@ export function applySteps(
   return [replies, entry, isChanged];
 }
 
-function encodeReplies(texts: readonly string[]): Uint8Array {
+/** No reply is empty. So an empty one marks the end, and the messages of scripts follow. */
+function encodeReplies(texts: readonly string[], publications: Uint8Array | undefined): Uint8Array {
   const out = new ByteWriter();
   for (const text of texts) out.bytes(Buffer.from(text, 'latin1'));
+  if (publications !== undefined) out.varint(0).bytes(publications);
   return out.copy();
 }
 
 export function decodeReplies(encoded: Uint8Array): readonly Reply[] {
   const source = new ByteReader(encoded);
   const replies: Reply[] = [];
-  while (source.remaining > 0) replies.push(new Encoded(Buffer.from(source.bytes()).toString('latin1')));
+  while (source.remaining > 0) {
+    const bytes = source.bytes();
+    if (bytes.length === 0) return withPublications(replies, source.bytes());
+    replies.push(new Encoded(Buffer.from(bytes).toString('latin1')));
+  }
   return replies;
 }
 

@@ -35,8 +35,10 @@ import { keyOrder } from '../core/key-order.ts';
 import { keyRange } from '../core/key-range.ts';
 import { isUnchanged } from '../core/paxos/watched-state.ts';
 import { StoreError } from '../errors.ts';
+import { Relay } from '../pubsub/relay.ts';
 import { ChangeSignal } from '../replica/change-signal.ts';
 import { systemClock } from '../system/system-clock.ts';
+import { systemRandom } from '../system/system-random.ts';
 
 interface Entry {
   readonly siblings: readonly api.SiblingView[];
@@ -82,6 +84,13 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   readonly watch: admin.StoreApi['watch'] = {
     follow: (bucket, key, wake) => this.signal.follow(objectKey(bucket, key), wake),
   };
+  readonly pubsub = new Relay({
+    clock: systemClock,
+    calls: { call() {} },
+    peers: () => [],
+    isUp: () => false,
+    random: systemRandom(),
+  });
   readonly requests = new RequestHistory(systemClock);
   isDraining = false;
   access: ClusterAccess = UNSECURED;

@@ -15,6 +15,7 @@ import type { TokenMac } from '../core/kinds/context-token.ts';
 import { idempotencyKeyGenerator } from '../core/paxos/linearizable-write.ts';
 import { HedgeDelay } from '../core/quorum/hedge-delay.ts';
 import { partitioner } from '../core/ring/partitioner.ts';
+import { Relay } from '../pubsub/relay.ts';
 import { callBatchers } from '../rpc/call-batcher.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { createLinearizableCoordinator } from './linearizable-coordinator.ts';
@@ -47,10 +48,22 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
     eventual,
     readRepairs,
     distances,
+    relay: createRelay(deps),
     handleStore: storeHandler(storing, eventual.writeChannels),
     handleLegacyWrite: firstOwnerHandler(eventual),
     ...createLinearizableCoordinator(deps, replica, base.config.limits.valueBytes),
   };
+}
+
+/** Legacy: the first protocol version with pub/sub. The check can go once `PROTOCOL_VERSION_MIN` is 17. */
+const PUBSUB_SINCE = 17;
+
+function createRelay({ self, clock, random, calls, detector, currentView }: CoordinatorDeps): Relay {
+  const peers = () =>
+    (currentView()?.state.members ?? [])
+      .filter(({ id, state, protocol }) => id !== self && state !== 'down' && protocol >= PUBSUB_SINCE)
+      .map(({ id }) => id);
+  return new Relay({ clock, random, calls, peers, isUp: (peer) => detector.isUp(peer, clock.monotonicMs()) });
 }
 
 function createSharedDeps({ config, ports, membership, common }: NodeBase, replica: ReplicaLayer, calls: Calls) {

@@ -62,6 +62,8 @@ export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncSta
       [METHOD.state, stateHandler(() => upper.api().state())],
       [METHOD.latencies, latencyHandler(() => upper.coordinator().deps)],
       [METHOD.fetchPages, fetchPagesHandler(replica.pageStore)],
+      [METHOD.publish, (body, request) => upper.coordinator().relay.handlePublish(body, request)],
+      [METHOD.subscribers, (body, request) => upper.coordinator().relay.handleCensus(body, request)],
       ...recovery.requests,
       ...dataHandlers(base, replica, sync, upper).map(
         ([method, handler]) => [method, awaitingEpoch(epochs, handler)] as const,

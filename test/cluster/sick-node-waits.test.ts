@@ -1,4 +1,5 @@
 /** Requests on many keys while one node is sick, in virtual time. The clients use the healthy node n1. */
+
 import { describe, expect, it } from 'vitest';
 import type { ListKeysRequest } from '../../src/coordinator/api.ts';
 import type { FeedRequest, FeedStep } from '../../src/coordinator/change-feed.ts';
@@ -8,6 +9,7 @@ import { Buckets } from '../../src/redis/buckets.ts';
 import { Interpreter } from '../../src/redis/interpreter.ts';
 import { KeyQueue } from '../../src/redis/key-queue.ts';
 import { RedisMetrics } from '../../src/redis/metrics.ts';
+import { Subscriptions } from '../../src/redis/pubsub/subscriptions.ts';
 import { encodeReply } from '../../src/redis/reply.ts';
 import { Scripts } from '../../src/redis/scripts/scripts.ts';
 import { Session } from '../../src/redis/session.ts';
@@ -92,13 +94,15 @@ async function redisAt(cluster: InProcessCluster, bucket: string, node = 'n1') {
   const shared = { service, permits, buckets: new Buckets(api, cluster.clock) };
   const deps = {
     ...shared,
+    subscriptions: new Subscriptions(),
     scripts: new Scripts(service),
     waiting: new WaitingClients(shared),
     metrics: new RedisMetrics(options.metrics, () => 1),
     clients: () => [],
   };
   const queue = new KeyQueue({ ...shared, written() {}, hasCapacity: () => true });
-  const interpreter = new Interpreter(deps, new Session(1), queue, { waitedMs: () => 0, quit() {}, setBlocked() {} });
+  const origin = { waitedMs: () => 0, quit() {}, setBlocked() {}, push: () => false, destroy() {} };
+  const interpreter = new Interpreter(deps, new Session(1), queue, origin);
   const send = (line: string) =>
     new Promise<string>((resolve) => {
       interpreter.take(line.split(' '), (reply) => resolve(encodeReply(reply, 2).replaceAll('\r\n', ' ').trim()));

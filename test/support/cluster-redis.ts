@@ -5,6 +5,7 @@ import { Buckets } from '../../src/redis/buckets.ts';
 import { Interpreter } from '../../src/redis/interpreter.ts';
 import { KeyQueue } from '../../src/redis/key-queue.ts';
 import { RedisMetrics } from '../../src/redis/metrics.ts';
+import { Subscriptions } from '../../src/redis/pubsub/subscriptions.ts';
 import { encodeReply } from '../../src/redis/reply.ts';
 import { Scripts } from '../../src/redis/scripts/scripts.ts';
 import { Session } from '../../src/redis/session.ts';
@@ -28,12 +29,13 @@ export function connectRedis(cluster: InProcessCluster, id: string): RedisConnec
   const queue = new KeyQueue({ ...shared, written: () => {}, hasCapacity: () => true });
   const deps = {
     ...shared,
+    subscriptions: new Subscriptions(),
     scripts: new Scripts(service),
     waiting: new WaitingClients(shared),
     metrics: new RedisMetrics(service.options.metrics, () => 1),
     clients: () => [],
   };
-  const origin = { waitedMs: () => 0, quit: () => {}, setBlocked: () => {} };
+  const origin = { waitedMs: () => 0, quit: () => {}, setBlocked: () => {}, push: () => false, destroy: () => {} };
   const interpreter = new Interpreter(deps, new Session(1), queue, origin);
   return (...words) =>
     new Promise((resolve) => {

@@ -14,6 +14,8 @@ import {
   Members,
   NULL_ARRAY,
   Pairs,
+  Publishing,
+  Push,
   type Reply,
   Rows,
   Status,
@@ -75,7 +77,8 @@ function plain(reply: Reply): unknown {
   if (reply instanceof Pairs) return Object.fromEntries(pairsIn(reply.flat.map(plain)));
   if (reply instanceof Members) return new Set(reply.all.map(plain));
   if (reply instanceof Rows) return reply.all.map((row) => row.map(plain));
-  if (reply instanceof Encoded) throw new Error('no command answers so');
+  if (reply instanceof Encoded || reply instanceof Push || reply instanceof Publishing)
+    throw new Error('no command answers so');
   return reply.map(plain);
 }
 

@@ -141,7 +141,7 @@ const FLOORS: readonly (readonly string[])[] = [
   ['core'],
   ['contracts'],
   ['storage', 'rpc', 'system', 'config', 'encoding'],
-  ['membership'],
+  ['membership', 'pubsub'],
   ['replica'],
   ['coordinator'],
   ['repair'],

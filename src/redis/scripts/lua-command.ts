@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { SMALL_MEMBERS_MAX } from '../../core/collections/dictionary.ts';
 import { type Entry, NEVER, sizeOf } from '../../core/collections/value.ts';
 import { MissingPages } from '../../core/pages/page.ts';
+import type { Publication } from '../../pubsub/messages.ts';
 import { randomFrom } from '../commands/collections.ts';
 import {
   ANY_NUMBER,
@@ -15,7 +16,8 @@ import {
 } from '../commands/command.ts';
 import { applyCommand } from '../hash-expiry.ts';
 import { type KeyStep, planOf } from '../key-plan.ts';
-import { Failure, LongReply, Members, Pairs, type Reply, Rows, Status } from '../reply.ts';
+import { isPublish, publicationOf } from '../pubsub/publications.ts';
+import { Failure, LongReply, Members, Pairs, Publishing, type Reply, Rows, Status } from '../reply.ts';
 import { timeReply } from '../time-reply.ts';
 import { type LuaHost, type LuaMachine, loadLua, OutOfSteps, Panic } from './lua-machine.ts';
 import { RUN } from './lua-prelude.ts';
@@ -93,7 +95,9 @@ export function runScript({ text, key, args, ...script }: Script, before: Entry 
   const keys = key === undefined ? [] : [key];
   const seed = String(Math.floor(host.random() * 2 ** 32));
   const reply = decodeFromLua(runLimited(lua, [...keys, ...args, code, seed], keys.length, call.nowMs, host));
-  return [reply instanceof ScriptError ? failureOf(reply, text) : reply, host.entry, host.isChanged];
+  const result = reply instanceof ScriptError ? failureOf(reply, text) : reply;
+  const { publications, entry, isChanged } = host;
+  return [publications.length === 0 ? result : new Publishing(publications, result), entry, isChanged];
 }
 
 /** Returns the compile error, if there is one. Errors: as {@link runScript}. */
@@ -160,10 +164,15 @@ function stepsOfReply(reply: Reply): number {
   return reply.reduce<number>((steps, item) => steps + STEPS_PER_REPLY_ITEM + stepsOfReply(item), 0);
 }
 
+const PUBLISHED_BYTES_MAX = 1024 * 1024;
+const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.';
 const WRONG_NUMBER = new Failure('ERR Wrong number of args calling Redis command from script');
 
 class ScriptHost implements LuaHost {
   isChanged = false;
+  /** The client's node publishes them, once the script has taken effect. Here it may run several times. */
+  readonly publications: Publication[] = [];
+  private publishedBytes = 0;
   private version = 2;
   readonly random: () => number;
   /** As in Redis, the time stands still while a script runs. */
@@ -208,17 +217,28 @@ class ScriptHost implements LuaHost {
       this.time ??= timeReply(this.env.nowMs);
       return args.length > 0 ? WRONG_NUMBER : this.time;
     }
+    if (isPublish(name)) return this.publish(publicationOf(name, args, PUBLISHED_BYTES_MAX));
     const plan = planOf(name, args);
     if (plan === undefined)
       throw new CommandError(`ERR scripts cannot call ${name.slice(0, 64)} here, only commands on one key`);
     const { steps, join = ([reply = null]) => reply } = plan;
     for (const { key, command } of steps) {
-      if (command.isWrite && this.isReadOnly)
-        throw new CommandError('ERR Write commands are not allowed from read-only scripts.');
+      if (command.isWrite && this.isReadOnly) throw new CommandError(READ_ONLY);
       if (key !== this.key)
         throw new CommandError(`ERR scripts can only access the one key that they declare, not '${key.slice(0, 64)}'`);
     }
     return join(steps.map((step) => this.replyTo(step)));
+  }
+
+  /** The receivers are not known yet. */
+  private publish(publication: Publication): 0 {
+    if (this.isReadOnly) throw new CommandError(READ_ONLY);
+    const bytes = this.publishedBytes + publication.channel.length + publication.text.length;
+    if (bytes > PUBLISHED_BYTES_MAX)
+      throw new CommandError(`ERR a script can publish at most ${PUBLISHED_BYTES_MAX} bytes`);
+    this.publishedBytes = bytes;
+    this.publications.push(publication);
+    return 0;
   }
 
   private replyTo(step: KeyStep): Reply {

@@ -5,7 +5,6 @@
 import {
   BigNumber,
   Double,
-  Encoded,
   encodeReply,
   Failure,
   inOnePiece,
@@ -82,8 +81,7 @@ export function encodeForLua(reply: Reply, version: number): string {
       : part(KIND.pairs, reply.flat.length / 2, all(reply.flat));
   if (reply instanceof Members) return part(version === 2 ? KIND.list : KIND.members, reply.all.length, all(reply.all));
   if (reply instanceof Rows) return encodeForLua(version === 2 ? reply.all.flat() : reply.all, version);
-  if (typeof reply === 'boolean' || reply instanceof Encoded || reply instanceof BigNumber || reply instanceof Verbatim)
-    throw new Error('no command on a key has such a reply');
+  if (!Array.isArray(reply)) throw new Error('no command on a key has such a reply');
   return part(KIND.list, reply.length, all(reply));
 }
 

@@ -1,0 +1,42 @@
+/** `PUBSUB`. It counts the subscribers of all nodes, which together act as one Redis. */
+import type { CensusQuery, SubscriptionKind } from '../../pubsub/messages.ts';
+import type { Service } from '../../serving/service.ts';
+import { CommandError, wrongArity } from '../commands/command.ts';
+import { glob } from '../glob.ts';
+import type { Reply } from '../reply.ts';
+import { type ChannelUser, checkChannel } from './channel-rights.ts';
+
+/** Checks the command, and returns its work. Errors: {@link CommandError}; `unauthorized`, `forbidden`. */
+export function introspection(
+  service: Service,
+  user: ChannelUser,
+  [word, ...args]: readonly string[],
+): () => Promise<Reply> {
+  if (word === undefined) throw wrongArity('PUBSUB');
+  const name = word.toUpperCase();
+  const kind: SubscriptionKind = name === 'NUMPAT' ? 'pattern' : name.startsWith('SHARD') ? 'shard' : 'channel';
+  const census = (query: Partial<CensusQuery>) =>
+    service.api.pubsub.census({ bucket: user.bucket, kind, names: [], pattern: '*', ...query });
+  switch (name) {
+    case 'CHANNELS':
+    case 'SHARDCHANNELS': {
+      const [pattern = '*', more] = args;
+      if (more !== undefined) throw wrongArity(`pubsub|${name}`);
+      checkChannel(service, user, 'read', glob(pattern).prefix);
+      return async () => [...(await census({ pattern })).keys()];
+    }
+    case 'NUMSUB':
+    case 'SHARDNUMSUB':
+      for (const channel of args) checkChannel(service, user, 'read', channel);
+      return async () => {
+        const counts = args.length === 0 ? undefined : await census({ names: args });
+        return args.flatMap((channel) => [channel, counts?.get(channel) ?? 0]);
+      };
+    case 'NUMPAT':
+      if (args.length > 0) throw wrongArity('pubsub|numpat');
+      checkChannel(service, user, 'read', '');
+      return async () => (await census({})).size;
+    default:
+      throw new CommandError(`ERR unknown subcommand '${word.slice(0, 64)}' of PUBSUB`);
+  }
+}

@@ -1,0 +1,126 @@
+import type { Publication, SubscriptionKind } from '../../pubsub/messages.ts';
+import type { Service } from '../../serving/service.ts';
+import { CommandError, wrongArity } from '../commands/command.ts';
+import type { KeyQueue } from '../key-queue.ts';
+import { type Failure, Publishing, type Reply } from '../reply.ts';
+import type { Session } from '../session.ts';
+import { channelUserOf, checkChannel } from './channel-rights.ts';
+import { introspection } from './introspection.ts';
+import { isPublish, publicationOf } from './publications.ts';
+import { hasPublications, Publisher } from './publisher.ts';
+import { type PushTarget, Subscriber } from './subscriber.ts';
+import type { Subscriptions } from './subscriptions.ts';
+
+type Done = (reply: Reply) => void;
+
+const CHANGES: ReadonlyMap<string, readonly [change: 'subscribe' | 'unsubscribe', SubscriptionKind]> = new Map([
+  ['SUBSCRIBE', ['subscribe', 'channel']],
+  ['PSUBSCRIBE', ['subscribe', 'pattern']],
+  ['SSUBSCRIBE', ['subscribe', 'shard']],
+  ['UNSUBSCRIBE', ['unsubscribe', 'channel']],
+  ['PUNSUBSCRIBE', ['unsubscribe', 'pattern']],
+  ['SUNSUBSCRIBE', ['unsubscribe', 'shard']],
+]);
+
+export const PUBSUB_COMMANDS: ReadonlySet<string> = new Set([...CHANGES.keys(), 'PUBLISH', 'SPUBLISH', 'PUBSUB']);
+
+const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([...CHANGES.keys(), 'PING', 'QUIT', 'RESET']);
+
+export interface PubSubDeps {
+  readonly service: Service;
+  readonly subscriptions: Subscriptions;
+  readonly session: Session;
+  readonly queue: KeyQueue;
+  readonly target: PushTarget;
+  readonly failureOf: (error: unknown) => Failure;
+}
+
+/** The pub/sub commands of one connection. Errors of all methods: {@link CommandError}; `unauthorized`, `forbidden`. */
+export class PubSubCommands {
+  readonly subscriber: Subscriber;
+  private readonly publisher: Publisher;
+  /** A change of subscriptions waits for its turn. Later commands must too: it decides which of them are allowed. */
+  isChanging = false;
+  private deferred: (() => void)[] = [];
+  private resumed = 0;
+
+  constructor(private readonly deps: PubSubDeps) {
+    this.subscriber = new Subscriber(deps.service, deps.subscriptions, deps.session, deps.target);
+    this.publisher = new Publisher(deps.service, deps.queue, deps.failureOf);
+  }
+
+  /** RESP2 cannot tell messages from replies, so it allows few commands while there are subscriptions. */
+  get isInSubscribedMode(): boolean {
+    return this.subscriber.isSubscribed && this.deps.session.version === 2;
+  }
+
+  /** Only while {@link isChanging}. */
+  defer(command: () => void): void {
+    this.deferred.push(command);
+  }
+
+  /** Call it for every command. */
+  admit(name: string): void {
+    if (!isPublish(name)) this.publisher.endBatch();
+    if (!this.isInSubscribedMode || WHILE_SUBSCRIBED.has(name)) return;
+    throw new CommandError(
+      `ERR Can't execute '${name.slice(0, 64).toLowerCase()}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+    );
+  }
+
+  /** Runs one of {@link PUBSUB_COMMANDS}. */
+  run(name: string, args: readonly string[], done: Done): void {
+    const { service, session, queue, failureOf } = this.deps;
+    const [change, kind] = CHANGES.get(name) ?? [];
+    if (change !== undefined && kind !== undefined) {
+      if (change === 'subscribe' && args.length === 0) throw wrongArity(name);
+      return this.change(() => this.subscriber[change](kind, args), done);
+    }
+    if (isPublish(name)) return this.publisher.publish(session.channelBucket, this.checked(name, args), done);
+    const work = introspection(service, channelUserOf(session), args);
+    queue.addExclusive(() => work().catch(failureOf), done);
+  }
+
+  /** The reply of one of {@link PUBSUB_COMMANDS} within a transaction, until that is published. */
+  inTransaction(name: string, args: readonly string[]): Reply {
+    if (!isPublish(name)) throw new CommandError(`ERR ${name} is not supported within MULTI`);
+    return new Publishing([this.checked(name, args)]);
+  }
+
+  /**
+   * Wraps the callback for the reply of a script or of `EXEC`, so that its messages are published. `isInOrder`: the
+   * reply comes only after all earlier commands have ended.
+   */
+  publishing(done: Done, isInOrder = true): Done {
+    const { session, queue } = this.deps;
+    const publish = this.publisher.after(channelUserOf(session), done);
+    if (isInOrder) return publish;
+    return (reply) => (hasPublications(reply) ? queue.whenIdle((failure) => publish(failure ?? reply)) : done(reply));
+  }
+
+  private checked(name: string, args: readonly string[]): Publication {
+    const { service, session } = this.deps;
+    const publication = publicationOf(name, args, service.options.limits.valueBytes);
+    checkChannel(service, channelUserOf(session), 'write', publication.channel);
+    return publication;
+  }
+
+  /** Changes subscriptions after all earlier commands, in one step with the confirmation: no message passes that. */
+  private change(apply: () => Reply, done: Done): void {
+    const { queue, failureOf } = this.deps;
+    const applied = (): Reply => {
+      try {
+        return apply();
+      } catch (error) {
+        return failureOf(error);
+      }
+    };
+    this.isChanging = true;
+    queue.whenIdle((rejection) => {
+      done(rejection ?? applied());
+      this.isChanging = false;
+      while (!this.isChanging && this.resumed < this.deferred.length) this.deferred[this.resumed++]?.();
+      if (this.resumed === this.deferred.length) [this.deferred, this.resumed] = [[], 0];
+    });
+  }
+}
