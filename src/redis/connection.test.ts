@@ -380,7 +380,7 @@ it('answers what it has read if the client only closes its sending side', async 
 
 it('says that the node is not ready yet, and goes on', async () => {
   class NewStore extends MemoryStore {
-    override bucket(): never {
+    override consistency(): never {
       throw new StoreError('not-ready', 'this node does not know its cluster yet');
     }
   }
