@@ -6,6 +6,24 @@ const CHANGE = 'a disk alters an object, in a node that comes back with it';
 /** What owners with equal clocks hold: the hashes that are compared, and the repair of what differs. */
 export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
+    name: 'a checkpoint writes objects without the counts of their buckets',
+    rule: 'C17',
+    file: 'storage/checkpoint.js',
+    find: 'buckets.advance(partition, key, entry.oldWeight, entry.weight);',
+    replace: '',
+    checkers: ['counts', 'contents'],
+    seedsMax: 5,
+  },
+  {
+    name: 'a key that is removed stays in the counts',
+    rule: 'C17',
+    file: 'storage/contents.js',
+    find: 'this.buckets.change(partition, key, before.weight, after.weight);',
+    replace: 'if (after.weight !== 0) this.buckets.change(partition, key, before.weight, after.weight);',
+    checkers: ['counts', 'contents'],
+    seedsMax: 5,
+  },
+  {
     name: 'the hash of the contents misses objects that go',
     rule: 'C10',
     file: 'replica/partition-replica.js',
