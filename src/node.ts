@@ -110,13 +110,13 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
 function createApi(
   { config, ports, membership }: NodeBase,
   { followed }: ReplicaLayer,
-  { deps, eventual, linearizable, ownerQueries, relay }: CoordinatorLayer,
+  { deps, eventual, linearizable, ownerQueries, relay, scripts }: CoordinatorLayer,
   { incoming }: RepairLayer,
 ): LocalApi {
   const feeds = new ChangeFeeds(linearizable, ownerQueries, followed);
   const watch = new KeyWatch(deps, followed);
   const { valueBytes } = config.limits;
   const keys = new Keys(eventual, linearizable, { ...deps, ownerQueries, valueBytes });
-  const notifications = { feeds, watch, pubsub: relay };
-  return new LocalApi(keys, deps, membership, valueBytes, incoming, notifications, ports.security, ports.program);
+  const parts = { feeds, watch, pubsub: relay, scripts };
+  return new LocalApi(keys, deps, membership, valueBytes, incoming, parts, ports.security, ports.program);
 }

@@ -99,6 +99,10 @@ export const METHOD = {
   /** Pub/sub: messages for a node's subscribers, and a query of their numbers. */
   publish: 60,
   subscribers: 61,
+  /** The script caches of Redis clients. */
+  fetchScript: 62,
+  keepScript: 63,
+  flushScripts: 64,
 } as const;
 
 /** Requests that can be batched, and the method of the batch. */

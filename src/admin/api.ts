@@ -3,6 +3,7 @@
 import type { BucketUsage, KeyApi } from '../coordinator/api.ts';
 import type { ChangeFeeds } from '../coordinator/change-feed.ts';
 import type { KeyWatch } from '../coordinator/key-watch.ts';
+import type { ScriptExchange } from '../coordinator/script-exchange.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
 import type { BucketProperties, Consistency } from '../core/cluster/bucket-properties.ts';
@@ -23,6 +24,7 @@ export interface StoreApi {
   readonly feeds: Pick<ChangeFeeds, 'begin' | 'next'>;
   readonly watch: Pick<KeyWatch, 'follow'>;
   readonly pubsub: Pick<Relay, 'local' | 'dropped' | 'publish' | 'census'>;
+  readonly scripts: Pick<ScriptExchange, 'local' | 'fetch' | 'share' | 'flush'>;
   /** A unique id, which differs if the cluster is created again under the same name. Errors: not-ready. */
   clusterId(): string;
   cluster(): ClusterView;

@@ -50,6 +50,7 @@ export class LocalApi implements StoreApi {
   readonly feeds: StoreApi['feeds'];
   readonly watch: StoreApi['watch'];
   readonly pubsub: StoreApi['pubsub'];
+  readonly scripts: StoreApi['scripts'];
   readonly changes: LocalChanges;
   readonly requests: RequestHistory;
   private readonly sources: StateSources;
@@ -64,13 +65,14 @@ export class LocalApi implements StoreApi {
     private readonly membership: Membership,
     private readonly valueBytesMax: number,
     incoming: () => readonly IncomingTransfer[],
-    { feeds, watch, pubsub }: Pick<StoreApi, 'feeds' | 'watch' | 'pubsub'>,
+    { feeds, watch, pubsub, scripts }: Pick<StoreApi, 'feeds' | 'watch' | 'pubsub' | 'scripts'>,
     private readonly security?: PeerSecurity,
     program?: ProcessPort,
   ) {
     this.feeds = feeds;
     this.watch = watch;
     this.pubsub = pubsub;
+    this.scripts = scripts;
     this.requests = new RequestHistory(deps.clock);
     const requestsPerS = (): number => this.requests.perSecond();
     this.sources = { node: deps, membership, requestsPerS, startedMs: deps.clock.monotonicMs(), program };

@@ -101,6 +101,15 @@ it('goes on without a dead node, and with either side after a restart', async ()
   expect([received.n2, received.n3]).toEqual([['lost', 'again'], ['again']]);
 });
 
+it('confirms a subscription only after the reply of a transaction that waits for other nodes', async () => {
+  const send = connectRedis(cluster, 'n1');
+  cluster.pause('n3');
+  const replied: string[] = [];
+  const lines = ['MULTI', 'PUBLISH news x', 'EXEC', 'SUBSCRIBE news'];
+  await cluster.settle(Promise.all(lines.map((line) => send(...line.split(' ')).then(() => replied.push(line)))));
+  expect(replied).toEqual(lines);
+});
+
 it('publishes the messages of a script once, whichever node runs it', async () => {
   const script = "local n = redis.call('INCR', KEYS[1]); redis.call('PUBLISH', 'news', n); return n";
   const connections = cluster.ids.map((id) => connectRedis(cluster, id));

@@ -142,7 +142,7 @@ export class Connection {
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.deps.metrics.malformed++;
-      this.pendingReply(0)(new Failure(`ERR Protocol error: ${error.message}`));
+      this.replyTo(this.reserveReply(0))(new Failure(`ERR Protocol error: ${error.message}`));
       this.quit();
     }
     this.begin();
@@ -255,8 +255,8 @@ export class Connection {
     this.isEnding = true;
     this.hasQuit = true;
     this.isDisconnected = true;
+    this.interpreter.close();
     this.queue.reject(GONE);
-    this.interpreter.subscriber.clear();
     this.send();
     this.stopWaiting();
     this.deps.service.backlog.closed(this);
@@ -326,12 +326,17 @@ export class Connection {
     if (!this.awaitsAdmission) this.queue.begin();
   }
 
-  /** Returns the callback for the next command's reply. The first pending command counts as a request in flight. */
-  private pendingReply(requestBytes: number): (reply: Reply) => void {
+  /** Adds the next command's slot. The first pending command counts as a request in flight. */
+  private reserveReply(requestBytes: number): PendingReply {
     const pendingReply: PendingReply = { text: undefined, requestBytes };
-    const { version } = this.session;
     this.requestBytes += requestBytes;
     if (this.pending.push(pendingReply) === 1) this.beginRequest();
+    return pendingReply;
+  }
+
+  /** Returns the callback that fills the slot, in the protocol version of this moment. */
+  private replyTo(pendingReply: PendingReply): (reply: Reply) => void {
+    const { version } = this.session;
     return (reply) => {
       if (pendingReply.text !== undefined) return;
       pendingReply.text = this.encoded(reply, version);
@@ -383,7 +388,14 @@ export class Connection {
 
   private take(request: Request): void {
     if (this.hasQuit) return;
-    const done = this.pendingReply(bytesOf(request ?? []));
+    const pendingReply = this.reserveReply(bytesOf(request ?? []));
+    const { gate } = this.interpreter;
+    if (gate.isClosed) gate.defer(() => this.interpret(request, pendingReply));
+    else this.interpret(request, pendingReply);
+  }
+
+  private interpret(request: Request, pendingReply: PendingReply): void {
+    const done = this.replyTo(pendingReply);
     if (request === undefined)
       this.interpreter.reject(`ERR the command has more than ${this.parser.limits.bytes} bytes`, done);
     else this.interpreter.take(request, done);

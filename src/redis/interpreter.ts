@@ -4,6 +4,7 @@ import type { Service } from '../serving/service.ts';
 import type { Waiter } from './blocking/waiter.ts';
 import type { WaitingClients } from './blocking/waiting-clients.ts';
 import type { Buckets } from './buckets.ts';
+import { CommandGate } from './command-gate.ts';
 import { type BlockingCall, blockingCallOf } from './commands/blocking-call.ts';
 import { CommandError, type KeyCommand, wrongArity } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
@@ -21,7 +22,7 @@ import { PUBSUB_COMMANDS, PubSubCommands } from './pubsub/pubsub-commands.ts';
 import type { PushTarget, Subscriber } from './pubsub/subscriber.ts';
 import type { Subscriptions } from './pubsub/subscriptions.ts';
 import { Encoded, encodeReply, Failure, Members, OK, type Reply, Status } from './reply.ts';
-import { SCRIPT_NAMES, scriptPlan } from './scripts/script-plan.ts';
+import { hashesIn, SCRIPT_NAMES, scriptPlan } from './scripts/script-plan.ts';
 import type { Scripts } from './scripts/scripts.ts';
 import { wantsKeyspace } from './server-info.ts';
 import type { Session } from './session.ts';
@@ -81,6 +82,8 @@ const WITHOUT_ARGUMENTS: readonly string[] = ['MULTI', 'EXEC', 'DISCARD', 'UNWAT
 const WATCHED_MAX = 1024;
 
 export class Interpreter {
+  /** While it is closed, further commands must be deferred. */
+  readonly gate: CommandGate;
   private transaction: Transaction | undefined;
   private watched = new Map<string, Watch>();
   private hasQuit = false;
@@ -94,7 +97,9 @@ export class Interpreter {
   ) {
     const { service, subscriptions } = deps;
     const failureOf = (error: unknown): Failure => this.failureOf(error);
-    this.pubsub = new PubSubCommands({ service, subscriptions, session, queue, target: origin, failureOf });
+    const gate = new CommandGate(queue);
+    this.gate = gate;
+    this.pubsub = new PubSubCommands({ service, subscriptions, session, queue, gate, target: origin, failureOf });
   }
 
   get subscriber(): Subscriber {
@@ -106,19 +111,35 @@ export class Interpreter {
     return this.subscriber.heldBytes + (this.transaction?.heldBytes ?? 0);
   }
 
+  /** The client has gone. Deferred commands do not run. */
+  close(): void {
+    this.hasQuit = true;
+    this.subscriber.clear();
+  }
+
   reject(problem: string, done: Done): void {
-    if (this.pubsub.isChanging) return this.pubsub.defer(() => this.reject(problem, done));
     if (this.transaction !== undefined) this.transaction.isAborted = true;
     done(new Failure(problem));
   }
 
   /** Runs a command. `done` is called exactly once, now or later. */
   take(request: readonly string[], done: Done): void {
-    if (this.pubsub.isChanging) return this.pubsub.defer(() => this.take(request, done));
-    if (this.hasQuit) return done(new Encoded(''));
     const [first = '', ...args] = request;
+    const name = first.toUpperCase();
+    const { service, scripts } = this.deps;
+    const hashes = hashesIn(name, args);
+    const missing = hashes && !this.hasQuit && isLoggedIn(service, this.session) ? scripts.missing(hashes) : undefined;
+    if (missing === undefined || missing.length === 0) return this.tryToRun(name, args, done);
+    this.gate.closeFor(
+      () => scripts.fetch(missing),
+      (rejection) => (rejection === undefined ? this.tryToRun(name, args, done) : this.reject(rejection.text, done)),
+    );
+  }
+
+  private tryToRun(name: string, args: readonly string[], done: Done): void {
+    if (this.hasQuit) return done(new Encoded(''));
     try {
-      this.run(first.toUpperCase(), args, done);
+      this.run(name, args, done);
     } catch (error) {
       if (this.transaction !== undefined) this.transaction.isAborted = true;
       done(this.failureOf(error));
@@ -183,8 +204,14 @@ export class Interpreter {
     }
     const compute = (): Reply => command?.run({ ...this.deps, session: this.session }, args) ?? null;
     if (this.transaction !== undefined) return this.enqueue(compute, args, done);
+    if (name === 'SCRIPT') return this.replyWhenShared(compute(), done);
     // `HELLO` gets its reply in the protocol version that it selects.
     done(new Encoded(encodeReply(compute(), this.session.version)));
+  }
+
+  private replyWhenShared(reply: Reply, done: Done): void {
+    const { shared } = this.deps.scripts;
+    this.queue.addExclusive(() => shared.then(() => reply), done);
   }
 
   private runPubSub(name: string, args: readonly string[], done: Done): void {

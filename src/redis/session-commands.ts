@@ -213,7 +213,7 @@ function script({ scripts }: SessionContext, [word, ...args]: readonly string[])
       if (args[0] === undefined) throw new CommandError("ERR wrong number of arguments for 'script|load' command");
       return scripts.load(args[0]);
     case 'EXISTS':
-      return args.map((sha) => (scripts.has(sha) ? 1 : 0));
+      return args.map((sha) => (scripts.get(sha) === undefined ? 0 : 1));
     case 'FLUSH':
       scripts.flush();
       return OK;

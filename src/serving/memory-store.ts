@@ -5,6 +5,7 @@ import type { QuorumAim, QuorumsView } from '../admin/quorums-view.ts';
 import { RequestHistory } from '../admin/request-history.ts';
 import type { SyncView } from '../admin/sync-view.ts';
 import type * as api from '../coordinator/api.ts';
+import { ScriptExchange } from '../coordinator/script-exchange.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import { actorOf, sameDot } from '../core/causality/dot.ts';
 import { expiryTimeMs, timestampAt } from '../core/causality/timestamp.ts';
@@ -39,6 +40,8 @@ import { Relay } from '../pubsub/relay.ts';
 import { ChangeSignal } from '../replica/change-signal.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { systemRandom } from '../system/system-random.ts';
+
+const NO_PEERS = { clock: systemClock, calls: { call() {} }, peers: () => [], isUp: () => false };
 
 interface Entry {
   readonly siblings: readonly api.SiblingView[];
@@ -84,13 +87,8 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   readonly watch: admin.StoreApi['watch'] = {
     follow: (bucket, key, wake) => this.signal.follow(objectKey(bucket, key), wake),
   };
-  readonly pubsub = new Relay({
-    clock: systemClock,
-    calls: { call() {} },
-    peers: () => [],
-    isUp: () => false,
-    random: systemRandom(),
-  });
+  readonly pubsub = new Relay({ ...NO_PEERS, random: systemRandom() });
+  readonly scripts = new ScriptExchange(NO_PEERS);
   readonly requests = new RequestHistory(systemClock);
   isDraining = false;
   access: ClusterAccess = UNSECURED;

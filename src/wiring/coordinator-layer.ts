@@ -10,7 +10,9 @@ import { OwnerQueries } from '../coordinator/owner-queries.ts';
 import { QuotaPolls } from '../coordinator/quota-polls.ts';
 import { RequestLatencies } from '../coordinator/request-latencies.ts';
 import { RequestPlans } from '../coordinator/request-plan.ts';
+import { ScriptExchange } from '../coordinator/script-exchange.ts';
 import { SlowLog } from '../coordinator/slow-log.ts';
+import type { NodeId } from '../core/ids.ts';
 import type { TokenMac } from '../core/kinds/context-token.ts';
 import { idempotencyKeyGenerator } from '../core/paxos/linearizable-write.ts';
 import { HedgeDelay } from '../core/quorum/hedge-delay.ts';
@@ -48,22 +50,23 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
     eventual,
     readRepairs,
     distances,
-    relay: createRelay(deps),
+    ...createRedisSharing(deps),
     handleStore: storeHandler(storing, eventual.writeChannels),
     handleLegacyWrite: firstOwnerHandler(eventual),
     ...createLinearizableCoordinator(deps, replica, base.config.limits.valueBytes),
   };
 }
 
-/** Legacy: the first protocol version with pub/sub. The check can go once `PROTOCOL_VERSION_MIN` is 17. */
+/** Legacy: the first protocol version with pub/sub and shared scripts. The check can go once `PROTOCOL_VERSION_MIN` is 17. */
 const PUBSUB_SINCE = 17;
 
-function createRelay({ self, clock, random, calls, detector, currentView }: CoordinatorDeps): Relay {
+function createRedisSharing({ self, clock, random, calls, detector, currentView }: CoordinatorDeps) {
   const peers = () =>
     (currentView()?.state.members ?? [])
       .filter(({ id, state, protocol }) => id !== self && state !== 'down' && protocol >= PUBSUB_SINCE)
       .map(({ id }) => id);
-  return new Relay({ clock, random, calls, peers, isUp: (peer) => detector.isUp(peer, clock.monotonicMs()) });
+  const deps = { clock, random, calls, peers, isUp: (peer: NodeId) => detector.isUp(peer, clock.monotonicMs()) };
+  return { relay: new Relay(deps), scripts: new ScriptExchange(deps) };
 }
 
 function createSharedDeps({ config, ports, membership, common }: NodeBase, replica: ReplicaLayer, calls: Calls) {

@@ -64,6 +64,9 @@ export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncSta
       [METHOD.fetchPages, fetchPagesHandler(replica.pageStore)],
       [METHOD.publish, (body, request) => upper.coordinator().relay.handlePublish(body, request)],
       [METHOD.subscribers, (body, request) => upper.coordinator().relay.handleCensus(body, request)],
+      [METHOD.fetchScript, (body, request) => upper.coordinator().scripts.handleFetch(body, request)],
+      [METHOD.keepScript, (body, request) => upper.coordinator().scripts.handleKeep(body, request)],
+      [METHOD.flushScripts, (body, request) => upper.coordinator().scripts.handleFlush(body, request)],
       ...recovery.requests,
       ...dataHandlers(base, replica, sync, upper).map(
         ([method, handler]) => [method, awaitingEpoch(epochs, handler)] as const,

@@ -39,7 +39,9 @@ export function connectRedis(cluster: InProcessCluster, id: string): RedisConnec
   const interpreter = new Interpreter(deps, new Session(1), queue, origin);
   return (...words) =>
     new Promise((resolve) => {
-      interpreter.take(words, (reply) => resolve(encodeReply(reply, 2)));
+      const take = () => interpreter.take(words, (reply) => resolve(encodeReply(reply, 2)));
+      if (interpreter.gate.isClosed) interpreter.gate.defer(take);
+      else take();
       queue.begin();
     });
 }

@@ -19,6 +19,8 @@ const BATCH_BYTES = 128 * 1024;
 
 /** Publishes the messages of one connection, in order with its other commands. */
 export class Publisher {
+  /** Resolves when the scripts and transactions that have published so far have their replies. */
+  replied = Promise.resolve();
   private open: Batch | undefined;
 
   constructor(
@@ -49,7 +51,8 @@ export class Publisher {
       if (!hasPublications(reply)) return done(reply);
       const parts = (Array.isArray(reply) ? reply : [reply]).map((one: Reply) => this.permitted(user, one));
       const publications = parts.flatMap((one) => (one instanceof Publishing ? one.publications : []));
-      void this.service.api.pubsub.publish(user.bucket, publications).then((receivers) => {
+      const earlier = this.replied;
+      this.replied = this.service.api.pubsub.publish(user.bucket, publications).then((receivers) => {
         let published = 0;
         const replies = parts.map((one) => {
           if (!(one instanceof Publishing)) return one;
@@ -57,6 +60,7 @@ export class Publisher {
           return one.reply === undefined ? (receivers[published - 1] ?? 0) : one.reply;
         });
         done(Array.isArray(reply) ? replies : (replies[0] ?? null));
+        return earlier;
       });
     };
   }

@@ -50,6 +50,23 @@ it('lets earlier commands end before it subscribes, and judges later ones after 
   );
 });
 
+it('replies in the protocol version of a HELLO that had to wait', async () => {
+  expect(
+    await ask(
+      connect(),
+      'SUBSCRIBE c',
+      'UNSUBSCRIBE',
+      'HELLO 3',
+      'CLIENT GETNAME',
+      'EXISTS k',
+      'MULTI',
+      'GET k',
+      'EXEC',
+      'MGET k',
+    ),
+  ).toMatch(/ \*1 _ \*1 _$/);
+});
+
 it('runs nothing after a QUIT that had to wait', async () => {
   const client = connect();
   client.socket.write(['SUBSCRIBE c', 'UNSUBSCRIBE', 'QUIT', 'SET k 1'].map(encoded).join(''));

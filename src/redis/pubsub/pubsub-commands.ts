@@ -1,5 +1,6 @@
 import type { Publication, SubscriptionKind } from '../../pubsub/messages.ts';
 import type { Service } from '../../serving/service.ts';
+import type { CommandGate } from '../command-gate.ts';
 import { CommandError, wrongArity } from '../commands/command.ts';
 import type { KeyQueue } from '../key-queue.ts';
 import { type Failure, Publishing, type Reply } from '../reply.ts';
@@ -31,6 +32,7 @@ export interface PubSubDeps {
   readonly subscriptions: Subscriptions;
   readonly session: Session;
   readonly queue: KeyQueue;
+  readonly gate: CommandGate;
   readonly target: PushTarget;
   readonly failureOf: (error: unknown) => Failure;
 }
@@ -39,10 +41,6 @@ export interface PubSubDeps {
 export class PubSubCommands {
   readonly subscriber: Subscriber;
   private readonly publisher: Publisher;
-  /** A change of subscriptions waits for its turn. Later commands must too: it decides which of them are allowed. */
-  isChanging = false;
-  private deferred: (() => void)[] = [];
-  private resumed = 0;
 
   constructor(private readonly deps: PubSubDeps) {
     this.subscriber = new Subscriber(deps.service, deps.subscriptions, deps.session, deps.target);
@@ -52,11 +50,6 @@ export class PubSubCommands {
   /** RESP2 cannot tell messages from replies, so it allows few commands while there are subscriptions. */
   get isInSubscribedMode(): boolean {
     return this.subscriber.isSubscribed && this.deps.session.version === 2;
-  }
-
-  /** Only while {@link isChanging}. */
-  defer(command: () => void): void {
-    this.deferred.push(command);
   }
 
   /** Call it for every command. */
@@ -105,9 +98,12 @@ export class PubSubCommands {
     return publication;
   }
 
-  /** Changes subscriptions after all earlier commands, in one step with the confirmation: no message passes that. */
+  /**
+   * Changes subscriptions once all earlier commands have their replies, in one step with the confirmation: no message
+   * passes those. Later commands wait, since the change decides which of them are allowed.
+   */
   private change(apply: () => Reply, done: Done): void {
-    const { queue, failureOf } = this.deps;
+    const { gate, failureOf } = this.deps;
     const applied = (): Reply => {
       try {
         return apply();
@@ -115,12 +111,9 @@ export class PubSubCommands {
         return failureOf(error);
       }
     };
-    this.isChanging = true;
-    queue.whenIdle((rejection) => {
-      done(rejection ?? applied());
-      this.isChanging = false;
-      while (!this.isChanging && this.resumed < this.deferred.length) this.deferred[this.resumed++]?.();
-      if (this.resumed === this.deferred.length) [this.deferred, this.resumed] = [[], 0];
-    });
+    gate.closeFor(
+      () => this.publisher.replied,
+      (rejection) => done(rejection ?? applied()),
+    );
   }
 }

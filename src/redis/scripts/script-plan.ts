@@ -7,6 +7,12 @@ import type { Scripts } from './scripts.ts';
 /** By the script's text or its hash. Those with `_RO` are read-only. */
 export const SCRIPT_NAMES: readonly string[] = ['EVAL', 'EVALSHA', 'EVAL_RO', 'EVALSHA_RO'];
 
+/** The hashes of the scripts that a command names. Undefined for other commands. */
+export function hashesIn(name: string, args: readonly string[]): readonly string[] | undefined {
+  if (name === 'EVALSHA' || name === 'EVALSHA_RO') return args.slice(0, 1);
+  return name === 'SCRIPT' && args[0]?.toUpperCase() === 'EXISTS' ? args.slice(1) : undefined;
+}
+
 /** `EVAL SCRIPT COUNT KEY... ARGUMENT...`. Errors: {@link CommandError}. */
 export function scriptPlan(name: string, [script, count, ...rest]: readonly string[], scripts: Scripts): KeyPlan {
   if (script === undefined || count === undefined) throw wrongArity(name);

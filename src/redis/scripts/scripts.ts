@@ -1,3 +1,4 @@
+import type { LocalScripts } from '../../coordinator/script-exchange.ts';
 import type { Service } from '../../serving/service.ts';
 import { CommandError } from '../commands/command.ts';
 import type { Reply } from '../reply.ts';
@@ -7,59 +8,87 @@ import { problemOf, runScript, sha1 } from './lua-command.ts';
 const BYTES_MAX = 16 * 1024 * 1024;
 /** Approximate overhead of an entry. */
 const ENTRY_BYTES = 200;
+/** One `SCRIPT EXISTS` asks other nodes for at most this many scripts. */
+const FETCHES_MAX = 1000;
+const SHA = /^[0-9a-f]{40}$/;
 
 /**
- * The script cache of a node. Clients send a text once, and then only its hash. Other nodes do not know the hash, and
- * clients send them the text again, as after a restart of Redis.
+ * The script cache of a node. Clients send a text once, and then only its hash, to any node. So a node fetches a script
+ * that it lacks from the others. `SCRIPT LOAD` also copies it to them, since its client may not keep the text. `EVAL`
+ * does not: some programs generate a new script for each call.
  */
-export class Scripts {
+export class Scripts implements LocalScripts {
+  /** Resolves when the other nodes have followed the latest {@link load} or {@link flush}. */
+  shared = Promise.resolve();
   /** By hash, oldest first: the order of eviction. */
-  private readonly texts = new Map<string, string>();
+  private readonly entries = new Map<string, { readonly text: string; isShared: boolean }>();
   private bytes = 0;
 
-  constructor(private readonly service: Pick<Service, 'options'>) {}
+  constructor(private readonly service: Pick<Service, 'options' | 'api'>) {
+    service.api.scripts.local = this;
+  }
 
-  /** Caches the script and returns its hash. Errors: `ERR` if it does not compile. */
+  /** Caches the script on all nodes, and returns its hash. Errors: `ERR` if it does not compile. */
   load(text: string): string {
-    const sha = sha1(text);
-    if (this.texts.has(sha)) return sha;
-    const problem = problemOf(text, this.service.options.clock.wallMs());
+    const problem = this.keepIfValid(text);
     if (problem !== undefined) throw new CommandError(problem);
-    this.keep(sha, text);
+    const sha = sha1(text);
+    const entry = this.entries.get(sha);
+    if (entry?.isShared === false) {
+      entry.isShared = true;
+      this.shared = this.service.api.scripts.share(text);
+    }
     return sha;
   }
 
-  /** Caches the script of an `EVAL`, unless it does not compile: then running it returns the error. */
-  keepIfValid(text: string): void {
-    try {
-      this.load(text);
-    } catch (error) {
-      if (!(error instanceof CommandError)) throw error;
-    }
+  /** Caches the script on this node, or returns why it does not compile. */
+  keepIfValid(text: string): string | undefined {
+    if (this.entries.has(sha1(text))) return undefined;
+    const problem = problemOf(text, this.service.options.clock.wallMs());
+    if (problem === undefined) this.keep(text);
+    return problem;
   }
 
-  private keep(sha: string, text: string): void {
-    this.texts.set(sha, text);
+  keep(text: string): void {
+    const sha = sha1(text);
+    if (this.entries.has(sha)) return;
+    this.entries.set(sha, { text, isShared: false });
     this.bytes += ENTRY_BYTES + text.length;
-    for (const [first, oldest] of this.texts) {
+    for (const [first, oldest] of this.entries) {
       if (this.bytes <= BYTES_MAX) break;
-      this.texts.delete(first);
-      this.bytes -= ENTRY_BYTES + oldest.length;
+      this.entries.delete(first);
+      this.bytes -= ENTRY_BYTES + oldest.text.length;
     }
   }
 
-  has(sha: string): boolean {
-    return this.texts.has(sha.toLowerCase());
+  get(sha: string): string | undefined {
+    return this.entries.get(sha.toLowerCase())?.text;
   }
 
+  /** Those of the hashes that another node may know, but this one does not. */
+  missing(hashes: readonly string[]): readonly string[] {
+    return hashes.map((sha) => sha.toLowerCase()).filter((sha) => !this.entries.has(sha) && SHA.test(sha));
+  }
+
+  /** Never rejects. */
+  async fetch(missing: readonly string[]): Promise<void> {
+    for (const sha of missing.slice(0, FETCHES_MAX)) await this.service.api.scripts.fetch(sha);
+  }
+
+  /** Clears the caches of all nodes. */
   flush(): void {
-    this.texts.clear();
+    this.clear();
+    this.shared = this.service.api.scripts.flush();
+  }
+
+  clear(): void {
+    this.entries.clear();
     this.bytes = 0;
   }
 
   /** Errors: `NOSCRIPT`, after which the client sends the text. */
   textOf(sha: string): string {
-    const text = this.texts.get(sha.toLowerCase());
+    const text = this.get(sha);
     if (text === undefined) throw new CommandError('NOSCRIPT No matching script. Please use EVAL.');
     return text;
   }
