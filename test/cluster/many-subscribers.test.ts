@@ -50,7 +50,8 @@ it(`${SUBSCRIBERS} subscribers get ${PER_SECOND} messages a second for ${SECONDS
   const samples: Promise<number[]>[] = [];
   const startMs = performance.now();
   for (let index = 0; index < SECONDS * PER_SECOND; index++) {
-    await sleep(startMs + (1000 * index) / PER_SECOND - performance.now());
+    const aheadMs = startMs + (1000 * index) / PER_SECOND - performance.now();
+    if (aheadMs > 0) await sleep(aheadMs);
     publisher.socket.write(encoded(['PUBLISH', 'news', textOf(index)]));
     if (index % ((SECONDS * PER_SECOND) / 10) === 0) samples.push(residentBytes());
   }
