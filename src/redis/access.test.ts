@@ -172,7 +172,13 @@ it('clients may be encrypted', async () => {
 
 it('channels follow the rights of their bucket, also in scripts and for as long as a subscription lasts', async () => {
   const token = tokenFor(['carts/news/'], ['carts/eu/']);
-  const denied = ['PUBLISH news/1 x', 'SUBSCRIBE news/1 us/1', 'PSUBSCRIBE n*', 'PUBSUB CHANNELS', 'PUBSUB NUMSUB us/1'];
+  const denied = [
+    'PUBLISH news/1 x',
+    'SUBSCRIBE news/1 us/1',
+    'PSUBSCRIBE n*',
+    'PUBSUB CHANNELS',
+    'PUBSUB NUMSUB us/1',
+  ];
   expect(await repliesTo(`AUTH carts ${token}`, ...denied, "EVAL redis.call('PUBLISH','us/1','x') 0")).toMatch(
     /^\+OK\r\n(?:-NOPERM [^\r]*\r\n){6}$/,
   );

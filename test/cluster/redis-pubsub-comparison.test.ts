@@ -66,7 +66,8 @@ it.skipIf(!isInstalled).each([2, 3])('agrees with Redis in RESP%i', async (versi
       const comparable = hasOrder ? String : unordered;
       expect(comparable(got), `step ${step}: ${JSON.stringify(sent)}`).toBe(comparable(expected));
       messages += expected.split('message').length - 1;
-      if (sent[0]?.[0] === 'RESET') for (const one of pairs[index] ?? []) await exchange(one, [['HELLO', `${version}`]]);
+      if (sent[0]?.[0] === 'RESET')
+        for (const one of pairs[index] ?? []) await exchange(one, [['HELLO', `${version}`]]);
     }
   }
   expect(messages).toBeGreaterThan(100);
