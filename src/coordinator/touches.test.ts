@@ -90,18 +90,24 @@ describe('a touch in an eventual bucket (C16)', () => {
     expect(expiriesOf(await read('k', 'n3', { r: 1 }))).toEqual([END_MS]);
   });
 
-  it('that an owner gets too late ends the value everywhere', async () => {
-    const { cluster, write, records } = await startWithBucket({});
-    await cluster.pass(8000);
-    await write(put('k', 'v', { ttlMs: 1000, w: 'all' }));
-    await cluster.pass(900);
-    cluster.loses = (_, to, message) => to === 'n3' && requestMethod(message) !== METHOD.heartbeat;
-    await write(touch('k', UNLIMITED));
-    await cluster.until(() => records('k').includes(undefined), 'one owner to drop the value', 1000);
-    cluster.loses = () => false;
-    await cluster.until(() => records('k').every((record) => record === undefined), 'all owners to drop it');
-    expect(cluster.log.filter((line) => line.includes('differs from another owner'))).toEqual([]);
-  });
+  it.each(['a sync', 'a read', 'a full comparison'])(
+    'that an owner learns of too late, by %s, ends the value everywhere',
+    async (way) => {
+      const { cluster, write, read, records } = await startWithBucket({});
+      await cluster.pass(8000);
+      await write(put('k', 'v', { ttlMs: 1000, w: 'all' }));
+      await cluster.pass(900);
+      cluster.loses = (_, to, message) => to === 'n3' && requestMethod(message) !== METHOD.heartbeat;
+      await write(touch('k', UNLIMITED));
+      await cluster.until(() => records('k').includes(undefined), 'one owner to drop the value', 1000);
+      if (way === 'a full comparison') for (const node of ['n1', 'n2']) await cluster.crash(node);
+      cluster.loses = (_, to, message) => to === 'n3' && requestMethod(message) === METHOD.replicate;
+      if (way === 'a full comparison') await cluster.start(['n1', 'n2']);
+      if (way === 'a read') expect(valuesOf(await read('k', 'n3'))).toEqual([]);
+      await cluster.until(() => records('k').every((record) => record === undefined), 'all owners to drop it');
+      expect(cluster.log.filter((line) => line.includes('differs from another owner'))).toEqual([]);
+    },
+  );
 
   it('is rejected for a CRDT, and with an idempotency key', async () => {
     const { write } = await startWithBucket({});

@@ -21,9 +21,9 @@ import {
   subtract,
   union,
 } from '../core/causality/dot-set.ts';
-import { areSame, difference, type Sibling, type Siblings } from '../core/causality/sibling-list.ts';
+import { revealsLateTouch } from '../core/causality/late-touch.ts';
+import { areSame, difference, type Siblings } from '../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
-import { hasTouch, touchIn } from '../core/causality/touch.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { moveIndex } from '../core/kinds/crdt/entry-index.ts';
 import { withoutSupersededSums } from '../core/kinds/crdt/sums.ts';
@@ -242,16 +242,6 @@ export class PartitionReplica {
     return this.withOwnDelete(merged, EMPTY_DOTS, tombstones);
   }
 
-  /**
-   * Deletes a value whose touch arrives after it is gone here (rule C16). If it has expired, no write would tell the
-   * other owners so, and they would keep it although their clocks are equal to this one.
-   */
-  private withLateTouches(merged: MergedWrite, { siblings }: Container): MergedWrite {
-    const isLate = ({ dot, version }: Sibling): boolean =>
-      hasTouch(version) && !hasSibling(merged.stored, dot) && !hasDot(this.causalClock, touchIn(version)?.dot ?? dot);
-    return siblings.some(isLate) ? this.withOwnDelete(merged, EMPTY_DOTS, []) : merged;
-  }
-
   /** Adds a write of this owner, which replaces `covered` by tombstones. Changes nothing if it may not write. */
   private withOwnDelete(change: MergedWrite, covered: DotSet, versions: readonly Uint8Array[]): MergedWrite {
     const { stored, added } = change;
@@ -320,9 +310,13 @@ export class PartitionReplica {
     const wasCompared = comparison !== undefined && hasScanned(comparison, key);
     const arriving = wasCompared ? withoutReplaced(remote, mine, comparison.startClock) : remote;
     const current = this.reduced(key, mine);
-    const merged = mergeRemote(current, this.causalClock, arriving, dots);
-    if (merged === undefined) return this.deps.store.unflushed(this.partition, key);
-    const kept = this.withOrphanedReceipts(this.withLateTouches(merged, arriving), current.siblings, arriving.siblings);
+    const { causalClock } = this;
+    const change = mergeRemote(current, causalClock, arriving, dots);
+    const merged = change ?? { stored: current, added: [] };
+    const isLate = revealsLateTouch(current, arriving, merged, causalClock);
+    const ended = isLate ? this.withOwnDelete(merged, EMPTY_DOTS, []) : merged;
+    if (change === undefined && ended === merged) return this.deps.store.unflushed(this.partition, key);
+    const kept = this.withOrphanedReceipts(ended, current.siblings, arriving.siblings);
     const { stored, added } = this.settled(key, kept.stored, kept.added);
     if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, stored, claim);
     if (added !== merged.added) this.unsentDeletes.add(key, added.slice(merged.added.length));

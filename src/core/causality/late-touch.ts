@@ -1,0 +1,26 @@
+/**
+ * A touch is *late* if an owner has dropped the expired value before it gets the touch (rule C16). There the value
+ * counts as deleted, but no write says so. Other owners would keep it, although their clocks are equal to that one.
+ */
+import { type Container, hasSibling, type MergedWrite } from './container.ts';
+import { type DotSet, hasDot } from './dot-set.ts';
+import type { Sibling } from './sibling-list.ts';
+import { hasTouch, touchIn } from './touch.ts';
+import { hasAnyFlag, IS_TOMBSTONE } from './version-flags.ts';
+
+/**
+ * Whether a merge may reveal a late touch, so that the replica must add a delete of its own. Either a new touch arrives
+ * for a value that is gone here, or a touched value goes here without a new write. The second happens by read repair,
+ * which also gives the other owner the touch's dot, but not the value.
+ */
+export function revealsLateTouch(
+  mine: Container,
+  theirs: Container,
+  { stored, added }: MergedWrite,
+  causalClock: DotSet,
+): boolean {
+  const isGone = ({ dot, version }: Sibling): boolean => hasTouch(version) && !hasSibling(stored, dot);
+  if (theirs.siblings.some((one) => isGone(one) && !hasDot(causalClock, touchIn(one.version)?.dot ?? one.dot)))
+    return true;
+  return added.length === 0 && mine.siblings.some((one) => isGone(one) && !hasAnyFlag(one.version, IS_TOMBSTONE));
+}
