@@ -20,11 +20,14 @@ export interface DueKey {
 
 /** `due/MS-IN-BASE-36/PARTITION/OBJECT-KEY`, without a value: ordered by time. */
 const DUE = 'due/';
+/** The same for postponed keys that have only tombstones. Release 0.5.0 ignores these, and adds entries of its own. */
+const KEPT = 'kept/';
 const MS_DIGITS = 10;
 const READ_ENTRIES = 256;
 
 /** Everything up to `lastRecord` has been returned. */
 interface IndexCursor {
+  readonly prefix: string;
   lastRecord: string;
   /** There is nothing after `lastRecord` before this time. */
   nextMs: number;
@@ -38,9 +41,11 @@ interface IndexCursor {
  * not be scanned again.
  */
 export class ExpiryIndex {
-  readonly dueCursor: IndexCursor = { lastRecord: DUE, nextMs: 0 };
+  readonly dueCursor: IndexCursor = { prefix: DUE, lastRecord: DUE, nextMs: 0 };
   /** For keys that could not be dropped when they were due. */
-  readonly retryCursor: IndexCursor = { lastRecord: DUE, nextMs: 0 };
+  readonly retryCursor: IndexCursor = { prefix: DUE, lastRecord: DUE, nextMs: 0 };
+  /** A queue of its own: while a node is unreachable, tombstones pile up, and expired values must not wait for them. */
+  readonly tombstoneCursor: IndexCursor = { prefix: KEPT, lastRecord: KEPT, nextMs: 0 };
 
   /** Entries of the latest returned keys that still exist. */
   private returned = new Set<string>();
@@ -83,14 +88,14 @@ export class ExpiryIndex {
     }
   }
 
-  add(partition: Partition, key: ObjectKey, dueMs: number): void {
-    this.rewindTo(dueMs);
-    this.store.applyMeta([{ key: recordOf(partition, key, dueMs), value: NO_VALUE }]);
+  add(partition: Partition, key: ObjectKey, dueMs: number, prefix = DUE): void {
+    this.rewindTo(dueMs, prefix);
+    this.store.applyMeta([{ key: recordOf(partition, key, dueMs, prefix), value: NO_VALUE }]);
   }
 
   /** Adds a later entry for a key that was due. `hasValue`: it has more than tombstones. */
   postpone({ partition, key }: DueKey, untilMs: number, hasValue: boolean): void {
-    this.add(partition, key, untilMs);
+    this.add(partition, key, untilMs, hasValue ? DUE : KEPT);
     if (hasValue) this.postponedUntilMs.set(partition, Math.max(untilMs, this.postponedUntilMs.get(partition) ?? 0));
   }
 
@@ -99,7 +104,7 @@ export class ExpiryIndex {
     return nowMs < (this.postponedUntilMs.get(partition) ?? 0);
   }
 
-  /** All entries that are due, without moving a cursor. Errors: storage-failed. */
+  /** All entries that are due and may have a value, without moving a cursor. Errors: storage-failed. */
   *dueBy(nowMs: number): Generator<DueKey, void> {
     for (let after: string | undefined = DUE; after !== undefined; ) {
       const records: readonly string[] = this.store.metaAfter(DUE, after, READ_ENTRIES);
@@ -114,7 +119,7 @@ export class ExpiryIndex {
   /** The next keys that were due by `untilMs`: at most `limit`, the earliest first. Errors: storage-failed. */
   next(cursor: IndexCursor, untilMs: number, limit: number): readonly DueKey[] {
     if (untilMs < cursor.nextMs) return [];
-    const following = this.store.metaAfter(DUE, cursor.lastRecord, limit).map(parse);
+    const following = this.store.metaAfter(cursor.prefix, cursor.lastRecord, limit).map(parse);
     const due = following.filter(({ dueMs }) => dueMs <= untilMs);
     cursor.lastRecord = due.at(-1)?.record ?? cursor.lastRecord;
     if (following.length < limit || due.length < following.length)
@@ -130,9 +135,9 @@ export class ExpiryIndex {
   }
 
   /** A value may have expired before it arrives: clocks differ, and a TTL may be as short as 1 ms. */
-  private rewindTo(dueMs: number): void {
-    const before = DUE + timeOf(dueMs);
-    for (const cursor of [this.dueCursor, this.retryCursor]) {
+  private rewindTo(dueMs: number, prefix = DUE): void {
+    const before = prefix + timeOf(dueMs);
+    for (const cursor of prefix === DUE ? [this.dueCursor, this.retryCursor] : [this.tombstoneCursor]) {
       cursor.nextMs = Math.min(cursor.nextMs, dueMs);
       if (compareKeys(before, cursor.lastRecord) < 0) cursor.lastRecord = before;
     }
@@ -150,18 +155,19 @@ const NO_SIBLINGS: readonly Sibling[] = [];
 
 const NO_VALUE = new Uint8Array(0);
 
-function recordOf(partition: Partition, key: ObjectKey, dueMs: number): string {
-  return `${DUE}${timeOf(dueMs)}/${partition}/${key}`;
+function recordOf(partition: Partition, key: ObjectKey, dueMs: number, prefix = DUE): string {
+  return `${prefix}${timeOf(dueMs)}/${partition}/${key}`;
 }
 
 const timeOf = (dueMs: number): string => dueMs.toString(36).padStart(MS_DIGITS, '0');
 
 function parse(record: string): DueKey {
-  const time = DUE.length + MS_DIGITS;
+  const start = record.indexOf('/') + 1;
+  const time = start + MS_DIGITS;
   const end = record.indexOf('/', time + 1);
   return {
     record,
-    dueMs: Number.parseInt(record.slice(DUE.length, time), 36),
+    dueMs: Number.parseInt(record.slice(start, time), 36),
     partition: partitionOf(Number(record.slice(time + 1, end))),
     key: decodedObjectKey(record.slice(end + 1)),
   };

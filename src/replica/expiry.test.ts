@@ -4,8 +4,10 @@ import { key, openTestStore, p1 } from '../../test/support/storage.ts';
 import { type Container, EMPTY_CONTAINER } from '../core/causality/container.ts';
 import { EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
+import type { ObjectKey } from '../core/ids.ts';
 import { Expiry } from './expiry.ts';
 import { ExpiryIndex } from './expiry-index.ts';
+import type { Dropped } from './partition-replica.ts';
 
 it('looks ever more rarely at what has to stay, as deletes do while an owner is away', async () => {
   const { store, clock } = await openTestStore();
@@ -94,6 +96,46 @@ it('spends a tenth of the time on a backlog of keys that have to stay, as values
 
 it('is not slowed down by keys that it can drop', async () => {
   expect(await looksAtBacklog(undefined)).toBe(10_000);
+});
+
+it('drops values on time during an outage, while tombstones pile up, and those soon after it', async () => {
+  const { store, clock } = await openTestStore();
+  const expiryIndex = new ExpiryIndex(store);
+  const values = new Map(Array.from({ length: 3000 }, (_, index) => [key(`k${index}`), 40 * index]));
+  const tombstones = new Map<ObjectKey, number>();
+  let [looks, lateMs, isOutage] = [0, 0, true];
+  const dropExpired = (key: ObjectKey, nowMs: number): Dropped => {
+    looks++;
+    const dueMs = values.get(key);
+    if (dueMs !== undefined) {
+      values.delete(key);
+      tombstones.set(key, dueMs);
+      lateMs = Math.max(lateMs, nowMs - dueMs);
+    }
+    const isChanged = isOutage ? dueMs !== undefined : tombstones.delete(key);
+    return { isChanged, blockedSinceMs: tombstones.get(key), hasValue: false };
+  };
+  // Each look takes 1 ms.
+  const nowMs = (): number => clock.monotonicMs() + looks;
+  const expiry = new Expiry({
+    replicas: { expiryIndex, of: () => ({ dropExpired }) },
+    clock: { after: (ms, run) => clock.after(ms, run), monotonicMs: nowMs },
+    nowMs,
+    isStable: () => !isOutage,
+    lwwUntil: () => NO_TIMESTAMP,
+    isUpgraded: () => true,
+    hints: { hintsOf: () => [], reduce: () => {} },
+  });
+  for (const [key, dueMs] of values) expiryIndex.add(p1, key, dueMs);
+  expiry.start();
+  clock.advance(150_000);
+  expect(tombstones.size).toBe(3000);
+  expect(lateMs).toBeLessThan(2000);
+  isOutage = false;
+  clock.advance(120_000);
+  expiry.stop();
+  expect(tombstones.size).toBe(0);
+  expect([...store.metaWithPrefix('due/'), ...store.metaWithPrefix('kept/')]).toEqual([]);
 });
 
 it('remembers one time for a value that is prolonged again and again', async () => {

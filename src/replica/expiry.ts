@@ -45,6 +45,8 @@ const PAUSE_MS_MAX = 2000;
 const RETRY_MS_MIN = 5000;
 const RETRY_MS_MAX = 3_600_000;
 
+const pauseFor = (wastedMs: number): number => Math.min(PAUSE_MS_MAX, PAUSE_PER_WASTED_MS * wastedMs);
+
 /** Drops expired values, and tombstones that are no longer needed. Every replica does so by itself. */
 export class Expiry {
   private readonly expiryIndex: ExpiryIndex;
@@ -54,6 +56,7 @@ export class Expiry {
   /** The time that this batch has spent on keys of which nothing could be dropped. */
   private wastedMs = 0;
   private scheduledAtMs = 0;
+  private tombstonesPausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: ExpiryDeps) {
     this.expiryIndex = deps.replicas.expiryIndex;
@@ -77,7 +80,7 @@ export class Expiry {
     const keys = Math.ceil((this.deps.clock.monotonicMs() - this.scheduledAtMs) * KEYS_PER_MS);
     this.wastedMs = 0;
     const nextMs = this.tryPoll(Math.min(BATCH_KEYS_MAX, keys)) ? NEXT_BATCH_MS : POLL_MS;
-    this.schedulePoll(Math.max(nextMs, Math.min(PAUSE_MS_MAX, PAUSE_PER_WASTED_MS * this.wastedMs)));
+    this.schedulePoll(Math.max(nextMs, pauseFor(this.wastedMs)));
   }
 
   private tryPoll(keysMax: number): boolean {
@@ -96,15 +99,30 @@ export class Expiry {
     if (nowMs === undefined) return false;
     const { expiryIndex } = this;
     const first = expiryIndex.next(expiryIndex.dueCursor, nowMs, keysMax);
-    this.dropAll(first, nowMs, true);
+    this.wastedMs += this.dropAll(first, nowMs, true);
     const retries = expiryIndex.next(expiryIndex.retryCursor, nowMs - RETRY_MS_MIN, keysMax);
-    this.dropAll(retries, nowMs, false);
-    return Math.max(first.length, retries.length) === keysMax;
+    this.wastedMs += this.dropAll(retries, nowMs, false);
+    return this.pollTombstones(nowMs, keysMax) || Math.max(first.length, retries.length) === keysMax;
   }
 
-  /** `isFirstTry`: a blocked key that has only just become due keeps its entry, for `retryCursor`. */
-  private dropAll(keys: readonly DueKey[], nowMs: number, isFirstTry: boolean): void {
+  /** As {@link Expiry.poll}. Tombstones that must stay pause only their own queue. */
+  private pollTombstones(nowMs: number, keysMax: number): boolean {
     const { clock } = this.deps;
+    const { expiryIndex } = this;
+    if (clock.monotonicMs() < this.tombstonesPausedUntilMs) return true;
+    const keys = expiryIndex.next(expiryIndex.tombstoneCursor, nowMs, keysMax);
+    const wastedMs = this.dropAll(keys, nowMs, false);
+    this.tombstonesPausedUntilMs = clock.monotonicMs() + pauseFor(wastedMs);
+    return keys.length === keysMax;
+  }
+
+  /**
+   * Returns the time spent on keys of which nothing could be dropped. `isFirstTry`: a blocked key that has only just
+   * become due keeps its entry, for `retryCursor`.
+   */
+  private dropAll(keys: readonly DueKey[], nowMs: number, isFirstTry: boolean): number {
+    const { clock } = this.deps;
+    let wastedMs = 0;
     const left = new Set<ObjectKey>();
     // A large set may be due once for each member, and each check takes milliseconds.
     for (const one of new Map(keys.map((one) => [one.key, one])).values()) {
@@ -115,9 +133,10 @@ export class Expiry {
       const retryMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, (nowMs - sinceMs) / 2));
       if (isFirstTry && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
       else this.expiryIndex.postpone(one, Math.floor(nowMs + retryMs), hasValue);
-      if (this.dropped === dropped) this.wastedMs += clock.monotonicMs() - begunMs;
+      if (this.dropped === dropped) wastedMs += clock.monotonicMs() - begunMs;
     }
     this.expiryIndex.remove(keys.filter(({ key }) => !left.has(key)));
+    return wastedMs;
   }
 
   private drop({ partition, key }: DueKey, nowMs: number): Omit<Dropped, 'isChanged'> {

@@ -65,7 +65,7 @@ describe('values that expire in a bucket that refuses conflicts', () => {
     expect(objects()).toEqual(before.map((count) => count + names.length));
     await cluster.pass(FORGOTTEN_MS - 30_000);
     expect(objects()).toEqual(before);
-    for (const prefix of ['due/', 'promise/']) expect(records(prefix)).toEqual([0, 0, 0]);
+    for (const prefix of ['due/', 'kept/', 'promise/']) expect(records(prefix)).toEqual([0, 0, 0]);
   });
 
   it('are ended by another owner if the one that has written them is gone', async () => {

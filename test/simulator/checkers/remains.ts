@@ -102,7 +102,9 @@ function rememberedBy(simulation: Simulation, id: NodeId, store: Store, nowMs: n
   const isNeeded = ({ key, dueMs }: DueKey): boolean =>
     isTyped(key) || ends.has(`${dueMs} ${key}`) || (dueMs > nowMs && dueMs < nowMs + AGAIN_MS);
   const index = new ExpiryIndex(store);
-  const [left] = index.next(index.dueCursor, Number.POSITIVE_INFINITY, ALL).filter((one) => !isNeeded(one));
+  const left = [index.dueCursor, index.tombstoneCursor]
+    .flatMap((cursor) => index.next(cursor, Number.POSITIVE_INFINITY, ALL))
+    .find((one) => !isNeeded(one));
   return left && `${named(left.key)} is due in ${Math.round(left.dueMs - nowMs)} ms, and has no value that ends then`;
 }
 
