@@ -21,7 +21,11 @@ x-node: &node
 x-settings: &settings
   QUORATE_CLUSTER: main
   # Names, since the address of a container changes when it is replaced. To use more than three cores, add `processes: 2` or more to each.
-  QUORATE_NODES: "[{ id: n1, host: n1 }, { id: n2, host: n2 }, { id: n3, host: n3 }]"
+  # `announce` is the published port, to which programs on this machine are sent. Other containers are sent to `host`.
+  QUORATE_NODES: |-
+    [{ id: n1, host: n1, announce: "127.0.0.1:8081" },
+     { id: n2, host: n2, announce: "127.0.0.1:8082" },
+     { id: n3, host: n3, announce: "127.0.0.1:8083" }]
   QUORATE_BIND: 0.0.0.0
   QUORATE_SECRET_FILE: /opt/quorate/secret/cluster.secret
 

@@ -95,6 +95,11 @@ spec:
                 fieldRef: { fieldPath: metadata.name }
             # A name: the address changes with every new pod.
             - { name: QUORATE_HOST, value: $(QUORATE_ID).quorate }
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef: { fieldPath: metadata.namespace }
+            # Clients are sent to this name, which pods of all namespaces can resolve.
+            - { name: QUORATE_ANNOUNCE, value: $(QUORATE_HOST).$(POD_NAMESPACE).svc }
             - { name: QUORATE_BIND, value: 0.0.0.0 }
             # Nodes on one machine get no copies of the same key, as long as there are others.
             - name: QUORATE_MACHINE
@@ -115,7 +120,7 @@ spec:
                  { id: quorate-2, host: quorate-2.quorate, processes: $(QUORATE_PROCESSES) }]
             - { name: QUORATE_SECRET_FILE, value: /run/secrets/quorate/secret }
             # The host names of the services, for certificates and browsers.
-            - { name: QUORATE_HOSTS, value: "[quorate, quorate-any]" }
+            - { name: QUORATE_HOSTS, value: "[quorate, quorate-any, quorate.$(POD_NAMESPACE).svc, quorate-any.$(POD_NAMESPACE).svc]" }
             # Longer than Kubernetes needs to stop sending requests here.
             - { name: QUORATE_TIMEOUTS_DRAIN_NOTICE, value: 5s }
           ports:

@@ -105,6 +105,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
       checksum32,
       tokenMacs,
       onFatal,
+      hasSharedPort: isSupervised(),
       security: secret && transport,
       program: { usage: () => usage.read(), version, secrets: () => authorities?.ids },
     }),
@@ -113,7 +114,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   registerNodeMetrics(metrics, node, store, output);
   const backup = () => node.backups.begin();
   const { origins, strictHosts } = config;
-  const hosts = [own.host, own.bind, ...config.hosts];
+  const hosts = namesOf(config, own);
   const { pauseDetector } = node.membership;
   const page = readUiFiles(assetUrl('ui/'));
   const httpOptions = { metrics, version, backup, page, origins, hosts, strictHosts };
@@ -181,16 +182,22 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   };
 }
 
+/** The names and addresses at which clients may reach the node. */
+function namesOf({ hosts }: ClusterConfig, { host, bind, announce }: NodeConfig): readonly string[] {
+  return [host, bind, ...(announce === undefined ? [] : [announce.host]), ...hosts];
+}
+
 /** The operator's certificate, or else one that the node issues for all names at which clients may reach it. */
 function certificateOf(
-  { tls, hosts }: ClusterConfig,
-  { id, host, bind }: NodeConfig,
+  config: ClusterConfig,
+  own: NodeConfig,
   authorities: Authorities,
   logger: Logger,
 ): TlsOptions['certificate'] {
+  const { tls } = config;
   if (typeof tls === 'object') return certificateInFiles(tls, { clock: systemClock, logger });
-  const names = new Set([host, bind, ...hosts, 'localhost', '127.0.0.1', '::1']);
-  return ownCertificate(() => authorities.used(), id, [...names], systemClock);
+  const names = new Set([...namesOf(config, own), 'localhost', '127.0.0.1', '::1']);
+  return ownCertificate(() => authorities.used(), own.id, [...names], systemClock);
 }
 
 /** Throws outside of the caller's stack, so that the process's own handlers report the error and end it. */

@@ -48,9 +48,10 @@ describe('compose.yaml', () => {
 
   it.each(nodes)('gives %s its own volume, port and name', (name, service) => {
     const config = configOf(service.environment ?? {});
-    const { id, http, data } = nodeOf(config, service.environment?.QUORATE_ID ?? '');
+    const { id, http, data, announce } = nodeOf(config, service.environment?.QUORATE_ID ?? '');
     expect([id, service.hostname]).toEqual([name, name]);
     expect(service.ports).toEqual([expect.stringMatching(new RegExp(`^127\\.0\\.0\\.1:\\d+:${http}$`))]);
+    expect(service.ports).toEqual([`${announce?.host}:${announce?.port}:${http}`]);
     const mounts = service.volumes.map((mount) => mount.split(':'));
     expect(mounts.every(([source = '']) => source in volumes)).toBe(true);
     expect(mounts).toContainEqual([name, volume]);
@@ -123,6 +124,7 @@ describe('kubernetes.yaml', () => {
     const name = `${metadata.name}-${number}`;
     const fields: Record<string, string> = {
       'metadata.name': name,
+      'metadata.namespace': 'shop',
       'spec.nodeName': `machine-${number}`,
       "metadata.labels['topology.kubernetes.io/zone']": zone,
     };
@@ -154,6 +156,13 @@ describe('kubernetes.yaml', () => {
   it('starts all pods together, and replaces none beyond the disruption budget', () => {
     expect(set).toMatchObject({ podManagementPolicy: 'Parallel', updateStrategy: { type: 'OnDelete' } });
     expect(ofKind('PodDisruptionBudget')).toMatchObject([{ spec: { maxUnavailable: 1 } }]);
+  });
+
+  it('announces a name that other namespaces resolve, also for a node that joins', () => {
+    for (const number of [0, 3]) {
+      const { announce } = nodeOf(configOf(environmentOf(number)), `quorate-${number}`);
+      expect(announce).toEqual({ host: `quorate-${number}.quorate.shop.svc`, port: 8081 });
+    }
   });
 
   it('has ports, folders and times that fit', () => {

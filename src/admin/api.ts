@@ -7,7 +7,7 @@ import type { ScriptExchange } from '../coordinator/script-exchange.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
 import type { BucketProperties, Consistency } from '../core/cluster/bucket-properties.ts';
-import type { ClusterSettings, MemberState, StagedChange } from '../core/cluster/cluster-state.ts';
+import type { ClientAddress, ClusterSettings, MemberState, StagedChange } from '../core/cluster/cluster-state.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { Relay } from '../pubsub/relay.ts';
 import type { Trouble } from './findings.ts';
@@ -155,6 +155,10 @@ export interface ClusterView {
     readonly host: string;
     readonly http: number;
     readonly rpc: number;
+    /** The setting `announce`. For most clients, the HTTP server also puts it in `host` and `http`. */
+    readonly announced?: ClientAddress;
+    /** The settings `host` and `http`, if `announced` has taken their place. Added by the HTTP server. */
+    readonly internal?: ClientAddress;
     readonly state: MemberState | 'waiting';
     readonly seenAs: SeenAs;
     /** Why the node is slow or cut off, although it runs. Absent if it is neither. */
@@ -173,12 +177,16 @@ export interface ClusterView {
   readonly problems: readonly string[];
 }
 
+/** A member as Redis clients see it: the processes of a machine all have its shared port. */
 export interface ClientNode {
   readonly id: NodeId;
   readonly number: number;
   readonly host: string;
   readonly http: number;
   readonly rpc: number;
+  readonly announced?: ClientAddress;
+  /** Higher for a node that has started later. */
+  readonly incarnation: number;
   /** Whether it is up, has all of its data, and is not about to stop. */
   readonly isReady: boolean;
 }

@@ -2,6 +2,7 @@ import type { KeyApi } from '../coordinator/api.ts';
 import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
+import { machineAddresses } from '../core/cluster/announcement.ts';
 import {
   type BucketProperties,
   type Consistency,
@@ -128,6 +129,7 @@ export class LocalApi implements StoreApi {
         host,
         http,
         rpc,
+        ...('announced' in location && { announced: location.announced }),
         state,
         // A node that waits for admission sends no heartbeats.
         seenAs: state === 'waiting' && this.members.statusOf(id) !== 'down' ? 'up' : this.members.statusOf(id),
@@ -144,9 +146,11 @@ export class LocalApi implements StoreApi {
     const members = requireView(this.deps).state.members.filter(({ state }) => state !== 'down');
     // A member with weight 0 only votes, and may be far away.
     const owning = members.filter(({ weight }) => weight > 0);
-    return (owning.length === 0 ? members : owning).map(({ id, number, host, http, rpc }) => {
+    return (owning.length === 0 ? members : owning).map((member) => {
+      const { id, number, rpc, grant: incarnation } = member;
       const isStopping = id === this.deps.self && this.isDraining;
-      return { id, number, host, http, rpc, isReady: this.members.mayCoordinate(id) && !isStopping };
+      const isReady = this.members.mayCoordinate(id) && !isStopping;
+      return { id, number, ...machineAddresses(member), rpc, incarnation, isReady };
     });
   }
 

@@ -1,4 +1,5 @@
 import type { ClusterAccess } from '../core/cluster/access.ts';
+import { withoutAnnouncement } from '../core/cluster/announcement.ts';
 import type { Addresses, ClusterState } from '../core/cluster/cluster-state.ts';
 import { isMember } from '../core/cluster/member-status.ts';
 import { newRecoveryId, recoveredState } from '../core/cluster/recovery.ts';
@@ -42,7 +43,7 @@ export interface RestoredCluster {
 }
 
 const SECRET_BYTES = 32;
-/** The addresses and machines in the backups are those of the old cluster, and are dropped. */
+/** The addresses, announced ones too, and the machines in the backups are those of the old cluster, and are dropped. */
 const NOWHERE: Addresses = { host: '', http: 0, rpc: 0 };
 
 /**
@@ -85,7 +86,11 @@ export function restoredCluster(
   const access = withoutTokens ? { ...earlier, tokens: [] } : earlier;
   const before: ClusterState = {
     ...latest.metadata.state,
-    members: latest.metadata.state.members.map(({ machine: _, ...member }) => ({ ...member, ...NOWHERE, store: '' })),
+    members: latest.metadata.state.members.map(({ machine: _, ...member }) => ({
+      ...withoutAnnouncement(member),
+      ...NOWHERE,
+      store: '',
+    })),
     access,
     clusterId,
     ownership,

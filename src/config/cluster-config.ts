@@ -36,7 +36,9 @@ export const RECORDED_SETTINGS = [
 type RecordedSetting = (typeof RECORDED_SETTINGS)[number];
 
 /** One node. An entry of the file with several `processes` is expanded to that many nodes. */
-export interface NodeConfig extends Readonly<Omit<z.infer<typeof NODE_SCHEMA>, 'processes'>> {
+export interface NodeConfig extends Readonly<Omit<z.infer<typeof NODE_SCHEMA>, 'processes' | 'announce'>> {
+  /** Where clients reach this node's `http` port. Undefined: at `host`. */
+  readonly announce?: PeerAddress;
   readonly data: string;
   readonly bind: string;
   /** Undefined: the node has its entry to itself. */
@@ -76,6 +78,8 @@ export const NODE_SCHEMA = z.strictObject(
     data: field('expected a folder', (text) => text).optional(),
     /** The address to listen on. Default: `host`. */
     bind: field('expected a host name or address to listen on', host).optional(),
+    /** The address to which clients are sent, if they cannot reach `host`. The default port is `http`. */
+    announce: field('expected HOST or HOST:PORT, at which clients reach the node', announcedAddress).optional(),
   },
   MAPPING,
 );
@@ -277,6 +281,11 @@ function peerAddress(text: string): PeerAddress | undefined {
   const [, bracketed, plain = bracketed, digits = ''] = /^(?:\[([^\]]+)\]|([^:]+)):(\d+)$/.exec(text) ?? [];
   const [reached, number] = [plain === undefined ? undefined : reachableHost(plain), port(digits)];
   return reached === undefined || number === undefined ? undefined : { host: reached, port: number };
+}
+
+function announcedAddress(text: string): { readonly host: string; readonly port?: number } | undefined {
+  const alone = reachableHost(text);
+  return alone === undefined ? peerAddress(text) : { host: alone };
 }
 
 export function hasHttps({ secret, tls }: Pick<ClusterConfig, 'secret' | 'tls'>): boolean {

@@ -52,7 +52,7 @@ function isProtected({ insecure, secret }: Fields): boolean {
 }
 
 function draftNode(node: Fields, index: number, folder: string) {
-  const { id, weight, host, bind, http, rpc, data, processes } = NODE_SCHEMA.shape;
+  const { id, weight, host, bind, announce, http, rpc, data, processes } = NODE_SCHEMA.shape;
   const name = valid(id, node.id);
   const path = valid(data, node.data) ?? (name && defaultData(name));
   const ports = { http: valid(http, node.http), rpc: valid(rpc, node.rpc) };
@@ -66,6 +66,7 @@ function draftNode(node: Fields, index: number, folder: string) {
     weight: valid(weight, node.weight),
     host: valid(host, node.host),
     bind: valid(bind, node.bind),
+    announcedPort: valid(announce, node.announce)?.port,
     ports,
     processes: count,
     instances: expandProcesses(first, count),
@@ -140,7 +141,9 @@ function nodeProblems(draft: DraftNode): Problem[] {
     const why = `fetch and web browsers refuse to connect to port ${bad}: choose another${explained(draft)}`;
     problems.push(`${node}.http: ${why}`);
   }
-  for (const [name, used] of Object.entries(ports)) {
+  const { announcedPort } = draft;
+  const announce = announcedPort === undefined ? [] : ports.http.map((_, offset) => announcedPort + offset);
+  for (const [name, used] of Object.entries({ ...ports, announce })) {
     const last = used.at(-1) ?? 0;
     if (last > PORT_MAX) problems.push(`${node}.${name}: there is no port ${last}${explained(draft)}`);
   }

@@ -15,7 +15,7 @@ const JOINING = `${SMALLEST}\njoin: ['[::1]:9081']`;
 const FULL = `
 cluster: shop
 replication: { n: 2, w: all }
-nodes: [{ id: a, host: a.example, processes: 3, machine: m1 }, { id: b, host: 'fd00::2', weight: 2, data: 'x: #y' }]
+nodes: [{ id: a, host: a.example, processes: 3, machine: m1, announce: '[::2]:7000' }, { id: b, host: 'fd00::2', weight: 2, data: 'x: #y' }]
 secret: cluster.secret
 tls: { cert: cert.pem, key: key.pem }
 statsd: '[::1]:8125'

@@ -37,9 +37,11 @@ export function effectiveSettings(config: ClusterConfig, environment: Environmen
 }
 
 /** The entry of the file to which this node is the first process. */
-function entryOf({ id, zone, machine, weight, host, bind, http, rpc, data, group }: NodeConfig) {
+function entryOf({ id, zone, machine, weight, host, bind, announce, http, rpc, data, group }: NodeConfig) {
   const processes = group?.processes ?? 1;
-  return { id, zone, machine, weight, host, bind, http: group?.http ?? http, rpc, processes, data };
+  const port = group?.http ?? http;
+  const announced = announce && addressOf({ host: announce.host, port: announce.port + port - http });
+  return { id, zone, machine, weight, host, bind, announce: announced, http: port, rpc, processes, data };
 }
 
 const addressOf = ({ host, port }: PeerAddress): string => `${isIPv6(host) ? `[${host}]` : host}:${port}`;

@@ -88,11 +88,19 @@ function complete(file: z.infer<typeof CONFIG_SCHEMA>, raw: unknown, folder: str
   };
 }
 
-function nodesOf({ processes, ...entry }: z.infer<typeof NODE_SCHEMA>, folder: string): readonly NodeConfig[] {
+function nodesOf(
+  { processes, announce, ...entry }: z.infer<typeof NODE_SCHEMA>,
+  folder: string,
+): readonly NodeConfig[] {
   const { id, http, bind = entry.host } = entry;
   const data = dataFolder(entry.data ?? defaultData(id), folder);
   const shared = processes === 1 ? { bind } : { bind, group: { id, http, processes } };
-  return expandProcesses({ ...entry, data }, processes).map((instance) => ({ ...entry, ...instance, ...shared }));
+  return expandProcesses({ ...entry, data }, processes).map((instance) => {
+    const node = { ...entry, ...instance, ...shared };
+    if (announce === undefined) return node;
+    // The processes' own ports follow the announced port, as they follow `http`.
+    return { ...node, announce: { host: announce.host, port: (announce.port ?? http) + instance.http - http } };
+  });
 }
 
 function isGiven(raw: unknown, path: string): boolean {

@@ -14,7 +14,8 @@ import { ResponseChunk, sendStream } from './response/response-stream.ts';
 
 export function fetchAdapter(http: HttpContext, app: Pick<Hono<Environment>, 'fetch'>): Handler {
   return async (ctx) => {
-    const bindings = { http, exchange: ctx, machine: http.addressedMachine(ctx) };
+    const clientAddress = ctx.incoming.socket.remoteAddress;
+    const bindings = { http, exchange: ctx, clientAddress, machine: http.addressedMachine(ctx) };
     await send(http, ctx, await app.fetch(requestOf(http, ctx), bindings));
   };
 }

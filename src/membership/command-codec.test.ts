@@ -28,6 +28,11 @@ const commands: readonly Command[] = [
   bucketCommand(2, 'b', { w: 3, conflict: 'siblings', valueBytes: 7 }, 'b'),
   bucketCommand(3, 'c', {}, 'b'),
   retireCommand(4, 3, dots('1.2.1', '1.2.2', '1.3.9')),
+  {
+    kind: 'announce',
+    origin: { member: nodeId('n1'), start: 'b', sequence: 4 },
+    announcement: { announced: { host: 'a', http: 2 }, sharedPort: 1 },
+  },
   { kind: 'locate', origin: { member: nodeId('n1'), start: 'b', sequence: 5 }, machine: 'a' },
   { kind: 'locate', origin: { member: nodeId('n1'), start: 'b', sequence: 6 } },
 ];

@@ -129,10 +129,22 @@ const command = z.discriminatedUnion('kind', [
   }),
   z.strictObject({ kind: z.literal('access'), origin, change: accessChange }),
   z.strictObject({ kind: z.literal('locate'), origin, machine }),
+  z.strictObject({
+    kind: z.literal('announce'),
+    origin,
+    announcement: z.strictObject({
+      announced: z.strictObject({ host: text, http: port }).exactOptional(),
+      sharedPort: port.exactOptional(),
+    }),
+  }),
 ]);
 
 /** The commands that the previous release cannot read, each with the first protocol version that has it. */
-export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = { deleteBucket: 17, purged: 17 };
+export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = {
+  deleteBucket: 17,
+  purged: 17,
+  announce: 17,
+};
 
 const FIRST_WITH_QUOTAS = 17;
 

@@ -51,6 +51,7 @@ export interface MembershipOptions {
   readonly metadataLog?: MetadataLogLimits | undefined;
   /** The latest protocol version that this node speaks. */
   readonly protocol: number;
+  readonly hasSharedPort?: boolean | undefined;
   readonly onView?: () => void;
   readonly hasHints: () => boolean;
   /** The recent share of one processor core that this process has used. */

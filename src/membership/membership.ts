@@ -31,6 +31,7 @@ import type { MetadataGroup } from './metadata-group.ts';
 import { PeerClocks, SKEW_MS_MAX } from './peer-clocks.ts';
 import { Peers, withConfigAddresses } from './peers.ts';
 import { NO_INCARNATION, Permissions } from './permissions.ts';
+import { dueReport } from './self-report.ts';
 import { Vitals } from './vitals.ts';
 
 /** How long reads wait for a metadata leader. Then a data folder that is not empty serves them provisionally. */
@@ -43,7 +44,8 @@ const PROVISIONAL_RETRY_MS = 500;
 const FIND_OWN_MS = 500;
 /** A step that takes longer is proposed again. */
 const STEP_MS = 2000;
-const LOCATE_RETRY_MS = 1000;
+const NEXT_REPORT_MS = 50;
+const REPORT_RETRY_MS = 1000;
 
 /** Logged for each partition that has fewer objects on disk than were written. */
 export const OBJECTS_VANISHED =
@@ -66,7 +68,7 @@ export class Membership {
   private proposals = 0;
   private isStopped = false;
   private hasSeenQuorums = false;
-  private isLocating = false;
+  private isReporting = false;
   private isClockRight = true;
   isDraining = false;
   private current: MembershipView | undefined;
@@ -390,25 +392,27 @@ export class Membership {
     });
   }
 
-  private async locate(): Promise<void> {
-    const { self, config, clock } = this.options;
-    const machine = config.nodes.find(({ id }) => id === self)?.machine;
-    const isDue = (): boolean => {
-      const member = this.current?.member(self);
-      if (this.isStopped || this.start === undefined || this.current === undefined || member === undefined)
-        return false;
-      return member.machine !== machine;
+  private async report(): Promise<void> {
+    const { self, config, clock, hasSharedPort = false } = this.options;
+    const own = config.nodes.find(({ id }) => id === self);
+    const due = () => {
+      if (this.isStopped || this.start === undefined || this.current === undefined || own === undefined)
+        return undefined;
+      return dueReport(this.current.state, own, hasSharedPort);
     };
-    if (this.isLocating) return;
-    this.isLocating = true;
-    while (isDue()) {
-      const command = { kind: 'locate' as const, ...(machine !== undefined && { machine }) };
-      await this.propose((origin) => ({ ...command, origin }), STEP_MS).catch((error: unknown) => {
-        this.logger.warn({ reason: messageOf(error) }, 'the cluster has yet to hear on which machine this node runs');
-      });
-      if (isDue()) await sleep(clock, LOCATE_RETRY_MS);
+    if (this.isReporting) return;
+    this.isReporting = true;
+    for (let command = due(); command !== undefined; command = due()) {
+      const isDone = await this.propose(command, STEP_MS).then(
+        () => true,
+        (error: unknown) => {
+          this.logger.warn({ reason: messageOf(error) }, "the cluster has yet to hear this node's machine or address");
+          return false;
+        },
+      );
+      if (due() !== undefined) await sleep(clock, isDone ? NEXT_REPORT_MS : REPORT_RETRY_MS);
     }
-    this.isLocating = false;
+    this.isReporting = false;
   }
 
   /** Asks peers not to choose this node as a coordinator, and transfers the leadership. `false` cancels that. */
@@ -455,7 +459,7 @@ export class Membership {
       this.start = incarnation.start;
       this.peers.setMembers(incarnation.state.members, true);
       this.permissions.setActor(incarnation.actor);
-      void this.locate();
+      void this.report();
     }
     this.heartbeats?.beat();
   }
@@ -480,7 +484,7 @@ export class Membership {
     this.detector.ranking.setPeers(others.map((member) => ({ id: member.id, isDistant: member.zone !== zone })));
     for (const [waiting, epoch] of this.onViews) if (epoch <= state.epoch) waiting();
     this.options.onView?.();
-    void this.locate();
+    void this.report();
     if (isFirst) this.heartbeats?.beat();
   }
 

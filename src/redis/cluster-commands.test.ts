@@ -9,7 +9,15 @@ class ClusterStore extends MemoryStore {
   override clientNodes(): readonly ClientNode[] {
     return [1, 2, 3].map((number) => {
       const id = nodeId(`n${number}`);
-      return { id, number, host: `host-${number}`, http: 8080 + number, rpc: 9080 + number, isReady: number < 3 };
+      return {
+        id,
+        number,
+        host: `host-${number}`,
+        http: 8080 + number,
+        rpc: 9080 + number,
+        incarnation: number,
+        isReady: number < 3,
+      };
     });
   }
 }
@@ -66,13 +74,6 @@ describe('a client of a cluster', () => {
       ].join(' '),
     );
   });
-});
-
-it('a client of Sentinel is sent to a node that is ready, whatever it calls its master', async () => {
-  expect(await plain('SENTINEL get-master-addr-by-name any')).toBe('*2 host-1 8081 ');
-  expect(await plain('SENTINEL MASTERS')).toMatch(/^\*1 \*16 name mymaster ip host-1 port 8081 .* flags master /);
-  expect(await plain('SENTINEL SENTINELS any')).toMatch(/^\*1 \*10 name [0-9a-f]{40} ip host-2 port 8082 /);
-  expect(await plain('SENTINEL REPLICAS any')).toBe('*0 ');
 });
 
 describe('a client that means a single server, and asks all the same, is told of no cluster:', () => {

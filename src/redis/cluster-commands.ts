@@ -1,24 +1,19 @@
-/** Discovery for clients of Redis Cluster and Sentinel. All nodes accept all keys, so each is a lone master. */
-import { createHash } from 'node:crypto';
+/** Discovery for clients of Redis Cluster. All nodes accept all keys, so each is a lone master. */
 import type { ClientNode } from '../admin/api.ts';
 import { StoreError } from '../errors.ts';
 import type { Service } from '../serving/service.ts';
+import { type DiscoveryContext, nameOf, nodesFor } from './client-nodes.ts';
 import { CommandError, wrongArity } from './commands/command.ts';
 import { Pairs, type Reply } from './reply.ts';
-import type { Session } from './session.ts';
 import { SLOTS, type SlotRange, slotOf, slotRanges } from './slots.ts';
 
-interface Context {
-  readonly service: Service;
-  readonly session: Session;
-}
-
-/** For clients that would change their behaviour in a cluster: see {@link Session.expectsStandalone}. */
+/** For clients that would change their behaviour in a cluster: see `Session.expectsStandalone`. */
 const DISABLED = 'ERR This instance has cluster support disabled';
 
-export function cluster({ service, session }: Context, [word = '', key]: readonly string[]): Reply {
+export function cluster(context: DiscoveryContext, [word = '', key]: readonly string[]): Reply {
+  const { service, session } = context;
   if (session.expectsStandalone) throw new CommandError(DISABLED);
-  const nodes = nodesFor(service);
+  const nodes = nodesFor(context);
   const ranges = slotRanges(nodes);
   switch (word.toUpperCase()) {
     case 'SLOTS':
@@ -49,49 +44,12 @@ export function cluster({ service, session }: Context, [word = '', key]: readonl
   }
 }
 
-/** Accepts any name that a client gives to its master. */
-export function sentinel({ service, session }: Context, [word = '', name = MASTER]: readonly string[]): Reply {
-  if (session.expectsStandalone) throw new CommandError("ERR unknown command 'SENTINEL'");
-  const nodes = nodesFor(service).filter(({ isReady }) => isReady);
-  const own = ownNode(service, nodes);
-  const others = nodes.filter((node) => node !== own);
-  switch (word.toUpperCase()) {
-    case 'GET-MASTER-ADDR-BY-NAME':
-      return [own.host, String(own.http)];
-    case 'MASTER':
-      return sentinelEntry(service, own, name, 'master', others.length);
-    case 'MASTERS':
-      return [sentinelEntry(service, own, MASTER, 'master', others.length)];
-    case 'SENTINELS':
-      return others.map((node) => sentinelEntry(service, node, nameOf(service, node), 'sentinel'));
-    case 'REPLICAS':
-    case 'SLAVES':
-      return [];
-    default:
-      throw new CommandError(`ERR unknown subcommand '${word}' of SENTINEL`);
-  }
-}
-
-/** The master name in most configurations. */
-const MASTER = 'mymaster';
-
-/** Returns the nodes ordered by number, so that all nodes reply the same. */
-function nodesFor({ api }: Service): readonly ClientNode[] {
-  const nodes = api.clientNodes();
-  if (nodes.some(({ isReady }) => isReady)) return nodes;
-  throw new StoreError('not-ready', api.notReady() ?? 'no node is ready');
-}
-
 const ownNode = ({ options }: Service, nodes: readonly ClientNode[]): ClientNode => {
   const [first] = nodes;
   const own = nodes.find(({ id }) => id === options.node) ?? first;
   if (own === undefined) throw new StoreError('not-ready', 'no node is ready');
   return own;
 };
-
-/** A stable node ID. Clients expect 40 hexadecimal digits. */
-const nameOf = ({ api }: Service, { number }: ClientNode): string =>
-  createHash('sha1').update(`${api.clusterId()} ${number}`).digest('hex');
 
 const rangesOf = (node: ClientNode, ranges: readonly SlotRange[]): readonly SlotRange[] =>
   ranges.filter((range) => range.node === node);
@@ -110,11 +68,4 @@ function line(service: Service, node: ClientNode, ranges: readonly SlotRange[]):
   const slots = ranges.map(({ from, to }) => `${from}-${to}`);
   const link = isReady ? 'connected' : 'disconnected';
   return [nameOf(service, node), `${host}:${http}@${rpc}`, flags, '-', 0, 0, node.number, link, ...slots].join(' ');
-}
-
-function sentinelEntry(service: Service, node: ClientNode, name: string, flags: string, others?: number): Pairs {
-  const { host, http } = node;
-  const counts = others === undefined ? {} : { 'num-slaves': '0', 'num-other-sentinels': String(others), quorum: '1' };
-  const entry = { name, ip: host, port: String(http), runid: nameOf(service, node), flags, ...counts };
-  return new Pairs(Object.entries(entry).flat());
 }

@@ -5,6 +5,7 @@ import type { Waiter } from './blocking/waiter.ts';
 import { Interpreter, type InterpreterDeps } from './interpreter.ts';
 import { bytesOf } from './key-group.ts';
 import { KeyQueue, type QueueDeps } from './key-queue.ts';
+import type { Subscriber } from './pubsub/subscriber.ts';
 import { encodeReply, Failure, type Reply, type RespVersion } from './reply.ts';
 import { ProtocolError, type Request, type RequestLimits, RequestParser } from './request-parser.ts';
 import { Session } from './session.ts';
@@ -84,7 +85,8 @@ export class Connection {
     id: number,
   ) {
     const { service, buckets, permits } = deps;
-    this.session = new Session(id);
+    const name = socket instanceof TLSSocket ? socket.servername || undefined : undefined;
+    this.session = new Session(id, { name, address: socket.remoteAddress });
     this.parser = new RequestParser(UNAUTHENTICATED_LIMITS);
     const written = (owners: number): void => {
       this.session.owners = owners;
@@ -116,6 +118,10 @@ export class Connection {
     });
     socket.on('error', () => socket.destroy());
     socket.once('close', () => this.closed());
+  }
+
+  get subscriber(): Subscriber {
+    return this.interpreter.subscriber;
   }
 
   get bytesRead(): number {

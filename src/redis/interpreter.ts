@@ -24,6 +24,7 @@ import type { Subscriptions } from './pubsub/subscriptions.ts';
 import { Encoded, encodeReply, Failure, Members, OK, type Reply, Status } from './reply.ts';
 import { hashesIn, SCRIPT_NAMES, scriptPlan } from './scripts/script-plan.ts';
 import type { Scripts } from './scripts/scripts.ts';
+import type { Sentinel } from './sentinel/sentinel.ts';
 import { wantsKeyspace } from './server-info.ts';
 import type { Session } from './session.ts';
 import { isLoggedIn, SESSION_COMMANDS } from './session-commands.ts';
@@ -37,6 +38,7 @@ export interface InterpreterDeps {
   readonly service: Service;
   readonly buckets: Buckets;
   readonly scripts: Scripts;
+  readonly sentinel: Sentinel;
   readonly waiting: WaitingClients;
   readonly subscriptions: Subscriptions;
   readonly metrics: RedisMetrics;

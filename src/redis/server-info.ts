@@ -1,9 +1,11 @@
 import type { Service } from '../serving/service.ts';
 import type { WaitingClients } from './blocking/waiting-clients.ts';
 import { REDIS_VERSION } from './redis-version.ts';
+import type { Session } from './session.ts';
 
 export interface InfoSource {
   readonly service: Service;
+  readonly session?: Pick<Session, 'expectsSentinel'>;
   readonly clients: () => readonly string[];
   readonly waiting: Pick<WaitingClients, 'count'>;
 }
@@ -14,11 +16,11 @@ const ALL_SECTIONS = ['all', 'everything'];
 
 /** Libraries wait while `loading` is 1, and read the version. The rest is human-readable information. */
 const SECTIONS: Readonly<Record<string, (context: InfoSource) => Fields>> = {
-  Server: ({ service: { options } }) => ({
+  Server: ({ service: { options }, session }) => ({
     redis_version: REDIS_VERSION,
     quorate_version: options.version,
     quorate_node: options.node,
-    redis_mode: 'standalone',
+    redis_mode: session?.expectsSentinel ? 'sentinel' : 'standalone',
     arch_bits: 64,
   }),
   Clients: ({ clients, waiting }) => ({ connected_clients: clients().length, blocked_clients: waiting.count }),

@@ -12,9 +12,11 @@ import { PUBSUB_COMMANDS } from './pubsub/pubsub-commands.ts';
 import { Subscriptions } from './pubsub/subscriptions.ts';
 import { encodeReply, Failure } from './reply.ts';
 import { Scripts } from './scripts/scripts.ts';
+import { Sentinel } from './sentinel/sentinel.ts';
 import { describeClient, SESSION_COMMANDS } from './session-commands.ts';
 
 const POLL_MS = 1000;
+const SENTINEL_POLL_MS = 100;
 const KEEP_ALIVE_MS = 60_000;
 /** Maximum number of keys that are read concurrently, and of keys that are written. More would all time out. */
 const PERMITS = 256;
@@ -41,7 +43,8 @@ export class RedisServer implements OtherProtocol {
   private readonly deps: ConnectionDeps;
   /** Connections whose replies are sent at the end of this event-loop tick. */
   private unsent = new Set<Connection>();
-  private pollTimer: NodeJS.Timeout | undefined;
+  /** They run while there are connections. */
+  private timers: readonly NodeJS.Timeout[] = [];
   private lastId = 0;
 
   constructor(service: Service) {
@@ -60,6 +63,7 @@ export class RedisServer implements OtherProtocol {
       buckets,
       permits,
       subscriptions,
+      sentinel: new Sentinel(service, () => connections),
       scripts: new Scripts(service),
       waiting: new WaitingClients({ service, buckets, permits }),
       metrics: new RedisMetrics(service.options.metrics, () => connections.size),
@@ -76,22 +80,36 @@ export class RedisServer implements OtherProtocol {
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
     const connection = new Connection(socket, this.deps, ++this.lastId);
     this.connections.add(connection);
-    this.pollTimer ??= setInterval(() => this.poll(), POLL_MS).unref();
+    if (this.connections.size === 1) this.startPolling();
     socket.once('close', () => {
       this.connections.delete(connection);
-      if (this.connections.size > 0) return;
-      clearInterval(this.pollTimer);
-      this.pollTimer = undefined;
+      if (this.connections.size === 0) this.stopPolling();
     });
     connection.read(first);
   }
 
   closeIdle(): void {
+    // Subscribers learn of the next master before they are disconnected.
+    if (this.connections.size > 0) this.deps.sentinel.poll();
     for (const connection of this.connections) connection.end();
   }
 
   closeAll(): void {
     for (const connection of this.connections) connection.destroy();
+  }
+
+  private startPolling(): void {
+    const { sentinel } = this.deps;
+    sentinel.poll();
+    this.timers = [
+      setInterval(() => this.poll(), POLL_MS).unref(),
+      setInterval(() => sentinel.poll(), SENTINEL_POLL_MS).unref(),
+    ];
+  }
+
+  private stopPolling(): void {
+    for (const timer of this.timers) clearInterval(timer);
+    this.deps.sentinel.reset();
   }
 
   private poll(): void {

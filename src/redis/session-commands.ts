@@ -2,7 +2,7 @@
 
 import { StoreError } from '../errors.ts';
 import type { Service } from '../serving/service.ts';
-import { cluster, sentinel } from './cluster-commands.ts';
+import { cluster } from './cluster-commands.ts';
 import { describeCommands } from './command-list.ts';
 import { CommandError, SYNTAX } from './commands/command.ts';
 import { glob } from './glob.ts';
@@ -10,6 +10,7 @@ import { PUBSUB_COMMANDS } from './pubsub/pubsub-commands.ts';
 import { REDIS_VERSION } from './redis-version.ts';
 import { OK, Pairs, type Reply, Status } from './reply.ts';
 import type { Scripts } from './scripts/scripts.ts';
+import type { Sentinel } from './sentinel/sentinel.ts';
 import { type InfoSource, info } from './server-info.ts';
 import type { Session } from './session.ts';
 import { timeReply } from './time-reply.ts';
@@ -17,6 +18,7 @@ import { timeReply } from './time-reply.ts';
 export interface SessionContext extends InfoSource {
   readonly session: Session;
   readonly scripts: Scripts;
+  readonly sentinel: Sentinel;
 }
 
 interface SessionCommand {
@@ -65,6 +67,7 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   ),
   CONFIG: command(1, MANY, ({ session }, [word, ...patterns]) => {
     const name = word?.toUpperCase();
+    session.hasSentServerCommand = true;
     if (patterns.some((pattern) => pattern.toLowerCase() === 'databases')) session.expectsStandalone = true;
     if (name === 'GET')
       return new Pairs(
@@ -80,7 +83,7 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   TIME: command(0, 0, ({ service }) => timeReply(service.options.clock.wallMs())),
   SCRIPT: command(1, MANY, script),
   CLUSTER: command(1, MANY, cluster),
-  SENTINEL: command(1, MANY, sentinel),
+  SENTINEL: command(1, MANY, ({ sentinel, session }, args) => sentinel.run(session, args)),
   /** Clients of a cluster send it before a redirected command. */
   ASKING: command(0, 0, () => OK),
 };
@@ -169,6 +172,7 @@ function mayAdminister({ guard }: Service, session: Session): boolean {
 }
 
 function client({ service, session, clients }: SessionContext, [word, ...args]: readonly string[]): Reply {
+  session.hasSentServerCommand = true;
   switch (word?.toUpperCase()) {
     case 'SETNAME':
       session.name = nameIn(args[0]);

@@ -1,4 +1,5 @@
 import type { AuthState } from '../serving/guard.ts';
+import type { Caller } from '../serving/internal-clients.ts';
 import { isBucket } from '../serving/names.ts';
 import { CommandError } from './commands/command.ts';
 import type { RespVersion } from './reply.ts';
@@ -18,6 +19,13 @@ export class Session {
    * nodes, would then use only one database; rueidis and valkey-go would reject commands on several keys.
    */
   expectsStandalone = false;
+  /**
+   * `INFO` must say that this is a sentinel. StackExchange.Redis sends `SENTINEL MASTERS` before `INFO` on all of its
+   * connections, but `CLIENT` and `CONFIG` before that only on those for data.
+   */
+  expectsSentinel = false;
+  /** The client has sent `CLIENT` or `CONFIG`. */
+  hasSentServerCommand = false;
   /** Number of owners that have the client's last write. */
   owners = 1;
   token: string | undefined;
@@ -25,7 +33,10 @@ export class Session {
   database = 0;
   private user = DEFAULT_USER;
 
-  constructor(readonly id: number) {}
+  constructor(
+    readonly id: number,
+    readonly caller: Caller = { name: undefined, address: undefined },
+  ) {}
 
   /** The bucket of the keys: `redis` or the user's name, and `redis-2` for database 2. */
   get bucket(): string {
@@ -62,6 +73,7 @@ export class Session {
     this.name = '';
     this.isReadOnly = false;
     this.expectsStandalone = false;
+    this.expectsSentinel = false;
     this.token = undefined;
     this.auth = undefined;
     this.user = DEFAULT_USER;

@@ -5,7 +5,15 @@ import { nodeId } from '../core/ids.ts';
 import { SLOTS, slotRanges } from './slots.ts';
 
 const nodesOf = (ready: readonly boolean[]): readonly ClientNode[] =>
-  ready.map((isReady, index) => ({ id: nodeId(`n${index}`), number: index, host: 'a', http: 1, rpc: 2, isReady }));
+  ready.map((isReady, index) => ({
+    id: nodeId(`n${index}`),
+    number: index,
+    host: 'a',
+    http: 1,
+    rpc: 2,
+    incarnation: 1,
+    isReady,
+  }));
 
 /** Returns the node of each slot. */
 function ownersOf(nodes: readonly ClientNode[]): readonly string[] {

@@ -220,7 +220,12 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   }
 
   clientNodes(): readonly admin.ClientNode[] {
-    return this.cluster().members.map((member) => ({ ...member, number: member.number ?? 0, isReady: true }));
+    return this.cluster().members.map((member) => ({
+      ...member,
+      number: member.number ?? 0,
+      incarnation: 1,
+      isReady: true,
+    }));
   }
 
   health(): HealthView {

@@ -24,6 +24,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
     logger,
     onFatal,
     metadataLog,
+    hasSharedPort: ports.hasSharedPort,
     protocol: ports.protocol ?? PROTOCOL_VERSION,
     onClusterIdentity: (clusterIdentity, isConfirmed) => transport.setClusterIdentity(clusterIdentity, isConfirmed),
     cpu: () => ports.program?.usage().cpu ?? 0,

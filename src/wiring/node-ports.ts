@@ -20,6 +20,8 @@ export interface NodePorts {
   readonly onFatal: (error: Error) => void;
   /** Default: it is not reported to operators. */
   readonly program?: ProcessPort;
+  /** Whether a supervisor listens on the port that the node shares with other processes. Default: no. */
+  readonly hasSharedPort?: boolean;
   readonly metadataLog?: MetadataLogLimits;
   /** The protocol version that the node announces to others. Default: `PROTOCOL_VERSION`. */
   readonly protocol?: number | undefined;

@@ -1,10 +1,11 @@
 /** Machines with several processes and one address, as their clients and operators see them. */
 import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { Program } from '../support/child-process.ts';
 import { quorate } from '../support/command-line.ts';
+import { TestClient } from '../support/redis-server.ts';
 import { eventually, RawConnection, send } from './http-request.ts';
 import { MACHINES, RealMachines, Writers } from './real-machines.ts';
 
@@ -43,6 +44,16 @@ it('the address of a machine leads to all of its processes, for HTTP and for Red
 
 it('each process announces the address of its machine', async () => {
   for (const id of ['a', 'a.2']) await first.until(new RegExp(`^ready ${id} ${machines.url('a')}$`, 'm'));
+});
+
+it('Redis clients are sent to the addresses of machines', async () => {
+  const redis = new TestClient(machines.port);
+  onTestFinished(() => redis.close());
+  const addresses = async () => (await redis.ask('CLUSTER NODES')).match(/[\d.]+:\d+(?=@)/g)?.sort();
+  const expected = MACHINES.map((machine) => new URL(machines.url(machine)).host).sort();
+  await expect.poll(addresses).toEqual(expected);
+  const [, , host, , port] = (await redis.ask('SENTINEL get-master-addr-by-name any')).split('\r\n');
+  expect(expected).toContain(`${host}:${port}`);
 });
 
 it('its metrics are those of all processes, each with its name', async () => {

@@ -12,6 +12,7 @@ import { RedisMetrics } from '../../src/redis/metrics.ts';
 import { Subscriptions } from '../../src/redis/pubsub/subscriptions.ts';
 import { encodeReply } from '../../src/redis/reply.ts';
 import { Scripts } from '../../src/redis/scripts/scripts.ts';
+import { Sentinel } from '../../src/redis/sentinel/sentinel.ts';
 import { Session } from '../../src/redis/session.ts';
 import { Semaphore } from '../../src/serving/load-limits.ts';
 import { MemoryStore } from '../../src/serving/memory-store.ts';
@@ -95,6 +96,7 @@ async function redisAt(cluster: InProcessCluster, bucket: string, node = 'n1') {
   const deps = {
     ...shared,
     subscriptions: new Subscriptions(),
+    sentinel: new Sentinel(service, () => []),
     scripts: new Scripts(service),
     waiting: new WaitingClients(shared),
     metrics: new RedisMetrics(options.metrics, () => 1),

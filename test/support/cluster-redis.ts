@@ -8,6 +8,7 @@ import { RedisMetrics } from '../../src/redis/metrics.ts';
 import { Subscriptions } from '../../src/redis/pubsub/subscriptions.ts';
 import { encodeReply } from '../../src/redis/reply.ts';
 import { Scripts } from '../../src/redis/scripts/scripts.ts';
+import { Sentinel } from '../../src/redis/sentinel/sentinel.ts';
 import { Session } from '../../src/redis/session.ts';
 import { Semaphore } from '../../src/serving/load-limits.ts';
 import { MemoryStore } from '../../src/serving/memory-store.ts';
@@ -30,6 +31,7 @@ export function connectRedis(cluster: InProcessCluster, id: string): RedisConnec
   const deps = {
     ...shared,
     subscriptions: new Subscriptions(),
+    sentinel: new Sentinel(service, () => []),
     scripts: new Scripts(service),
     waiting: new WaitingClients(shared),
     metrics: new RedisMetrics(service.options.metrics, () => 1),

@@ -6,7 +6,9 @@ import { table } from '../terminal.ts';
 type Member = ClusterView['members'][number];
 
 /** A row per node, or per group of an entry's processes in one state. Shows machines only if nodes specify them. */
-export function memberTable(members: readonly Member[]): string {
+export function memberTable(seen: readonly Member[]): string {
+  const members = seen.map((member) => ({ ...member, ...member.internal }));
+  const announces = members.some(({ announced }) => announced !== undefined);
   const namesMachines = members.some(({ host, machine }) => {
     return machine !== undefined && host !== '' && machine !== canonicalHost(host);
   });
@@ -18,12 +20,21 @@ export function memberTable(members: readonly Member[]): string {
     const { id, number, zone, machine, weight = 1, host, state, seenAs } = first;
     const location = namesMachines ? [zone, machine ?? '-'] : [zone];
     const ports = [span(nodes.map(({ http }) => http)), span(nodes.map(({ rpc }) => rpc))];
+    const announced = announces ? [announcedAddress(nodes)] : [];
     const count = hasProcesses ? [nodes.length] : [];
     // The address of a restored cluster's member is unknown until it starts.
-    return [[id, ...count, number ?? '-', ...location, weight, host || '-', ...ports, state, seenAs]];
+    return [[id, ...count, number ?? '-', ...location, weight, host || '-', ...ports, ...announced, state, seenAs]];
   });
   const head = ['ID', ...(hasProcesses ? ['PROCESSES'] : []), 'NUMBER', 'ZONE', ...(namesMachines ? ['MACHINE'] : [])];
-  return table([[...head, 'WEIGHT', 'HOST', 'HTTP', 'RPC', 'STATE', 'SEEN AS'], ...rows]);
+  const addresses = ['HOST', 'HTTP', 'RPC', ...(announces ? ['ANNOUNCED'] : [])];
+  return table([[...head, 'WEIGHT', ...addresses, 'STATE', 'SEEN AS'], ...rows]);
+}
+
+function announcedAddress(nodes: readonly Member[]): string {
+  const addresses = nodes.flatMap(({ announced }) => announced ?? []);
+  const host = addresses[0]?.host;
+  if (host === undefined) return '-';
+  return `${host.includes(':') ? `[${host}]` : host}:${span(addresses.map(({ http }) => http))}`;
 }
 
 function inSameState(nodes: readonly Member[]): readonly (readonly Member[])[] {

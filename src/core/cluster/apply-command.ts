@@ -18,6 +18,7 @@ import { isWithin } from '../quorum/quorum-spec.ts';
 import { isPartitionCount } from '../ring/partitioner.ts';
 import type { OwnershipTable } from '../ring/planner.ts';
 import { changedAccess, UNSECURED } from './access.ts';
+import { isSameAddress, withoutAnnouncement } from './announcement.ts';
 import { deletionOf, RUNNING_DELETIONS_MAX, withDeletion, withPurge } from './bucket-deletion.ts';
 import { type BucketProperties, nextRecord } from './bucket-properties.ts';
 import {
@@ -32,6 +33,7 @@ import {
 } from './cluster-state.ts';
 import type {
   AccessCommand,
+  AnnounceCommand,
   ApplyCommand,
   BucketCommand,
   Command,
@@ -96,6 +98,8 @@ export function applyCommand(state: ClusterState | undefined, command: Command, 
       return once(state, command.origin, () => step(state, command));
     case 'access':
       return once(state, command.origin, () => changeAccess(state, command));
+    case 'announce':
+      return once(state, command.origin, () => announce(state, command));
     case 'locate':
       return once(state, command.origin, () => locate(state, command));
     default:
@@ -291,6 +295,14 @@ function locate(state: ClusterState, { origin, machine }: LocateCommand): Applie
   const { machine: _, ...unlocated } = member;
   const located = machine === undefined ? unlocated : { ...unlocated, machine };
   return done({ ...withMember(state, located), epoch: nextEpoch(state) });
+}
+
+function announce(state: ClusterState, { origin, announcement }: AnnounceCommand): Applied {
+  const member = state.members.find(({ id }) => id === origin.member);
+  if (member === undefined) return done(state);
+  const next = withMember(state, { ...withoutAnnouncement(member), ...announcement });
+  // HTTP clients fetch the addresses again when the epoch grows. They do not use the shared port.
+  return done(isSameAddress(member.announced, announcement.announced) ? next : { ...next, epoch: nextEpoch(state) });
 }
 
 function step(state: ClusterState, command: StepCommand): Applied {

@@ -75,7 +75,20 @@ export interface Located {
   readonly machine?: string;
 }
 
-export interface Member extends NewMember, Located {
+export interface ClientAddress {
+  readonly host: string;
+  readonly http: number;
+}
+
+/** What a node says about how clients reach it. */
+export interface Announcement {
+  /** The address of its `http` port for clients that cannot reach `host`. */
+  readonly announced?: ClientAddress;
+  /** The port on `host` that it shares with the other processes of its machine. */
+  readonly sharedPort?: number;
+}
+
+export interface Member extends NewMember, Located, Announcement {
   readonly state: MemberState;
   /** The identity of the member's data folder. Empty until it registers one. */
   readonly store: string;

@@ -6,6 +6,7 @@ import type { AccessChange } from './access.ts';
 import type { BucketProperties, ConversionStage } from './bucket-properties.ts';
 import type {
   Addresses,
+  Announcement,
   ClusterSettings,
   Located,
   MetadataConfiguration,
@@ -31,7 +32,8 @@ export type Command =
   | ApplyCommand
   | StepCommand
   | AccessCommand
-  | LocateCommand;
+  | LocateCommand
+  | AnnounceCommand;
 
 /** Creates the cluster. The first leader proposes it from its cluster.yaml. */
 export interface CreateCommand {
@@ -56,6 +58,13 @@ export interface AccessCommand {
 export interface LocateCommand extends Located {
   readonly kind: 'locate';
   readonly origin: Origin;
+}
+
+/** Replaces the announcement of the member that proposes it. */
+export interface AnnounceCommand {
+  readonly kind: 'announce';
+  readonly origin: Origin;
+  readonly announcement: Announcement;
 }
 
 /** Gives one start of a node its incarnation, and so the right to write. */

@@ -1,15 +1,16 @@
 /** Views and changes of the whole cluster. */
-import { Hono } from 'hono';
+import { type Context, Hono } from 'hono';
 import { z } from 'zod';
 import type { ClusterView } from '../../admin/api.ts';
 import { AIM_FIELDS, type QuorumAim } from '../../admin/quorums-view.ts';
 import type { StagedChange } from '../../core/cluster/cluster-state.ts';
 import { epoch, nodeId } from '../../core/ids.ts';
+import { isInternalClient } from '../../serving/internal-clients.ts';
 import { badParameter } from '../request/query-parameters.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { decodeBucket, decodeKey } from '../request/request-target.ts';
 import { allow } from './admission.ts';
-import { type AdminContext, type Environment, timeLeft } from './environment.ts';
+import { type Environment, timeLeft } from './environment.ts';
 import { NAME, quorumLevel, wholeNumber } from './field-schemas.ts';
 import { rightsView } from './token-routes.ts';
 import { accept, CHANGE_QUERY, parameter } from './validation.ts';
@@ -99,12 +100,21 @@ export const clusterRoutes = new Hono<Environment>()
     return c.body(null, 204);
   });
 
-function clusterView({ env: { http, exchange, machine } }: AdminContext): ClusterView {
+function clusterView({ env: { http, exchange, machine, clientAddress }, req }: Context<Environment>): ClusterView {
   const cluster = http.api.cluster();
   const processes = machine && { processes: machine.processes(cluster.members) };
   const rules = exchange.auth?.rules;
   const rights = typeof rules === 'object' && { rights: rightsView(rules) };
-  return { ...cluster, creation: http.creation, ...processes, ...rights };
+  const own = cluster.members.find(({ id }) => id === http.options.node);
+  const caller = { name: req.header('host')?.replace(/:\d*$/, ''), address: clientAddress };
+  const members = isInternalClient(own, caller) ? cluster.members : cluster.members.map(atAnnouncedAddress);
+  return { ...cluster, members, creation: http.creation, ...processes, ...rights };
+}
+
+/** Clients of all releases connect to `host` and `http`. */
+function atAnnouncedAddress(member: ClusterView['members'][number]): ClusterView['members'][number] {
+  const { host, http, announced } = member;
+  return announced === undefined ? member : { ...member, ...announced, internal: { host, http } };
 }
 
 function aimOf(given: z.output<typeof AIM_QUERY>): QuorumAim {

@@ -9,6 +9,8 @@ export interface Environment {
   Bindings: {
     readonly http: HttpContext;
     readonly exchange: Exchange;
+    /** The IP address of the client. */
+    readonly clientAddress: string | undefined;
     /** The machine, if the request was sent to its shared address: then it concerns all processes there. */
     readonly machine: HttpOptions['machine'];
   };

@@ -84,6 +84,8 @@ export const NEW_TOKEN = schemaOf<NewToken>()('NewToken', token.extend({ token: 
 
 const STAGED_CHANGES = z.array(schemaOf<StagedChange>()('StagedChange', STAGED_CHANGE));
 
+const CLIENT_ADDRESS = z.object({ host: text, http: int });
+
 const MEMBER = schemaOf<ClusterView['members'][number]>()(
   'Member',
   z.object({
@@ -95,6 +97,8 @@ const MEMBER = schemaOf<ClusterView['members'][number]>()(
     host: text,
     http: int,
     rpc: int,
+    announced: CLIENT_ADDRESS.optional(),
+    internal: CLIENT_ADDRESS.optional(),
     state: z.enum(['active', 'joining', 'leaving', 'down', 'waiting']),
     seenAs: z.enum(['up', 'suspect', 'down']),
     trouble: z.enum(['paused', 'busy', 'slow-disk', 'slow-network', 'receives-nothing', 'sends-nothing']).optional(),

@@ -2,6 +2,7 @@
 import type { Bearer } from '../../serving/guard.ts';
 import type { Service } from '../../serving/service.ts';
 import { CommandError } from '../commands/command.ts';
+import { isSentinelChannel } from '../sentinel/events.ts';
 import type { Session } from '../session.ts';
 
 /** A client's identity when it sent a command. Later commands may log in again. */
@@ -21,5 +22,7 @@ export const channelUserOf = ({ channelBucket: bucket, token, auth }: Session): 
 export function checkChannel({ guard }: Service, user: ChannelUser, kind: 'read' | 'write', prefix: string): void {
   if (prefix.length > CHANNEL_BYTES_MAX)
     throw new CommandError(`ERR a channel can have at most ${CHANNEL_BYTES_MAX} bytes`);
+  if (kind === 'write' && isSentinelChannel(prefix))
+    throw new CommandError(`ERR the channel ${prefix} is reserved for the events of Sentinel`);
   guard?.check(user, () => ({ kind, bucket: user.bucket, prefix: Buffer.from(prefix, 'latin1').toString() }));
 }

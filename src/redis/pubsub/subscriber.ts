@@ -4,6 +4,7 @@ import type { Service } from '../../serving/service.ts';
 import { CommandError } from '../commands/command.ts';
 import { glob } from '../glob.ts';
 import { Encoded, encodeReply, Push, type Reply, type RespVersion } from '../reply.ts';
+import { isSentinelChannel } from '../sentinel/events.ts';
 import type { Session } from '../session.ts';
 import { type ChannelUser, channelUserOf, checkChannel } from './channel-rights.ts';
 import type { Receiver, Subscriptions } from './subscriptions.ts';
@@ -78,6 +79,14 @@ export class Subscriber implements Receiver {
     return this.checkRights() && this.target.push(encoded(this.session.version));
   }
 
+  /** Passes on a message of the node itself, if it matches a subscription. */
+  notify(channel: string, text: string): void {
+    const send = (...items: string[]) => this.receive((version) => encodeReply(new Push(items), version));
+    if (this.names.channel.has(channel)) send('message', channel, text);
+    for (const pattern of this.names.pattern)
+      if (glob(pattern).matches(channel)) send('pmessage', pattern, channel, text);
+  }
+
   /** Closes the connection if its token was revoked, as Redis does. Cheap unless tokens have changed. */
   checkRights(): boolean {
     const { user, service } = this;
@@ -94,7 +103,9 @@ export class Subscriber implements Receiver {
   }
 
   private check(user: ChannelUser, kind: SubscriptionKind, name: string): void {
-    checkChannel(this.service, user, 'read', kind === 'pattern' ? glob(name).prefix : name);
+    // Every client may ask for the master, so it needs no right to hear of a new one.
+    if (kind === 'channel' && isSentinelChannel(name)) this.service.guard?.check(user);
+    else checkChannel(this.service, user, 'read', kind === 'pattern' ? glob(name).prefix : name);
   }
 
   private remove(kind: SubscriptionKind, name: string): void {

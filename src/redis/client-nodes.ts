@@ -1,0 +1,41 @@
+/** The nodes as Redis clients see them: one for each address. */
+import { createHash } from 'node:crypto';
+import type { ClientNode } from '../admin/api.ts';
+import { StoreError } from '../errors.ts';
+import { isInternalClient } from '../serving/internal-clients.ts';
+import type { Service } from '../serving/service.ts';
+import type { Session } from './session.ts';
+
+export interface DiscoveryContext {
+  readonly service: Service;
+  readonly session: Session;
+}
+
+/** Ordered by number, so that all nodes reply the same. Errors: not-ready, if no node is ready. */
+export function nodesFor(context: DiscoveryContext): readonly ClientNode[] {
+  const { api, options } = context.service;
+  const all = api.clientNodes();
+  if (!all.some(({ isReady }) => isReady)) throw new StoreError('not-ready', api.notReady() ?? 'no node is ready');
+  return byAddress(all.map(addressing(context)), options.node);
+}
+
+/** Returns a function that gives a node the address at which this client reaches it. */
+export function addressing({ service, session }: DiscoveryContext): (node: ClientNode) => ClientNode {
+  const own = service.api.clientNodes().find(({ id }) => id === service.options.node);
+  return isInternalClient(own, session.caller) ? (node) => node : (node) => ({ ...node, ...node.announced });
+}
+
+/** Merges nodes with one address into the first, which is ready if any is. It has the id `self` if any has. */
+export function byAddress(nodes: readonly ClientNode[], self: ClientNode['id']): readonly ClientNode[] {
+  const merged = new Map<string, ClientNode>();
+  for (const node of nodes) {
+    const address = `${node.host} ${node.http}`;
+    const first = merged.get(address) ?? node;
+    merged.set(address, { ...first, id: node.id === self ? self : first.id, isReady: first.isReady || node.isReady });
+  }
+  return [...merged.values()];
+}
+
+/** A stable node ID. Clients expect 40 hexadecimal digits. */
+export const nameOf = ({ api }: Service, { number }: ClientNode): string =>
+  createHash('sha1').update(`${api.clusterId()} ${number}`).digest('hex');
