@@ -24,7 +24,7 @@ export interface StoreApi {
   readonly feeds: Pick<ChangeFeeds, 'begin' | 'next'>;
   readonly watch: Pick<KeyWatch, 'follow'>;
   readonly pubsub: Pick<Relay, 'local' | 'dropped' | 'publish' | 'census'>;
-  readonly scripts: Pick<ScriptExchange, 'local' | 'fetch' | 'share' | 'flush'>;
+  readonly scripts: Pick<ScriptExchange, 'local' | 'pull' | 'share' | 'flush'>;
   /** A unique id, which differs if the cluster is created again under the same name. Errors: not-ready. */
   clusterId(): string;
   cluster(): ClusterView;

@@ -43,7 +43,7 @@ export class ScriptExchange {
   constructor(private readonly deps: ExchangeDeps) {}
 
   /** Copies a script from the first peer that has it, if any. */
-  fetch(sha: string): Promise<void> {
+  pull(sha: string): Promise<void> {
     return this.ask(this.promptPeers(), METHOD.fetchScript, new ByteWriter().string(sha).view(), (reply) => {
       const text = reply.remaining > 0 ? tryDecode(() => readText(reply)) : undefined;
       if (text !== undefined) this.local.keep(text);

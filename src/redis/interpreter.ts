@@ -133,7 +133,7 @@ export class Interpreter {
     const missing = hashes && !this.hasQuit && isLoggedIn(service, this.session) ? scripts.missing(hashes) : undefined;
     if (missing === undefined || missing.length === 0) return this.tryToRun(name, args, done);
     this.gate.closeFor(
-      () => scripts.fetch(missing),
+      () => scripts.pull(missing),
       (rejection) => (rejection === undefined ? this.tryToRun(name, args, done) : this.reject(rejection.text, done)),
     );
   }

@@ -71,8 +71,8 @@ export class Scripts implements LocalScripts {
   }
 
   /** Never rejects. */
-  async fetch(missing: readonly string[]): Promise<void> {
-    for (const sha of missing.slice(0, FETCHES_MAX)) await this.service.api.scripts.fetch(sha);
+  async pull(missing: readonly string[]): Promise<void> {
+    for (const sha of missing.slice(0, FETCHES_MAX)) await this.service.api.scripts.pull(sha);
   }
 
   /** Clears the caches of all nodes. */
