@@ -1,4 +1,5 @@
 /** Backups of a cluster whose partitions change owners before, during or after the backup. */
+import { serialize } from 'node:v8';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../test/support/backups.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
@@ -114,6 +115,16 @@ describe('a backup from before partitions have moved', () => {
     await cluster.until(() => cluster.fatal.has('n5'), 'n5 to be refused');
     expect(cluster.fatal.get('n5')).toMatchObject({ exitCode: 2, message: expect.stringContaining('for good') });
   });
+});
+
+it('the addresses that the old cluster announced are dropped', async () => {
+  const announcing = (await backups(cluster.ids)).map(({ metadata, ...backup }) => {
+    const announced = { host: 'old.example', http: 1 };
+    const members = metadata.state.members.map((member) => ({ ...member, zone: 'kept-zone', announced }));
+    return { ...backup, metadata: { ...metadata, state: { ...metadata.state, members } } };
+  });
+  const records = serialize(restoredCluster(announcing, systemRandom()).changes);
+  expect([records.includes('kept-zone'), records.includes('old.example')]).toEqual([true, false]);
 });
 
 it('partitions that are in none of the backups are counted', async () => {
