@@ -51,7 +51,7 @@ export interface StoreApi {
   hints(): HintsView;
   /** Predicts staleness and latency for each r and w, and selects the setting that meets the aim. Errors: not-ready. */
   quorums(aim: QuorumAim): Promise<QuorumsView>;
-  buckets(): readonly { readonly bucket: string; readonly properties: BucketProperties }[];
+  buckets(): BucketsView['buckets'];
   /** The names of the buckets that are being deleted, ascending. */
   deletingBuckets(): readonly string[];
   /** The effective properties of a bucket: its own, with the cluster's as defaults. */
@@ -116,7 +116,7 @@ export interface DeletionView {
 
 export interface BucketsView {
   /** The buckets that have properties of their own. */
-  readonly buckets: ReturnType<StoreApi['buckets']>;
+  readonly buckets: readonly { readonly bucket: string; readonly properties: BucketProperties }[];
   /** Other buckets that have keys. Empty if no owner replies. */
   readonly others: readonly string[];
   /** False if there may be more. */

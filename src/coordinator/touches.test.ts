@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
-import { requestMethod } from '../../test/support/messages.ts';
+import { isHeartbeat, requestMethod } from '../../test/support/messages.ts';
 import { errorOf, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { startWithBucket, touch } from '../../test/support/touches.ts';
 import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
+import { objectKey } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
 import type { GetResult } from './api.ts';
 
@@ -17,8 +18,8 @@ describe.each(['siblings', 'lww', 'refuse'] as const)('a touch (conflict: %s)', 
     const content = { value: Buffer.from('v'), contentType: 'text/plain', meta: [['user', 'ann']] } as const;
     await write(put('k', '', { change: { kind: 'put', ...content } }));
     for (const node of cluster.ids) {
-      await cluster.pass(1200);
       await write(touch('k', undefined), node);
+      await cluster.pass(1200);
     }
     expect((await read('k')).siblings).toMatchObject([content]);
     await write(touch('k', UNLIMITED));
@@ -91,15 +92,14 @@ describe('a touch in an eventual bucket (C16)', () => {
   });
 
   it.each(['a sync', 'a read', 'a full comparison'])(
-    'that an owner learns of too late, by %s, ends the value everywhere',
+    'that finds the value gone at an owner without the latest cluster state, by %s, leaves the owners equal',
     async (way) => {
       const { cluster, write, read, records } = await startWithBucket({});
       await cluster.pass(8000);
-      await write(put('k', 'v', { ttlMs: 1000, w: 'all' }));
-      await cluster.pass(900);
-      cluster.loses = (_, to, message) => to === 'n3' && requestMethod(message) !== METHOD.heartbeat;
+      await write(put('k', 'v', { ttlMs: 1100, w: 'all' }));
+      cluster.loses = (_, to, message) => to === 'n3' && !isHeartbeat(message);
       await write(touch('k', UNLIMITED));
-      await cluster.until(() => records('k').includes(undefined), 'one owner to drop the value', 1000);
+      await cluster.until(() => records('k').includes(undefined), 'one owner to drop the value', 2000);
       if (way === 'a full comparison') for (const node of ['n1', 'n2']) await cluster.crash(node);
       cluster.loses = (_, to, message) => to === 'n3' && requestMethod(message) === METHOD.replicate;
       if (way === 'a full comparison') await cluster.start(['n1', 'n2']);
@@ -108,6 +108,33 @@ describe('a touch in an eventual bucket (C16)', () => {
       expect(cluster.log.filter((line) => line.includes('differs from another owner'))).toEqual([]);
     },
   );
+
+  it('that comes just in time keeps the value, although one owner misses it', async () => {
+    const { cluster, write, read } = await startWithBucket({});
+    await write(put('first', 'v', { ttlMs: 500 }));
+    expect(await errorOf(write(touch('first', 5000)))).toMatchObject({ code: 'conflict' });
+    await cluster.pass(40_000);
+    await write(put('k', 'v', { ttlMs: 1000, w: 'all' }));
+    await cluster.pass(700);
+    cluster.loses = (_, to, message) => to === 'n3' && requestMethod(message) !== undefined;
+    await write(touch('k', UNLIMITED));
+    await cluster.pass(1000);
+    cluster.loses = () => false;
+    await cluster.pass(8000);
+    for (const node of cluster.ids) expect(valuesOf(await read('k', node, { r: 1 }))).toEqual(['v']);
+  });
+
+  it('costs a bucket without touches no tombstones while a node is down', async () => {
+    const { cluster, write, api } = await startWithBucket({});
+    await write(put('k', 'v', { bucket: 'other' }));
+    await write(touch('k', END_MS, { bucket: 'other' }));
+    await cluster.stop('n3');
+    await cluster.pass(3000);
+    await write(put('k', 'v', { ttlMs: 1000 }));
+    await cluster.pass(2500);
+    const { partition } = api('n1').ringOf('b', 'k');
+    for (const node of ['n1', 'n2']) expect(cluster.store(node).read(partition, objectKey('b', 'k'))).toBeUndefined();
+  });
 
   it('is rejected for a CRDT, and with an idempotency key', async () => {
     const { write } = await startWithBucket({});

@@ -106,6 +106,7 @@ const command = z.discriminatedUnion('kind', [
     stamp: natural.default(0),
     stage: z.enum(['closed', 'opened']).exactOptional(),
   }),
+  z.strictObject({ kind: z.literal('touched'), origin, bucket: text, since: natural }),
   z.strictObject({ kind: z.literal('deleteBucket'), origin, bucket: text }),
   z.strictObject({ kind: z.literal('purged'), origin, bucket: text, since: natural }),
   z.strictObject({
@@ -143,6 +144,7 @@ const command = z.discriminatedUnion('kind', [
 export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = {
   deleteBucket: 17,
   purged: 17,
+  touched: 17,
   announce: 17,
 };
 

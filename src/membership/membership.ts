@@ -1,4 +1,4 @@
-import { timestampAt } from '../core/causality/timestamp.ts';
+import { type Timestamp, timestampAt } from '../core/causality/timestamp.ts';
 import type { AccessChange } from '../core/cluster/access.ts';
 import type { BucketProperties, ConversionStage } from '../core/cluster/bucket-properties.ts';
 import type {
@@ -304,10 +304,19 @@ export class Membership {
 
   /** `stage`: set if the bucket is to become linearizable. */
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number, stage?: ConversionStage): Promise<void> {
-    // Later than any write by which a node may have dropped siblings before it learns of this: see `settingsKnownMs`.
-    const timestamp = timestampAt(this.peerClocks.nowMs() + 2 * SKEW_MS_MAX);
-    const change = { bucket, properties, stamp: timestamp, ...(stage && { stage }) };
+    const change = { bucket, properties, stamp: this.changeKnownAt(), ...(stage && { stage }) };
     return this.propose((origin) => ({ kind: 'bucket', origin, ...change }), timeoutMs);
+  }
+
+  /** Errors: as putSettings; conflict at the limit of buckets. */
+  markTouched(bucket: string, timeoutMs: number): Promise<void> {
+    const since = this.changeKnownAt();
+    return this.propose((origin) => ({ kind: 'touched', origin, bucket, since }), timeoutMs, 'conflict');
+  }
+
+  /** Later than anything that a node may drop before it learns of a change of now: see `settingsKnownMs`. */
+  private changeKnownAt(): Timestamp {
+    return timestampAt(this.peerClocks.nowMs() + 2 * SKEW_MS_MAX);
   }
 
   /** Errors: as putSettings; conflict if a member runs an earlier release, or too many deletions are running. */

@@ -24,7 +24,7 @@ it('looks ever more rarely at what has to stay, as deletes do while an owner is 
       }),
     },
     ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => false, lwwUntil: () => NO_TIMESTAMP },
-    isUpgraded: () => true,
+    hasTouches: () => true,
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   expiryIndex.add(p1, key('k'), 0);
@@ -50,7 +50,7 @@ it('looks once at a key that is due many times, as a set is whose members were a
       }),
     },
     ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
-    isUpgraded: () => true,
+    hasTouches: () => true,
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   for (let ms = 0; ms < 20; ms++) expiryIndex.add(p1, key('set'), ms);
@@ -79,7 +79,7 @@ async function looksAtBacklog(blockedSinceMs: number | undefined): Promise<numbe
     },
     clock: { after: (ms, run) => clock.after(ms, run), monotonicMs: () => clock.monotonicMs() + 0.2 * looks },
     ...{ nowMs: () => 0, isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
-    isUpgraded: () => true,
+    hasTouches: () => true,
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   for (let i = 0; i < 10_000; i++) expiryIndex.add(p1, key(`k${i}`), 0);
@@ -123,7 +123,7 @@ it('drops values on time during an outage, while tombstones pile up, and those s
     nowMs,
     isStable: () => !isOutage,
     lwwUntil: () => NO_TIMESTAMP,
-    isUpgraded: () => true,
+    hasTouches: () => true,
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   for (const [key, dueMs] of values) expiryIndex.add(p1, key, dueMs);

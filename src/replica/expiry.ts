@@ -16,7 +16,8 @@ export interface ExpiryDeps {
   };
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
-  readonly isUpgraded: () => boolean;
+  /** Whether the key's bucket may have touches by now (rule C16). */
+  readonly hasTouches: (key: ObjectKey) => boolean;
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
   /** The wall clock that most nodes agree on. Undefined while this node's disagrees: then nothing expires here. */
   readonly nowMs: () => number | undefined;
@@ -140,10 +141,12 @@ export class Expiry {
   }
 
   private drop({ partition, key }: DueKey, nowMs: number): Omit<Dropped, 'isChanged'> {
-    const { replicas, isStable } = this.deps;
+    const { replicas, isStable, hasTouches } = this.deps;
     try {
       const isStableHere: IsStable = (...write) => isStable(partition, ...write);
-      const { isChanged, blockedSinceMs, hasValue } = replicas.of(partition).dropExpired(key, nowMs, isStableHere);
+      const { isChanged, blockedSinceMs, hasValue } = replicas
+        .of(partition)
+        .dropExpired(key, nowMs, isStableHere, hasTouches(key));
       if (isChanged) this.dropped++;
       this.reduceHints(key, nowMs);
       if (blockedSinceMs !== undefined) this.deps.onBlocked?.(partition, key);
@@ -157,10 +160,10 @@ export class Expiry {
 
   /** Drops expired values from hints too: a hint may wait long for an unreachable owner. */
   private reduceHints(key: ObjectKey, nowMs: number): void {
-    const { hints, lwwUntil, isUpgraded } = this.deps;
+    const { hints, lwwUntil, hasTouches } = this.deps;
     for (const hint of hints.hintsOf(key)) {
       const before = hint.container.siblings;
-      const { siblings } = withoutExpired(before, lwwUntil(key), nowMs, () => false, isUpgraded());
+      const { siblings } = withoutExpired(before, lwwUntil(key), nowMs, () => false, hasTouches(key));
       if (siblings.length < before.length || siblings.some((one, i) => one !== before[i])) hints.reduce(hint, siblings);
     }
   }

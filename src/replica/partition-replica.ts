@@ -417,13 +417,12 @@ export class PartitionReplica {
     return !isSame;
   }
 
-  dropExpired(key: ObjectKey, nowMs: number, isStable: IsStable): Dropped {
+  dropExpired(key: ObjectKey, nowMs: number, isStable: IsStable, hasTouches = false): Dropped {
     const mine = this.container(key);
     // Without its dot in the clock, a sibling that is missing here would come back.
     if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, blockedSinceMs: nowMs, hasValue: true };
     const reduced = this.reduced(key, mine).siblings;
-    const { lwwUntil, isUpgraded } = this.deps;
-    const { siblings, blockedSinceMs } = withoutExpired(reduced, lwwUntil(key), nowMs, isStable, isUpgraded());
+    const { siblings, blockedSinceMs } = withoutExpired(reduced, this.deps.lwwUntil(key), nowMs, isStable, hasTouches);
     const isChanged = !areSame(siblings, mine.siblings);
     if (isChanged) this.apply(key, mine, { ...mine, siblings }, []);
     return { isChanged, blockedSinceMs, hasValue: siblings.some(({ version }) => !isTombstone(version)) };

@@ -3,6 +3,7 @@ import { Hedges } from '../coordinator/driver/hedges.ts';
 import type { EventualDeps } from '../coordinator/eventual/eventual-writes.ts';
 import { ReadRepairs } from '../coordinator/eventual/read-repairs.ts';
 import { storeHandler } from '../coordinator/eventual/store-handler.ts';
+import { TouchedBuckets } from '../coordinator/eventual/touched-buckets.ts';
 import { writeChannels } from '../coordinator/eventual/write-channels.ts';
 import { firstOwnerHandler } from '../coordinator/legacy/first-owner-write.ts';
 import { NodeDistances } from '../coordinator/node-distances.ts';
@@ -40,6 +41,7 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
     versions,
     writeChannels: writeChannels(storing),
     unique: idempotencyKeyGenerator(() => random.bytes(6)),
+    touchedBuckets: new TouchedBuckets(base.membership),
     counts: { unchecked: 0, hedged: 0, missed: 0 },
   };
   const ownerQueries = new OwnerQueries(deps);

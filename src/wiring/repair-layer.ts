@@ -2,6 +2,7 @@ import { incomingTransfers } from '../admin/transfers.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { type DotSet, writeDotSet } from '../core/causality/dot-set.ts';
 import type { RunningDeletion } from '../core/cluster/cluster-state.ts';
+import { bucketOf } from '../core/ids.ts';
 import { floorAfterLoss } from '../core/paxos/acceptor.ts';
 import { AntiEntropy } from '../repair/anti-entropy.ts';
 import { BucketPurge } from '../repair/bucket-purge.ts';
@@ -46,7 +47,10 @@ export function createRepairLayer(
     clock,
     hints,
     lwwUntil: lwwUntilOf,
-    isUpgraded: common.isUpgraded,
+    hasTouches: (key) =>
+      common.isUpgraded() &&
+      (membership.settingsKnownMs < nowMs() ||
+        membership.view?.state.buckets.get(bucketOf(key))?.touchedSince !== undefined),
     nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
     onBlocked: (partition, key) => linearizableExpiry.onExpired(partition, key),

@@ -1,4 +1,5 @@
 /** A client's write to an eventual bucket (siblings or LWW): checks the request, runs its machine, makes the result. */
+
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import { olderMember } from '../../core/cluster/member-status.ts';
 import { type ObjectKey, objectKey } from '../../core/ids.ts';
@@ -22,6 +23,7 @@ import type { ReadDeps } from './eventual-reads.ts';
 import { explainWrite } from './explain-write.ts';
 import { rankOf } from './fixed-write.ts';
 import type { StoreDeps } from './store-here.ts';
+import type { TouchedBuckets } from './touched-buckets.ts';
 import type { WriteChannels } from './write-channels.ts';
 import { WriteMachine, type WriteTask } from './write-machine.ts';
 import type { AppliedWrite } from './write-messages.ts';
@@ -31,6 +33,7 @@ export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly writeChannels: WriteChannels;
   readonly unique: () => string;
   readonly counts: WriteCounts;
+  readonly touchedBuckets: TouchedBuckets;
 }
 
 export interface WriteCounts {

@@ -50,6 +50,7 @@ import type {
   SettingsCommand,
   StageCommand,
   StepCommand,
+  TouchedCommand,
 } from './command.ts';
 import { foundingConfiguration, laterRaftId, sameConfiguration, stepProblem } from './metadata-configuration.ts';
 import { advanceOwnership, isOwnershipStable, withoutSteps, withStep } from './ownership-change.ts';
@@ -80,6 +81,8 @@ export function applyCommand(state: ClusterState | undefined, command: Command, 
       return once(state, command.origin, () => changeSettings(state, command));
     case 'bucket':
       return once(state, command.origin, () => changeBucket(state, command));
+    case 'touched':
+      return once(state, command.origin, () => markTouched(state, command));
     case 'deleteBucket':
       return once(state, command.origin, () => deleteBucket(state, command));
     case 'purged':
@@ -208,6 +211,14 @@ function changeBucket(state: ClusterState, { bucket, properties, stamp: timestam
   if (skipsConversion && state.deletions?.ended.some((one) => one.bucket === bucket))
     return rejected(state, 'moved', `${bucket} was deleted meanwhile`);
   const buckets = withEntry(state.buckets, bucket, nextRecord(before, properties, timestamp, stage));
+  if (buckets.size > BUCKETS_MAX) return rejected(state, 'invalid', `at most ${BUCKETS_MAX} buckets have properties`);
+  return done({ ...state, buckets, epoch: nextEpoch(state) });
+}
+
+function markTouched(state: ClusterState, { bucket, since }: TouchedCommand): Applied {
+  const before = state.buckets.get(bucket);
+  if (before?.touchedSince !== undefined) return done(state);
+  const buckets = withEntry(state.buckets, bucket, { ...before, touchedSince: since });
   if (buckets.size > BUCKETS_MAX) return rejected(state, 'invalid', `at most ${BUCKETS_MAX} buckets have properties`);
   return done({ ...state, buckets, epoch: nextEpoch(state) });
 }

@@ -24,10 +24,13 @@ export interface BucketRecord extends BucketProperties {
   readonly lastWonUntil?: Timestamp;
   /** The bucket is converting to linearizable, and rejects requests until every member is known to be empty of it. */
   readonly isClosed?: true;
+  /** Set before the first touch in an eventual bucket: values that expire after this may have been touched. */
+  readonly touchedSince?: Timestamp;
 }
 
 /** The properties that users see. */
-export function propertiesIn({ lastWonUntil: _, isClosed: __, ...properties }: BucketRecord = {}): BucketProperties {
+export function propertiesIn(record: BucketRecord = {}): BucketProperties {
+  const { lastWonUntil: _, isClosed: __, touchedSince: ___, ...properties } = record;
   return properties;
 }
 
@@ -78,7 +81,12 @@ export function nextRecord(
   const endsLww = before?.conflict === 'lww' && (stage === 'closed' || properties.conflict !== 'lww');
   const lastWonUntil = endsLww ? timestamp : before?.lastWonUntil;
   const next: BucketRecord = stage === 'closed' ? { ...properties, conflict: 'refuse', isClosed: true } : properties;
-  const record = lastWonUntil === undefined ? next : { ...next, lastWonUntil };
+  const touchedSince = before?.touchedSince;
+  const record = {
+    ...next,
+    ...(lastWonUntil !== undefined && { lastWonUntil }),
+    ...(touchedSince !== undefined && { touchedSince }),
+  };
   return Object.keys(record).length === 0 ? undefined : record;
 }
 

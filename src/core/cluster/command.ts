@@ -25,6 +25,7 @@ export type Command =
   | BucketCommand
   | DeleteBucketCommand
   | PurgedCommand
+  | TouchedCommand
   | RetireCommand
   | IntroduceCommand
   | StageCommand
@@ -122,6 +123,14 @@ export interface BucketCommand {
   readonly stamp: Timestamp;
   /** Set if the bucket is to become linearizable. */
   readonly stage?: ConversionStage;
+}
+
+/** Marks a bucket before its first touch (C16). */
+export interface TouchedCommand {
+  readonly kind: 'touched';
+  readonly origin: Origin;
+  readonly bucket: string;
+  readonly since: Timestamp;
 }
 
 /** Begins the deletion of a bucket, unless it is running ({@link ./bucket-deletion.ts}). */

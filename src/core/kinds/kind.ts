@@ -17,7 +17,7 @@ export interface SiblingKind {
   visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings;
   /** The siblings that owners with equal clocks must both have. One owner may have dropped the others already. */
   permanent(siblings: Siblings): Siblings;
-  /** Drops expired values and tombstones, unless they are still needed. `hasTouches`: all members support touches. */
+  /** Drops expired values and tombstones, unless they are still needed. `hasTouches`: the bucket may have touches. */
   withoutExpired(
     siblings: Siblings,
     lwwUntil: Timestamp,

@@ -117,7 +117,8 @@ function withoutExpired(
     const touch = head.touch ?? (hasTouches ? { timestamp: NO_TIMESTAMP, dot: sibling.dot } : undefined);
     if (head.expiresMs !== undefined && !head.isTombstone && head.receipts.length > 0)
       return [tombstoneOf(sibling, touch, head.expiresMs + receiptsLifeMs(head.receipts))];
-    const awaitsTouch = (hasTouches || head.touch !== undefined) && mayHaveMissedTouch(head, isStable);
+    const wasTouched = head.touch !== undefined && head.touch.timestamp !== NO_TIMESTAMP;
+    const awaitsTouch = (hasTouches || wasTouched) && mayHaveMissedTouch(head, isStable);
     if (sibling !== masking && !awaitsTouch && canDrop(head, lwwUntil, isStable)) return [];
     if (sibling !== masking || willBeAlone) {
       blockedSinceMs = Math.min(blockedSinceMs ?? nowMs, head.expiresMs ?? timestampMs(head.timestamp));
@@ -139,17 +140,9 @@ function canDrop(
   return timestamp > lwwUntil || isStable(timestamp);
 }
 
-/**
- * Most values are never touched. A replica that is in contact with all members, and was in sync this long before such a
- * value expired, drops it in one step. Waiting for a later sync would double the writes of every expiry.
- */
-const UNTOUCHED_LAG_MS = 30_000;
-
-function mayHaveMissedTouch({ expiresMs, touch, isTombstone }: VersionHead, isStable: IsStable): boolean {
-  if (expiresMs === undefined) return false;
-  if (touch !== undefined) return !isStable(timestampAt(expiresMs));
-  return !isTombstone && !isStable(timestampAt(expiresMs - UNTOUCHED_LAG_MS));
-}
+/** The tombstone of a delete has no touch, and no touch can follow it. */
+const mayHaveMissedTouch = ({ expiresMs, touch, isTombstone }: VersionHead, isStable: IsStable): boolean =>
+  expiresMs !== undefined && (touch !== undefined || !isTombstone) && !isStable(timestampAt(expiresMs));
 
 function tombstoneOf({ dot, version }: Sibling, touch: Touch | undefined, expiresMs: number | undefined): Sibling {
   const head = headWithReceipts(version);
