@@ -203,13 +203,15 @@ function nameIn(name = ''): string {
 }
 
 /** Fields without statistics. Some releases of redis-py fail if one is missing. */
-const ZERO_STATS = 'age idle sub psub multi qbuf qbuf-free argv-mem obl oll omem tot-mem'
+const ZERO_STATS = 'age idle multi qbuf qbuf-free argv-mem obl oll omem tot-mem'
   .split(' ')
   .map((field) => `${field}=0`)
   .join(' ');
 
-export const describeClient = ({ id, name, version, bucket, database }: Session): string =>
-  `id=${id} name=${name} resp=${version} db=${database} bucket=${bucket} ${ZERO_STATS}`;
+export function describeClient({ id, name, version, bucket, database, subscribed }: Session): string {
+  const subscriptions = `sub=${subscribed.channel.size} psub=${subscribed.pattern.size} ssub=${subscribed.shard.size}`;
+  return `id=${id} name=${name} resp=${version} db=${database} bucket=${bucket} ${subscriptions} ${ZERO_STATS}`;
+}
 
 function script({ scripts }: SessionContext, [word, ...args]: readonly string[]): Reply {
   switch (word?.toUpperCase()) {

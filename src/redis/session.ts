@@ -31,6 +31,8 @@ export class Session {
   token: string | undefined;
   auth: AuthState | undefined;
   database = 0;
+  /** The names that the client has subscribed to. Only its `Subscriber` changes them. */
+  readonly subscribed = { channel: new Set<string>(), shard: new Set<string>(), pattern: new Set<string>() };
   private user = DEFAULT_USER;
 
   constructor(

@@ -1,13 +1,15 @@
 /**
  * The image of deploy/Dockerfile, built from this clone, and the services of deploy/compose.yaml in real containers.
- * They share this machine's network: in place of published ports, each node has an address of loopback. Their
- * /etc/hosts is the name server, which can be late and change its mind.
+ * They share this machine's network: each node has an address of loopback, and a proxy stands for its published port.
+ * Their /etc/hosts is the name server, which can be late and change its mind.
  */
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { pipeline } from 'node:stream';
+import { createCluster, createSentinel } from '@redis/client';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { projectFile } from '../tidy/source-text.ts';
@@ -21,6 +23,7 @@ const CONFINED = ['--read-only', '--read-only-tmpfs=false', '--cap-drop', 'all',
 
 interface Service {
   readonly environment?: Readonly<Record<string, string>>;
+  readonly ports?: readonly string[];
   readonly volumes: readonly string[];
   readonly entrypoint?: readonly string[];
   readonly working_dir?: string;
@@ -48,8 +51,19 @@ if (WHY_NO_CONTAINERS !== undefined) console.warn(`the image is not tested: ${WH
 describe.skipIf(WHY_NO_CONTAINERS !== undefined)('the image', () => {
   let containers: Containers;
   const addresses = new Map([1, 2, 3, 4].map((number) => [`n${number}`, `127.0.4.${number}`]));
+  /** By the port that compose.yaml publishes, which other tests may be using. */
+  const proxies = new Map<string, Server>();
+  const portFor = (published: string): number => ((proxies.get(published) as Server).address() as AddressInfo).port;
 
   beforeAll(async () => {
+    for (const id of ['n1', 'n2', 'n3']) {
+      const [published = '', port] = serviceOf(id).ports?.[0]?.split(':').slice(-2) ?? [];
+      const proxy = createServer((socket) => {
+        const node = connect(Number(port), addresses.get(id) ?? '');
+        pipeline(socket, node, socket, () => node.destroy());
+      });
+      proxies.set(published, proxy.listen(0, '127.0.0.1').unref());
+    }
     containers = new Containers();
     await containers.build(IMAGE);
     const { entrypoint, working_dir = '', volumes } = serviceOf('secret');
@@ -57,7 +71,10 @@ describe.skipIf(WHY_NO_CONTAINERS !== undefined)('the image', () => {
     for (let start = 0; start < 2; start++) await containers.podman('run', '--rm', ...options, IMAGE);
   }, BUILD_MS);
 
-  afterAll(() => containers.remove());
+  afterAll(async () => {
+    for (const proxy of proxies.values()) proxy.close();
+    await containers.remove();
+  });
 
   const mounts = (volumes: readonly string[]) => volumes.flatMap((volume) => ['--volume', volume]);
   const quorate = (id: string, ...args: readonly string[]) => containers.podman('exec', id, 'quorate', ...args);
@@ -75,7 +92,8 @@ describe.skipIf(WHY_NO_CONTAINERS !== undefined)('the image', () => {
 
   /** Runs a service of compose.yaml, with changes. */
   async function start(id: string, { environment, volumes } = serviceOf(id)): Promise<void> {
-    const settings = { ...environment, QUORATE_BIND: addresses.get(id) ?? '' };
+    const nodes = environment?.QUORATE_NODES?.replace(/(?<=127\.0\.0\.1:)\d+/g, (port) => `${portFor(port)}`);
+    const settings = { ...environment, QUORATE_NODES: nodes, QUORATE_BIND: addresses.get(id) ?? '' };
     const variables = Object.entries(settings).flatMap(([name, value]) => ['--env', `${name}=${value}`]);
     // Nobody listens there, so every name that is not in /etc/hosts is unknown.
     const names = ['--dns', '127.0.4.200', '--dns-option', 'attempts:1', '--no-hosts'];
@@ -102,6 +120,23 @@ describe.skipIf(WHY_NO_CONTAINERS !== undefined)('the image', () => {
     const client = new QuorateClient([`https://${addresses.get('n1')}:8081`], { ca, token: token.trim() });
     const found = await client.get('carts', '42');
     expect(found.kind === 'value' && found.text()).toBe('milk');
+  });
+
+  it('sends Redis Cluster and Sentinel clients of this machine to the published ports', async () => {
+    const [ca, token] = [await quorate('n1', 'ca'), await quorate('n1', 'token', 'add', 'redis', '--write', '*')];
+    const secured = { password: token.trim(), socket: { tls: true, ca } } as const;
+    const first = { host: '127.0.0.1', port: portFor('8081') };
+    const cluster = createCluster({ rootNodes: [{ socket: { ...first, ...secured.socket } }], defaults: secured });
+    const options = { nodeClientOptions: secured, sentinelClientOptions: secured };
+    const sentinel = createSentinel({ name: 'mymaster', sentinelRootNodes: [first], ...options });
+    await Promise.all([cluster.connect(), sentinel.connect()]);
+    onTestFinished(async () => void (await Promise.all([cluster.destroy(), sentinel.destroy()])));
+    const published = Array.from(proxies.keys(), (port) => `127.0.0.1:${portFor(port)}`);
+    expect(cluster.masters.map(({ address }) => address).sort()).toEqual(published.sort());
+    for (let i = 0; i < 20; i++) {
+      await cluster.set(`k${i}`, `${i}`);
+      expect(await sentinel.get(`k${i}`)).toBe(`${i}`);
+    }
   });
 
   it('runs the node itself, so that signals reach it, and not as root', async () => {

@@ -100,6 +100,7 @@ it('shares channels between databases, but not between users', async () => {
 it('forgets the subscriptions of a client that has gone', async () => {
   const [subscriber, other] = [connect(), connect()];
   await send(subscriber, 'SUBSCRIBE c', 'PSUBSCRIBE c*', 'SSUBSCRIBE c');
+  expect(await ask(other, 'CLIENT LIST')).toContain('sub=1 psub=1 ssub=1');
   subscriber.close();
   await expect.poll(() => ask(other, 'PUBSUB CHANNELS', 'PUBSUB NUMPAT', 'PUBSUB SHARDCHANNELS')).toBe('*0 :0 *0');
 });

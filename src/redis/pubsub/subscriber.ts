@@ -24,7 +24,6 @@ const CHARACTER_BYTES: Readonly<Record<SubscriptionKind, number>> = { channel: 1
 /** The subscriptions of one connection. */
 export class Subscriber implements Receiver {
   heldBytes = 0;
-  private readonly names = { channel: new Set<string>(), shard: new Set<string>(), pattern: new Set<string>() };
   /** Who has subscribed. Undefined while there is no subscription. */
   private user: ChannelUser | undefined;
 
@@ -49,9 +48,9 @@ export class Subscriber implements Receiver {
     const added: string[] = [];
     try {
       return this.confirm(`${PREFIXES[kind]}subscribe`, kind, names, (name) => {
-        if (this.names[kind].has(name)) return;
+        if (this.session.subscribed[kind].has(name)) return;
         this.subscriptions.add(user.bucket, kind, name, this);
-        this.names[kind].add(name);
+        this.session.subscribed[kind].add(name);
         this.heldBytes += bytesOf(kind, name);
         added.push(name);
       });
@@ -66,13 +65,13 @@ export class Subscriber implements Receiver {
   /** Without names: from all of this kind. */
   unsubscribe(kind: SubscriptionKind, names: readonly string[]): Reply {
     const word = `${PREFIXES[kind]}unsubscribe`;
-    const leaving = names.length > 0 ? names : [...this.names[kind]];
+    const leaving = names.length > 0 ? names : [...this.session.subscribed[kind]];
     if (leaving.length === 0) return new Push([word, null, this.countFor(kind)]);
     return this.confirm(word, kind, leaving, (name) => this.remove(kind, name));
   }
 
   clear(): void {
-    for (const kind of SUBSCRIPTION_KINDS) for (const name of this.names[kind]) this.remove(kind, name);
+    for (const kind of SUBSCRIPTION_KINDS) for (const name of this.session.subscribed[kind]) this.remove(kind, name);
   }
 
   receive(encoded: (version: RespVersion) => string): boolean {
@@ -82,8 +81,8 @@ export class Subscriber implements Receiver {
   /** Passes on a message of the node itself, if it matches a subscription. */
   notify(channel: string, text: string): void {
     const send = (...items: string[]) => this.receive((version) => encodeReply(new Push(items), version));
-    if (this.names.channel.has(channel)) send('message', channel, text);
-    for (const pattern of this.names.pattern)
+    if (this.session.subscribed.channel.has(channel)) send('message', channel, text);
+    for (const pattern of this.session.subscribed.pattern)
       if (glob(pattern).matches(channel)) send('pmessage', pattern, channel, text);
   }
 
@@ -92,7 +91,8 @@ export class Subscriber implements Receiver {
     const { user, service } = this;
     if (user === undefined || service.guard === undefined || user.auth?.state === service.guard.version) return true;
     try {
-      for (const kind of SUBSCRIPTION_KINDS) for (const name of this.names[kind]) this.check(user, kind, name);
+      for (const kind of SUBSCRIPTION_KINDS)
+        for (const name of this.session.subscribed[kind]) this.check(user, kind, name);
       return true;
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
@@ -109,7 +109,7 @@ export class Subscriber implements Receiver {
   }
 
   private remove(kind: SubscriptionKind, name: string): void {
-    if (this.user === undefined || !this.names[kind].delete(name)) return;
+    if (this.user === undefined || !this.session.subscribed[kind].delete(name)) return;
     this.subscriptions.remove(this.user.bucket, kind, name, this);
     this.heldBytes -= bytesOf(kind, name);
     if (this.heldBytes === 0) this.user = undefined;
@@ -130,7 +130,7 @@ export class Subscriber implements Receiver {
   }
 
   private countFor(kind: SubscriptionKind): number {
-    const { channel, shard, pattern } = this.names;
+    const { channel, shard, pattern } = this.session.subscribed;
     return kind === 'shard' ? shard.size : channel.size + pattern.size;
   }
 }
