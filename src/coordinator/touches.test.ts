@@ -124,6 +124,19 @@ describe('a touch in an eventual bucket (C16)', () => {
     for (const node of cluster.ids) expect(valuesOf(await read('k', node, { r: 1 }))).toEqual(['v']);
   });
 
+  it('survives an owner whose disk is too slow to learn that the bucket has touches', async () => {
+    const { cluster, write, read } = await startWithBucket({});
+    await write(put('k', 'v', { ttlMs: 1500, w: 'all' }));
+    cluster.disk('n3').hold();
+    cluster.loses = (_, to, message) => to === 'n3' && requestMethod(message) !== undefined;
+    await write(touch('k', UNLIMITED));
+    await cluster.pass(2500);
+    cluster.disk('n3').release();
+    cluster.loses = () => false;
+    await cluster.pass(8000);
+    for (const node of cluster.ids) expect(valuesOf(await read('k', node, { r: 1 }))).toEqual(['v']);
+  });
+
   it('costs a bucket without touches no tombstones while a node is down', async () => {
     const { cluster, write, api } = await startWithBucket({});
     await write(put('k', 'v', { bucket: 'other' }));

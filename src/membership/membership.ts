@@ -297,6 +297,13 @@ export class Membership {
     return Math.max(0, peerClocks.nowMs() - (nowMs - heardMs) + SKEW_MS_MAX);
   }
 
+  /** Whether the bucket has touches, or may have got its first one unknown to this node (C16). */
+  mayHaveTouches(bucket: string): boolean {
+    if (!this.isUpgraded) return false;
+    const isUnsure = this.metadata?.isBehind !== false || this.settingsKnownMs < this.peerClocks.nowMs();
+    return isUnsure || this.view?.state.buckets.get(bucket)?.touchedSince !== undefined;
+  }
+
   /** Updates this node's view from the metadata group. False if there is no leader in time. */
   refresh(timeoutMs: number): Promise<boolean> {
     return this.metadata?.refresh(timeoutMs) ?? Promise.resolve(false);

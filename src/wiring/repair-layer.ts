@@ -47,10 +47,7 @@ export function createRepairLayer(
     clock,
     hints,
     lwwUntil: lwwUntilOf,
-    hasTouches: (key) =>
-      common.isUpgraded() &&
-      (membership.settingsKnownMs < nowMs() ||
-        membership.view?.state.buckets.get(bucketOf(key))?.touchedSince !== undefined),
+    hasTouches: (key) => membership.mayHaveTouches(bucketOf(key)),
     nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
     onBlocked: (partition, key) => linearizableExpiry.onExpired(partition, key),
