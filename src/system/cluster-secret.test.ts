@@ -50,6 +50,11 @@ describe('the secret of a cluster', () => {
     expect(() => readClusterSecret('/nowhere', {})).toThrow('secret: cannot read /nowhere');
   });
 
+  it.each(['', '\n', '\r\n', ' '])('is not printed if it stands in for its file, followed by %j', (end) => {
+    for (const secret of [newSecret().trim(), `${'a/+b'.repeat(10)}abc=`])
+      expect(() => readClusterSecret(`/nowhere/${secret}${end}`, {})).toThrow('whose name looks like a secret');
+  });
+
   it('is exposed if others may read its file, unless it does not come from there', () => {
     const folder = mkdtempSync(join(tmpdir(), 'quorate-secret-'));
     const file = join(folder, 'cluster.secret');

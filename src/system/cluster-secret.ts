@@ -32,7 +32,7 @@ const LENGTH_MIN = 43;
 /** The secret in use, and its successor or predecessor. */
 const SECRETS_MAX = 2;
 /** The end of a path that is a secret in base64url or hex, or in padded base64, which may contain slashes. */
-const SECRET_AS_NAME = new RegExp(`(?:[\\w-]{${LENGTH_MIN}}|[\\w+/]{${LENGTH_MIN - 1}}=+)$`);
+const SECRET_AS_NAME = new RegExp(`(?:[\\w-]{${LENGTH_MIN}}|[\\w+/]{${LENGTH_MIN - 1}}=+)\\s*$`);
 const OPERATOR = 'qt_operator_';
 
 export function newSecret(): string {
