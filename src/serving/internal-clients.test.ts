@@ -17,3 +17,12 @@ it.each([
 ])('a client that %s', (_, announced, name, address, isInternal) => {
   expect(isInternalClient(announcing(announced), { name, address }, networks)).toBe(isInternal);
 });
+
+it.each([
+  ['localhost', 'localhost'],
+  ['::1', '[::1]'],
+  ['fd00::4', '[fd00::4]'],
+])('a client names the host %s as %s', (host, name) => {
+  const own = { ...announcing('store.example'), host };
+  expect(isInternalClient(own, { name, address: '127.0.0.1' }, networks)).toBe(true);
+});

@@ -18,7 +18,8 @@ export function isInternalClient(
 ): boolean {
   if (own?.announced === undefined) return false;
   const [host, announced] = [canonicalHost(own.host), canonicalHost(own.announced.host)];
-  if (host !== announced && name?.toLowerCase() === host) return true;
+  const spellings = [host, own.host.toLowerCase(), `[${own.host}]`];
+  if (host !== announced && name !== undefined && spellings.includes(name.toLowerCase())) return true;
   // Many Redis clients send no name. For another container, a port published on the host's loopback leads nowhere.
   const client = address.replace(/^::ffff:/, '');
   return announced === '127.0.0.1' && isIPv4(client) && networks().some((network) => isNeighbour(client, network));
