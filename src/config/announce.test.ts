@@ -22,6 +22,8 @@ it('announces the ports after the given one for processes', () => {
   expect(announced('a:65534', 2)).toEqual([expect.stringMatching(/^QUORATE_ANNOUNCE: there is no port 65536/)]);
 });
 
-it.each(['0.0.0.0', 'a:0', 'a:65536', 'https://a', 'a b', ':80'])('rejects the announced address %s', (text) => {
+const INVALID = ['0.0.0.0', 'a:0', 'a:65536', 'https://a', 'a b', ':80', 'fe80::1%eth0', '[fe80::1%eth0]:80'];
+
+it.each(INVALID)('rejects the announced address %s', (text) => {
   expect(announced(text)).toEqual(['QUORATE_ANNOUNCE: expected HOST or HOST:PORT, at which clients reach the node']);
 });

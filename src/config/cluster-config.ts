@@ -284,6 +284,8 @@ function peerAddress(text: string): PeerAddress | undefined {
 }
 
 function announcedAddress(text: string): { readonly host: string; readonly port?: number } | undefined {
+  // The zone of an IPv6 address names an interface of this machine, and no URL can have one.
+  if (text.includes('%')) return undefined;
   const alone = reachableHost(text);
   return alone === undefined ? peerAddress(text) : { host: alone };
 }
