@@ -41,7 +41,7 @@ async function whole(): Promise<void> {
 async function create(): Promise<void> {
   cluster = new InProcessCluster({ partitions: PARTITIONS });
   await cluster.start();
-  const settings = { last: { conflict: 'lww' }, linearizable: { conflict: 'refuse' } } as const;
+  const settings = { last: { conflict: 'lww' }, agreed: { conflict: 'refuse' } } as const;
   for (const [bucket, one] of Object.entries(settings))
     await cluster.settle(cluster.node('n1').api.putBucket(bucket, one, 5000));
   await cluster.pass(100);

@@ -30,8 +30,7 @@ export class Scripts implements LocalScripts {
 
   /** Caches the script on all nodes, and returns its hash. Errors: `ERR` if it does not compile. */
   load(text: string): string {
-    const problem = this.keepIfValid(text);
-    if (problem !== undefined) throw new CommandError(problem);
+    this.compile(text);
     const sha = sha1(text);
     const entry = this.entries.get(sha);
     if (entry?.isShared === false) {
@@ -41,12 +40,21 @@ export class Scripts implements LocalScripts {
     return sha;
   }
 
-  /** Caches the script on this node, or returns why it does not compile. */
-  keepIfValid(text: string): string | undefined {
-    if (this.entries.has(sha1(text))) return undefined;
+  /** Caches the script of an `EVAL`, unless it does not compile: then running it returns the error. */
+  keepIfValid(text: string): void {
+    try {
+      this.compile(text);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+    }
+  }
+
+  /** Caches the script on this node. Errors: `ERR` if it does not compile. */
+  private compile(text: string): void {
+    if (this.entries.has(sha1(text))) return;
     const problem = problemOf(text, this.service.options.clock.wallMs());
-    if (problem === undefined) this.keep(text);
-    return problem;
+    if (problem !== undefined) throw new CommandError(problem);
+    this.keep(text);
   }
 
   keep(text: string): void {
