@@ -102,7 +102,7 @@ function isCertain({ missing, replies: [first, ...others] }: Poll): boolean {
   return others.every((one) => equalDotSets(one.causalClock, first.causalClock) && keysOf(one) === keysOf(first));
 }
 
-/** A bucket that was LWW keeps a record, even without properties. */
+/** A bucket that was LWW, or has touches, keeps a record, even without properties. */
 function configuredBuckets({ state }: MembershipView): ReadonlySet<string> {
   const hasProperties = (bucket: string) => Object.keys(propertiesIn(state.buckets.get(bucket))).length > 0;
   return new Set([...state.buckets.keys()].filter(hasProperties));

@@ -45,7 +45,7 @@ export class ScriptExchange {
   /** Copies a script from the first peer that has it, if any. */
   pull(sha: string): Promise<void> {
     return this.ask(this.promptPeers(), METHOD.fetchScript, new ByteWriter().string(sha).view(), (reply) => {
-      const text = reply.remaining > 0 ? tryDecode(() => readText(reply)) : undefined;
+      const text = reply.remaining > 0 ? tryDecode(() => reply.latin1()) : undefined;
       if (text !== undefined) this.local.keep(text);
       return text !== undefined;
     });
@@ -71,7 +71,7 @@ export class ScriptExchange {
   };
 
   readonly handleKeep: RequestHandler = (body, request) => {
-    this.local.keep(readText(body));
+    this.local.keep(body.latin1());
     request.reply(EMPTY);
   };
 
@@ -114,5 +114,4 @@ export class ScriptExchange {
   }
 }
 
-const encodeText = (text: string): Uint8Array => new ByteWriter().bytes(Buffer.from(text, 'latin1')).view();
-const readText = (source: ByteReader): string => Buffer.from(source.bytes()).toString('latin1');
+const encodeText = (text: string): Uint8Array => new ByteWriter().latin1(text).view();

@@ -90,6 +90,11 @@ export class ByteWriter {
     return this.varint(bytes.length).raw(bytes);
   }
 
+  /** Writes a byte string: each character stands for one byte. */
+  latin1(text: string): this {
+    return this.bytes(Buffer.from(text, 'latin1'));
+  }
+
   /** Writes text as UTF-8. It must be well-formed; keys are checked where they enter. */
   string(text: string): this {
     if (text.length <= SHORT_CHARS && this.ascii(text)) return this;
@@ -211,6 +216,10 @@ export class ByteReader {
 
   bytes(): Uint8Array {
     return this.raw(this.varint());
+  }
+
+  latin1(): string {
+    return bufferOf(this.bytes()).toString('latin1');
   }
 
   skipBytes(): void {

@@ -22,13 +22,6 @@ export interface CensusQuery {
 /** The number of subscribers by name. Names without any are absent. */
 export type Census = ReadonlyMap<string, number>;
 
-const writeText = (out: ByteWriter, text: string): ByteWriter => out.bytes(Buffer.from(text, 'latin1'));
-
-function readText(source: ByteReader): string {
-  const bytes = source.bytes();
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
-}
-
 function readKind(source: ByteReader): SubscriptionKind {
   const kind = SUBSCRIPTION_KINDS[source.u8()];
   if (kind === undefined) throw new DecodeError('an unknown kind of subscription');
@@ -36,33 +29,33 @@ function readKind(source: ByteReader): SubscriptionKind {
 }
 
 export function writePublication(out: ByteWriter, { kind, channel, text }: Publication): void {
-  writeText(writeText(out.u8(SUBSCRIPTION_KINDS.indexOf(kind)), channel), text);
+  out.u8(SUBSCRIPTION_KINDS.indexOf(kind)).latin1(channel).latin1(text);
 }
 
 export function readPublication(source: ByteReader): Publication {
   const kind = readKind(source);
   if (kind === 'pattern') throw new DecodeError('a message to a pattern');
-  return { kind, channel: readText(source), text: readText(source) };
+  return { kind, channel: source.latin1(), text: source.latin1() };
 }
 
 export function writeCensusQuery(out: ByteWriter, { bucket, kind, names, pattern }: CensusQuery): void {
-  writeText(out.string(bucket).u8(SUBSCRIPTION_KINDS.indexOf(kind)), pattern);
-  for (const name of names) writeText(out, name);
+  out.string(bucket).u8(SUBSCRIPTION_KINDS.indexOf(kind)).latin1(pattern);
+  for (const name of names) out.latin1(name);
 }
 
 export function readCensusQuery(source: ByteReader): CensusQuery {
-  const [bucket, kind, pattern] = [source.string(), readKind(source), readText(source)];
+  const [bucket, kind, pattern] = [source.string(), readKind(source), source.latin1()];
   const names: string[] = [];
-  while (source.remaining > 0) names.push(readText(source));
+  while (source.remaining > 0) names.push(source.latin1());
   return { bucket, kind, names, pattern };
 }
 
 export function writeCensus(out: ByteWriter, census: Census): void {
-  for (const [name, subscribers] of census) writeText(out, name).varint(subscribers);
+  for (const [name, subscribers] of census) out.latin1(name).varint(subscribers);
 }
 
 export function readCensus(source: ByteReader): Census {
   const census = new Map<string, number>();
-  while (source.remaining > 0) census.set(readText(source), source.varint());
+  while (source.remaining > 0) census.set(source.latin1(), source.varint());
   return census;
 }

@@ -39,7 +39,7 @@ export function updateOf(steps: readonly Step[], { version, seed }: StepsOptions
     .varint(steps.length);
   for (const { name, args } of steps) {
     out.string(name).varint(args.length);
-    for (const arg of args) out.bytes(Buffer.from(arg, 'latin1'));
+    for (const arg of args) out.latin1(arg);
   }
   return new RedisUpdate(out.copy(), steps, version, seed, valueBytesMax);
 }
@@ -53,7 +53,7 @@ export function readUpdate(input: Uint8Array, valueBytesMax: number): Update {
     const name = source.string();
     const command = COMMANDS_ON_KEYS.get(name) ?? LUA_COMMANDS.get(name) ?? INTERNAL_COMMANDS.get(name);
     if (command === undefined) throw new DecodeError(`an unknown command: ${name}`);
-    const args = Array.from({ length: countIn(source) }, () => Buffer.from(source.bytes()).toString('latin1'));
+    const args = Array.from({ length: countIn(source) }, () => source.latin1());
     return { name, command, args };
   });
   source.end();
@@ -198,7 +198,7 @@ export function applySteps(
 /** No reply is empty. So an empty one marks the end, and the messages of scripts follow. */
 function encodeReplies(texts: readonly string[], publications: Uint8Array | undefined): Uint8Array {
   const out = new ByteWriter();
-  for (const text of texts) out.bytes(Buffer.from(text, 'latin1'));
+  for (const text of texts) out.latin1(text);
   if (publications !== undefined) out.varint(0).bytes(publications);
   return out.copy();
 }
@@ -207,9 +207,9 @@ export function decodeReplies(encoded: Uint8Array): readonly Reply[] {
   const source = new ByteReader(encoded);
   const replies: Reply[] = [];
   while (source.remaining > 0) {
-    const bytes = source.bytes();
-    if (bytes.length === 0) return withPublications(replies, source.bytes());
-    replies.push(new Encoded(Buffer.from(bytes).toString('latin1')));
+    const text = source.latin1();
+    if (text === '') return withPublications(replies, source.bytes());
+    replies.push(new Encoded(text));
   }
   return replies;
 }

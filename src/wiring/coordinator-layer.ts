@@ -59,13 +59,13 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
   };
 }
 
-/** Legacy: the first protocol version with pub/sub and shared scripts. The check can go once `PROTOCOL_VERSION_MIN` is 17. */
-const PUBSUB_SINCE = 17;
+/** Legacy: the first protocol version with pub/sub and shared scripts. Can go once it is the lowest one. */
+const SHARING_SINCE = 17;
 
 function createRedisSharing({ self, clock, random, calls, detector, currentView }: CoordinatorDeps) {
   const peers = () =>
     (currentView()?.state.members ?? [])
-      .filter(({ id, state, protocol }) => id !== self && state !== 'down' && protocol >= PUBSUB_SINCE)
+      .filter(({ id, state, protocol }) => id !== self && state !== 'down' && protocol >= SHARING_SINCE)
       .map(({ id }) => id);
   const deps = { clock, random, calls, peers, isUp: (peer: NodeId) => detector.isUp(peer, clock.monotonicMs()) };
   return { relay: new Relay(deps), scripts: new ScriptExchange(deps) };
