@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { get, put, remove, valuesOf } from '../../test/support/requests.ts';
+import { startWithBucket } from '../../test/support/touches.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 
 describe('a bucket in which the last write wins', () => {
@@ -132,4 +133,18 @@ it('siblings are kept by a node that has not heard yet that a bucket keeps them'
   await cluster.pass(5000);
   for (const node of cluster.ids)
     expect(valuesOf(await read(node, { r: 'all' })).toSorted()).toEqual([leader, other].toSorted());
+});
+
+it('siblings are kept by an owner whose disk is too slow to learn that a bucket keeps them', async () => {
+  const { cluster, api, write, read } = await startWithBucket({ conflict: 'lww' });
+  const [slow = '', healthy = ''] = cluster.ids.filter((id) => id !== cluster.node(id).membership.leader);
+  const { context } = await read('k');
+  cluster.disk(slow).hold();
+  await cluster.settle(api(healthy).putBucket('b', { conflict: 'siblings' }, 5000));
+  await cluster.pass(1100);
+  for (const value of ['one', 'two']) await write(put('k', value, { context }), healthy);
+  await cluster.pass(100);
+  cluster.disk(slow).release();
+  await cluster.pass(10_000);
+  for (const node of cluster.ids) expect(valuesOf(await read('k', node, { r: 1 }))).toEqual(['one', 'two']);
 });

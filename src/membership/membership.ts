@@ -287,11 +287,12 @@ export class Membership {
 
   /**
    * The time, in ms since 1970, up to which this node knows the buckets' settings. If it has lost contact with the
-   * leader, others may already keep siblings in a bucket that used to be LWW, and this node must not drop them.
+   * leader, or its disk delays the entries that it has received, others may already keep siblings in a bucket that used
+   * to be LWW, and this node must not drop them.
    */
   get settingsKnownMs(): number {
     const { leader, options, peerClocks } = this;
-    if (leader === undefined) return 0;
+    if (leader === undefined || this.metadata?.isBehind) return 0;
     const nowMs = options.clock.monotonicMs();
     const heardMs = leader === options.self ? nowMs : (this.detector.heardMs(leader) ?? Number.NEGATIVE_INFINITY);
     return Math.max(0, peerClocks.nowMs() - (nowMs - heardMs) + SKEW_MS_MAX);
@@ -300,7 +301,7 @@ export class Membership {
   /** Whether the bucket has touches, or may have got its first one unknown to this node (C16). */
   mayHaveTouches(bucket: string): boolean {
     if (!this.isUpgraded) return false;
-    const isUnsure = this.metadata?.isBehind !== false || this.settingsKnownMs < this.peerClocks.nowMs();
+    const isUnsure = this.settingsKnownMs < this.peerClocks.nowMs();
     return isUnsure || this.view?.state.buckets.get(bucket)?.touchedSince !== undefined;
   }
 
