@@ -8,7 +8,7 @@ import { createServer as createNodeServer } from 'node:http';
 import { createServer } from 'node:net';
 import { Registry } from 'prom-client';
 import { DEFAULT_HTTP_LIMITS } from '../src/http/http-limits.ts';
-import { createHttpServer, WITHOUT_EMPTY_BODIES } from '../src/http/server.ts';
+import { createHttpServer } from '../src/http/server.ts';
 import { MemoryStore } from '../src/serving/memory-store.ts';
 import { pinoLogger } from '../src/system/pino-logger.ts';
 import { systemClock } from '../src/system/system-clock.ts';
@@ -36,7 +36,7 @@ async function listen(what: string | undefined, port: number): Promise<void> {
   const answer = `HTTP/1.1 200 OK\r\n${lines.join('\r\n')}\r\n\r\n${BODY}`;
   const server =
     what === 'http'
-      ? createNodeServer({ noDelay: true, keepAliveTimeout: 0, ...WITHOUT_EMPTY_BODIES }, (_request, response) =>
+      ? createNodeServer({ noDelay: true, keepAliveTimeout: 0 }, (_request, response) =>
           response.writeHead(200, HEADERS).end(BODY, 'latin1'),
         )
       : createServer({ noDelay: true }, (socket) => {

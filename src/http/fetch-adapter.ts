@@ -1,6 +1,6 @@
 /**
- * Serves a Hono application on this server's connections. `@hono/node-server` would bypass their rules: the memory for
- * bodies, `100 Continue`, timeouts of slow clients, and the end of responses whose token is revoked.
+ * Serves a Hono application on this server's connections, under their rules: the memory for bodies, `100 Continue`,
+ * timeouts of slow clients, and the end of responses whose token is revoked.
  */
 import type { Hono } from 'hono';
 import type { Environment } from './admin/environment.ts';
@@ -9,12 +9,13 @@ import { JSON_BYTES_MAX } from './http-limits.ts';
 import { collectBody } from './request/request-body.ts';
 import type { RequestContext } from './request/request-context.ts';
 import type { Handler } from './request-runner.ts';
-import { closeIfUnread, type FlatHeaders, headerPairs, sendBytes, sendEmpty, sendHead } from './response/response.ts';
+import type { FlatHeaders } from './response/outgoing-response.ts';
+import { closeIfUnread, headerPairs, sendBytes, sendEmpty, sendHead } from './response/response.ts';
 import { ResponseChunk, sendStream } from './response/response-stream.ts';
 
 export function fetchAdapter(http: HttpContext, app: Pick<Hono<Environment>, 'fetch'>): Handler {
   return async (ctx) => {
-    const clientAddress = ctx.incoming.socket.remoteAddress;
+    const clientAddress = ctx.socket.remoteAddress;
     const bindings = { http, exchange: ctx, clientAddress, machine: http.addressedMachine(ctx) };
     await send(http, ctx, await app.fetch(requestOf(http, ctx), bindings));
   };
@@ -31,8 +32,8 @@ function requestOf(http: HttpContext, ctx: RequestContext): Request {
 }
 
 /** The target URI (RFC 9112 3.3). A `Host` that is missing, or that no URL can have, is replaced by a default. */
-function urlOf({ incoming, headers: { host = '' }, path, query }: RequestContext): string {
-  const scheme = 'encrypted' in incoming.socket ? 'https' : 'http';
+function urlOf({ socket, headers: { host = '' }, path, query }: RequestContext): string {
+  const scheme = 'encrypted' in socket ? 'https' : 'http';
   const authority = /^[\w.:[\]-]+$/.test(host) && URL.canParse(`${scheme}://${host}`) ? host : 'localhost';
   return `${scheme}://${authority}${path.startsWith('/') ? path : ''}${query === undefined ? '' : `?${query}`}`;
 }
@@ -73,7 +74,7 @@ async function send(http: HttpContext, ctx: RequestContext, response: Response):
   }
 }
 
-/** Restores the usual spelling of names. Node chooses the transfer coding, by the client's version of HTTP. */
+/** Restores the usual spelling of names. The transfer coding depends on the client's version of HTTP. */
 function flatHeaders(headers: Headers): FlatHeaders {
   return [...headers].flatMap(([name, value]) => {
     if (name === 'transfer-encoding') return [];

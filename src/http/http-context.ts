@@ -16,8 +16,8 @@ import type { UiFiles } from './browser/ui-files.ts';
 import type { HttpLimits } from './http-limits.ts';
 import { HttpMetrics } from './http-metrics.ts';
 import type { RequestContext } from './request/request-context.ts';
+import type { FlatHeaders } from './response/outgoing-response.ts';
 import { creationTag } from './response/representations.ts';
-import type { FlatHeaders } from './response/response.ts';
 
 export interface HttpOptions extends OriginOptions {
   readonly api: StoreApi;
@@ -155,9 +155,9 @@ export class HttpContext implements Service {
   }
 
   /** The machine, if the request was sent to its shared address: then it concerns all processes there. */
-  addressedMachine({ incoming }: RequestContext): HttpOptions['machine'] {
+  addressedMachine({ socket }: RequestContext): HttpOptions['machine'] {
     const { machine } = this.options;
-    return machine?.isSharedPort(incoming.socket) ? machine : undefined;
+    return machine?.isSharedPort(socket) ? machine : undefined;
   }
 
   /**

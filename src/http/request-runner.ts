@@ -17,8 +17,9 @@ import {
   namesKey,
   TYPES_PREFIX,
 } from './request/request-target.ts';
+import type { FlatHeaders } from './response/outgoing-response.ts';
 import { versionFields } from './response/representations.ts';
-import { type FlatHeaders, sendEmpty, sendErrorEvent, sendProblem } from './response/response.ts';
+import { sendEmpty, sendErrorEvent, sendProblem } from './response/response.ts';
 
 export type Handler = (ctx: RequestContext) => Promise<void>;
 
@@ -42,7 +43,7 @@ export function run(http: HttpContext, ctx: RequestContext, handler: Handler): v
     // Browsers send no token with a CORS preflight. If one is rejected, no page learns the reason.
     const served = isPreflight(ctx) ? servePreflight(http, ctx) : handler(ctx);
     served.then(
-      () => finish(http, ctx, ctx.outgoing.statusCode),
+      () => finish(http, ctx, ctx.outgoing.status),
       (error: unknown) => fail(http, ctx, error),
     );
   } catch (error) {
@@ -80,7 +81,7 @@ async function serveWhenAdmitted(
   });
   await Promise.race([admission, failed]);
   ctx.failBody = undefined;
-  if (ctx.incoming.socket.destroyed) throw new ClientGone();
+  if (ctx.socket.destroyed) throw new ClientGone();
   http.recheckPermission(ctx);
   return handler(ctx);
 }
@@ -88,9 +89,9 @@ async function serveWhenAdmitted(
 /** Errors: those of an invalid head. */
 function checkHead(http: HttpContext, ctx: RequestContext): void {
   const { incoming, method } = ctx;
-  ctx.headers = readHeaders(incoming.rawHeaders, method.length + ctx.targetBytes + LINE_EXTRA_BYTES);
+  ctx.headers = readHeaders(incoming.rawHeaders, method.length + incoming.target.length + LINE_EXTRA_BYTES);
   const { host, contentRange, transferEncoding } = ctx.headers;
-  if (host === undefined && incoming.httpVersion === '1.1') {
+  if (host === undefined && incoming.isHttp11) {
     throw new StoreError('bad-header', 'Host is missing', { field: 'Host' });
   }
   ctx.allowedOrigin = http.originPolicy.check(ctx, http.isSecured);
@@ -104,7 +105,7 @@ function fail(http: HttpContext, ctx: RequestContext, error: unknown): void {
   if (error instanceof ClientGone) return finish(http, ctx, 0);
   const { method } = ctx;
   respondWithError(http, ctx, asStoreError(http, ctx, error, method === 'GET' || method === 'HEAD'));
-  finish(http, ctx, ctx.outgoing.statusCode);
+  finish(http, ctx, ctx.outgoing.status);
 }
 
 interface FailedRequest extends Pick<RequestContext, 'method' | 'path'> {
@@ -156,7 +157,7 @@ function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreEr
   } catch (cause) {
     const traceparent = traceparentOf(ctx.headers);
     http.options.logger.error({ err: cause, code: error.code, traceparent }, 'an error could not be answered');
-    ctx.incoming.socket.destroy();
+    ctx.socket.destroy();
   }
 }
 
@@ -222,20 +223,20 @@ function isPreflight({ method, allowedOrigin, incoming }: RequestContext): boole
   return (
     method === 'OPTIONS' &&
     allowedOrigin !== undefined &&
-    incoming.headers['access-control-request-method'] !== undefined
+    incoming.header('access-control-request-method') !== undefined
   );
 }
 
 /** The page's origin, if it is allowed, of a request whose head is invalid. */
 function allowedOriginOf({ originPolicy }: HttpContext, { incoming }: RequestContext): string | undefined {
-  const { origin } = incoming.headers;
+  const origin = incoming.header('origin');
   return origin !== undefined && originPolicy.origins.has(origin) ? origin : undefined;
 }
 
 async function servePreflight(http: HttpContext, ctx: RequestContext): Promise<void> {
   const headers: FlatHeaders = http.newHeaders();
   headers.push('Access-Control-Allow-Methods', METHODS, 'Access-Control-Max-Age', String(MAX_AGE_S));
-  const requested = String(ctx.incoming.headers['access-control-request-headers'] ?? '').split(/[\s,]+/);
+  const requested = (ctx.incoming.header('access-control-request-headers') ?? '').split(/[\s,]+/);
   const allowed = requested.filter((name) => mayBeSent(name.toLowerCase()));
   if (allowed.length > 0) headers.push('Access-Control-Allow-Headers', allowed.join(', '));
   sendEmpty(ctx, 204, headers);

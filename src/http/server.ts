@@ -1,6 +1,4 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { Server as NetServer, Socket } from 'node:net';
-import type { Duplex } from 'node:stream';
+import { createServer, type Server, type Socket } from 'node:net';
 import { httpUrl } from '../core/http-url.ts';
 import { cannotListen, StoreError } from '../errors.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
@@ -15,8 +13,8 @@ import { crdtRoutes } from './data/crdt-routes.ts';
 import { kvRoutes } from './data/kv-routes.ts';
 import { fetchAdapter } from './fetch-adapter.ts';
 import { HttpContext, type HttpOptions } from './http-context.ts';
-import { HEAD_BYTES_MAX, REJECTED_MAX } from './http-limits.ts';
-import { RequestContext } from './request/request-context.ts';
+import { REJECTED_MAX } from './http-limits.ts';
+import type { RequestContext } from './request/request-context.ts';
 import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
 import { guarded, type Handler, run } from './request-runner.ts';
 
@@ -33,16 +31,13 @@ export function createHttpServer(
 const POLL_MS = 1000;
 const POLLS_MIN = 5;
 const DRAIN_CHECK_MS = 20;
-/** Skips the stream of a request without a body: 3 % less processor time for a GET. Node before 24.12 ignores it. */
-export const WITHOUT_EMPTY_BODIES = { optimizeEmptyRequests: true };
 
 /** The HTTP server of one node. Clients over the limit on connections get an error response, and are disconnected. */
 export class HttpServer {
-  private readonly server: Server;
   /** Accepts connections for the server, and passes on the decrypted ones. */
   private readonly tlsPort: TlsPort | undefined;
-  private readonly port: NetServer;
-  private readonly connections = new Map<Duplex, Connection>();
+  private readonly port: Server;
+  private readonly connections = new Map<Socket, Connection>();
   /** Connections that were accepted elsewhere for this server. */
   private readonly adopted = new Set<Socket>();
   /** The number of open sockets, whoever accepted them and whatever their protocol. */
@@ -68,30 +63,18 @@ export class HttpServer {
       { prefix: FEED_PREFIX, router: bucketRouter(FEED_PREFIX, changesRoutes(http)) },
     ].map(({ prefix, router }) => ({ prefix, handler: guarded(http, router) }));
     this.admin = fetchAdapter(http, createAdminApp());
-    this.server = createServer({
-      // Node does not count separators, so `readHeaders` checks the exact limit. With CORS, Node's limit is higher: if
-      // Node rejects a head, the page's origin is unknown, and the page could not read the response.
-      maxHeaderSize: http.originPolicy.origins.size === 0 ? HEAD_BYTES_MAX : 4 * HEAD_BYTES_MAX,
-      // Node's own response would have no problem document.
-      requireHostHeader: false,
-      // Node's timeouts include time in a queue. Here a client must make progress: see `Connection.tick`.
-      headersTimeout: 0,
-      requestTimeout: 0,
-      keepAliveTimeout: 0,
-      noDelay: true,
-      ...WITHOUT_EMPTY_BODIES,
-    });
-    // Node would silently drop headers over its count. Their bytes are limited anyway.
-    this.server.maxHeadersCount = 0;
     const { limits, logger } = http.options;
-    this.tlsPort = tls && new TlsPort(tls, limits, logger, (socket) => this.server.emit('connection', socket), other);
-    this.port = this.tlsPort?.server ?? this.server;
+    const connect = (socket: Socket): void => this.connect(socket);
+    this.tlsPort = tls && new TlsPort(tls, limits, logger, connect, other);
+    // A client may half-close after its last request and still read the response.
+    this.port = this.tlsPort?.server ?? createServer({ allowHalfOpen: true, noDelay: true }, connect);
+    this.port.on('connection', (socket) => {
+      this.sockets++;
+      socket.once('close', () => this.sockets--);
+    });
+    // There are too many clients to send each an error response: Node has closed the connection.
+    this.port.on('drop', () => this.countRejected());
     this.limitOwnPort();
-    // A client may half-close after its last request and still read the response. Node's types lack this property.
-    Object.assign(this.server, { httpAllowHalfOpen: true });
-    // `Server.close` calls this. Node's own method would cut connections whose last response is still being sent.
-    this.server.closeIdleConnections = () => this.forEachConnection((connection) => connection.close());
-    this.listenForRequests();
     http.budget.evictSlowest = () => this.evictSlowest();
   }
 
@@ -153,7 +136,6 @@ export class HttpServer {
    */
   async drain(withinMs: number, noticeMs = 0, closed: () => void = () => {}): Promise<void> {
     this.http.draining = true;
-    this.forEachConnection((connection) => connection.drain());
     // Their readers continue at other nodes.
     for (const ctx of this.http.feeds) ctx.abortStream?.(STOPPING);
     const end = setTimeout(() => {
@@ -164,13 +146,13 @@ export class HttpServer {
     }, withinMs);
     if (noticeMs > 0) await new Promise((resolve) => setTimeout(resolve, Math.min(noticeMs, withinMs)));
     const closeIdle = (): void => {
-      this.server.closeIdleConnections();
+      this.forEachConnection((connection) => connection.close());
       this.tlsPort?.closeIdle();
       this.other?.closeIdle();
     };
     const closing = setInterval(closeIdle, DRAIN_CHECK_MS);
     closed();
-    // From now on reading stops after the last request that will be served. Without TLS, `close` ensures that itself.
+    // From now on reading stops after the last request that will be served.
     closeIdle();
     await new Promise((resolve) => this.port.close(resolve));
     await Promise.all([...this.adopted].map((socket) => new Promise((resolve) => socket.once('close', resolve))));
@@ -184,61 +166,29 @@ export class HttpServer {
     return this.drain(0);
   }
 
-  private listenForRequests(): void {
-    const { server } = this;
-    server.on('connection', (socket) => this.connect(socket));
-    this.port.on('connection', (socket) => {
-      this.sockets++;
-      socket.once('close', () => this.sockets--);
-    });
-    // There are too many clients to send each an error response: Node has closed the connection.
-    this.port.on('drop', () => this.countRejected());
-    server.on('request', (incoming, outgoing) => this.accept(incoming, outgoing, false));
-    server.on('checkContinue', (incoming, outgoing) => this.accept(incoming, outgoing, true));
-    server.on('checkExpectation', (incoming, outgoing) => this.accept(incoming, outgoing, false));
-    server.on('connect', (_incoming, socket) => {
-      // Node no longer listens to this socket: an error without a listener would end the process.
-      socket.on('error', () => socket.destroy());
-      const problem = new StoreError('method-not-allowed', 'this server does not support CONNECT');
-      this.connections.get(socket)?.fail(problem);
-    });
-    server.on('clientError', (error: ParserError, socket) => {
-      const { rawPacket: first } = error;
-      if (first !== undefined && this.isOther(socket, first)) return this.handOver(socket as Socket, first);
-      const problem = problemOfParserError(error.code);
-      if (problem === undefined) socket.destroy();
-      else this.connections.get(socket)?.fail(problem);
-    });
-  }
-
+  /** Serves HTTP on the socket, unless its first bytes are of the other protocol. */
   private connect(socket: Socket): void {
     const connection = new Connection(socket, this.http, (ctx) => this.serve(ctx));
-    this.connections.set(socket, connection);
-    socket.once('close', () => {
+    const onEnd = (): void => connection.inputEnded();
+    const onClose = (): void => {
       this.connections.delete(socket);
-      connection.sent();
-      connection.countOverhead();
-      this.http.backlog.closed(connection);
+      connection.closed();
+    };
+    this.connections.set(socket, connection);
+    socket.on('error', () => socket.destroy());
+    socket.once('end', onEnd).once('close', onClose);
+    socket.once('data', (first: Buffer) => {
+      if (socket.writable && this.other?.matches(first)) {
+        socket.off('end', onEnd).off('close', onClose);
+        onClose();
+        return this.other.take(socket, first);
+      }
+      socket.on('data', (bytes: Buffer) => connection.read(bytes));
+      connection.read(first);
     });
     if (this.connections.size <= this.http.options.limits.connections) return;
     this.countRejected();
     connection.fail(new StoreError('overloaded', 'this node has reached its limit of client connections'));
-  }
-
-  /** Detects another protocol. HTTP pays nothing for this: only what its parser rejects is checked. */
-  private isOther(socket: Duplex, first: Buffer): boolean {
-    const connection = this.connections.get(socket);
-    return connection?.bytesRead === first.length && this.other?.matches(first) === true;
-  }
-
-  private handOver(socket: Socket, first: Buffer): void {
-    const connection = this.connections.get(socket);
-    this.connections.delete(socket);
-    if (connection !== undefined) this.http.backlog.closed(connection);
-    // Removes the listeners of Node's parser and the connection, except those for when the socket closes.
-    for (const event of ['data', 'end', 'drain', 'error', 'resume', 'timeout']) socket.removeAllListeners(event);
-    Reflect.deleteProperty(socket, 'destroySoon');
-    this.other?.take(socket, first);
   }
 
   private countRejected(): void {
@@ -286,28 +236,9 @@ export class HttpServer {
     return true;
   }
 
-  private accept(incoming: IncomingMessage, outgoing: ServerResponse, awaitsContinue: boolean): void {
-    const connection = this.connections.get(incoming.socket);
-    if (connection === undefined) return;
-    const startedMs = this.http.options.clock.monotonicMs();
-    connection.add(new RequestContext(connection, incoming, outgoing, awaitsContinue, startedMs));
-  }
-
   private serve(ctx: RequestContext): void {
     for (const { prefix, handler } of this.keyRoutes)
       if (ctx.path.startsWith(prefix)) return run(this.http, ctx, handler);
     run(this.http, ctx, this.admin);
   }
-}
-
-type ParserError = NodeJS.ErrnoException & { readonly rawPacket?: Buffer };
-
-/** Translates an error code of Node's HTTP parser. Undefined if the connection broke. */
-function problemOfParserError(code: string | undefined): StoreError | undefined {
-  if (code === 'HPE_HEADER_OVERFLOW')
-    return new StoreError('headers-too-large', 'request line and headers are over 16 KiB');
-  if (code === undefined || !code.startsWith('HPE_')) return undefined;
-  if (/CHUNK|EOF|BODY|TRANSFER/.test(code))
-    return new StoreError('bad-body', `the request's body is not valid HTTP (${code})`);
-  return new StoreError('bad-header', `the request's head is not valid HTTP (${code})`);
 }

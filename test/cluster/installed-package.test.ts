@@ -132,9 +132,8 @@ it("has types with which the README's program and the manual's tests compile as 
   }
 });
 
-it('has the licences of the Lua interpreter', () => {
-  const vendor = join(folder, 'node_modules/quorate/dist/src/redis/scripts/lua/vendor');
-  expect(readdirSync(vendor)).toEqual(readdirSync(join(root, 'src/redis/scripts/lua/vendor')));
+it.each(['src/redis/scripts/lua/vendor', 'src/http/parser/vendor'])('has the licences in %s', (path) => {
+  expect(readdirSync(join(folder, 'node_modules/quorate/dist', path))).toEqual(readdirSync(join(root, path)));
 });
 
 it('starts calmly with npx, and all nodes end with it', async () => {

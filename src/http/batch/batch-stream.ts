@@ -63,23 +63,24 @@ class LineStream {
   start(): void {
     const { http, ctx } = this.runner;
     const { incoming, outgoing } = ctx;
-    if (ctx.awaitsContinue) outgoing.writeContinue();
+    outgoing.sendContinue();
     // A node that stops can end the stream only by closing its connection.
-    outgoing.shouldKeepAlive = false;
+    outgoing.keepsAlive = false;
     // The last header makes nginx forward each line immediately.
     const headers = ['Content-Type', LINES_TYPE, 'X-Accel-Buffering', 'no'];
     sendHead(ctx, 200, [...http.newHeaders(), ...headers]);
-    outgoing.flushHeaders();
     ctx.failBody = this.fail;
     ctx.abortStream = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.fail(reason));
-    incoming.on('data', this.read);
-    incoming.on('end', () => {
-      if (this.isInputDone) return;
-      this.splitter.end();
-      this.endReading();
-    });
-    incoming.on('error', this.onDisconnect);
-    incoming.on('close', this.onDisconnect);
+    ctx.onDisconnect = this.onDisconnect;
+    if (ctx.socket.destroyed) return this.onDisconnect();
+    incoming.read({ onPiece: this.read, onEnd: () => this.inputEnded() });
+    if (ctx.bodyFailure !== undefined) this.fail(ctx.bodyFailure);
+  }
+
+  private inputEnded(): void {
+    if (this.isInputDone) return;
+    this.splitter.end();
+    this.endReading();
   }
 
   private readonly read = (chunk: Buffer): void => {
@@ -127,7 +128,7 @@ class LineStream {
     if (this.isInputDone) return;
     this.isInputDone = true;
     ctx.failBody = undefined;
-    ctx.incoming.off('data', this.read);
+    ctx.incoming.discard();
     this.flushSoon();
   }
 
@@ -185,9 +186,9 @@ class LineStream {
 
   private flush(): void {
     const { http, ctx } = this.runner;
-    const { outgoing } = ctx;
+    const { outgoing, socket } = ctx;
     if (this.isDone) return;
-    if (outgoing.destroyed) return this.end(new ClientGone());
+    if (socket.destroyed) return this.end(new ClientGone());
     const rejection = http.guard?.rejection(ctx);
     let text = '';
     let responded = 0;
@@ -198,11 +199,11 @@ class LineStream {
       responded++;
     }
     this.slots = this.slots.slice(responded);
-    const isTaken = text === '' || outgoing.write(text);
+    const isTaken = outgoing.write(text);
     http.budget.hold(ctx, this.slotBytes + this.splitter.bufferedBytes + (isTaken ? 0 : text.length));
     if (!isTaken) {
       this.isDraining = true;
-      void drained(outgoing, http.options.clock).then(() => {
+      void drained(socket, http.options.clock).then(() => {
         this.isDraining = false;
         this.flush();
       });
@@ -226,6 +227,8 @@ class LineStream {
     ctx.failBody = mustWait ? undefined : this.fail;
     if (mustWait) ctx.incoming.pause();
     else ctx.incoming.resume();
+    // The input may have failed while it was paused.
+    if (!this.isPaused && ctx.bodyFailure !== undefined) this.fail(ctx.bodyFailure);
   }
 
   private end(error?: ClientGone): void {
@@ -234,6 +237,7 @@ class LineStream {
     this.isInputDone = true;
     this.runner.ctx.failBody = undefined;
     this.runner.ctx.abortStream = undefined;
+    this.runner.ctx.onDisconnect = undefined;
     if (error === undefined) this.resolve();
     else this.reject(error);
   }

@@ -1,5 +1,4 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import {
@@ -113,22 +112,20 @@ async function metric(http: TestServer, name: string): Promise<number> {
 const inFlight = (http: TestServer): Promise<number> => metric(http, 'quorate_http_requests_in_flight');
 const heldBytes = (http: TestServer): Promise<number> => metric(http, 'quorate_http_body_bytes');
 
-/** Counts the requests for a key that the process has parsed while `act` runs. */
+/** What may wait, one read that overshoots, and the socket's own buffer. */
+const READ_AHEAD_MAX = 4 * 64 * 1024;
+
+/** Counts the bytes that the server has read from its first connection while `act` runs. */
 async function takenIn(act: (count: () => number) => Promise<void>): Promise<void> {
-  let count = 0;
-  const began = (message: unknown): void => {
-    if (isStart(message) && message.request.url?.startsWith('/v1/kv/')) count++;
-  };
-  subscribe('http.server.request.start', began);
+  const accepted: Socket[] = [];
+  const onAccept = (message: unknown): void => void accepted.push((message as { socket: Socket }).socket);
+  subscribe('net.server.socket', onAccept);
   try {
-    await act(() => count);
+    await act(() => accepted[0]?.bytesRead ?? Number.POSITIVE_INFINITY);
   } finally {
-    unsubscribe('http.server.request.start', began);
+    unsubscribe('net.server.socket', onAccept);
   }
 }
-
-const isStart = (message: unknown): message is { readonly request: IncomingMessage } =>
-  typeof message === 'object' && message !== null && 'request' in message && message.request instanceof IncomingMessage;
 
 const statusesOf = (responses: readonly TestResponse[]): Record<number, number> => {
   const counts: Record<number, number> = {};
@@ -212,20 +209,20 @@ describe('requests that wait for others of their connection', () => {
     const { http, store } = await start({ requests: 10 });
     const letGo = store.hold();
     await takenIn(async (count) => {
-      const socket = deaf(http, ...times(5000, get(0)), requestBytes('GET', '/v1/kv/b/0'));
-      expect(await settled(http, count)).toBeLessThan(2500);
+      const socket = deaf(http, ...times(10_000, get(0)), requestBytes('GET', '/v1/kv/b/0'));
+      expect(await settled(http, count)).toBeLessThan(READ_AHEAD_MAX);
       expect(await inFlight(http)).toBe(2);
       expect((await http.request('PUT', '/v1/kv/b/other', [], 'v')).status).toBe(204);
       expect(store.gets).toBe(1);
       letGo();
-      expect(statusesOf(await hear(socket))).toEqual({ 200: 5001 });
+      expect(statusesOf(await hear(socket))).toEqual({ 200: 10_001 });
     });
   });
 
   test('end with their connection where they would take the memory of others', async () => {
-    const { http, store } = await start({ bodyBytes: MIB });
+    const { http, store } = await start({ bodyBytes: 120_000 });
     const letGo = store.hold();
-    const socket = deaf(http, ...times(1700, Buffer.from('GET /v1/kv/b/0 HTTP/1.1\r\nHost: a\r\n\r\n')));
+    const socket = deaf(http, ...times(5000, Buffer.from('GET /v1/kv/b/0 HTTP/1.1\r\nHost: a\r\n\r\n')));
     await expect.poll(() => socket.resume().closed).toBe(true);
     expect((await http.request('PUT', '/v1/kv/b/other', [], 'v')).status).toBe(204);
     letGo();
@@ -239,8 +236,7 @@ describe('requests that wait for others of their connection', () => {
     await takenIn(async (count) => {
       const puts = times(100, alive('PUT', '/v1/kv/b/k', Buffer.alloc(60_000)));
       const socket = deaf(http, get(0), ...puts, requestBytes('GET', '/v1/kv/b/0'));
-      // Two bodies are more than may wait, and the third may have begun.
-      expect(await settled(http, count)).toBeLessThanOrEqual(6);
+      expect(await settled(http, count)).toBeLessThan(READ_AHEAD_MAX);
       letGo();
       expect(statusesOf(await hear(socket))).toEqual({ 200: 2, 204: 100 });
     });

@@ -1,71 +1,61 @@
-import type { ServerResponse } from 'node:http';
-import { Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { invariant } from '../../core/invariant.ts';
 import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
-import type { RequestContext } from '../request/request-context.ts';
+import { HEAD_BYTES_MAX } from '../http-limits.ts';
+import { invalid, RequestParser } from '../parser/request-parser.ts';
+import type { IncomingRequest } from '../request/incoming-request.ts';
+import { RequestContext } from '../request/request-context.ts';
 import { rawProblemResponse } from '../response/response.ts';
 import { type Phase, ProgressMonitor } from './progress-monitor.ts';
+import { type Read, UnparsedInput } from './unparsed-input.ts';
 
 /** Backpressure: unsent response bytes above which no new request begins. */
 const UNSENT_BYTES_MAX = 16 * 1024;
-/** Backpressure: reading stops above this many waiting requests, or body bytes. One read (64 KiB) may overshoot. */
-const WAITING_MAX = 64;
-const WAITING_BYTES_MAX = 64 * 1024;
-/** The approximate memory of a waiting request, beside its body. Node parses up to 1,700 from one read. */
-const WAITING_HEAD_BYTES = 1024;
-/** The fraction of the node's memory for bodies that waiting requests may take. */
-const WAITING_SHARE = 0.5;
+/** The fraction of the node's memory for bodies that pipelined requests may take. */
+const PIPELINED_SHARE = 0.5;
 /** During a drain, a client that reads nothing for this fraction of `progressMs` is disconnected: 5 s by default. */
 const DRAIN_STALL_SHARE = 0.5;
 /** Ends long responses, and stalled requests. */
 export const STOPPING = new StoreError('not-ready', 'the node is about to stop', { retryable: true });
 
 /**
- * One client's connection. Pipelined requests are served in order, so that a read cannot overtake a write (RFC 9112
- * 9.3.2). Backpressure: the next request waits until earlier responses have been sent, and while too many wait, reading
- * stops. Every request that is begun gets a response, and none is begun after the last response.
+ * One client's connection. A request is parsed only once the one before it has its response, so that a read cannot
+ * overtake a write (RFC 9112 9.3.2). Backpressure: it also waits until that response has been sent, and while too much
+ * input waits, reading stops. Every request that is begun gets a response, and none is begun after the last response.
  */
 export class Connection {
   private readonly progress: ProgressMonitor;
-  private readonly waiting: RequestContext[] = [];
-  /** The size of the waiting requests' bodies, without the last, which may still be arriving. */
-  private waitingBytes = 0;
+  private readonly parser: RequestParser;
+  private readonly input = new UnparsedInput();
   private overheadBytes = 0;
   /** The request that is being served, or whose response is still being sent. */
   private current: RequestContext | undefined;
   private isSending = false;
-  /** Unsent bytes of the current response and those before it. */
-  private unsentBytes = 0;
   /** The newest request that was begun. */
   private last: RequestContext | undefined;
   private failure: StoreError | undefined;
+  /** Whether no further request will be begun. */
   private isDone = false;
   /** Whether requests have arrived before the responses to earlier ones: more may be in flight. */
   private isPipelined = false;
+  private isParsing = false;
   private isPaused = false;
-  /** Whether reading stays paused: the node is closing its connections. */
+  /** Whether the client has closed its side. It may still read. */
+  private hasInputEnded = false;
+  /** Whether only the rest of a request is read: the node is closing its connections. */
   private isClosing = false;
-  /**
-   * `bytesRead` when the connection was first seen idle after `lastAtIdle`: anything more is the head of the next
-   * request. If part of a head had arrived by then, the connection counts as idle.
-   */
-  private idleBytes = 0;
-  private lastAtIdle: RequestContext | undefined;
 
   constructor(
-    private readonly socket: Socket,
+    readonly socket: Socket,
     private readonly http: HttpContext,
     private readonly begin: (ctx: RequestContext) => void,
   ) {
     this.progress = new ProgressMonitor(socket, http.options.limits);
-    // Node calls this once a response with `Connection: close` has left.
-    socket.destroySoon = () => this.end();
-    // Node resumes reading at the end of each request, and when a body is read.
-    socket.on('resume', () => {
-      if (this.isPaused) socket.pause();
-    });
+    // `readHeaders` checks the exact limit. If the parser rejects a head, a web page's origin is unknown, and the page
+    // could not read the response.
+    this.parser = new RequestParser(http.originPolicy.origins.size === 0 ? HEAD_BYTES_MAX : 4 * HEAD_BYTES_MAX);
     http.backlog.opened(this);
   }
 
@@ -77,48 +67,61 @@ export class Connection {
     return this.socket instanceof TLSSocket;
   }
 
-  /** Whether data is read as it arrives. Node pauses the socket while nobody consumes the body. */
+  /** Whether data is processed as it arrives. */
   get isReading(): boolean {
-    const newest = (this.waiting.at(-1) ?? this.last)?.incoming;
-    if (this.isPaused || newest === undefined) return !this.isPaused;
-    return newest.readableLength === 0 && (newest.complete || newest.readableFlowing === true);
+    return !this.isPaused && this.input.bytes === 0 && this.last?.incoming.hasUnreadPieces !== true;
   }
 
-  /** The earliest time at which the client may have sent what has just been read. */
+  /** A node that is about to stop closes the connection with the response to the last request that it has read. */
+  get mayStayOpen(): boolean {
+    return !this.http.draining || this.pipelinedBytes > 0;
+  }
+
+  wallMs(): number {
+    return this.http.options.clock.wallMs();
+  }
+
+  /** The earliest time at which the client may have sent what is read now. */
   sentMs(nowMs = this.http.options.clock.monotonicMs()): number {
     return this.http.backlog.sentMs(this, nowMs);
   }
 
-  add(ctx: RequestContext): void {
-    if (this.isDone) return;
-    if (this.current === undefined) this.start(ctx);
-    else this.wait(ctx, this.current);
+  read(bytes: Buffer): void {
+    if (this.isDone || this.failure !== undefined) return;
+    const readMs = this.http.options.clock.monotonicMs();
+    this.input.add({ bytes, readMs, sentMs: this.sentMs(readMs) });
+    this.parseInput();
+  }
+
+  /** Call it when the client has closed its side. */
+  inputEnded(): void {
+    this.hasInputEnded = true;
+    this.parseInput();
+  }
+
+  /** Call it when the socket is closed, or another protocol has taken it. */
+  closed(): void {
+    this.stopServing();
+    this.parser.free();
+    this.http.backlog.closed(this);
+    this.countOverhead();
+    if (this.isSending) this.sent();
+    else this.current?.onDisconnect?.();
   }
 
   /** Call it once the current request has its response, which counts as held memory until nearly all of it is sent. */
   next(): void {
     const { current, socket } = this;
     invariant(current !== undefined, 'an exchange ends after it was begun, once');
-    this.isDone = !current.outgoing.shouldKeepAlive;
-    this.countUnsent(current.outgoing);
-    if (this.unsentBytes <= UNSENT_BYTES_MAX || socket.destroyed) {
-      this.advance(current);
-      return;
-    }
+    if (!current.outgoing.isEnded) socket.destroy();
+    if (!current.outgoing.keepsAlive || socket.destroyed) this.stopServing();
+    const unsentBytes = socket.writableLength;
+    if (unsentBytes <= UNSENT_BYTES_MAX || !socket.writable) return this.advance(current);
     // TLS makes an encrypted copy of the whole response immediately.
-    this.http.budget.hold(current, this.isEncrypted ? 2 * this.unsentBytes : this.unsentBytes);
-    this.http.budget.enforceLimit();
+    this.http.budget.hold(current, this.isEncrypted ? 2 * unsentBytes : unsentBytes);
     this.isSending = true;
-    if (this.isDone) this.stopReading();
-    current.outgoing.once('finish', () => this.sent());
-  }
-
-  /** The current response has left, or never will: call it when the socket is closed, too. */
-  sent(): void {
-    const { current } = this;
-    if (!this.isSending || current === undefined) return;
-    this.isSending = false;
-    this.advance(current);
+    socket.write('', () => this.sent());
+    this.http.budget.enforceLimit();
   }
 
   /**
@@ -128,14 +131,17 @@ export class Connection {
   fail(problem: StoreError): void {
     if (this.failure !== undefined || this.isDone) return;
     this.failure = problem;
-    if (this.current === undefined) this.endAfterLast(problem);
-    else if (!this.isSending) failIncomplete(this.current, problem);
+    this.dropInput();
+    const { current } = this;
+    if (current === undefined) return this.endWith(problem);
+    if (this.isSending || current.incoming.isComplete) return;
+    if (!current.outgoing.isBegun) current.outgoing.keepsAlive = false;
+    current.bodyFailure = problem;
+    current.failBody?.(problem);
   }
 
   /** Closes the connection of a client that is too slow, or silent for too long. Call it every `everyMs`. */
   tick(everyMs: number): void {
-    const isIdle = this.current === undefined && this.last?.incoming.complete !== false;
-    if (isIdle && this.last !== this.lastAtIdle) this.markIdle();
     const phase = this.phase();
     if (this.progress.tick(phase, this.last, everyMs)) return;
     if (phase === 'head' || phase === 'body') {
@@ -145,11 +151,11 @@ export class Connection {
     }
   }
 
-  /** Counts other memory held for the client: tails of earlier responses, and bodies of waiting requests. */
+  /** Counts other memory held for the client: tails of earlier responses. */
   countOverhead(): void {
     const { socket } = this;
     const isCounted = this.isSending || this.current?.abortStream !== undefined;
-    const bytes = socket.destroyed ? 0 : (isCounted ? 0 : socket.writableLength) + this.waitingBytes;
+    const bytes = socket.destroyed || isCounted ? 0 : socket.writableLength;
     this.http.budget.overheadBytes += bytes - this.overheadBytes;
     this.overheadBytes = bytes;
   }
@@ -161,10 +167,9 @@ export class Connection {
   }
 
   disconnect(): void {
-    this.isDone = true;
     this.socket.destroy();
+    this.stopServing();
     this.countOverhead();
-    this.dropWaiting();
     if (this.current !== undefined) this.http.budget.release(this.current);
   }
 
@@ -174,14 +179,8 @@ export class Connection {
     const rejection = current && this.http.guard?.rejection(current);
     if (current === undefined || rejection === undefined) return;
     if (current.failBody !== undefined) current.failBody(rejection);
-    else if (current.outgoing.headersSent && current.outgoing.writableLength > 0) this.socket.destroy();
+    else if (current.outgoing.isBegun && this.socket.writableLength > 0) this.socket.destroy();
     else current.abortStream?.(rejection);
-  }
-
-  /** Prepares for the node's stop: the response to the newest request that was read closes the connection. */
-  drain(): void {
-    this.markIdle();
-    if (this.current !== undefined && this.waiting.length === 0) keepOpen(this.current, false);
   }
 
   /**
@@ -192,20 +191,13 @@ export class Connection {
     // Until now silence was allowed.
     if (!this.isClosing) this.progress.resetSilence();
     this.isClosing = true;
+    this.adjustReading();
     const { current } = this;
-    const newest = this.waiting.at(-1) ?? this.last;
     const mayStallMs = current?.abortStream === undefined ? DRAIN_STALL_SHARE * this.http.options.limits.progressMs : 0;
-    if (this.stalledMs > mayStallMs) return this.disconnect();
-    if (this.isAbandoned) return this.fail(STOPPING);
-    if (current !== undefined) {
-      if (newest?.incoming.complete) this.stopReading();
-      current.abortStream?.(STOPPING);
-      return;
-    }
-    if (newest?.outgoing.writableFinished === false) return;
-    if (this.phase() === 'next request') this.socket.destroy();
-    // The client has sent more, none of which was begun.
-    else if (this.isPaused) this.end();
+    if (this.stalledMs > mayStallMs) this.disconnect();
+    else if (this.isAbandoned) this.fail(STOPPING);
+    else if (current !== undefined) current.abortStream?.(STOPPING);
+    else if (this.phase() === 'next request') this.end();
   }
 
   /** A part of a request has arrived, and nothing follows. Streamed batches end by themselves. */
@@ -214,95 +206,128 @@ export class Connection {
     const isBegun =
       current === undefined
         ? this.phase() === 'head'
-        : this.phase() === 'body' && !current.incoming.complete && current.abortStream === undefined;
+        : this.phase() === 'body' && !current.incoming.isComplete && current.abortStream === undefined;
     return isBegun && progress.silentMs > 0;
+  }
+
+  private get pipelinedBytes(): number {
+    return this.last?.incoming.isComplete ? this.input.bytes : 0;
   }
 
   private phase(): Phase {
     if (this.isSending) return 'sending';
     if (this.isDone) return this.socket.writableFinished ? 'end' : 'sending';
     if (this.current !== undefined) return this.current.failBody === undefined ? 'handling' : 'body';
-    return this.socket.bytesRead === this.idleBytes ? 'next request' : 'head';
+    return this.parser.isWithinRequest ? 'head' : 'next request';
   }
 
-  private markIdle(): void {
-    this.idleBytes = this.socket.bytesRead;
-    this.lastAtIdle = this.last;
+  /** Parses as much as is wanted: the body that is being read, or the next request. */
+  private readonly parseInput = (): void => {
+    // A request that was begun here may ask for its body at once.
+    if (this.isParsing) return;
+    this.isParsing = true;
+    const { input } = this;
+    while (input.first !== undefined && this.wantsInput) this.parse(input.first);
+    this.isParsing = false;
+    if (input.bytes > 0 || input.heldBytes > 0) this.countPipelined();
+    if (this.hasInputEnded && input.bytes === 0 && !this.isDone) {
+      if (this.parser.isWithinRequest) this.fail(invalid('HPE_INVALID_EOF_STATE'));
+      else if (this.current === undefined) this.end();
+    }
+    this.adjustReading();
+  };
+
+  private get wantsInput(): boolean {
+    const incoming = this.last?.incoming;
+    if (this.socket.destroyed) return false;
+    return incoming === undefined || incoming.isComplete ? this.current === undefined : incoming.wantsBody;
   }
 
-  private wait(ctx: RequestContext, current: RequestContext): void {
-    this.isPipelined = true;
-    // Another response comes after it: see `drain`.
-    if (this.http.draining) keepOpen(current, true);
-    // The body of the previous request has not been consumed, but is complete, since the next request is here.
-    this.waitingBytes += this.waiting.at(-1)?.incoming.readableLength ?? 0;
+  private parse(read: Read): void {
+    const { parser, last } = this;
+    let problem: StoreError | undefined;
     try {
-      this.http.budget.take(ctx, WAITING_HEAD_BYTES, WAITING_SHARE);
+      this.input.consume(parser.parse(read.bytes));
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      return this.http.evict(this);
+      problem = error;
+    }
+    const { request } = parser;
+    if (request !== undefined && request !== last?.incoming) this.start(request, read);
+    else if (last !== undefined) {
+      last.sentMs = read.sentMs;
+      last.incoming.deliver();
+    }
+    if (problem !== undefined) this.fail(problem);
+  }
+
+  private start(incoming: IncomingRequest, { readMs, sentMs }: Read): void {
+    if (incoming.method === 'CONNECT')
+      return this.fail(new StoreError('method-not-allowed', 'this server does not support CONNECT'));
+    const ctx = new RequestContext(this, incoming, readMs, sentMs);
+    incoming.onDemand = this.parseInput;
+    this.current = ctx;
+    this.last = ctx;
+    this.begin(ctx);
+  }
+
+  private countPipelined(): void {
+    const { input, http, pipelinedBytes } = this;
+    this.isPipelined ||= pipelinedBytes > 0;
+    if (pipelinedBytes <= input.heldBytes) return http.budget.hold(input, pipelinedBytes);
+    try {
+      http.budget.take(input, pipelinedBytes - input.heldBytes, PIPELINED_SHARE);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      http.evict(this);
     }
     // The memory may have been freed by disconnecting this very client.
-    if (this.socket.destroyed) return this.http.budget.release(ctx);
-    this.waiting.push(ctx);
-    if (!this.isPaused && this.isQueueFull()) this.stopReading();
+    if (this.socket.destroyed) this.dropInput();
   }
 
-  private isQueueFull(): boolean {
-    return this.waiting.length > WAITING_MAX || this.waitingBytes > WAITING_BYTES_MAX;
+  /** After the last request, input is read only to be dropped: see {@link end}. */
+  private adjustReading(): void {
+    const { input } = this;
+    const mayRead = this.isClosing ? input.bytes === 0 && this.parser.isWithinRequest : !input.isFull;
+    const mustPause = !mayRead && !this.isDone;
+    if (mustPause === this.isPaused) return;
+    this.isPaused = mustPause;
+    if (mustPause) this.socket.pause();
+    else this.socket.resume();
   }
 
-  private stopReading(): void {
-    this.isPaused = true;
-    this.socket.pause();
-  }
-
-  private countUnsent(outgoing: ServerResponse): void {
-    // Until the responses before it have left, a response has no socket and keeps all of its bytes.
-    const before = outgoing.socket === null ? this.unsentBytes : 0;
-    this.unsentBytes = outgoing.writableFinished ? 0 : before + outgoing.writableLength;
+  /** The current response has left, or never will. */
+  private sent(): void {
+    const { current } = this;
+    if (!this.isSending || current === undefined) return;
+    this.isSending = false;
+    this.advance(current);
   }
 
   private advance(ended: RequestContext): void {
     this.http.budget.release(ended);
     this.current = undefined;
-    if (this.socket.destroyed || this.isDone) return this.dropWaiting();
-    const ctx = this.waiting.shift();
-    if (ctx !== undefined) {
-      this.waitingBytes = this.waiting.length === 0 ? 0 : this.waitingBytes - ctx.incoming.readableLength;
-      this.http.budget.release(ctx);
-      this.start(ctx);
-    } else if (this.failure !== undefined) {
-      this.endAfterLast(this.failure);
-    }
-    if (this.isPaused && !this.isClosing && !this.isQueueFull()) {
-      this.isPaused = false;
-      this.socket.resume();
-    }
+    if (this.isDone) return this.end();
+    if (this.failure !== undefined) return this.endWith(this.failure);
+    ended.incoming.discard();
+    this.parseInput();
   }
 
-  private dropWaiting(): void {
-    for (const ctx of this.waiting) this.http.budget.release(ctx);
-    this.waiting.length = 0;
-  }
-
-  private start(ctx: RequestContext): void {
-    this.current = ctx;
-    this.last = ctx;
-    if (this.http.draining && this.waiting.length === 0) keepOpen(ctx, false);
-    this.begin(ctx);
-    if (this.failure !== undefined && this.current === ctx) failIncomplete(ctx, this.failure);
-  }
-
-  private endAfterLast(problem: StoreError): void {
-    const { last, socket } = this;
-    if (last !== undefined && !last.outgoing.writableFinished) {
-      last.outgoing.once('finish', () => this.endAfterLast(problem));
-      return;
-    }
+  private stopServing(): void {
+    this.isPipelined ||= this.input.bytes > 0;
     this.isDone = true;
+    this.dropInput();
+  }
+
+  private dropInput(): void {
+    this.input.clear();
+    this.http.budget.release(this.input);
+  }
+
+  private endWith(problem: StoreError): void {
+    const { last, socket } = this;
     // If the last response came before its whole request did, the client expects no other.
-    if (socket.writable && (last === undefined || last.incoming.complete)) socket.write(rawProblemResponse(problem));
+    if (socket.writable && (last === undefined || last.incoming.isComplete)) socket.write(rawProblemResponse(problem));
     this.end();
   }
 
@@ -312,32 +337,11 @@ export class Connection {
    */
   private end(): void {
     const { socket, last } = this;
-    const isAllRead = last?.incoming.complete && !this.isPaused && !this.isPipelined && this.failure === undefined;
-    if (isAllRead) {
-      Socket.prototype.destroySoon.call(socket);
-      return;
-    }
-    this.isDone = true;
-    this.isPaused = false;
-    socket.end();
-    // Resume first: removing the listener for `data` also removes Node's own for `resume`, which restarts reading.
-    socket.pause();
-    socket.once('resume', () => socket.removeAllListeners('data').on('data', ignore));
-    socket.resume();
+    this.stopServing();
+    if (!socket.writable) return;
+    const isUnexpected = this.failure !== undefined || last?.outgoing.keepsAlive !== last?.incoming.keepsAlive;
+    if (isUnexpected || this.parser.isWithinRequest || this.isPipelined || socket.readableLength > 0) socket.end();
+    else socket.destroySoon();
+    this.adjustReading();
   }
 }
-
-/** Sets whether the connection stays open after this response. That is final once its head is sent. */
-function keepOpen({ outgoing }: RequestContext, isKept: boolean): void {
-  if (!outgoing.headersSent) outgoing.shouldKeepAlive = isKept;
-}
-
-/** Responds to an incomplete request with the error, and then closes the connection. */
-function failIncomplete(ctx: RequestContext, problem: StoreError): void {
-  if (ctx.incoming.complete) return;
-  ctx.outgoing.shouldKeepAlive = false;
-  ctx.bodyFailure = problem;
-  ctx.failBody?.(problem);
-}
-
-function ignore(): void {}

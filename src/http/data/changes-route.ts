@@ -149,8 +149,7 @@ class Feed implements ResponseStream {
   }
 
   private get isDisconnected(): boolean {
-    const { destroyed, writableEnded } = this.ctx.outgoing;
-    return destroyed || writableEnded;
+    return this.ctx.socket.destroyed || this.ctx.outgoing.isEnded;
   }
 
   private async nextChunk(): Promise<ResponseChunk> {

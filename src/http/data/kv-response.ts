@@ -2,6 +2,7 @@ import type { GetResult, QuorumReport, SiblingView, WriteResult } from '../../co
 import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { RequestContext } from '../request/request-context.ts';
+import type { FlatHeaders } from '../response/outgoing-response.ts';
 import {
   DEFAULT_CONTENT_TYPE,
   etagOf,
@@ -13,20 +14,10 @@ import {
   siblingsJson,
   siblingsMultipart,
 } from '../response/representations.ts';
-import {
-  type FlatHeaders,
-  PROBLEM_TYPE,
-  type ProblemFacts,
-  problemText,
-  sendBytes,
-  sendEmpty,
-  sendJson,
-} from '../response/response.ts';
+import { PROBLEM_TYPE, type ProblemFacts, problemText, sendBytes, sendEmpty, sendJson } from '../response/response.ts';
 
 const MULTIPART_TYPE = 'multipart/mixed';
 const SIBLING_TYPES = [JSON_TYPE, MULTIPART_TYPE];
-/** How long after its write a value counts as new: see {@link addValidators}. */
-const NEW_MS = 2000;
 
 /**
  * Responds to a read: 200 with the value or the explanation, 300 with the siblings, 304, or 404 with the context.
@@ -77,11 +68,8 @@ export function respondToWrite(
     const form = siblings.length > 1 ? (preferredForm(ctx.headers.accept) ?? 'json') : 'value';
     addValidators(http, headers, siblings, form);
     sendSiblings(ctx, headers, siblings, form);
-  } else if (location !== undefined) {
-    headers.push('Content-Length', '0');
-    sendEmpty(ctx, 201, headers);
   } else {
-    sendEmpty(ctx, 204, headers);
+    sendEmpty(ctx, location === undefined ? 204 : 201, headers);
   }
 }
 
@@ -112,7 +100,7 @@ function addQuorumHeaders(headers: FlatHeaders, context: string, report: string,
 
 /**
  * Adds the cache validators, and returns the ETag. `Last-Modified` is never later than `Date` (RFC 9110 8.8.2.1), even
- * if the coordinator's clock is ahead. Node's own `Date` may be some ticks old, which matters for new values.
+ * if the coordinator's clock is ahead.
  */
 function addValidators(
   http: HttpContext,
@@ -124,7 +112,6 @@ function addValidators(
   const modifiedMs = siblings.reduce((latest, { timestampMs }) => Math.max(latest, timestampMs), 0);
   const etag = etagOf(http.creation, siblings, form);
   headers.push('ETag', etag, 'Last-Modified', httpDate(Math.min(modifiedMs, nowMs)));
-  if (modifiedMs > nowMs - NEW_MS) headers.push('Date', httpDate(nowMs));
   const [{ expiresMs, fencingToken } = {}] = siblings;
   if (fencingToken !== undefined) headers.push('Quorate-Fence', String(fencingToken));
   if (form !== 'value') headers.push('Vary', 'Accept');

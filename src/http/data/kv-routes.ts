@@ -9,7 +9,7 @@ import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts'
 import type { HttpContext } from '../http-context.ts';
 import { CONTENT_TYPE_BYTES_MAX, CONTEXT_CHARS_MAX, IDEMPOTENCY_KEY_BYTES_MAX } from '../http-limits.ts';
 import { readParameters, TIMEOUT_MS_MAX, touchParameters, writeParameters } from '../request/query-parameters.ts';
-import { ClientGone, collectBody } from '../request/request-body.ts';
+import { collectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
 import { decodeBucket, KV_PREFIX, kvAddress, kvPath, namesKey, type ObjectAddress } from '../request/request-target.ts';
@@ -146,10 +146,7 @@ function keyOfBits(bits: bigint): string {
 function collectValue(http: HttpContext, ctx: RequestContext, bucket: string, key?: string): Promise<Buffer> {
   const limit = valueBytesMax(http, bucket);
   if (key === undefined || Number(ctx.headers.contentLength ?? 0) <= limit) return collectBody(http, ctx, limit);
-  return valueBytesMaxOfKey(http, bucket, key).then((bytesMax) => {
-    if (ctx.incoming.socket.destroyed) throw new ClientGone();
-    return collectBody(http, ctx, bytesMax);
-  });
+  return valueBytesMaxOfKey(http, bucket, key).then((bytesMax) => collectBody(http, ctx, bytesMax));
 }
 
 /** Call it once the whole body has arrived. */

@@ -1,9 +1,9 @@
 import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import { StoreError } from '../../errors.ts';
-import type { BodyBudget } from '../../serving/load-limits.ts';
 import type { HttpContext } from '../http-context.ts';
 import { JSON_BYTES_MAX } from '../http-limits.ts';
+import type { BodyReader } from './incoming-request.ts';
 import type { RequestContext } from './request-context.ts';
 import type { RequestHeaders } from './request-headers.ts';
 
@@ -20,86 +20,79 @@ const EMPTY = Buffer.alloc(0);
  * {@link ClientGone}; `unauthorized` and `forbidden` if the client has lost its permission meanwhile.
  */
 export function collectBody(http: HttpContext, ctx: RequestContext, bytesMax: number): Promise<Buffer> {
-  const { budget } = http;
   const { contentLength, transferEncoding } = ctx.headers;
   const declared = transferEncoding === undefined ? Number(contentLength ?? 0) : undefined;
   if (declared !== undefined && declared > bytesMax) throw tooLarge(bytesMax);
   if (ctx.bodyFailure !== undefined) throw ctx.bodyFailure;
-  if (declared !== undefined) budget.take(ctx, declared);
-  if (ctx.awaitsContinue) ctx.outgoing.writeContinue();
+  if (ctx.socket.destroyed) throw new ClientGone();
+  if (declared !== undefined) http.budget.take(ctx, declared);
   if (declared === 0) return Promise.resolve(EMPTY);
-  const collector = new BodyCollector(ctx, declared, bytesMax, budget);
-  return new Promise((resolve, reject) => receive(http, ctx, collector, resolve, reject));
+  ctx.outgoing.sendContinue();
+  return new Promise((resolve, reject) => new BodyCollector(http, ctx, declared, bytesMax, resolve, reject).start());
 }
 
-function receive(
-  http: HttpContext,
-  ctx: RequestContext,
-  collector: BodyCollector,
-  resolve: (body: Buffer) => void,
-  reject: (error: unknown) => void,
-): void {
-  const { incoming } = ctx;
-  const wasComplete = incoming.complete;
-  const fail = (error: unknown): void => {
-    ctx.failBody = undefined;
-    incoming.off('data', take);
-    reject(error);
-  };
-  const take = (chunk: Buffer): void => {
-    try {
-      collector.add(chunk);
-    } catch (error) {
-      fail(error);
-    }
-  };
-  // `close` follows every `end` too: creating an error for each of those took 9 % of the time of a PUT.
-  const onDisconnect = (): void => {
-    if (ctx.failBody !== undefined) fail(new ClientGone());
-  };
-  ctx.failBody = fail;
-  incoming.on('data', take);
-  incoming.on('end', () => {
-    ctx.failBody = undefined;
-    // A body that was complete before was sent earlier.
-    if (!wasComplete) ctx.noteArrival();
-    const rejection = http.guard?.rejection(ctx);
-    if (rejection === undefined) resolve(collector.whole());
-    else reject(rejection);
-  });
-  incoming.on('error', onDisconnect);
-  incoming.on('close', onDisconnect);
-}
-
-/** Copies the chunks of a body into one buffer, at once if its length is declared. A single chunk is not copied. */
-class BodyCollector {
-  private readonly chunks: Buffer[] = [];
+/** Copies the pieces of a body into one buffer, at once if its length is declared. A single piece is not copied. */
+class BodyCollector implements BodyReader {
+  private readonly pieces: Buffer[] = [];
   private length = 0;
   private target: Buffer | undefined;
 
   constructor(
+    private readonly http: HttpContext,
     private readonly ctx: RequestContext,
     private readonly declared: number | undefined,
     private readonly bytesMax: number,
-    private readonly budget: BodyBudget,
+    private readonly resolve: (body: Buffer) => void,
+    private readonly reject: (error: unknown) => void,
   ) {}
 
-  add(chunk: Buffer): void {
-    if (this.declared === undefined) {
-      if (this.length + chunk.length > this.bytesMax) throw tooLarge(this.bytesMax);
-      this.budget.take(this.ctx, chunk.length);
-      this.chunks.push(chunk);
-    } else if (chunk.length === this.declared) {
-      this.target = chunk;
-    } else {
-      this.target ??= Buffer.allocUnsafeSlow(this.declared);
-      chunk.copy(this.target, this.length);
+  start(): void {
+    const { ctx } = this;
+    if (!ctx.incoming.isComplete) {
+      ctx.failBody = (error) => this.fail(error);
+      ctx.onDisconnect = () => this.fail(new ClientGone());
     }
-    this.length += chunk.length;
+    ctx.incoming.read(this);
   }
 
-  whole(): Buffer {
-    return this.target ?? Buffer.concat(this.chunks, this.length);
+  onPiece(piece: Buffer): void {
+    try {
+      this.add(piece);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  onEnd(): void {
+    this.stopWatching();
+    const rejection = this.http.guard?.rejection(this.ctx);
+    if (rejection === undefined) this.resolve(this.target ?? Buffer.concat(this.pieces, this.length));
+    else this.reject(rejection);
+  }
+
+  private fail(error: unknown): void {
+    this.stopWatching();
+    this.reject(error);
+    this.ctx.incoming.discard();
+  }
+
+  private stopWatching(): void {
+    this.ctx.failBody = undefined;
+    this.ctx.onDisconnect = undefined;
+  }
+
+  private add(piece: Buffer): void {
+    if (this.declared === undefined) {
+      if (this.length + piece.length > this.bytesMax) throw tooLarge(this.bytesMax);
+      this.http.budget.take(this.ctx, piece.length);
+      this.pieces.push(piece);
+    } else if (piece.length === this.declared) {
+      this.target = piece;
+    } else {
+      this.target ??= Buffer.allocUnsafeSlow(this.declared);
+      piece.copy(this.target, this.length);
+    }
+    this.length += piece.length;
   }
 }
 

@@ -1,14 +1,16 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Permission } from '../../core/access/access-rules.ts';
 import type { StoreError } from '../../errors.ts';
 import type { AuthState } from '../../serving/guard.ts';
+import { OutgoingResponse, type ResponseChannel } from '../response/outgoing-response.ts';
+import type { IncomingRequest } from './incoming-request.ts';
 import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
 import { splitTarget } from './request-target.ts';
 
-interface RequestSource {
+interface RequestSource extends ResponseChannel {
   next(): void;
-  /** The earliest time at which the client may have sent what has just been read. */
-  sentMs(nowMs?: number): number;
+  /** The earliest time at which the client may have sent what is read now. */
+  sentMs(): number;
 }
 
 export class RequestContext {
@@ -16,9 +18,8 @@ export class RequestContext {
   /** The path as it was sent: neither decoded nor normalised. */
   readonly path: string;
   readonly query: string | undefined;
-  /** The earliest time at which the client may have sent the latest part of the request. */
-  sentMs: number;
-  readonly targetBytes: number;
+  readonly socket: Socket;
+  readonly outgoing: OutgoingResponse;
   allow: string | undefined;
   headers: RequestHeaders = NO_HEADERS;
   /** The origin of the web page that has sent the request, if that is allowed. */
@@ -35,30 +36,31 @@ export class RequestContext {
   bodyFailure: StoreError | undefined;
   /** Ends a streamed response after its current chunk; undefined for other responses. May be called again. */
   abortStream: ((reason: StoreError) => void) | undefined;
+  /** Called if the connection closes while the request is being served. */
+  onDisconnect: (() => void) | undefined;
 
   constructor(
     readonly connection: RequestSource,
-    readonly incoming: IncomingMessage,
-    readonly outgoing: ServerResponse,
-    readonly awaitsContinue: boolean,
+    readonly incoming: IncomingRequest,
     public startedMs: number,
+    /** The earliest time at which the client may have sent the latest part of the request. */
+    public sentMs: number,
   ) {
-    const sent = incoming.url ?? '';
-    const target = splitTarget(sent);
-    this.method = incoming.method ?? '';
+    const target = splitTarget(incoming.target);
+    this.method = incoming.method;
     this.path = target.path;
     this.query = target.query;
-    this.sentMs = connection.sentMs(startedMs);
-    this.targetBytes = sent.length;
+    this.socket = connection.socket;
+    this.outgoing = new OutgoingResponse(connection, incoming);
   }
 
   get token(): string | undefined {
     return credentialsIn(this.headers.authorization);
   }
 
-  /** More of the request has arrived. What is consumed after the connection is closed was read before. */
+  /** More of a streamed body is consumed: the time for which it was held back does not count as waiting. */
   noteArrival(): void {
-    if (!this.incoming.socket.destroyed) this.sentMs = this.connection.sentMs();
+    if (!this.socket.destroyed) this.sentMs = this.connection.sentMs();
   }
 
   get hasBody(): boolean {

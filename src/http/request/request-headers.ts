@@ -80,7 +80,7 @@ export function isKnownHeader(name: string): boolean {
   return FIELDS.has(name) || (name.startsWith(META_PREFIX) && TOKEN.test(name.slice(META_PREFIX.length)));
 }
 
-/** Parses Node's flat list of names and values in one pass, without building `IncomingMessage.headers`. */
+/** Parses alternating names and values in one pass. Errors: `bad-header`, `headers-too-large`. */
 export function readHeaders(raw: readonly string[], requestLineBytes: number): RequestHeaders {
   const headers = noHeaders();
   let bytes = requestLineBytes;

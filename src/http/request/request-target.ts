@@ -81,7 +81,7 @@ function decodeBytes(raw: string): string {
   return bytes.toString('utf8');
 }
 
-/** Undefined if an escape is invalid. Every other character is one byte: Node reads targets as Latin-1. */
+/** Undefined if an escape is invalid. Every other character is one byte: targets are read as Latin-1. */
 function percentDecode(raw: string): Buffer | undefined {
   const bytes = Buffer.allocUnsafe(raw.length);
   let length = 0;

@@ -1,4 +1,4 @@
-import type { ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import { StoreError } from '../../errors.ts';
 import type { Clock } from '../../ports.ts';
 import { SMALL_BYTES } from '../../serving/load-limits.ts';
@@ -67,11 +67,12 @@ export async function sendStream(http: HttpContext, ctx: RequestContext, stream:
     reason = error;
   } finally {
     ctx.abortStream = undefined;
+    ctx.onDisconnect = undefined;
   }
   const last = sender.isWithinChunk ? undefined : stream.end(reason);
   if (last !== undefined) outgoing.end(last);
   else {
-    ctx.incoming.socket.destroy();
+    ctx.socket.destroy();
     throw new ClientGone();
   }
 }
@@ -92,7 +93,7 @@ class StreamSender {
       this.fail(reason);
     };
     // Otherwise a client that has disconnected would take up a slot until there is something to send.
-    ctx.outgoing.once('close', () => this.fail(new ClientGone()));
+    ctx.onDisconnect = () => this.fail(new ClientGone());
   }
 
   /** Sends the next chunk. Returns false after the last. */
@@ -112,6 +113,7 @@ class StreamSender {
 
   private nextChunk(): Promise<ResponseChunk | undefined> {
     return new Promise((resolve, reject) => {
+      if (this.ctx.socket.destroyed) throw new ClientGone();
       this.fail = reject;
       this.stream.next().then(resolve, reject);
     });
@@ -119,28 +121,28 @@ class StreamSender {
 
   private async send(bytes: Uint8Array): Promise<void> {
     const { ctx, http } = this;
-    const { outgoing } = ctx;
+    const { outgoing, socket } = ctx;
     for (let at = 0; at < bytes.length; at += SLICE_BYTES) {
       const rejection = http.guard?.rejection(ctx);
       if (rejection !== undefined) throw rejection;
-      if (outgoing.destroyed) throw new ClientGone();
+      if (socket.destroyed) throw new ClientGone();
       this.isWithinChunk = true;
-      if (!outgoing.write(bytes.subarray(at, at + SLICE_BYTES))) await drained(outgoing, http.options.clock);
+      if (!outgoing.write(bytes.subarray(at, at + SLICE_BYTES))) await drained(socket, http.options.clock);
     }
-    if (outgoing.destroyed) throw new ClientGone();
+    if (socket.destroyed) throw new ClientGone();
     this.isWithinChunk = false;
   }
 }
 
 /** Resolves when the client has read what was written, or the connection is closed. */
-export function drained(outgoing: ServerResponse, clock: Clock): Promise<void> {
+export function drained(socket: Socket, clock: Clock): Promise<void> {
   return new Promise((resolve) => {
-    const timer = clock.after(STALLED_MS, () => outgoing.destroy());
+    const timer = clock.after(STALLED_MS, () => socket.destroy());
     const end = (): void => {
       timer.cancel();
-      outgoing.off('drain', end).off('close', end);
+      socket.off('drain', end).off('close', end);
       resolve();
     };
-    outgoing.on('drain', end).on('close', end);
+    socket.on('drain', end).on('close', end);
   });
 }

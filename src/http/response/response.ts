@@ -1,12 +1,8 @@
-import type { ServerResponse } from 'node:http';
-import { bufferOf } from '../../core/bytes.ts';
 import type { ErrorCode, StoreError } from '../../errors.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { FEED_PREFIX } from '../request/request-target.ts';
+import type { FlatHeaders } from './outgoing-response.ts';
 import { EVENTS_TYPE, feedType, JSON_TYPE } from './representations.ts';
-
-/** Alternating names and values, as `writeHead` takes them. */
-export type FlatHeaders = string[];
 
 export function headerPairs(flat: readonly string[]): [name: string, value: string][] {
   return Array.from({ length: flat.length / 2 }, (_, index) => [flat[2 * index] ?? '', flat[2 * index + 1] ?? '']);
@@ -14,45 +10,30 @@ export function headerPairs(flat: readonly string[]): [name: string, value: stri
 
 /** After an error, a request body larger than this is not read to its end: the connection is closed instead. */
 const UNREAD_BYTES_MAX = 64 * 1024;
-/** Up to this size, head and body are written as one string rather than as two buffers. */
-const ONE_WRITE_BYTES = 2048;
 
 /** Sends a whole response, or only its head for HEAD. Adds `Content-Length` to `headers`. */
 export function sendBytes(ctx: RequestContext, status: number, headers: FlatHeaders, body: Uint8Array): void {
-  const { outgoing } = ctx;
   headers.push('Content-Length', String(body.length));
-  sendHead(ctx, status, headers);
-  if (ctx.method === 'HEAD' || body.length === 0) outgoing.end();
-  else if (body.length <= ONE_WRITE_BYTES) endInOneWrite(outgoing, bufferOf(body).toString('latin1'));
-  else outgoing.end(body);
-}
-
-/**
- * Writes head and body as one string. `end(text)` would add an empty string and write both as a vector: 0.6 us more, of
- * the 14 that a GET takes here. Without the cork, Node would write the head immediately and the body at the end of the
- * event-loop tick.
- */
-function endInOneWrite(outgoing: ServerResponse, text: string): void {
-  const { socket } = outgoing;
-  socket?.cork();
-  outgoing.write(text, 'latin1');
-  socket?.uncork();
-  outgoing.end();
+  ctx.outgoing.send(status, withCors(ctx, headers), body);
 }
 
 export function sendEmpty(ctx: RequestContext, status: number, headers: FlatHeaders): void {
-  sendHead(ctx, status, headers);
-  ctx.outgoing.end();
+  ctx.outgoing.send(status, withCors(ctx, headers));
 }
 
-/** Sends the head. Adds CORS headers that expose the response and all its headers to an allowed web page. */
-export function sendHead({ outgoing, allowedOrigin }: RequestContext, status: number, headers: FlatHeaders): void {
+/** Begins a streamed response. */
+export function sendHead(ctx: RequestContext, status: number, headers: FlatHeaders): void {
+  ctx.outgoing.begin(status, withCors(ctx, headers));
+}
+
+/** Adds CORS headers that expose the response and all its headers to an allowed web page. */
+function withCors({ allowedOrigin }: RequestContext, headers: FlatHeaders): FlatHeaders {
   if (allowedOrigin !== undefined) {
     const names = headers.filter((_, index) => index % 2 === 0);
-    const exposed = [...new Set(names)].join(', ');
+    const exposed = [...new Set(names), 'Date'].join(', ');
     headers.push('Access-Control-Allow-Origin', allowedOrigin, 'Access-Control-Expose-Headers', exposed);
   }
-  outgoing.writeHead(status, headers);
+  return headers;
 }
 
 export function sendJson(ctx: RequestContext, headers: FlatHeaders, value: unknown): void {
@@ -62,12 +43,7 @@ export function sendJson(ctx: RequestContext, headers: FlatHeaders, value: unkno
 
 /** Responds with the problem document. Closes the connection if much of the request's body is unread. */
 export function sendProblem(ctx: RequestContext, error: StoreError, headers: FlatHeaders): void {
-  const { outgoing, incoming } = ctx;
-  if (outgoing.headersSent || outgoing.destroyed) {
-    // Not `incoming.destroy()`: that does nothing once the request has been read.
-    incoming.socket.destroy();
-    return;
-  }
+  if (ctx.outgoing.isBegun) return void ctx.socket.destroy();
   const { status } = PROBLEMS[error.code];
   closeIfUnread(ctx, status);
   sendBytes(ctx, status, [...headers, ...problemHeaders(error)], Buffer.from(problemText(error, ctx.path)));
@@ -92,13 +68,13 @@ export function problemHeaders(error: StoreError): FlatHeaders {
 
 /** Call it before the response to an error: closes the connection after it if much of the request's body is unread. */
 export function closeIfUnread(ctx: RequestContext, status: number): void {
-  if (status === PROBLEMS['value-too-large'].status || hasUnreadBody(ctx)) ctx.outgoing.shouldKeepAlive = false;
+  if (status === PROBLEMS['value-too-large'].status || hasUnreadBody(ctx)) ctx.outgoing.keepsAlive = false;
 }
 
 function hasUnreadBody(ctx: RequestContext): boolean {
-  if (ctx.incoming.complete || !ctx.hasBody) return false;
+  if (ctx.incoming.isComplete || !ctx.hasBody) return false;
   const { contentLength, transferEncoding } = ctx.headers;
-  return ctx.awaitsContinue || transferEncoding !== undefined || Number(contentLength) > UNREAD_BYTES_MAX;
+  return transferEncoding !== undefined || Number(contentLength) > UNREAD_BYTES_MAX;
 }
 
 interface ProblemKind {
@@ -225,7 +201,7 @@ export function sendErrorEvent(ctx: RequestContext, error: StoreError, headers: 
   const { method, path, outgoing } = ctx;
   const { status } = PROBLEMS[error.code];
   const isTransient = status >= 500 || status === PROBLEMS.overloaded.status;
-  if (!isTransient || method !== 'GET' || !path.startsWith(FEED_PREFIX) || outgoing.headersSent) return false;
+  if (!isTransient || method !== 'GET' || !path.startsWith(FEED_PREFIX) || outgoing.isBegun) return false;
   if (feedType(ctx.headers.accept) !== EVENTS_TYPE) return false;
   const retryMs = 1000 * (retryAfterS(error) ?? 1);
   const body = `retry: ${retryMs}\n${errorEvent(problemText(error, path))}`;

@@ -3,6 +3,7 @@ import { SMALL_MEMBERS_MAX } from '../../core/collections/dictionary.ts';
 import { type Entry, NEVER, sizeOf } from '../../core/collections/value.ts';
 import { MissingPages } from '../../core/pages/page.ts';
 import type { Publication } from '../../pubsub/messages.ts';
+import { RuntimeError } from '../../system/web-assembly.ts';
 import { randomFrom } from '../commands/collections.ts';
 import {
   ANY_NUMBER,
@@ -24,7 +25,6 @@ import { RUN } from './lua-prelude.ts';
 import { decodeArgs, decodeFromLua, encodeArgs, encodeForLua, ScriptError } from './lua-values.ts';
 import { bodyOf } from './shebang.ts';
 import { STEPS_MAX, StepBudget } from './step-budget.ts';
-import { RuntimeError } from './web-assembly.ts';
 
 /** Cost of a command that a script calls, besides that of reading the value. */
 const STEPS_PER_CALL = 1000;

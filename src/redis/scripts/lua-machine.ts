@@ -2,11 +2,12 @@
  * The Lua interpreter of Redis, as WebAssembly. It has access only to its host, and starts each script with identical
  * memory. So the same script with the same arguments has the same result on every node, whatever ran before.
  */
+
+import { Instance, Module, type WasmModule } from '../../system/web-assembly.ts';
 import { LOAD, luaFile, PROTECTED, preludeChunks } from './lua-prelude.ts';
 import { encodeArgs } from './lua-values.ts';
 import { metered, STEPS } from './metered-module.ts';
 import { withRedisRandom } from './redis-random.ts';
-import { Instance, Module, type WasmModule } from './web-assembly.ts';
 
 /** The functions that scripts call. An exception ends the script immediately: no script can catch it. */
 export interface LuaHost {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { Instance, Module, RuntimeError } from '../../system/web-assembly.ts';
 import { metered, STEPS } from './metered-module.ts';
-import { Instance, Module, RuntimeError } from './web-assembly.ts';
 
 /** `spin` loops forever, and `fill` fills memory: address, byte, length. */
 const MODULE = [

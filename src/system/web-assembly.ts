@@ -1,4 +1,4 @@
-/** The types of WebAssembly that scripts need. Node.js 20 lacks them, and the browser's bring the whole DOM. */
+/** The types of WebAssembly that this package needs. Node.js 20 lacks them, and the browser's bring the whole DOM. */
 export interface WasmModule {
   readonly isModule: true;
 }
