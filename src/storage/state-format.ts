@@ -80,7 +80,10 @@ export function metaBounds(prefix: string): Bounds {
 }
 
 export function objectStateKey(partition: Partition, key: ObjectKey): Buffer {
-  return prefixed(valuePrefix(partition), key);
+  const bytes = Buffer.allocUnsafe(KEY_AT + Buffer.byteLength(key));
+  bytes[0] = OBJECTS;
+  bytes.write(key, bytes.writeUInt16BE(partition, 1));
+  return bytes;
 }
 
 export function tombstoneStateKey(partition: Partition, key: ObjectKey): Buffer {
@@ -291,14 +294,14 @@ export class CheckedTable {
     const value = bufferOf(stored);
     const length = value.length - CHECKSUM_BYTES;
     if (length < 0) return undefined;
-    const both = Buffer.allocUnsafe(key.length + length);
-    both.set(key);
-    both.set(value.subarray(0, length), key.length);
-    return this.checksum32(both) >>> 0 === value.readUInt32LE(length) ? value.subarray(0, length) : undefined;
+    const content = value.subarray(0, length);
+    const checksum = this.checksum32(checked.reset().raw(key).raw(content).view());
+    return checksum >>> 0 === value.readUInt32LE(length) ? content : undefined;
   }
 }
 
 const CHECKSUM_BYTES = 4;
+const checked = new ByteWriter();
 
 export function damaged(where: string): StoreError {
   return new StoreError('storage-failed', `Stored data is damaged: the checksum does not match (${where}).`);
