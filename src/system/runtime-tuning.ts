@@ -1,21 +1,29 @@
 import { executionAsyncResource } from 'node:async_hooks';
-import { setFlagsFromString } from 'node:v8';
+import { constants, type NodeGCPerformanceDetail, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { HeapGrowth } from './heap-growth.ts';
 
 /** Adapts V8 to a server that runs for long. It affects the whole process, so call it once. */
 export function tuneRuntime(): void {
-  keepHeapSmall();
+  limitHeapGrowth();
   keepTicksFast();
 }
 
-/**
- * Makes V8 collect garbage once the heap is 30 % larger than its live objects. By default it grows to two or three
- * times their size. With writes to a million keys, a node takes 160 MB with this setting, 177 MB with 50 %, and 215 MB
- * or more without (Node 26), for at most 2 % more processor time. V8 reads the flag at each major collection, so it can
- * be set at runtime.
- */
-function keepHeapSmall(): void {
-  setFlagsFromString('--heap-growing-percent=30');
+/** V8 reads the flag at each major collection, so it can be changed at runtime. */
+function limitHeapGrowth(): void {
+  const growth = new HeapGrowth();
+  const apply = (): void => setFlagsFromString(`--heap-growing-percent=${growth.percent}`);
+  apply();
+  new PerformanceObserver((list) => {
+    for (const { startTime } of list.getEntries().filter(isMajorCollection)) {
+      growth.collected(startTime, getHeapStatistics().used_heap_size);
+      apply();
+    }
+  }).observe({ type: 'gc' });
 }
+
+const isMajorCollection = (entry: PerformanceEntry): boolean =>
+  'detail' in entry && (entry.detail as NodeGCPerformanceDetail).kind === constants.NODE_PERFORMANCE_GC_MAJOR;
 
 const retained: object[] = [];
 
