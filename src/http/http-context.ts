@@ -6,11 +6,13 @@ import { StoreError } from '../errors.ts';
 import type { PauseDetector } from '../membership/heartbeats.ts';
 import type { Clock, Logger, Random } from '../ports.ts';
 import { type AccessOptions, type Bearer, Guard } from '../serving/guard.ts';
-import { BodyBudget, ConcurrencyLimit, Semaphore, WriteThrottle } from '../serving/load-limits.ts';
+import { BodyBudget, ConcurrencyLimit, Semaphore } from '../serving/load-limits.ts';
 import type { MachineProcess } from '../serving/machine-process.ts';
 import type { WritePiece } from '../serving/piece-write.ts';
 import type { Service } from '../serving/service.ts';
 import { SocketBacklog, timeLeft } from '../serving/socket-backlog.ts';
+import { ItemScheduler } from './batch/item-scheduler.ts';
+import { WriteThrottle } from './batch/write-throttle.ts';
 import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
 import type { UiFiles } from './browser/ui-files.ts';
 import type { HttpLimits } from './http-limits.ts';
@@ -54,8 +56,8 @@ export class HttpContext implements Service {
   readonly budget: BodyBudget;
   readonly backlog: SocketBacklog;
   readonly concurrency: ConcurrencyLimit;
-  /** Semaphore for the items of batches: as many run concurrently as there may be requests. */
-  readonly batchPermits: Semaphore;
+  /** As many items of batches run concurrently as there may be requests. */
+  readonly batchItems: ItemScheduler;
   /** Limits the readers of change feeds that are sent a snapshot, which would otherwise delay requests. */
   readonly snapshotPermits = new Semaphore(SNAPSHOTS_MAX);
   readonly writeThrottle: WriteThrottle;
@@ -77,7 +79,7 @@ export class HttpContext implements Service {
     this.budget = new BodyBudget(options.limits.bodyBytes);
     this.backlog = new SocketBacklog(options.pause);
     this.concurrency = new ConcurrencyLimit(options.clock, options.limits.requests, () => this.inFlight);
-    this.batchPermits = new Semaphore(options.limits.requests);
+    this.batchItems = new ItemScheduler(options.limits.requests);
     this.writeThrottle = new WriteThrottle(options.clock, options.writeRate);
     this.metrics = new HttpMetrics(options.metrics, () => ({
       inFlight: this.inFlight,

@@ -3,13 +3,12 @@
  *
  * - {@link ConcurrencyLimit}: an adaptive limit of concurrent data requests. Others are queued briefly, then rejected.
  * - {@link Semaphore}: for items of batches, and snapshots of change feeds. They are queued, and never rejected.
- * - {@link WriteThrottle}: a rate limit for the bytes that batches write.
  * - {@link BodyBudget}: a memory budget for the bodies of requests and responses.
  *
  * `HttpContext#admit` enforces `limits.requests`, and changes-route.ts has a limit for change feeds.
  */
 import { StoreError } from '../errors.ts';
-import { type Clock, sleep } from '../ports.ts';
+import type { Clock } from '../ports.ts';
 
 /** The interval of checking the delay of the event loop, and the queue. */
 const POLL_MS = 10;
@@ -141,7 +140,7 @@ export class Semaphore {
     this.free = permits;
   }
 
-  /** Starts the work, immediately or later. The work must call {@link next} when it ends. */
+  /** Starts the work, immediately or later. The work must call {@link release} when it ends. */
   acquire(work: Work): void {
     if (this.free === 0) {
       this.waiting.push(work);
@@ -176,37 +175,6 @@ export async function acquirePermit(semaphore: Semaphore, clock: Clock): Promise
   };
   const timer = clock.after(PERMIT_MS_MAX, release);
   return release;
-}
-
-/** Maximum delay that one batch causes for the next, so that a few get through however slow the disk is. */
-const BATCH_MS_MAX = 100;
-/** The rest of a write's timeout is left for the write itself. */
-const WAIT_MS_MAX = 1000;
-
-/**
- * A rate limiter that delays batches before the disk is so far behind that all writes are rejected. Batches queue
- * behind each other, so that together they keep to the store's rate. Single writes are never delayed.
- */
-export class WriteThrottle {
-  private nextMs = Number.NEGATIVE_INFINITY;
-
-  constructor(
-    private readonly clock: Clock,
-    /** In bytes per second. */
-    private readonly rate: () => number = () => Number.POSITIVE_INFINITY,
-  ) {}
-
-  /** Undefined if the batch may start now; otherwise resolves when it may. Errors: `overloaded` after `waitMsMax`. */
-  take(bytes: number, waitMsMax = WAIT_MS_MAX): Promise<void> | undefined {
-    const nowMs = this.clock.monotonicMs();
-    const waitMs = Math.max(0, this.nextMs - nowMs);
-    if (waitMs > waitMsMax) {
-      const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
-      throw new StoreError('overloaded', 'batches outpace the disk', details);
-    }
-    this.nextMs = nowMs + waitMs + Math.min(BATCH_MS_MAX, (1000 * bytes) / this.rate());
-    return waitMs === 0 ? undefined : sleep(this.clock, waitMs);
-  }
 }
 
 export interface Holder {

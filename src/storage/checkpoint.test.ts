@@ -51,6 +51,12 @@ describe('the pace of a checkpoint', () => {
     for (const [index, ms] of [1, 1, 3, 5].entries()) expect(Math.abs((slices[index] ?? 0) - ms)).toBeLessThan(0.4);
   });
 
+  it('keeps its share of long turns once it is late', async () => {
+    contents.activeBytes = 500;
+    await yieldDuring(200);
+    expect(slice()).toBeCloseTo(50, 0);
+  });
+
   it('lets it rest while it empties its memtable faster than the next one fills', async () => {
     for (let i = 0; i < 500; i++) pace.shouldYield();
     contents.activeBytes = 200;

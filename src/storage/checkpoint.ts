@@ -183,8 +183,8 @@ function bytesOf({ key, value }: StateWrite): number {
  * checkpoint with a fixed number of entries per tick would fall behind the writers, until all of them are rejected.
  *
  * A checkpoint is on schedule if the frozen memtable empties faster than the active one fills. Then it rests most of
- * the time. If it is late, it does not rest, and the later it is, the larger its transactions are: LMDB writes fewer
- * pages for each entry.
+ * the time. If it is late, it does not rest, and the later it is, the longer its slices may be, and the larger its
+ * transactions are: LMDB writes fewer pages for each entry.
  */
 export class CheckpointPace {
   private encoded = 0;
@@ -215,7 +215,8 @@ export class CheckpointPace {
     const leftMs = this.clock.monotonicMs();
     await work;
     this.sliceFromMs = this.clock.monotonicMs();
-    this.sliceMs = Math.min(SLICE_MS_MAX, Math.max(SLICE_MS_MIN, (this.sliceFromMs - leftMs) * SHARE));
+    const sliceMsMax = SLICE_MS_MAX * this.chunks;
+    this.sliceMs = Math.min(sliceMsMax, Math.max(SLICE_MS_MIN, (this.sliceFromMs - leftMs) * SHARE));
   }
 
   async rest(): Promise<void> {
@@ -235,6 +236,7 @@ export class CheckpointPace {
 /** Encoding this many entries takes 0.05 ms. */
 const ENTRIES_PER_CHECK = 32;
 const SLICE_MS_MIN = 1;
+/** For each chunk of a transaction. */
 const SLICE_MS_MAX = 5;
 /** A slice's length relative to the requests' time before it. An entry costs a tenth of its request. */
 const SHARE = 0.25;

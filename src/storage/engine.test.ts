@@ -250,6 +250,7 @@ describe('checkpoints', () => {
     expect(rates[4]).toBe(Number.POSITIVE_INFINITY);
     expect(rates[6]).toBeLessThan(500);
     expect(rates[7]).toBeLessThan(rates[6] ?? 0);
+    expect(rates[8]).toBe(0);
     expect([rates[10], store.isBehind]).toEqual([0, true]);
   });
 

@@ -216,8 +216,9 @@ export class StorageEngine implements Store, WatchedStore {
   /** Backpressure: falls with the free space, so that writers never use it up, even if the disk writes nothing. */
   get writeRate(): number {
     const { bytesMax } = this.spaceMonitor;
-    const left = bytesMax - this.contents.bytes;
-    return left > bytesMax / 2 ? Number.POSITIVE_INFINITY : Math.max(0, left) / SPACE_LASTS_S;
+    const { bytes } = this.contents;
+    if (bytes < bytesMax / 2) return Number.POSITIVE_INFINITY;
+    return Math.max(0, BATCHES_SHARE * bytesMax - bytes) / SPACE_LASTS_S;
   }
 
   hasSpaceFor(bytes: number, claim: SpaceClaim = 'growing'): boolean {
@@ -344,6 +345,8 @@ export class StorageEngine implements Store, WatchedStore {
 const CLOSE_AFTER_FAILURE_MS = 2000;
 /** Several nodes send their clients' writes here, each at the rate of its own store. */
 const SPACE_LASTS_S = 2;
+/** The rest of the memtable is left for batches that have begun, and for single writes. */
+const BATCHES_SHARE = 0.75;
 
 /** LMDB's limit is 1978 bytes, with our prefix. Callers must check: a longer key would fail a later checkpoint. */
 const KEY_BYTES_MAX = 1900;

@@ -5,7 +5,7 @@ import type { HttpContext } from '../http-context.ts';
 import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
 import { readMessagePack } from '../request/message-pack.ts';
 import { batchParameters } from '../request/query-parameters.ts';
-import { collectBody, parseJson } from '../request/request-body.ts';
+import { ClientGone, collectBody, parseJson } from '../request/request-body.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
@@ -91,14 +91,28 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const bytesMax = batchBytesMax(limits);
   const body = await collectBody(http, ctx, bytesMax);
   const items = await readItems(http, bucket, itemsOf(format.read(body, batchValuesMax(limits))));
-  if (items.some(({ change }) => change !== undefined)) await http.writeThrottle.take(body.length);
-  const done = await runAll(runner, items, defaultTimeoutMs(http, body.length), bytesMax);
+  const throttledMs = items.some(({ change }) => change !== undefined) ? await throttle(runner, body.length) : 0;
+  const done = await runAll(runner, items, throttledMs + defaultTimeoutMs(http, body.length), bytesMax);
   const rejection = http.guard?.rejection(ctx);
   const outcomes = rejection === undefined ? done : done.map((outcome) => redacted(outcome, rejection));
   const headers = [...http.newHeaders(), 'Content-Type', format.type];
   const epoch = epochOf(outcomes);
   if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));
   sendBytes(ctx, 200, headers, format.write(outcomes, ctx.headers));
+}
+
+/** Waits for a disk that is behind, and returns for how long. Errors: `overloaded`, {@link ClientGone}. */
+async function throttle({ http, ctx, parameters: { timeoutMs } }: BatchRunner, bytes: number): Promise<number> {
+  // Half of the timeout is left for the writes.
+  const mayStart = http.writeThrottle.take(bytes, timeoutMs && timeoutMs / 2);
+  if (mayStart === undefined) return 0;
+  const fromMs = http.options.clock.monotonicMs();
+  if (!(await mayStart)) {
+    const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
+    throw new StoreError('overloaded', 'batches outpace the disk', details);
+  }
+  if (ctx.socket.destroyed) throw new ClientGone();
+  return http.options.clock.monotonicMs() - fromMs;
 }
 
 /** The latest epoch in which an item was served; 0 if none was. */

@@ -47,8 +47,8 @@ export class BatchRunner {
   }
 
   /**
-   * `done` is called once, never synchronously. An explicit `timeout` includes the wait for earlier items of the key;
-   * `defaultMs` does not, or a long series of changes to one key would time out.
+   * `done` is called once, never synchronously. An explicit `timeout` includes the wait for earlier items;
+   * `defaultMs` does not, or a bulk load or a long series of changes to one key would time out.
    */
   run(item: BatchItem, defaultMs: number, done: ItemDone): void {
     const running = new RunningItem(this, item, defaultMs, done);
@@ -72,7 +72,7 @@ export class BatchRunner {
   ended(item: RunningItem): void {
     const { key } = item.item;
     if (this.latest.get(key) === item) this.latest.delete(key);
-    this.http.batchPermits.release();
+    this.http.batchItems.release();
     item.next?.queue();
   }
 }
@@ -80,7 +80,7 @@ export class BatchRunner {
 class RunningItem implements Work {
   /** The next item of the same key. */
   next: RunningItem | undefined;
-  /** Counts from when no earlier item of the key is left. */
+  /** Counts from its start. */
   private readonly timeoutMs: number;
   private deadlineMs: number;
   private queuedMs = 0;
@@ -101,12 +101,12 @@ class RunningItem implements Work {
   queue(): void {
     const { http } = this.runner;
     this.queuedMs = http.options.clock.monotonicMs();
-    this.deadlineMs = Math.min(this.deadlineMs, this.queuedMs + this.timeoutMs);
-    http.batchPermits.acquire(this);
+    http.batchItems.schedule(this);
   }
 
   start(): void {
     const { http, bucket } = this.runner;
+    this.deadlineMs = Math.min(this.deadlineMs, http.options.clock.monotonicMs() + this.timeoutMs);
     if (this.item.oversized === undefined) return this.send();
     checkOversized(http, bucket, this.item).then(
       () => this.send(),

@@ -102,7 +102,7 @@ class LineStream {
 
   private throttleWrites(): void {
     if (this.writtenBytes === 0) return;
-    const delay = this.runner.http.writeThrottle.take(this.writtenBytes, Number.POSITIVE_INFINITY);
+    const delay = this.runner.http.writeThrottle.take(this.writtenBytes);
     this.writtenBytes = 0;
     this.isThrottled = delay !== undefined;
     void delay?.then(() => {
