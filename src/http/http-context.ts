@@ -15,6 +15,7 @@ import { ItemScheduler } from './batch/item-scheduler.ts';
 import { WriteThrottle } from './batch/write-throttle.ts';
 import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
 import type { UiFiles } from './browser/ui-files.ts';
+import { TickQueue } from './connections/tick-queue.ts';
 import type { HttpLimits } from './http-limits.ts';
 import { HttpMetrics } from './http-metrics.ts';
 import type { RequestContext } from './request/request-context.ts';
@@ -55,6 +56,7 @@ export class HttpContext implements Service {
   readonly api: StoreApi;
   readonly budget: BodyBudget;
   readonly backlog: SocketBacklog;
+  readonly afterReads = new TickQueue();
   readonly concurrency: ConcurrencyLimit;
   /** As many items of batches run concurrently as there may be requests. */
   readonly batchItems: ItemScheduler;

@@ -13,6 +13,8 @@ import { type Read, UnparsedInput } from './unparsed-input.ts';
 
 /** Backpressure: unsent response bytes above which no new request begins. */
 const UNSENT_BYTES_MAX = 16 * 1024;
+/** A larger read is parsed at once, so that it counts against the node's memory before the next one. */
+const DEFERRED_BYTES_MAX = 32 * 1024;
 /** The fraction of the node's memory for bodies that pipelined requests may take. */
 const PIPELINED_SHARE = 0.5;
 /** During a drain, a client that reads nothing for this fraction of `progressMs` is disconnected: 5 s by default. */
@@ -69,7 +71,8 @@ export class Connection {
 
   /** Whether data is processed as it arrives. */
   get isReading(): boolean {
-    return !this.isPaused && this.input.bytes === 0 && this.last?.incoming.hasUnreadPieces !== true;
+    const isInputWaiting = this.input.bytes > 0 && !this.wantsInput;
+    return !this.isPaused && !isInputWaiting && this.last?.incoming.hasUnreadPieces !== true;
   }
 
   /** A node that is about to stop closes the connection with the response to the last request that it has read. */
@@ -89,8 +92,11 @@ export class Connection {
   read(bytes: Buffer): void {
     if (this.isDone || this.failure !== undefined) return;
     const readMs = this.http.options.clock.monotonicMs();
+    const isIdle = this.current === undefined && this.input.bytes === 0;
     this.input.add({ bytes, readMs, sentMs: this.sentMs(readMs) });
-    this.parseInput();
+    // Requests that begin together share their messages to other nodes, and find their code in the processor's cache.
+    if (isIdle && bytes.length <= DEFERRED_BYTES_MAX) this.http.afterReads.add(this.parseInput);
+    else this.parseInput();
   }
 
   /** Call it when the client has closed its side. */
@@ -188,6 +194,8 @@ export class Connection {
    * connection is closed. A client that stalls within a request gets an error, and can retry elsewhere.
    */
   close(): void {
+    // A request may have been read in this very tick.
+    this.parseInput();
     // Until now silence was allowed.
     if (!this.isClosing) this.progress.resetSilence();
     this.isClosing = true;

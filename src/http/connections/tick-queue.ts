@@ -1,0 +1,23 @@
+/** Admission control always admits this many requests at once. Those that need no other node end with their group. */
+const GROUP_MAX = 32;
+
+/**
+ * Runs tasks in groups, once the event-loop tick has read all sockets. No microtask runs within a group, so what its
+ * tasks leave to microtasks is batched too.
+ */
+export class TickQueue {
+  private open: (() => void)[] | undefined;
+
+  add(task: () => void): void {
+    if (this.open === undefined || this.open.length === GROUP_MAX) {
+      this.open = [];
+      setImmediate(this.run, this.open);
+    }
+    this.open.push(task);
+  }
+
+  private readonly run = (group: readonly (() => void)[]): void => {
+    if (this.open === group) this.open = undefined;
+    for (const task of group) task();
+  };
+}
