@@ -132,14 +132,20 @@ export class Attempt {
       return alarms.maySend();
     };
     try {
-      const message = { ...request, target: targetOf(request, this.deadline) };
+      const message = {
+        method: request.method,
+        target: targetOf(request, this.deadline),
+        headers: request.headers,
+        body: request.body,
+      };
       this.sent = new HttpRequest(node.connections, message, node.probe, { expectsContinue, maySend });
       const head = await this.sent.head;
       this.hasHead = true;
       alarms.responded();
       const response = readResponse(head, node.probe);
       if (this.isAbandoned && !isSmall(head)) this.cancel();
-      this.end({ ...(await response), url: node.url, isWrite: !request.isRead });
+      const { status, headers, body } = await response;
+      this.end({ status, headers, body, url: node.url, isWrite: !request.isRead });
       // The response came before the whole request was sent.
       if (!this.isSent) this.sent.cancel(new Error('the node has responded'));
     } catch (error) {

@@ -64,7 +64,7 @@ export class ClientCalls {
   /** `returnsValue`: the response is that of a read, with everything that the coordinator holds after the write. */
   async write(
     method: 'PUT' | 'POST' | 'PATCH' | 'DELETE',
-    { path, ...target }: KeyTarget,
+    { path, bucket, key, prefersFirstOwner }: KeyTarget,
     options: SentOptions,
     value?: EncodedValue,
     returnsValue = false,
@@ -73,14 +73,22 @@ export class ClientCalls {
     const bytes = value && (await bytesOf(value));
     // JavaScript callers pass null for missing options.
     const contentType = options.contentType ?? bytes?.contentType;
-    const use = { prefersFirstOwner: !context, ...target };
+    const use = { bucket, key, prefersFirstOwner: prefersFirstOwner ?? !context };
     const headers = writeHeaders({ context, ifMatch, ifAbsent, idempotencyKey, contentType, meta });
-    const expiry = { ttl: options.ttl, expires: expiryIn(options) };
-    const ofValue = method === 'DELETE' ? {} : { ...expiry, returnvalue: returnsValue || undefined };
+    const r = method === 'PATCH' ? options.r : undefined;
+    const ofValue = {
+      r,
+      w,
+      pw,
+      sloppy,
+      ttl: options.ttl,
+      expires: expiryIn(options),
+      returnvalue: returnsValue || undefined,
+    };
     const response = await this.send({
       method,
       path,
-      query: { r: method === 'PATCH' ? options.r : undefined, w, pw, sloppy, ...ofValue },
+      query: method === 'DELETE' ? { w, pw, sloppy } : ofValue,
       timeoutMs,
       signal,
       headers,
@@ -93,11 +101,23 @@ export class ClientCalls {
     return response;
   }
 
-  send({ path, query = {}, headers = {}, use, ...call }: Call): Promise<NodeResponse> {
-    const deadlineMs = call.timeoutMs === undefined ? this.deadlineMs : call.timeoutMs + GRACE_MS;
-    const target = `${path}${queryString(query)}`;
+  send(call: Call): Promise<NodeResponse> {
+    const { path, query = {}, headers = {}, use, timeoutMs } = call;
     const isLocal = [query.r, query.pr, query.w, query.pw].includes('local_quorum');
-    return this.transport.send({ ...call, target, headers, deadlineMs, use: use && { ...use, isLocal } });
+    return this.transport.send({
+      method: call.method,
+      target: `${path}${queryString(query)}`,
+      headers,
+      body: call.body,
+      timeoutMs,
+      deadlineMs: timeoutMs === undefined ? this.deadlineMs : timeoutMs + GRACE_MS,
+      signal: call.signal,
+      use: use && isLocal ? { ...use, isLocal } : use,
+      hedgeAs: call.hedgeAs,
+      isRead: call.isRead,
+      hasIdempotencyKey: call.hasIdempotencyKey,
+      firstSentMs: call.firstSentMs,
+    } satisfies Record<keyof TransportRequest, unknown>);
   }
 }
 
@@ -118,6 +138,7 @@ function writeHeaders(options: PutOptions): Readonly<Record<string, string>> {
   // The context of a linearizable bucket is empty.
   const texts = definedEntries({ context: context || undefined, ifMatch, ifNoneMatch, idempotencyKey, contentType });
   const metaTexts = definedEntries(meta ?? {});
+  if (texts.length + metaTexts.length === 0) return {};
   try {
     const headers = Object.fromEntries([
       ...texts.map(([name, text]) => [HEADER_OF[name], headerValue(name, text)]),

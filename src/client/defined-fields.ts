@@ -12,7 +12,10 @@ export function definedFields<Fields extends object>(
 }
 
 export function definedEntries<Value>(fields: Readonly<Record<string, Value | undefined>>): [string, Value][] {
-  return Object.entries(fields).flatMap(([name, value]) =>
-    value === undefined || value === null ? [] : [[name, value]],
-  );
+  const entries: [string, Value][] = [];
+  for (const name of Object.keys(fields)) {
+    const value = fields[name];
+    if (value !== undefined && value !== null) entries.push([name, value]);
+  }
+  return entries;
 }

@@ -33,12 +33,14 @@ export interface Credentials {
 const NO_CREDENTIALS: Credentials = { headers: {} };
 
 /** The connection pool of a node, and the headers of all requests to it. */
-export type Connections = RequestOptions & Pick<Credentials, 'headers'>;
+export type Connections = Pick<RequestOptions, 'protocol' | 'host' | 'port' | 'auth' | 'agent'> &
+  Pick<Credentials, 'headers'>;
 
 export function connectionsTo(url: string, { headers, ...trust }: Credentials = NO_CREDENTIALS): Connections {
   const options = { keepAlive: true, timeout: IDLE_MS };
   const agent = url.startsWith('https:') ? new SecureAgent({ ...options, ...trust }) : new Agent(options);
-  return { ...urlToHttpOptions(new URL(url)), agent, headers };
+  const { protocol, hostname: host, port, auth } = urlToHttpOptions(new URL(url));
+  return { protocol, host, port, auth, agent, headers };
 }
 
 export interface NodeListener {
@@ -65,11 +67,17 @@ export class HttpRequest {
   constructor(connections: Connections, message: HttpMessage, listener: NodeListener, sending: Sending = {}) {
     const { expectsContinue = false, maySend } = sending;
     const { method, target, body } = message;
-    const headers = { ...connections.headers, ...message.headers };
-    const length = body === undefined ? {} : { 'content-length': String(body.length) };
-    const expect = expectsContinue ? { expect: '100-continue' } : {};
-    const send = connections.protocol === 'https:' ? overHttps : overHttp;
-    const request = send({ ...connections, method, path: target, headers: { ...headers, ...length, ...expect } });
+    const { protocol, host, port, auth, agent } = connections;
+    // Node copies the options three times, so they are few.
+    const request = (protocol === 'https:' ? overHttps : overHttp)({
+      host,
+      port,
+      auth,
+      agent,
+      method,
+      path: target,
+      headers: headersFor(connections, message, expectsContinue),
+    });
     this.request = request;
     const beganMs = performance.now();
     const heard = (): void => {
@@ -77,8 +85,10 @@ export class HttpRequest {
       listener.roundTrip(performance.now() - beganMs);
     };
     this.head = new Promise((resolve, reject) => {
-      request.once('response', heard).once('response', resolve);
-      // Not `once`: an error may follow the response.
+      request.on('response', (incoming) => {
+        heard();
+        resolve(incoming);
+      });
       request.on('error', reject);
     });
     const sendAll = (): void => {
@@ -88,7 +98,7 @@ export class HttpRequest {
       request.end(body);
     };
     if (expectsContinue) request.once('continue', heard).once('continue', sendAll);
-    request.once('socket', (socket) => whenConnected(request, socket, listener, expectsContinue ? () => {} : sendAll));
+    request.on('socket', (socket) => whenConnected(request, socket, listener, expectsContinue ? () => {} : sendAll));
   }
 
   cancel(reason: Error): void {
@@ -99,6 +109,13 @@ export class HttpRequest {
     this.request.socket?.unref();
     this.request.once('socket', (socket) => socket.unref());
   }
+}
+
+function headersFor(connections: Connections, message: HttpMessage, expectsContinue: boolean): Record<string, string> {
+  const headers: Record<string, string> = Object.assign({}, connections.headers, message.headers);
+  if (message.body !== undefined) headers['content-length'] = String(message.body.length);
+  if (expectsContinue) headers.expect = '100-continue';
+  return headers;
 }
 
 /** Calls `begin` once `socket` is connected. Until then the node has nothing of the request. */
@@ -118,7 +135,7 @@ export function readResponse(incoming: IncomingMessage, listener: NodeListener):
       listener.heard();
       chunks.push(chunk);
     });
-    incoming.once('end', () => {
+    incoming.on('end', () => {
       resolve({ status: incoming.statusCode ?? 0, headers: headersOf(incoming), body: joined(chunks) });
     });
     incoming.on('error', reject);
@@ -146,7 +163,9 @@ export async function getInBackground(
 const NOBODY: NodeListener = { heard: () => {}, roundTrip: () => {} };
 
 export function headersOf({ headers }: IncomingMessage): HttpResponse['headers'] {
-  return new Map(Object.entries(headers).map(([name, text]) => [name, String(text)]));
+  const texts = new Map<string, string>();
+  for (const name in headers) texts.set(name, String(headers[name]));
+  return texts;
 }
 
 /** `ECONNREFUSED` and the like, otherwise the error's message. */

@@ -38,10 +38,9 @@ export class Transport implements RoundNodes {
    * had an effect. If no node served it, all are tried once more after a pause, which overloaded nodes choose; and
    * repeatedly while the cluster starts. Errors: {@link ClientError} `unreachable`, `no-answer` or `aborted`.
    */
-  async send({ deadlineMs, signal, hasIdempotencyKey = false, ...message }: TransportRequest): Promise<NodeResponse> {
-    const { isRead = message.method === 'GET', firstSentMs } = message;
-    const base = { ...message, isRead, isIdempotent: isRead || hasIdempotencyKey };
-    let request = { ...base, firstSentMs: firstSentMs ?? performance.now() };
+  async send(call: TransportRequest): Promise<NodeResponse> {
+    const { deadlineMs, signal, firstSentMs } = call;
+    let request = roundRequestOf(call);
     const deadline = new Deadline(deadlineMs, signal);
     const silentUntilMs = performance.now() + LISTENING_MS;
     try {
@@ -52,11 +51,11 @@ export class Transport implements RoundNodes {
         round++
       ) {
         if (!(await deadline.pause(pauseMs))) {
-          if (deadline.isAborted) throw abortedError(deadline, isRead, isUnknown(result));
+          if (deadline.isAborted) throw abortedError(deadline, request.isRead, isUnknown(result));
           break;
         }
         // A write that all have rejected is new again. Restarted owners can decide about it sooner than an old one.
-        if (firstSentMs === undefined && !isUnknown(result)) request = { ...base, firstSentMs: performance.now() };
+        if (firstSentMs === undefined && !isUnknown(result)) request = roundRequestOf(call);
         const next = await this.tryNodes(request, deadline);
         result = combined(result, next.result);
         pauseMs = next.pauseMs;
@@ -83,6 +82,14 @@ export class Transport implements RoundNodes {
     this.nodes.set(url, node);
     return node;
   }
+}
+
+/** Names each field: on the path of every call, spreads and rest properties cost microseconds each (Node 20). */
+function roundRequestOf(call: TransportRequest): RoundRequest {
+  const { method, target, headers, body, timeoutMs, use, hedgeAs } = call;
+  const { isRead = method === 'GET', hasIdempotencyKey = false, firstSentMs = performance.now() } = call;
+  const isIdempotent = isRead || hasIdempotencyKey;
+  return { method, target, headers, body, timeoutMs, use, hedgeAs, isRead, isIdempotent, firstSentMs };
 }
 
 /** If the earlier round may have applied a write, an error of the later one does not change that. */
