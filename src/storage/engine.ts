@@ -311,7 +311,7 @@ export class StorageEngine implements Store, WatchedStore {
     if (this.timer !== undefined) this.startCheckpoint();
   }
 
-  private checkpointLater(): void {
+  checkpointLater(): void {
     if (this.checkpointing !== undefined) return;
     const { clock, limits } = this.settings;
     const { activeBytes, goneValues } = this.contents;

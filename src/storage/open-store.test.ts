@@ -18,10 +18,11 @@ async function killedAfter(values: readonly string[]): Promise<TestStore> {
 function startedAgain(
   killed: TestStore,
   damage: (segment: Buffer, log: MemoryLogDevice) => void = () => {},
+  limits = {},
 ): Promise<TestStore> {
   const log = killed.log.afterPowerCut(all);
   damage(log.bytesOf(1), log);
-  return openTestStore({ log, state: killed.state.afterPowerCut() });
+  return openTestStore({ log, state: killed.state.afterPowerCut(), limits });
 }
 
 /** The offset of the n-th group. */
@@ -43,6 +44,19 @@ describe('a log after a crash', () => {
     expect(again.logger.lines).toEqual([]);
   });
 
+  it('serves before its checkpoint, and keeps the replayed segments until that is done', async () => {
+    const restarted = ({ log, state }: TestStore) =>
+      openTestStore({ log: log.afterPowerCut(() => 0), state: state.afterPowerCut(), limits: { batchEntries: 2 } });
+    const second = await restarted(await killedAfter(['a', 'b', 'c']));
+    expect(second.store.stats()).toMatchObject({ checkpoints: 0, memtableEntries: 3 });
+    await second.store.durable(second.store.apply(p1, key('k3'), bytes('d'), [dot(4)]), 'flush');
+    const third = await restarted(second);
+    expect(held(third, 4)).toEqual(['a', 'b', 'c', 'd']);
+    await third.store.close();
+    const fourth = await restarted(third);
+    expect([fourth.store.stats().memtableEntries, ...held(fourth, 4)]).toEqual([0, 'a', 'b', 'c', 'd']);
+  });
+
   it('drops a torn tail, says so, and goes on with the sequence after the last whole group (R12)', async () => {
     const killed = await killedAfter(['a', 'b', 'c']);
     const again = await startedAgain(killed, (segment) => segment.fill(0, groupOffset(segment, 2) + 40));
@@ -61,8 +75,11 @@ describe('a log after a crash', () => {
         i < 1 ? 'flush' : 'os',
       );
     }
-    const second = await startedAgain(first, (segment) =>
-      segment.fill(0xff, groupOffset(segment, 1) + 36, groupOffset(segment, 1) + 40),
+    const second = await startedAgain(
+      first,
+      (segment) => segment.fill(0xff, groupOffset(segment, 1) + 36, groupOffset(segment, 1) + 40),
+      // Without the torn end, the checkpoint would be deferred.
+      { batchEntries: 0 },
     );
     expect(held(second, 4)).toEqual(['old0', undefined, undefined, undefined]);
     for (let i = 1; i < 3; i++) {
@@ -139,7 +156,7 @@ describe('a log after a crash', () => {
     for (let i = 0; i < 40; i++)
       await world.store.durable(world.store.apply(p1, key(`k${i}`), Buffer.alloc(100, i), [dot(i + 1)]), 'flush');
     const log = world.log.afterPowerCut(all);
-    const again = await openTestStore({ log, state: world.state.afterPowerCut(), limits: { checkpointBytes: 1000 } });
+    const again = await openTestStore({ log, state: world.state.afterPowerCut(), limits: { memtableBytesMax: 1000 } });
     expect(again.store.stats().checkpoints).toBeGreaterThan(3);
     expect(again.store.stats().memtableEntries).toBe(0);
     for (let i = 0; i < 40; i++) expect(again.store.read(p1, key(`k${i}`))).toEqual(Buffer.alloc(100, i));

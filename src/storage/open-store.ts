@@ -13,10 +13,11 @@ import { type StoreOptions, type StoreSettings, settingsOf } from './store-optio
 import { WriteAheadLog } from './write-ahead-log.ts';
 
 /**
- * Crash recovery: opens the store over its devices, replays the log into the state table, and begins an empty log.
+ * Crash recovery: opens the store over its devices, replays the log into the memtable, and continues in a new segment.
  *
- * The state has the whole content of the log before the first new change is accepted. So a torn end is never read
- * again, and its sequences are reused only when no segment can still hold them.
+ * A large memtable is checkpointed in the background, as it would have been without the crash. But after a torn end,
+ * the state gets the whole content of the log before the first new change is accepted. So that end is never read again,
+ * and its sequences are reused only when no segment can still hold them.
  *
  * Throws `FatalError` when what was durable cannot be recovered.
  */
@@ -33,24 +34,33 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
 
   const checkpointer = new Checkpointer(completed ?? 0, settings, contents, table, () => segmentRing.dropSpares());
   const logged = new LoggedWrites();
+  const replayedBytesMax = Math.min(limits.memtableBytesMax, REPLAYED_CHECKPOINTS * limits.checkpointBytes);
   const take = async (first: Sequence, records: readonly LogRecord[]): Promise<void> => {
     for (const [i, record] of records.entries()) contents.apply(record, first + i);
-    if (contents.bytes >= limits.checkpointBytes) await checkpointer.run(undefined, onDisk);
+    if (contents.bytes >= replayedBytesMax) await checkpointer.run(undefined, onDisk);
   };
-  const last = await replayLog(settings, segments, completed ?? 0, take, logged);
-  const hasWritten = await checkpointer.run(last, onDisk);
+  const { last, replayed, isTorn } = await replayLog(settings, segments, completed ?? 0, take, logged);
+  // A full disk may have no space for another segment.
+  const hasSpare = segments.some((one) => !replayed.includes(one) && one.bytes === settings.log.segmentBytes);
+  const isDeferred = !isTorn && hasSpare && contents.entries > limits.batchEntries;
+  const hasWritten = !isDeferred && (await checkpointer.run(last, onDisk));
   // The log is about to be reused, and a killed process may have left its last commit only in the page cache.
   if (!hasWritten && completed !== undefined)
-    await state.write([table.entry(STORE_KEY, storeRecord(last, generation))]);
+    await state.write([table.entry(STORE_KEY, storeRecord(completed, generation))]);
 
   const spaceMonitor = new SpaceMonitor(settings, contents, checkpointer);
-  const segmentRing = await SegmentRing.adopt(settings, spaceMonitor, segments);
+  const full = isDeferred ? replayed.map((segment) => ({ segment, last })) : [];
+  const segmentRing = await SegmentRing.adopt(settings, spaceMonitor, segments, full);
   if (completed === undefined) await state.write([table.entry(STORE_KEY, storeRecord(0, generation))]);
   const log = new WriteAheadLog(settings, segmentRing, last, (error) => engine.fail(error));
   const engine = new StorageEngine(settings, contents, log, checkpointer, spaceMonitor, logged.latest);
   await spaceMonitor.start(engine);
+  if (isDeferred) engine.checkpointLater();
   return engine;
 }
+
+/** The replay keeps the changes of this many checkpoints in memory. */
+const REPLAYED_CHECKPOINTS = 4;
 
 const LOG_MISSING =
   'The log is missing from the data folder, though the folder has been in use: changes may be lost. ' +
@@ -68,11 +78,18 @@ function ownRecord(table: CheckedTable): { readonly completed: Sequence | undefi
   return { completed, generation: generationOf(value) };
 }
 
+interface Replay {
+  /** The sequence of the last change. */
+  readonly last: Sequence;
+  /** The segments with changes that the state lacked. */
+  readonly replayed: readonly LogSegment[];
+  readonly isTorn: boolean;
+}
+
 /**
  * Replays the log: passes every change after `completed` to `take`, in order and without a gap: those of one group
  * together, from sequence `first` on. Byte strings in them are views: copy what is kept. All of them are on disk, since
- * the state must not run ahead of the log there. Returns the sequence of the last change. `logged` gets all writes that
- * the log has, up to there.
+ * the state must not run ahead of the log there. `logged` gets all writes that the log has, up to the last change.
  *
  * If the next change is missing, either a power cut tore the end of the log, or something damaged the log (R12). It is
  * damage if any later group says that the change had been flushed. Otherwise it was never acknowledged as durable, and
@@ -86,11 +103,11 @@ async function replayLog(
   completed: Sequence,
   take: (first: Sequence, records: readonly LogRecord[]) => Promise<void>,
   logged: LoggedWrites,
-): Promise<Sequence> {
+): Promise<Replay> {
   let last = completed;
   let end: LogPosition | undefined;
   let droppedBytes = 0;
-  let renewed: LogSegment | undefined;
+  const replayed: LogSegment[] = [];
   for await (const position of scanLog(segments, checksum32)) {
     const { group } = position;
     if (group === undefined) {
@@ -103,8 +120,10 @@ async function replayLog(
       continue;
     }
     if (droppedBytes === 0 && group.first <= last + 1) {
-      if (renewed !== position.segment) await position.segment.renew(position.content);
-      renewed = position.segment;
+      if (replayed.at(-1) !== position.segment) {
+        await position.segment.renew(position.content);
+        replayed.push(position.segment);
+      }
       // A checkpoint may have ended in the middle of the group.
       const first = last + 1;
       const records = recordsAt(position, group);
@@ -123,7 +142,7 @@ async function replayLog(
     const fields = { segment: end.segment.name, offset: end.offset, wholeGroupBytes: droppedBytes, lastChange: last };
     logger.warn(fields, 'dropped the torn tail of the log: it had never been flushed');
   }
-  return last;
+  return { last, replayed, isTorn: end !== undefined };
 }
 
 interface LogPosition {

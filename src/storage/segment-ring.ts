@@ -4,6 +4,12 @@ import { isNoSpace, NO_SPACE_MS } from './disk.ts';
 import type { LogSpace, SpaceMonitor } from './space-monitor.ts';
 import type { StoreSettings } from './store-options.ts';
 
+interface FullSegment {
+  readonly segment: LogSegment;
+  /** It has no change after this one. */
+  readonly last: Sequence;
+}
+
 /**
  * The log's segments, which are recycled: one is being written, full ones wait for a checkpoint, spare ones wait to be
  * reused.
@@ -19,7 +25,6 @@ export class SegmentRing {
   private offset = 0;
   private last: Sequence = 0;
   private nextNumber: number;
-  private full: { readonly segment: LogSegment; readonly last: Sequence }[] = [];
   private making: Promise<void> | undefined;
   private isClosing = false;
 
@@ -27,6 +32,7 @@ export class SegmentRing {
     private readonly settings: StoreSettings,
     private readonly spaceMonitor: SpaceMonitor,
     private readonly spares: LogSegment[],
+    private full: FullSegment[],
     first: LogSegment,
   ) {
     this.device = settings.log;
@@ -36,17 +42,19 @@ export class SegmentRing {
   }
 
   /**
-   * Adopts the segments of the last process; all their changes are in the state by now. They get new numbers
-   * immediately: after a torn end there may be complete groups that were never flushed, which the next start must not
-   * find among new changes.
+   * Adopts the segments of the last process. The state has all their changes, except those in the `full` ones. The
+   * others get new numbers immediately: after a torn end there may be complete groups that were never flushed, which
+   * the next start must not find among new changes.
    */
   static async adopt(
     settings: StoreSettings,
     spaceMonitor: SpaceMonitor,
-    old: readonly LogSegment[],
+    all: readonly LogSegment[],
+    full: FullSegment[],
   ): Promise<SegmentRing> {
     const { log: device, limits } = settings;
-    let number = Math.max(0, ...old.map((segment) => segment.number));
+    let number = Math.max(0, ...all.map((segment) => segment.number));
+    const old = all.filter((one) => !full.some(({ segment }) => segment === one));
     const kept: LogSegment[] = [];
     for (const segment of old) {
       if (segment.bytes !== device.segmentBytes || kept.length > limits.spareSegments) continue;
@@ -58,7 +66,7 @@ export class SegmentRing {
     const first = kept.shift() ?? (await device.create(++number, device.segmentBytes));
     // Removed last, since a log that was ever used always has a segment: that reveals its loss.
     await last?.remove();
-    return new SegmentRing(settings, spaceMonitor, kept, first);
+    return new SegmentRing(settings, spaceMonitor, kept, full, first);
   }
 
   /** The segment for the next `bytes`: another one begins if they do not fit. */

@@ -85,7 +85,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
     name: 'checksums of what is stored are not looked at',
     rule: 'H1',
     file: 'storage/state-format.js',
-    find: 'this.checksum32(both) >>> 0 === value.readUInt32LE(length)',
+    find: 'checksum >>> 0 === value.readUInt32LE(length)',
     replace: 'true',
     checkers: ['contents', 'unreadable', 'crash', 'invariant', 'phantom', 'clocks', 'convergence', 'damage'],
     seedsMax: 21,
