@@ -91,6 +91,9 @@ function checkHead(http: HttpContext, ctx: RequestContext): void {
   const { incoming, method } = ctx;
   ctx.headers = readHeaders(incoming.rawHeaders, method.length + incoming.target.length + LINE_EXTRA_BYTES);
   const { host, contentRange, transferEncoding } = ctx.headers;
+  // A proxy may disagree on where such a request ends (RFC 9112 6.1).
+  if (transferEncoding !== undefined && !(incoming.isHttp11 && transferEncoding.toLowerCase() === 'chunked'))
+    ctx.outgoing.keepsAlive = false;
   if (host === undefined && incoming.isHttp11) {
     throw new StoreError('bad-header', 'Host is missing', { field: 'Host' });
   }

@@ -136,6 +136,7 @@ export class HttpServer {
    */
   async drain(withinMs: number, noticeMs = 0, closed: () => void = () => {}): Promise<void> {
     this.http.draining = true;
+    this.http.writeThrottle.drain();
     // Their readers continue at other nodes.
     for (const ctx of this.http.feeds) ctx.abortStream?.(STOPPING);
     const end = setTimeout(() => {

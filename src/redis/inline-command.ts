@@ -2,6 +2,8 @@
 
 /** Recognizes an HTTP request line. No web page can omit it, and no command contains it. */
 const HTTP = /\bHTTP\/\d/i;
+/** An HTTP request without a version, as simple health checks send it. */
+const BARE_GET = /^GET \/\S*$/;
 /** Whitespace, then a word: quoted, with escapes within double quotes, or up to the next whitespace. */
 const WORD = /[ \t]*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^ \t"']+))(?=[ \t]|$)/sy;
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', a: '\x07' };
@@ -11,6 +13,7 @@ export function beginsWithCommand(first: Uint8Array, isCommand: (word: string) =
   const text = Buffer.from(first.buffer, first.byteOffset, first.length).toString('latin1', 0, INLINE_BYTES_MAX);
   const line = /^[\r\n]*([^\r\n]*)(\r?\n)?/.exec(text);
   const [, start = '', end] = line ?? [];
+  if (BARE_GET.test(start)) return false;
   // The rest of a longer line may reveal that it is HTTP.
   const word = /^[a-z]+(?= |$)/i.exec(start)?.[0].toUpperCase();
   return start.startsWith('*') || (end !== undefined && word !== undefined && isCommand(word) && !HTTP.test(start));

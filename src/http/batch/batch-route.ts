@@ -5,7 +5,7 @@ import type { HttpContext } from '../http-context.ts';
 import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
 import { readMessagePack } from '../request/message-pack.ts';
 import { batchParameters } from '../request/query-parameters.ts';
-import { ClientGone, collectBody, parseJson } from '../request/request-body.ts';
+import { collectBody, parseJson } from '../request/request-body.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
@@ -101,7 +101,10 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   sendBytes(ctx, 200, headers, format.write(outcomes, ctx.headers));
 }
 
-/** Waits for a disk that is behind, and returns for how long. Errors: `overloaded`, {@link ClientGone}. */
+/**
+ * Waits for a disk that is behind. Returns the time to add to the items' default timeout: none if the client may have
+ * given up, and written the keys again (H33). Errors: `overloaded`.
+ */
 async function throttle({ http, ctx, parameters: { timeoutMs } }: BatchRunner, bytes: number): Promise<number> {
   // Half of the timeout is left for the writes.
   const mayStart = http.writeThrottle.take(bytes, timeoutMs && timeoutMs / 2);
@@ -111,8 +114,7 @@ async function throttle({ http, ctx, parameters: { timeoutMs } }: BatchRunner, b
     const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
     throw new StoreError('overloaded', 'batches outpace the disk', details);
   }
-  if (ctx.socket.destroyed) throw new ClientGone();
-  return http.options.clock.monotonicMs() - fromMs;
+  return ctx.mayHaveLeft ? 0 : http.options.clock.monotonicMs() - fromMs;
 }
 
 /** The latest epoch in which an item was served; 0 if none was. */

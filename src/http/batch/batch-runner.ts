@@ -80,7 +80,7 @@ export class BatchRunner {
 class RunningItem implements Work {
   /** The next item of the same key. */
   next: RunningItem | undefined;
-  /** Counts from its start. */
+  /** Counts from its start or, if the client may have given up, from when no earlier item of the key was left. */
   private readonly timeoutMs: number;
   private deadlineMs: number;
   private queuedMs = 0;
@@ -105,8 +105,9 @@ class RunningItem implements Work {
   }
 
   start(): void {
-    const { http, bucket } = this.runner;
-    this.deadlineMs = Math.min(this.deadlineMs, http.options.clock.monotonicMs() + this.timeoutMs);
+    const { http, ctx, bucket } = this.runner;
+    const fromMs = ctx.mayHaveLeft ? this.queuedMs : http.options.clock.monotonicMs();
+    this.deadlineMs = Math.min(this.deadlineMs, fromMs + this.timeoutMs);
     if (this.item.oversized === undefined) return this.send();
     checkOversized(http, bucket, this.item).then(
       () => this.send(),

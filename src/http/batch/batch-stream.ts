@@ -104,7 +104,8 @@ class LineStream {
     if (this.writtenBytes === 0) return;
     const delay = this.runner.http.writeThrottle.take(this.writtenBytes);
     this.writtenBytes = 0;
-    this.isThrottled = delay !== undefined;
+    const { incoming } = this.runner.ctx;
+    this.isThrottled = delay !== undefined && (!incoming.isComplete || incoming.hasUnreadPieces);
     void delay?.then(() => {
       this.isThrottled = false;
       this.applyBackpressure();

@@ -1,6 +1,13 @@
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import {
+  connectTo,
+  readResponses,
+  readUntil,
+  requestBytes,
+  startHttp,
+  type TestServer,
+} from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 import { WriteThrottle } from './write-throttle.ts';
@@ -84,6 +91,39 @@ describe('while the disk is behind', () => {
     bytesPerS = 1000;
     await pass(100);
     expect(JSON.parse(String((await response).body))).toMatchObject({ items: [{ status: 204 }] });
+  });
+
+  it('a batch whose client may have given up is not applied late', async () => {
+    const socket = connectTo(edge.port);
+    const body = JSON.stringify({ items: [PUT] });
+    const responses = readResponses(
+      socket,
+      requestBytes('POST', '/v1/batch/b', ['Content-Type: application/json'], body),
+    );
+    socket.end();
+    await expect.poll(() => isWaiting).toBe(true);
+    await pass(5000);
+    bytesPerS = 1000;
+    await pass(100);
+    expect(JSON.parse(String((await responses)[0]?.body))).toMatchObject({
+      items: [{ error: { outcome: 'not_applied' } }],
+    });
+  });
+
+  it('a node that stops rejects the batches that wait', async () => {
+    const response = batch(PUT);
+    await expect.poll(() => isWaiting).toBe(true);
+    const drained = edge.server.drain(600_000);
+    await pass(100);
+    expect((await response).status).toBe(429);
+    await drained;
+  });
+
+  it('a stream ends as soon as all its lines have their results', async () => {
+    const headers = ['Content-Type: application/x-ndjson'];
+    const socket = connectTo(edge.port);
+    socket.write(requestBytes('POST', '/v1/batch/b', headers, `${JSON.stringify(PUT)}\n`));
+    expect(await readUntil(socket, (text) => text.endsWith('0\r\n\r\n'))).toContain('"status":204');
   });
 
   it('a batch is rejected as a whole after half of its own timeout', async () => {

@@ -18,6 +18,7 @@ interface Waiting {
 export class WriteThrottle {
   private waiting: Waiting[] = [];
   private nextMs = Number.NEGATIVE_INFINITY;
+  private isDraining = false;
 
   constructor(
     private readonly clock: Clock,
@@ -35,6 +36,11 @@ export class WriteThrottle {
     return new Promise((resolve) => this.waiting.push({ bytes, deadlineMs: nowMs + waitMsMax, resolve }));
   }
 
+  /** From now on no batch waits for longer than the next poll: the node is about to stop, and must respond first. */
+  drain(): void {
+    this.isDraining = true;
+  }
+
   private tryTake(bytes: number, nowMs: number): boolean {
     if (nowMs < this.nextMs) return false;
     const rate = this.rate();
@@ -50,7 +56,7 @@ export class WriteThrottle {
     const nowMs = this.clock.monotonicMs();
     const left: Waiting[] = [];
     for (const batch of this.waiting) {
-      if (nowMs > batch.deadlineMs) batch.resolve(false);
+      if (this.isDraining || nowMs > batch.deadlineMs) batch.resolve(false);
       else if (this.tryTake(batch.bytes, nowMs)) batch.resolve(true);
       else left.push(batch);
     }

@@ -242,3 +242,12 @@ describe('requests that wait for others of their connection', () => {
     });
   });
 });
+
+test.each([
+  ['chunks in HTTP/1.0', 'HTTP/1.0\r\nConnection: keep-alive\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nv\r\n0\r\n\r\n'],
+  ['an empty Transfer-Encoding', 'HTTP/1.1\r\nHost: a\r\nTransfer-Encoding:\r\nContent-Length: 1\r\n\r\nv'],
+])('no request is served after one with %s', async (_, rest) => {
+  const { http } = await start({});
+  const next = 'GET /healthz HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
+  expect(await readResponses(connectTo(http.port), `PUT /v1/kv/b/k ${rest}${next}`)).toHaveLength(1);
+});

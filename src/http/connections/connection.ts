@@ -48,6 +48,10 @@ export class Connection {
   private hasInputEnded = false;
   /** Whether only the rest of a request is read: the node is closing its connections. */
   private isClosing = false;
+  /** Whether that rest has begun to arrive. Whatever follows it is not served. */
+  private hasLastRequest = false;
+  /** How long the input that was parsed last may have waited in the socket, while this process was paused. */
+  private bufferedMs = 0;
 
   constructor(
     readonly socket: Socket,
@@ -77,23 +81,25 @@ export class Connection {
 
   /** A node that is about to stop closes the connection with the response to the last request that it has read. */
   get mayStayOpen(): boolean {
-    return !this.http.draining || this.pipelinedBytes > 0;
+    return !this.http.draining || (this.pipelinedBytes > 0 && !this.hasLastRequest);
   }
 
   wallMs(): number {
     return this.http.options.clock.wallMs();
   }
 
-  /** The earliest time at which the client may have sent what is read now. */
-  sentMs(nowMs = this.http.options.clock.monotonicMs()): number {
-    return this.http.backlog.sentMs(this, nowMs);
+  /** The earliest time at which the client may have sent what is consumed now, if nothing had held it back here. */
+  sentMs(): number {
+    const nowMs = this.http.options.clock.monotonicMs();
+    return Math.min(nowMs - this.bufferedMs, this.http.backlog.sentMs(this, nowMs));
   }
 
   read(bytes: Buffer): void {
     if (this.isDone || this.failure !== undefined) return;
     const readMs = this.http.options.clock.monotonicMs();
     const isIdle = this.current === undefined && this.input.bytes === 0;
-    this.input.add({ bytes, readMs, sentMs: this.sentMs(readMs) });
+    this.input.add({ bytes, readMs, sentMs: this.http.backlog.sentMs(this, readMs) });
+    this.hasLastRequest = this.isClosing;
     // Requests that begin together share their messages to other nodes, and find their code in the processor's cache.
     if (isIdle && bytes.length <= DEFERRED_BYTES_MAX) this.http.afterReads.add(this.parseInput);
     else this.parseInput();
@@ -253,6 +259,7 @@ export class Connection {
 
   private parse(read: Read): void {
     const { parser, last } = this;
+    this.bufferedMs = read.readMs - read.sentMs;
     let problem: StoreError | undefined;
     try {
       this.input.consume(parser.parse(read.bytes));

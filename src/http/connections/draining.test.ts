@@ -261,3 +261,15 @@ test('nothing is begun behind an answer that has promised to be the last', async
   await closed;
   expect((await http.request('GET', '/v1/kv/b/k')).status).toBe(404);
 });
+
+test('a client whose writes always end within a request cannot prolong a drain', async () => {
+  const http = await start();
+  const socket = connectTo(http.port);
+  const request = alive('PUT', '/v1/kv/b/k', 'v');
+  const [begin, rest] = [request.subarray(0, 20), request.subarray(20)];
+  await ctx(socket, Buffer.concat([request, begin]));
+  const drained = http.server.drain(LONG_MS);
+  expect(shown((await ctx(socket, Buffer.concat([rest, begin]))) as TestResponse)).toEqual([204, 'close']);
+  socket.destroy();
+  await drained;
+});

@@ -118,6 +118,14 @@ describe('after a standstill that was longer than its time-out', () => {
     expect((await ask('DELETE', '/v1/kv/b/k')).status).toBe(503);
   });
 
+  it('nor is a line of a stream on such a connection', async () => {
+    socket.destroy();
+    socket = connectTo(port);
+    const line = `${JSON.stringify({ op: 'put', key: 'k', value: 'old' })}\n`;
+    socket.write(requestBytes('POST', '/v1/batch/b', ['Content-Type: application/x-ndjson'], line));
+    expect(await readUntil(socket, (text) => text.includes('"status"'))).toContain('"status":503');
+  });
+
   it('changes are taken again as soon as nothing can be left of that time', async () => {
     await expect.poll(async () => (await ask('DELETE', '/v1/kv/b/k')).status).toBe(204);
   });

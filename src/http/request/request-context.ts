@@ -9,7 +9,7 @@ import { splitTarget } from './request-target.ts';
 
 interface RequestSource extends ResponseChannel {
   next(): void;
-  /** The earliest time at which the client may have sent what is read now. */
+  /** The earliest time at which the client may have sent what is consumed now. */
   sentMs(): number;
 }
 
@@ -61,6 +61,11 @@ export class RequestContext {
   /** More of a streamed body is consumed: the time for which it was held back does not count as waiting. */
   noteArrival(): void {
     if (!this.socket.destroyed) this.sentMs = this.connection.sentMs();
+  }
+
+  /** A client that has closed its side may still read the response, or may have given up. */
+  get mayHaveLeft(): boolean {
+    return !this.socket.readable;
   }
 
   get hasBody(): boolean {
