@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import { shortLived } from '../core/short-lived.ts';
 import { messageOf } from '../errors.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
 import type { Deadline } from './deadline.ts';
@@ -57,7 +58,7 @@ export class Attempt {
   private hasHead = false;
   private isAbandoned = false;
   private isOver = false;
-  private unwatch = (): void => {};
+  private unwatch = shortLived((): void => {});
   private drainTimer: NodeJS.Timeout | undefined;
 
   constructor(
@@ -96,7 +97,7 @@ export class Attempt {
     void (needsHandshake && bytes === 0 ? this.sendAfterProbe() : this.send(needsHandshake));
   }
 
-  readonly cancel = (): void => this.fail(new Error('the node hangs'));
+  readonly cancel = shortLived((): void => this.fail(new Error('the node hangs')));
 
   /**
    * The call no longer needs this attempt. It continues for a while, without keeping the process alive: its response

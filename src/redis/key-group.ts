@@ -1,5 +1,6 @@
 import type { RequestOutcome } from '../admin/request-history.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../coordinator/api.ts';
+import { shortLived } from '../core/short-lived.ts';
 import { type ErrorCode, StoreError } from '../errors.ts';
 import type { Semaphore, Work } from '../serving/load-limits.ts';
 import type { Service } from '../serving/service.ts';
@@ -238,7 +239,7 @@ export class KeyGroup implements Work {
     this.end('served');
   }
 
-  private readonly failed = (error: unknown): void => {
+  private readonly failed = shortLived((error: unknown): void => {
     if (this.isDone) throw error;
     if (error instanceof StoreError && error.code === 'precondition-failed') {
       this.watch?.onChanged?.();
@@ -252,7 +253,7 @@ export class KeyGroup implements Work {
     const known = error instanceof StoreError ? error : new StoreError('internal', 'the log of the node says why');
     this.fail(failureOf(known, this.isWrite));
     this.end(outcomeOf(known));
-  };
+  });
 
   private fail(failure: Failure): void {
     this.watch?.onRead?.(failure);

@@ -3,6 +3,7 @@ import { PreconditionFailed } from '../../coordinator/linearizable/requests.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { formatDot } from '../../core/causality/dot.ts';
 import type { Condition } from '../../core/paxos/linearizable-write.ts';
+import { shortLived } from '../../core/short-lived.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
 import { StoreError } from '../../errors.ts';
@@ -145,12 +146,12 @@ class RunningItem implements Work {
     result.then((written) => this.end({ kind: 'written', result: written }), this.failed);
   }
 
-  private readonly failed = (thrown: unknown): void => {
+  private readonly failed = shortLived((thrown: unknown): void => {
     const { http, ctx } = this.runner;
     const error = asStoreError(http, ctx, thrown, this.item.change === undefined);
     http.metrics.countError(error.code);
     this.end({ kind: 'failed', error });
-  };
+  });
 
   private end(outcome: ItemOutcome): void {
     const { api, options } = this.runner.http;

@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
+import { shortLived } from '../../core/short-lived.ts';
 import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import { JSON_BYTES_MAX } from '../http-limits.ts';
@@ -49,8 +50,8 @@ class BodyCollector implements BodyReader {
   start(): void {
     const { ctx } = this;
     if (!ctx.incoming.isComplete) {
-      ctx.failBody = (error) => this.fail(error);
-      ctx.onDisconnect = () => this.fail(new ClientGone());
+      ctx.failBody = shortLived((error) => this.fail(error));
+      ctx.onDisconnect = shortLived(() => this.fail(new ClientGone()));
     }
     ctx.incoming.read(this);
   }
