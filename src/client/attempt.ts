@@ -1,10 +1,13 @@
-import type { IncomingMessage } from 'node:http';
 import { shortLived } from '../core/short-lived.ts';
 import { messageOf } from '../errors.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
 import type { Deadline } from './deadline.ts';
+import { HttpRequest, type RequestHandler } from './http/http-request.ts';
+import { joined } from './http/http-response.ts';
+import { reasonOf } from './http/reason-of.ts';
+import type { HttpMessage } from './http/request-head.ts';
+import type { ResponseHead } from './http/response-head.ts';
 import type { Alarms, HttpNode } from './http-node.ts';
-import { type HttpMessage, HttpRequest, readResponse, reasonOf } from './http-request.ts';
 import type { NodeResponse } from './response.ts';
 
 export interface NodeRequest extends HttpMessage {
@@ -52,7 +55,9 @@ const DRAIN_BYTES_MAX = 64 * 1024;
  * If there are other nodes, a write begins with a handshake: `Expect: 100-continue`, or a probe if it has no body. Until
  * the node responds it cannot apply the write, which another node may therefore take.
  */
-export class Attempt {
+export class Attempt implements RequestHandler {
+  expectsContinue = false;
+  private readonly chunks: Buffer[] = [];
   private sent: HttpRequest | undefined;
   private startedMs: number | undefined;
   private hasHead = false;
@@ -94,10 +99,11 @@ export class Attempt {
     });
     const needsHandshake = this.hasOthers && !isRead && !probe.isTrusted;
     if (needsHandshake || isRead) this.alarms.waits(isRead ? 'response' : 'handshake');
-    void (needsHandshake && bytes === 0 ? this.sendAfterProbe() : this.send(needsHandshake));
+    if (needsHandshake && bytes === 0) void this.sendAfterProbe();
+    else this.send(needsHandshake);
   }
 
-  readonly cancel = shortLived((): void => this.fail(new Error('the node hangs')));
+  readonly cancel = shortLived((): void => this.onError(new Error('the node hangs')));
 
   /**
    * The call no longer needs this attempt. It continues for a while, without keeping the process alive: its response
@@ -117,47 +123,49 @@ export class Attempt {
   /** Never rejects. */
   private async sendAfterProbe(): Promise<void> {
     const error = await this.node.probe.ask();
-    if (error !== undefined) this.fail(error);
+    if (error !== undefined) this.onError(error);
     if (this.isOver) return;
     this.alarms.responded();
     if (this.isAbandoned) this.cancel();
-    else await this.send(false);
+    else this.send(false);
   }
 
-  /** Never rejects. */
-  private async send(expectsContinue: boolean): Promise<void> {
-    const { node, request, alarms } = this;
-    const maySend = (): boolean => {
-      if (request.isRead) return true;
-      if (expectsContinue) alarms.responded();
-      return alarms.maySend();
-    };
+  private send(expectsContinue: boolean): void {
+    const { node, request } = this;
+    const { method, headers, body } = request;
+    const target = targetOf(request, this.deadline);
+    this.expectsContinue = expectsContinue;
     try {
-      const message = {
-        method: request.method,
-        target: targetOf(request, this.deadline),
-        headers: request.headers,
-        body: request.body,
-      };
-      this.sent = new HttpRequest(node.connections, message, node.probe, { expectsContinue, maySend });
-      const head = await this.sent.head;
-      this.hasHead = true;
-      alarms.responded();
-      const response = readResponse(head, node.probe);
-      if (this.isAbandoned && !isSmall(head)) this.cancel();
-      const { status, headers, body } = await response;
-      this.end({ status, headers, body, url: node.url, isWrite: !request.isRead });
-      // The response came before the whole request was sent.
-      if (!this.isSent) this.sent.cancel(new Error('the node has responded'));
+      this.sent = new HttpRequest(node.connections, { method, target, headers, body }, node.probe, this);
     } catch (error) {
-      this.fail(error);
+      this.onError(error);
     }
   }
 
-  private fail(cause: unknown): void {
+  maySend(): boolean {
+    if (this.request.isRead) return true;
+    if (this.expectsContinue) this.alarms.responded();
+    return this.alarms.maySend();
+  }
+
+  onHead(head: ResponseHead): void {
+    this.hasHead = true;
+    this.alarms.responded();
+    if (this.isAbandoned && !isSmall(head)) this.cancel();
+  }
+
+  onBody(bytes: Buffer): void {
+    this.chunks.push(bytes);
+  }
+
+  onEnd({ status, headers }: ResponseHead): void {
+    this.end({ status, headers, body: joined(this.chunks), url: this.node.url, isWrite: !this.request.isRead });
+  }
+
+  onError(cause: unknown): void {
     if (this.isOver) return;
-    this.sent?.cancel(new Error('the request was cancelled'));
     this.end(this.errorFor(cause));
+    this.sent?.cancel(cause);
   }
 
   private end(result: AttemptResult): void {
@@ -187,8 +195,8 @@ export class Attempt {
   }
 }
 
-const isSmall = ({ statusCode, headers }: IncomingMessage): boolean =>
-  statusCode === 204 || Number(headers['content-length']) <= DRAIN_BYTES_MAX;
+const isSmall = ({ status, headers }: ResponseHead): boolean =>
+  status === 204 || Number(headers.get('content-length')) <= DRAIN_BYTES_MAX;
 
 export function abortedError({ abortReason: cause }: Deadline, isRead: boolean, isSent: boolean): ClientError {
   const detail = cause instanceof Error && cause.name !== 'AbortError' ? messageOf(cause) : 'by the signal of the call';

@@ -1,8 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { backoffMs } from './backoff.ts';
 import { ClientError } from './client-error.ts';
+import type { Credentials } from './credentials.ts';
 import { whenAborted } from './deadline.ts';
-import { type Credentials, reasonOf } from './http-request.ts';
+import { reasonOf } from './http/reason-of.ts';
 import type { ListedEntry } from './listing.ts';
 import type { NodeOrder } from './node-order.ts';
 import { linesOf, openStream } from './open-stream.ts';

@@ -142,7 +142,7 @@ function writeHeaders(options: PutOptions): Readonly<Record<string, string>> {
   try {
     const headers = Object.fromEntries([
       ...texts.map(([name, text]) => [HEADER_OF[name], headerValue(name, text)]),
-      ...metaTexts.map(([name, text]) => [`quorate-meta-${name}`, headerValue(`meta.${name}`, text)]),
+      ...metaTexts.map(([name, text]) => [`quorate-meta-${name.toLowerCase()}`, headerValue(`meta.${name}`, text)]),
     ]);
     new Headers(headers);
     return headers;

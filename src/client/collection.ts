@@ -1,8 +1,9 @@
 import { checkOptions, type PutOptions, type ReadOptions } from './call-options.ts';
 import { type ClientCalls, type KeyTarget, queryString, type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
+import type { Credentials } from './credentials.ts';
 import { whenAborted } from './deadline.ts';
-import { type Credentials, reasonOf } from './http-request.ts';
+import { reasonOf } from './http/reason-of.ts';
 import type { NodeOrder } from './node-order.ts';
 import { linesOf, openStream } from './open-stream.ts';
 import { describedProblem, fieldsOf, jsonOf } from './response.ts';

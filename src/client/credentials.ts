@@ -1,7 +1,14 @@
 import { X509Certificate } from 'node:crypto';
-import { checkServerIdentity, createSecureContext } from 'node:tls';
+import { type ConnectionOptions, checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls';
 import { badOption, type ClientOptions } from './call-options.ts';
-import type { Credentials } from './http-request.ts';
+
+export interface Credentials {
+  readonly headers: Readonly<Record<string, string>>;
+  /** Default: Node's own authorities. Cached, since creating one takes as long as a request. */
+  readonly secureContext?: SecureContext;
+  /** Default: the certificate must have the name or address in the URL. */
+  readonly checkServerIdentity?: NonNullable<ConnectionOptions['checkServerIdentity']>;
+}
 
 /** Errors: `ClientError` `bad-parameter`, which does not reveal the token. */
 export function credentialsOf({ token, ca }: Pick<ClientOptions, 'token' | 'ca'>): Credentials {

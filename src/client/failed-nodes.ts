@@ -2,7 +2,9 @@
 import type { Clock } from '../ports.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { backoffMs } from './backoff.ts';
-import { type Credentials, connectionsTo, getInBackground } from './http-request.ts';
+import type { Credentials } from './credentials.ts';
+import { ConnectionPool } from './http/connection-pool.ts';
+import { getInBackground } from './http/get-in-background.ts';
 
 export type ReadyCheck = (url: string) => Promise<boolean>;
 
@@ -79,7 +81,7 @@ const TIMEOUT_MS = 5000;
 /** Checks `/readyz`. Only a server error means no: a proxy may reserve this path. */
 export function readyCheck(credentials?: Credentials): ReadyCheck {
   return (url) =>
-    getInBackground(connectionsTo(url, credentials), '/readyz', TIMEOUT_MS).then(
+    getInBackground(new ConnectionPool(url, credentials), '/readyz', TIMEOUT_MS).then(
       ({ status }) => status < 500,
       () => false,
     );

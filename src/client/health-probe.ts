@@ -1,5 +1,7 @@
 import { setTimeout as delay, setImmediate } from 'node:timers/promises';
-import { type Connections, getInBackground, type NodeListener } from './http-request.ts';
+import type { ConnectionPool } from './http/connection-pool.ts';
+import { getInBackground } from './http/get-in-background.ts';
+import type { NodeListener } from './http/http-request.ts';
 
 /** A distant node that has sent something this recently is considered alive. */
 const RECENT_MS = 50;
@@ -30,7 +32,7 @@ export class HealthProbe implements NodeListener {
   private inFlight: Promise<unknown> | undefined;
 
   constructor(
-    private readonly connections: Connections,
+    private readonly connections: ConnectionPool,
     private readonly onHang: () => void,
   ) {}
 

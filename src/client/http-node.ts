@@ -1,5 +1,6 @@
+import type { Credentials } from './credentials.ts';
 import { HealthProbe } from './health-probe.ts';
-import { type Connections, type Credentials, connectionsTo } from './http-request.ts';
+import { ConnectionPool } from './http/connection-pool.ts';
 import { RequestSemaphore, type Waiter } from './request-semaphore.ts';
 
 /** Why a request should turn to another node. */
@@ -12,7 +13,7 @@ export interface Alarms {
 
 /** The state that all requests to one node share. Those that wait for a connection have no timers of their own. */
 export class HttpNode {
-  readonly connections: Connections;
+  readonly connections: ConnectionPool;
   readonly probe: HealthProbe;
   readonly permits = new RequestSemaphore<Waiter & { readonly alarms: Alarms }>();
   private lateMs = Number.NEGATIVE_INFINITY;
@@ -21,7 +22,7 @@ export class HttpNode {
     readonly url: string,
     credentials?: Credentials,
   ) {
-    this.connections = connectionsTo(url, credentials);
+    this.connections = new ConnectionPool(url, credentials);
     this.probe = new HealthProbe(this.connections, () => this.raise('hangs'));
   }
 

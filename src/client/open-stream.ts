@@ -1,7 +1,11 @@
+import { buffer } from 'node:stream/consumers';
 import { ClientError } from './client-error.ts';
+import type { Credentials } from './credentials.ts';
 import { Deadline } from './deadline.ts';
 import { HealthProbe } from './health-probe.ts';
-import { type Credentials, connectionsTo, HttpRequest, headersOf, readResponse, reasonOf } from './http-request.ts';
+import { ConnectionPool } from './http/connection-pool.ts';
+import { reasonOf } from './http/reason-of.ts';
+import { StreamedRequest } from './http/streamed-request.ts';
 import { NEWLINE } from './listing.ts';
 import { problemOf } from './response.ts';
 
@@ -34,7 +38,7 @@ export async function openStream(
   { document, silenceMs = 1000, hangMsMax = 10_000, waitMsMax }: StreamOptions = {},
 ): Promise<OpenStream> {
   signal.throwIfAborted();
-  const connections = connectionsTo(url, credentials);
+  const connections = new ConnectionPool(url, credentials);
   const probe = new HealthProbe(connections, () => {});
   const headers = { connection: 'close' };
   const message =
@@ -46,14 +50,10 @@ export async function openStream(
           headers: { ...headers, 'content-type': 'application/json' },
           body: Buffer.from(JSON.stringify(document)),
         };
-  const sent = new HttpRequest(connections, message, probe);
+  const sent = new StreamedRequest(connections, message, probe);
   const abort = (): void => sent.cancel(signal.reason);
   signal.addEventListener('abort', abort);
-  let reason: Error | undefined;
-  const giveUp = (why: string): void => {
-    reason = new Error(why);
-    sent.cancel(reason);
-  };
+  const giveUp = (why: string): void => sent.cancel(new Error(why));
   const unwatch = probe.watch(silenceMs, notBusy, (silentMs) => {
     if (silentMs > hangMsMax) giveUp('the node hangs');
   });
@@ -67,18 +67,15 @@ export async function openStream(
     deadline?.onExpiry(onTimeout);
     try {
       return await next;
-    } catch (error) {
-      // The response itself only reports that it was cut off.
-      throw reason ?? error;
     } finally {
       deadline?.removeListener(onTimeout);
       deadline?.end();
     }
   };
   try {
-    const incoming = await timed(sent.head);
-    if (incoming.statusCode !== 200) throw problemOf({ ...(await readResponse(incoming, probe)), url, isWrite: false });
-    return { headers: headersOf(incoming), body: bodyOf(incoming, timed, probe, end) };
+    const { status, headers } = await timed(sent.head);
+    if (status !== 200) throw problemOf({ status, headers, body: await buffer(sent.body), url, isWrite: false });
+    return { headers, body: bodyOf(sent.body, timed, probe, end) };
   } catch (error) {
     end();
     signal.throwIfAborted();

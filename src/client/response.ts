@@ -2,7 +2,7 @@ import { bufferOf } from '../core/bytes.ts';
 import type { WriteOutcome } from '../errors.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
 import { definedFields } from './defined-fields.ts';
-import type { HttpResponse } from './http-request.ts';
+import type { HttpResponse } from './http/http-response.ts';
 
 export interface NodeResponse extends HttpResponse {
   readonly url: string;

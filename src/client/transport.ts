@@ -1,9 +1,10 @@
 import { type AttemptResult, abortedError, type NodeRequest } from './attempt.ts';
 import { ClientError } from './client-error.ts';
+import type { Credentials } from './credentials.ts';
 import { Deadline } from './deadline.ts';
 import type { Hedging } from './hedging.ts';
+import { reasonOf } from './http/reason-of.ts';
 import { HttpNode } from './http-node.ts';
-import { type Credentials, reasonOf } from './http-request.ts';
 import type { NodeOrder } from './node-order.ts';
 import type { NodeResponse } from './response.ts';
 import { isUnknown, problemIn, Round, type RoundNodes, type RoundRequest, type RoundResult } from './round.ts';

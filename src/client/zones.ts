@@ -2,7 +2,9 @@
 import type { ClusterView } from '../admin/api.ts';
 import type { Clock } from '../ports.ts';
 import { systemClock } from '../system/system-clock.ts';
-import { type Credentials, connectionsTo, getInBackground } from './http-request.ts';
+import type { Credentials } from './credentials.ts';
+import { ConnectionPool } from './http/connection-pool.ts';
+import { getInBackground } from './http/get-in-background.ts';
 import { documentOf } from './response.ts';
 
 /** Whether the cluster or a bucket has `local_quorum` as its `r` or `w`. */
@@ -74,7 +76,7 @@ export class GivenZones {
 
 export function zoneFetcher(credentials?: Credentials): FetchZone {
   return async (url) => {
-    const response = await getInBackground(connectionsTo(url, credentials), '/v1/cluster', TIMEOUT_MS);
+    const response = await getInBackground(new ConnectionPool(url, credentials), '/v1/cluster', TIMEOUT_MS);
     const cluster = documentOf<ClusterView>({ ...response, url, isWrite: false }, 'epoch', 'members');
     const own = cluster.members.find(({ id }) => id === response.headers.get('quorate-node'));
     return { epoch: cluster.epoch, isLocal: hasLocalQuorums(cluster), zone: own?.zone };

@@ -2,7 +2,7 @@ import { setTimeout } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { DrainView } from '../../admin/api.ts';
 import { ClientError } from '../../client/client-error.ts';
-import { reasonOf } from '../../client/http-request.ts';
+import { reasonOf } from '../../client/http/reason-of.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { durationMs } from '../option-values.ts';
 import { clientOf, nextCommand, remote, type TargetNode, targetNodes, type UrlOptions } from '../remote-command.ts';
