@@ -129,6 +129,14 @@ describe('a write', () => {
     expect(new Set(sockets).size).toBe(2);
   });
 
+  it('encodes its metadata once, also in a handshake', async () => {
+    const { url } = await aNode((socket, text) =>
+      socket.write(ok(`Quorate-Node: ${text.match(/meta-a.*/)}\r\n`), 'latin1'),
+    );
+    const { facts } = await new QuorateClient([url, await closedAddress()]).put('b', 'k', 'v', { meta: { a: 'é' } });
+    expect(facts.node).toBe('meta-a: \xc3\xa9');
+  });
+
   it('has the last of metadata whose names differ only in case', async () => {
     const { client } = await aNode((socket, text) => socket.write(ok(`Quorate-Node: ${text.match(/meta-a.*/gi)}\r\n`)));
     const { facts } = await client.put('b', 'k', 'v', { meta: { A: '1', a: '2' } });
