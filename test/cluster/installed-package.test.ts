@@ -132,8 +132,9 @@ it("has types with which the README's program and the manual's tests compile as 
   }
 });
 
-it.each(['src/redis/scripts/lua/vendor', 'src/http/parser/vendor'])('has the licences in %s', (path) => {
-  expect(readdirSync(join(folder, 'node_modules/quorate/dist', path))).toEqual(readdirSync(join(root, path)));
+it.each(['src/redis/scripts/lua/vendor', 'src/system/llhttp/vendor'])('has the licences in %s', (path) => {
+  const assets = readdirSync(join(root, path)).filter((name) => !name.endsWith('.ts'));
+  expect(readdirSync(join(folder, 'node_modules/quorate/dist', path))).toEqual(expect.arrayContaining(assets));
 });
 
 it('starts calmly with npx, and all nodes end with it', async () => {

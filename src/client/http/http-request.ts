@@ -39,7 +39,7 @@ export class HttpRequest implements ConnectionUser, ParserListener {
   private connection: Connection | undefined;
   private response: ResponseHead | undefined;
   private readonly head: string;
-  private readonly parser = new ResponseParser(this);
+  private readonly parser: ResponseParser;
   private readonly beganMs = performance.now();
 
   /** Throws for characters that HTTP forbids. */
@@ -51,6 +51,7 @@ export class HttpRequest implements ConnectionUser, ParserListener {
   ) {
     this.head = requestHead(message, pool.commonLines, handler.expectsContinue === true);
     this.connection = pool.acquire(this);
+    this.parser = new ResponseParser(this);
     // Deferred, so that a call that is aborted in the same tick is not sent.
     if (this.connection.isConnected) process.nextTick(() => this.begin());
   }
@@ -60,6 +61,7 @@ export class HttpRequest implements ConnectionUser, ParserListener {
     if (this.connection === undefined) return;
     this.connection.close();
     this.connection = undefined;
+    this.parser.free();
     this.handler.onError(reason);
   }
 
@@ -129,6 +131,7 @@ export class HttpRequest implements ConnectionUser, ParserListener {
     const { connection, response } = this;
     if (connection === undefined || response === undefined) return;
     this.connection = undefined;
+    this.parser.free();
     const isWritten = this.isSent && connection.socket.writableLength <= UNSENT_BYTES_MAX;
     const keepsAlive = response.keepsAlive && this.message.headers.connection !== 'close';
     if (isClean && isWritten && keepsAlive) this.pool.release(connection, response);

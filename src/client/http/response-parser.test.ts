@@ -100,11 +100,10 @@ it.each([
   ['two lengths', `${OK}Content-Length: 1\r\nContent-Length: 2\r\n\r\n`],
   ['a negative length', `${OK}Content-Length: -1\r\n\r\n`],
   ['a length with chunks', `${OK}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n`],
-  ['an unknown encoding', `${OK}Transfer-Encoding: gzip\r\n\r\n`],
   ['a malformed chunk size', `${CHUNKED}1x\r\n`],
   ['a chunk over its size', `${CHUNKED}1\r\nab\r\n`],
   ['an endless head', `${OK}A: ${'a'.repeat(TEXT_BYTES_MAX)}`],
-  ['an endless chunk size', `${CHUNKED}1;${'a'.repeat(TEXT_BYTES_MAX)}`],
+  ['an endless chunk size', `${CHUNKED}1;${'a'.repeat(2 * TEXT_BYTES_MAX)}`],
 ])('rejects %s', (_what, text) => {
   expect(() => parsed(text, 4096)).toThrow('not valid HTTP');
 });

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { Duplex } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { IncomingRequest } from '../request/incoming-request.ts';
+import { LLHTTP_BASE64 } from '../../system/llhttp/vendor/llhttp-wasm.ts';
+import type { IncomingRequest } from './incoming-request.ts';
 import { RequestParser } from './request-parser.ts';
 
 const LIMIT = 16 * 1024;
@@ -130,7 +130,7 @@ test.each([
 });
 
 test('the parser is the published one', () => {
-  const code = readFileSync(new URL('vendor/llhttp.wasm', import.meta.url));
+  const code = Buffer.from(LLHTTP_BASE64, 'base64');
   expect(createHash('sha256').update(code).digest('hex')).toBe(
     'ab4573a06c43574936dc98c3943b10a4ee32798e9797329e9f327e5f64115f54',
   );

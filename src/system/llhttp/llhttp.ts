@@ -1,8 +1,7 @@
 /** llhttp as WebAssembly: its functions, and its memory. See vendor/README.md. */
-import { readFileSync } from 'node:fs';
-import { assetUrl } from '../../asset-url.ts';
 import { invariant } from '../../core/invariant.ts';
-import { Instance, Module } from '../../system/web-assembly.ts';
+import { Instance, Module } from '../web-assembly.ts';
+import { LLHTTP_BASE64 } from './vendor/llhttp-wasm.ts';
 
 type Pointer = number;
 
@@ -17,6 +16,7 @@ interface Exports {
   llhttp_get_method(parser: Pointer): number;
   llhttp_get_http_major(parser: Pointer): number;
   llhttp_get_http_minor(parser: Pointer): number;
+  llhttp_message_needs_eof(parser: Pointer): number;
   llhttp_method_name(method: number): Pointer;
   llhttp_errno_name(code: number): Pointer;
 }
@@ -28,14 +28,14 @@ export interface Listener {
   onBegin(): void;
   /** A part that spans two inputs is reported once for each. */
   onHeadPart(part: HeadPart, start: number, end: number): void;
-  onHeadEnd(keepsAlive: boolean): void;
+  onHeadEnd(keepsAlive: boolean, status: number): void;
   onBody(start: number, end: number): void;
   onEnd(): void;
 }
 
 /** The most that one call parses. */
 const INPUT_BYTES = 64 * 1024;
-const HTTP_REQUEST = 1;
+const TYPES = { request: 1, response: 2 } as const;
 const HPE_OK = 0;
 const HPE_PAUSED = 21;
 
@@ -56,8 +56,8 @@ const callbacks = {
   wasm_on_status: () => HPE_OK,
   wasm_on_header_field: headPart('name'),
   wasm_on_header_value: headPart('value'),
-  wasm_on_headers_complete: (_: Pointer, _status: number, _isUpgrade: number, keepsAlive: number) => {
-    listener?.onHeadEnd(keepsAlive !== 0);
+  wasm_on_headers_complete: (_: Pointer, status: number, _isUpgrade: number, keepsAlive: number) => {
+    listener?.onHeadEnd(keepsAlive !== 0, status);
     return HPE_OK;
   },
   wasm_on_body: (_: Pointer, at: Pointer, length: number) => {
@@ -70,7 +70,7 @@ const callbacks = {
   },
 };
 
-const code = new Module(readFileSync(assetUrl('http/parser/vendor/llhttp.wasm')));
+const code = new Module(Buffer.from(LLHTTP_BASE64, 'base64'));
 const wasm = new Instance(code, { env: callbacks }).exports as Exports;
 const input = wasm.malloc(INPUT_BYTES);
 let memory = Buffer.from(wasm.memory.buffer);
@@ -83,16 +83,20 @@ export class ParseError extends Error {
   override readonly name = 'ParseError';
 }
 
-/** One parser of requests, in llhttp's strict mode. */
+/** One parser of requests or of responses, in llhttp's strict mode. */
 export class Llhttp {
-  private pointer = wasm.llhttp_alloc(HTTP_REQUEST);
+  private pointer: Pointer;
 
-  constructor(private readonly listener: Listener) {
+  constructor(
+    type: keyof typeof TYPES,
+    private readonly listener: Listener,
+  ) {
+    this.pointer = wasm.llhttp_alloc(TYPES[type]);
     // The allocation may have grown the memory, which detaches its views.
     if (memory.length === 0) memory = Buffer.from(wasm.memory.buffer);
   }
 
-  /** Parses no further than the end of a request. Returns the number of bytes used. Errors: {@link ParseError}. */
+  /** Parses no further than the end of a message. Returns the number of bytes used. Errors: {@link ParseError}. */
   execute(bytes: Buffer): number {
     const { pointer } = this;
     invariant(pointer !== 0, 'a parser is not used after it was freed');
@@ -106,7 +110,7 @@ export class Llhttp {
     return wasm.llhttp_get_error_pos(pointer) - input;
   }
 
-  /** Call it after each request. Whatever that asked for, no other protocol follows. */
+  /** Call it after each message. Whatever that asked for, no other protocol follows. */
   reset(): void {
     wasm.llhttp_reset(this.pointer);
   }
@@ -119,6 +123,11 @@ export class Llhttp {
 
   get isHttp11(): boolean {
     return wasm.llhttp_get_http_major(this.pointer) === 1 && wasm.llhttp_get_http_minor(this.pointer) === 1;
+  }
+
+  /** Whether the body of the current response ends only with its connection. */
+  get needsEof(): boolean {
+    return wasm.llhttp_message_needs_eof(this.pointer) !== 0;
   }
 
   free(): void {
