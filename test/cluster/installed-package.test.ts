@@ -98,6 +98,8 @@ const CLIENT = [
   '/src/admin/quorums-view.js',
   '/src/system/system-clock.js',
   '/src/system/hash.js',
+  '/src/system/llhttp/',
+  '/src/system/web-assembly.js',
   '/node_modules/msgpackr/',
   '/node_modules/xxhash-wasm/',
 ];

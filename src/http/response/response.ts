@@ -66,9 +66,10 @@ export function problemHeaders(error: StoreError): FlatHeaders {
   return headers;
 }
 
-/** Call it before the response to an error: closes the connection after it if much of the request's body is unread. */
+/** Call it before the response to an error: closes the connection after a request that is too large, or mostly unread. */
 export function closeIfUnread(ctx: RequestContext, status: number): void {
-  if (status === PROBLEMS['value-too-large'].status || hasUnreadBody(ctx)) ctx.outgoing.keepsAlive = false;
+  const isTooLarge = status === PROBLEMS['value-too-large'].status || status === PROBLEMS['headers-too-large'].status;
+  if (isTooLarge || hasUnreadBody(ctx)) ctx.outgoing.keepsAlive = false;
 }
 
 function hasUnreadBody(ctx: RequestContext): boolean {
