@@ -107,14 +107,14 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
  */
 async function throttle({ http, ctx, parameters: { timeoutMs } }: BatchRunner, bytes: number): Promise<number> {
   // Half of the timeout is left for the writes.
-  const mayStart = http.writeThrottle.take(bytes, timeoutMs && timeoutMs / 2);
+  const mayStart = http.writeThrottle.take(bytes, { waitMsMax: timeoutMs && timeoutMs / 2 });
   if (mayStart === undefined) return 0;
   const fromMs = http.options.clock.monotonicMs();
   if (!(await mayStart)) {
     const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
     throw new StoreError('overloaded', 'batches outpace the disk', details);
   }
-  return ctx.mayHaveLeft ? 0 : http.options.clock.monotonicMs() - fromMs;
+  return ctx.clientWaitedMs(fromMs);
 }
 
 /** The latest epoch in which an item was served; 0 if none was. */

@@ -107,7 +107,7 @@ class RunningItem implements Work {
 
   start(): void {
     const { http, ctx, bucket } = this.runner;
-    const fromMs = ctx.mayHaveLeft ? this.queuedMs : http.options.clock.monotonicMs();
+    const fromMs = this.queuedMs + ctx.clientWaitedMs(this.queuedMs);
     this.deadlineMs = Math.min(this.deadlineMs, fromMs + this.timeoutMs);
     if (this.item.oversized === undefined) return this.send();
     checkOversized(http, bucket, this.item).then(

@@ -102,7 +102,7 @@ class LineStream {
 
   private throttleWrites(): void {
     if (this.writtenBytes === 0) return;
-    const delay = this.runner.http.writeThrottle.take(this.writtenBytes);
+    const delay = this.runner.http.writeThrottle.take(this.writtenBytes, { isAbandoned: () => this.isInputDone });
     this.writtenBytes = 0;
     const { incoming } = this.runner.ctx;
     this.isThrottled = delay !== undefined && (!incoming.isComplete || incoming.hasUnreadPieces);

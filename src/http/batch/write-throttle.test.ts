@@ -10,7 +10,7 @@ import {
 } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
-import { WriteThrottle } from './write-throttle.ts';
+import { type ThrottleWait, WriteThrottle } from './write-throttle.ts';
 
 let clock: ManualClock;
 let bytesPerS: number;
@@ -34,8 +34,8 @@ describe('the throttle', () => {
     events = [];
   });
 
-  async function begin(name: string, waitMsMax?: number): Promise<void> {
-    const mayStart = (await throttle.take(50, waitMsMax)) ?? true;
+  async function begin(name: string, wait?: ThrottleWait): Promise<void> {
+    const mayStart = (await throttle.take(50, wait)) ?? true;
     events.push(`${clock.monotonicMs()}: ${name}${mayStart ? '' : ' gave up'}`);
   }
 
@@ -53,11 +53,17 @@ describe('the throttle', () => {
   });
 
   it('starts no batch while the store takes nothing, and ends each wait at its own limit', async () => {
-    void Promise.all([begin('a'), begin('b', 250), begin('c')]);
+    void Promise.all([begin('a'), begin('b', { waitMsMax: 250 }), begin('c')]);
     await pass(1000);
     bytesPerS = Number.POSITIVE_INFINITY;
     await pass(100);
     expect(events).toEqual(['300: b gave up', '1100: a', '1100: c']);
+  });
+
+  it('forgets a batch whose request has ended', async () => {
+    void begin('a', { isAbandoned: () => clock.monotonicMs() > 150 });
+    await pass(300);
+    expect(events).toEqual(['200: a gave up']);
   });
 });
 

@@ -5,9 +5,16 @@ const INTERVAL_MS_MAX = 100;
 /** A third of the time that a batch has by default. */
 const WAIT_MS_MAX = 20_000;
 
+export interface ThrottleWait {
+  readonly waitMsMax?: number | undefined;
+  /** For a request that may end while it waits. The limit on requests then also bounds the queue. */
+  readonly isAbandoned?: () => boolean;
+}
+
 interface Waiting {
   readonly bytes: number;
   readonly deadlineMs: number;
+  readonly isAbandoned: ThrottleWait['isAbandoned'];
   resolve(mayStart: boolean): void;
 }
 
@@ -27,13 +34,13 @@ export class WriteThrottle {
   ) {}
 
   /** Undefined if the batch may start now. Otherwise resolves to true when it may, or to false after `waitMsMax`. */
-  take(bytes: number, waitMsMax = WAIT_MS_MAX): Promise<boolean> | undefined {
+  take(bytes: number, { waitMsMax = WAIT_MS_MAX, isAbandoned }: ThrottleWait = {}): Promise<boolean> | undefined {
     const nowMs = this.clock.monotonicMs();
     if (this.waiting.length === 0) {
       if (this.tryTake(bytes, nowMs)) return undefined;
       this.pollLater(nowMs);
     }
-    return new Promise((resolve) => this.waiting.push({ bytes, deadlineMs: nowMs + waitMsMax, resolve }));
+    return new Promise((resolve) => this.waiting.push({ bytes, deadlineMs: nowMs + waitMsMax, isAbandoned, resolve }));
   }
 
   /** From now on no batch waits for longer than the next poll: the node is about to stop, and must respond first. */
@@ -56,7 +63,7 @@ export class WriteThrottle {
     const nowMs = this.clock.monotonicMs();
     const left: Waiting[] = [];
     for (const batch of this.waiting) {
-      if (this.isDraining || nowMs > batch.deadlineMs) batch.resolve(false);
+      if (this.isDraining || nowMs > batch.deadlineMs || batch.isAbandoned?.()) batch.resolve(false);
       else if (this.tryTake(batch.bytes, nowMs)) batch.resolve(true);
       else left.push(batch);
     }

@@ -21,6 +21,7 @@ const KEPT_ALIVE = 'Connection: keep-alive';
 
 let clock: ManualClock;
 let store: WaitingStore;
+let writeRate: () => number;
 let server: HttpServer;
 let port: number;
 /** Connected before this process is paused. */
@@ -29,7 +30,9 @@ let socket: Socket;
 beforeEach(async () => {
   clock = new ManualClock();
   store = new WaitingStore();
-  server = createHttpServer({ ...httpOptions(store), clock, pause: new PauseDetector(clock) });
+  writeRate = () => Number.POSITIVE_INFINITY;
+  const pause = new PauseDetector(clock);
+  server = createHttpServer({ ...httpOptions(store), clock, pause, writeRate: () => writeRate() });
   ({ port } = await server.listen('127.0.0.1', 0));
   socket = connectTo(port);
   await once(socket, 'connect');
@@ -153,6 +156,32 @@ it('a line of a stream that waited in its socket meanwhile is not begun, and lat
       return responses(1);
     })
     .toContain('"status":204');
+});
+
+describe('a pause counts against the timeout of a batch item that waits', () => {
+  const puts = (length: number): string =>
+    JSON.stringify({ items: Array.from({ length }, (_, i) => ({ op: 'put', key: `k${i}`, value: 'old' })) });
+
+  it('for a later tick', async () => {
+    const writeAll = store.keys.writeAll.bind(store.keys);
+    store.keys.writeAll = (requests) => {
+      clock.advance(2 * TIMEOUT_MS);
+      return writeAll(requests);
+    };
+    const response = (await ask('POST', '/v1/batch/b', puts(300), [JSON_TYPE])).json();
+    expect(response).toHaveProperty('items[0].status', 204);
+    expect(response).toHaveProperty('items[299].error.outcome', 'not_applied');
+  });
+
+  it('for the disk', async () => {
+    writeRate = () => {
+      writeRate = () => Number.POSITIVE_INFINITY;
+      setImmediate(() => clock.advance(2 * TIMEOUT_MS));
+      return 0;
+    };
+    const response = (await ask('POST', '/v1/batch/b', puts(1), [JSON_TYPE])).json();
+    expect(response).toHaveProperty('items[0].error.outcome', 'not_applied');
+  });
 });
 
 it('a pipelined change is not begun once its time is over behind others', async () => {

@@ -63,9 +63,12 @@ export class RequestContext {
     if (!this.socket.destroyed) this.sentMs = this.connection.sentMs();
   }
 
-  /** A client that has closed its side may still read the response, or may have given up. */
-  get mayHaveLeft(): boolean {
-    return !this.socket.readable;
+  /**
+   * How much of the time since `fromMs` the client is known to have waited (H33). One that has closed its side may have
+   * given up at any time, and after a pause of this process, its close may still be unread.
+   */
+  clientWaitedMs(fromMs: number): number {
+    return this.socket.readable ? Math.max(0, this.connection.sentMs() - fromMs) : 0;
   }
 
   get hasBody(): boolean {
