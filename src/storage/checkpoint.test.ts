@@ -12,7 +12,7 @@ describe('the pace of a checkpoint', () => {
   beforeEach(() => {
     clock = new ManualClock();
     contents = { activeBytes: 0 };
-    pace = new CheckpointPace(clock, { checkpointBytes: 1000 }, contents, { entries: 1000 });
+    pace = new CheckpointPace(clock, { checkpointBytes: 1000 }, contents, { entries: 1000, bytes: 1000 });
   });
 
   /** Encodes entries until it is time to yield to requests. Returns how long that took. */
@@ -55,6 +55,11 @@ describe('the pace of a checkpoint', () => {
     contents.activeBytes = 500;
     await yieldDuring(200);
     expect(slice()).toBeCloseTo(50, 0);
+  });
+
+  it('is late from the start with a backlog, even if throttled writers add nothing', async () => {
+    pace = new CheckpointPace(clock, { checkpointBytes: 1000 }, contents, { entries: 1000, bytes: 3000 });
+    expect([await rest(), pace.chunks]).toEqual([0, 16]);
   });
 
   it('lets it rest while it empties its memtable faster than the next one fills', async () => {

@@ -196,7 +196,7 @@ export class CheckpointPace {
     private readonly clock: Clock,
     private readonly limits: Pick<StoreLimits, 'checkpointBytes'>,
     private readonly contents: Pick<Contents, 'activeBytes'>,
-    private readonly frozen: Pick<Memtable, 'entries'>,
+    private readonly frozen: Pick<Memtable, 'entries' | 'bytes'>,
   ) {
     this.sliceFromMs = clock.monotonicMs();
     this.restedMs = this.sliceFromMs;
@@ -228,7 +228,10 @@ export class CheckpointPace {
 
   /** 0: on schedule. 1: half of the next checkpoint is there, and this one has only begun. */
   private get lateness(): number {
-    const filled = Math.min(1, (2 * this.contents.activeBytes) / this.limits.checkpointBytes);
+    const { checkpointBytes } = this.limits;
+    // An oversized memtable, as after a crash, throttles the writers that would fill the next one.
+    const backlogBytes = this.contents.activeBytes + Math.max(0, this.frozen.bytes - checkpointBytes);
+    const filled = Math.min(1, (2 * backlogBytes) / checkpointBytes);
     return Math.max(0, filled - this.encoded / Math.max(1, this.frozen.entries));
   }
 }

@@ -57,6 +57,28 @@ describe('a log after a crash', () => {
     expect([fourth.store.stats().memtableEntries, ...held(fourth, 4)]).toEqual([0, 'a', 'b', 'c', 'd']);
   });
 
+  it('does not grow with each start if the process keeps dying before its checkpoint', async () => {
+    let world = await killedAfter(['a', 'b', 'c']);
+    for (let i = 3; i < 30; i++) {
+      const { log, state } = world;
+      world = await openTestStore({ log: log.afterProcessCrash(), state, limits: { batchEntries: 2 } });
+      await world.store.durable(world.store.apply(p1, key(`k${i}`), bytes('d'), [dot(i + 1)]), 'flush');
+      expect((await world.log.list()).length).toBeLessThan(10);
+    }
+    expect(held(world, 30).join('')).toBe('abc'.padEnd(30, 'd'));
+  });
+
+  it.each([
+    ['before the start if a new segment could take the space for that', 1, 0],
+    ['later if the disk has ample space', 10, 3],
+  ])('is checkpointed %s', async (_, freeSegments, memtableEntries) => {
+    const { log, state } = await killedAfter(['a', 'b', 'c']);
+    const space = async () => ({ free: freeSegments * log.segmentBytes + 10, total: 20 * log.segmentBytes });
+    const disk = { name: 'data', keptBytes: 0, space };
+    const again = await openTestStore({ log: log.afterProcessCrash(), state, disk, limits: { batchEntries: 2 } });
+    expect(again.store.stats()).toMatchObject({ memtableEntries });
+  });
+
   it('drops a torn tail, says so, and goes on with the sequence after the last whole group (R12)', async () => {
     const killed = await killedAfter(['a', 'b', 'c']);
     const again = await startedAgain(killed, (segment) => segment.fill(0, groupOffset(segment, 2) + 40));

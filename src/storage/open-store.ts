@@ -15,9 +15,9 @@ import { WriteAheadLog } from './write-ahead-log.ts';
 /**
  * Crash recovery: opens the store over its devices, replays the log into the memtable, and continues in a new segment.
  *
- * A large memtable is checkpointed in the background, as it would have been without the crash. But after a torn end,
- * the state gets the whole content of the log before the first new change is accepted. So that end is never read again,
- * and its sequences are reused only when no segment can still hold them.
+ * If the log may grow meanwhile, a large memtable is checkpointed in the background, as it would have been without the
+ * crash. But after a torn end, the state gets the whole content of the log before the first new change is accepted. So
+ * that end is never read again, and its sequences are reused only when no segment can still hold them.
  *
  * Throws `FatalError` when what was durable cannot be recovered.
  */
@@ -40,27 +40,29 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
     if (contents.bytes >= replayedBytesMax) await checkpointer.run(undefined, onDisk);
   };
   const { last, replayed, isTorn } = await replayLog(settings, segments, completed ?? 0, take, logged);
-  // A full disk may have no space for another segment.
+  const spaceMonitor = new SpaceMonitor(settings, contents, checkpointer);
   const hasSpare = segments.some((one) => !replayed.includes(one) && one.bytes === settings.log.segmentBytes);
-  const isDeferred = !isTorn && hasSpare && contents.entries > limits.batchEntries;
+  const mayGrow = replayed.length <= KEPT_SEGMENTS_MAX && hasSpare && (await spaceMonitor.hasAmpleSpace());
+  const isDeferred = !isTorn && mayGrow && contents.entries > limits.batchEntries;
   const hasWritten = !isDeferred && (await checkpointer.run(last, onDisk));
   // The log is about to be reused, and a killed process may have left its last commit only in the page cache.
   if (!hasWritten && completed !== undefined)
     await state.write([table.entry(STORE_KEY, storeRecord(completed, generation))]);
 
-  const spaceMonitor = new SpaceMonitor(settings, contents, checkpointer);
   const full = isDeferred ? replayed.map((segment) => ({ segment, last })) : [];
   const segmentRing = await SegmentRing.adopt(settings, spaceMonitor, segments, full);
   if (completed === undefined) await state.write([table.entry(STORE_KEY, storeRecord(0, generation))]);
   const log = new WriteAheadLog(settings, segmentRing, last, (error) => engine.fail(error));
   const engine = new StorageEngine(settings, contents, log, checkpointer, spaceMonitor, logged.latest);
-  await spaceMonitor.start(engine);
   if (isDeferred) engine.checkpointLater();
+  await spaceMonitor.start(engine);
   return engine;
 }
 
 /** The replay keeps the changes of this many checkpoints in memory. */
 const REPLAYED_CHECKPOINTS = 4;
+/** Each start adds a segment until a checkpoint ends. Without a limit, a crash loop would fill the disk. */
+const KEPT_SEGMENTS_MAX = REPLAYED_CHECKPOINTS + 2;
 
 const LOG_MISSING =
   'The log is missing from the data folder, though the folder has been in use: changes may be lost. ' +

@@ -70,6 +70,16 @@ export class SpaceMonitor {
     return this.free + this.settings.state.space().ahead - this.checkpointer.unwrittenBytes > bytes;
   }
 
+  /** Whether the disk has space for the memtables, another segment and the reserve. Works before `start`. */
+  async hasAmpleSpace(): Promise<boolean> {
+    const { disk, log } = this.settings;
+    if (disk === undefined) return true;
+    const needed = this.checkpointer.unwrittenBytes + log.segmentBytes;
+    // The first poll reports a failure.
+    const space = await disk.space().catch(() => undefined);
+    return space !== undefined && space.free > needed + Math.max(disk.keptBytes, defaultReserve(space.total));
+  }
+
   private decide({ name, keptBytes }: DiskOptions, disk: DiskSpace): void {
     if (this.watched === undefined) return;
     this.free = disk.free;
