@@ -81,7 +81,7 @@ export class HttpContext implements Service {
     this.budget = new BodyBudget(options.limits.bodyBytes);
     this.backlog = new SocketBacklog(options.pause);
     this.concurrency = new ConcurrencyLimit(options.clock, options.limits.requests, () => this.inFlight);
-    this.batchItems = new ItemScheduler(options.limits.requests);
+    this.batchItems = new ItemScheduler(options.clock, options.limits.requests);
     this.writeThrottle = new WriteThrottle(options.clock, options.writeRate);
     this.metrics = new HttpMetrics(options.metrics, () => ({
       inFlight: this.inFlight,
