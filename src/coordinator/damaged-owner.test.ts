@@ -1,11 +1,12 @@
 /**
  * Writes to a key whose first owner cannot read its record: other owners serve the key until the record is repaired.
  */
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { InProcessCluster, type InProcessOptions } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { objectKey } from '../core/ids.ts';
+import { StoreError } from '../errors.ts';
 import { METHOD } from '../protocol.ts';
 import { objectStateKey } from '../storage/state-format.ts';
 import type { GetResult, WriteRequest, WriteResult } from './api.ts';
@@ -169,5 +170,40 @@ describe('a write of a key that no owner can read', () => {
       );
     }
     expect(clocks()).toEqual(before);
+  });
+});
+
+describe('a blind write whose read needs an owner with a transient read error (H1)', () => {
+  /** Leaves two owners running. Only the first has the latest value, and its next read of the key fails. */
+  beforeEach(async () => {
+    await start({}, 0);
+    cluster.loses = (from, to) => from === owner(1) || to === owner(1);
+    await write(owner(0), 'missed');
+    await cluster.stop(owner(2));
+    const allowed: readonly unknown[] = [METHOD.summary, METHOD.store, METHOD.replicate, undefined];
+    cluster.loses = (_from, _to, message) => !allowed.includes(requestMethod(message));
+    vi.spyOn(cluster.store(owner(0)), 'read').mockImplementationOnce(() => {
+      throw new StoreError('storage-failed', 'Stored data cannot be read.');
+    });
+  });
+
+  it.each([
+    { name: 'delete at that owner', place: 0, request: remove(KEY), left: [] },
+    { name: 'delete at another', place: 1, request: remove(KEY), left: [] },
+    { name: 'put at that owner', place: 0, request: put(KEY, 'after'), left: ['after'] },
+    { name: 'put at another', place: 1, request: put(KEY, 'after'), left: ['after'] },
+  ])('fails, and its retry replaces the value: $name', async ({ place, request, left }) => {
+    const attempt = () => cluster.settle(api(owner(place)).keys.write(request));
+    expect(await errorOf(attempt())).toMatchObject({
+      code: 'quorum-impossible',
+      details: {
+        outcome: 'not_applied',
+        retryable: true,
+        failed: expect.arrayContaining([{ node: owner(0), reason: 'Stored data cannot be read.' }]),
+      },
+    });
+    await attempt();
+    cluster.loses = () => false;
+    expect(valuesOf(await read(owner(place)))).toEqual(left);
   });
 });

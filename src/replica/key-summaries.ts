@@ -11,7 +11,6 @@ import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { receiptsOf } from '../core/kinds/receipts.ts';
 import { lastTimestamp } from '../core/kinds/reduction.ts';
 import { crdtEntriesIn, valuesIn } from '../core/kinds/sibling-stats.ts';
-import { StoreError } from '../errors.ts';
 import type { PeerClocks } from '../membership/peer-clocks.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import type { Clock } from '../ports.ts';
@@ -49,7 +48,7 @@ export interface KeySummariesDeps {
 export class KeySummaries {
   constructor(private readonly deps: KeySummariesDeps) {}
 
-  /** Errors: conflict, not-ready; storage-failed for a damaged hint. */
+  /** Errors: conflict, not-ready; storage-failed, since an unreadable record or hint is not an empty one (H1). */
   of(request: SummaryRequest): KeySummary {
     const { replicas, hints, admit, permissions } = this.deps;
     const { partition, key, ofHints } = request;
@@ -58,12 +57,7 @@ export class KeySummaries {
     const replica = replicas.of(partition);
     // A folder that is yet to be examined may be an older copy.
     const isPartial = permissions.isCatchingUp(partition) || !permissions.mayRead;
-    try {
-      return this.summarize(request, fill(replica.container(key), replica.causalClock), isPartial);
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      return this.summarize(request, EMPTY_CONTAINER, true);
-    }
+    return this.summarize(request, fill(replica.container(key), replica.causalClock), isPartial);
   }
 
   /** A timestamp for a write to the key. Under LWW, a node whose clock is ahead leaves the time to others. */

@@ -118,6 +118,11 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'One owner kept the duplicate of a retried write that a later delete without a context had covered.',
     file: '467971709.json.gz',
   },
+  {
+    name: 'An owner with a read error sent an empty summary, so a blind put replaced nothing.',
+    file: '42.json.gz',
+    failsOn: '33a3e68c',
+  },
 
   // Limits of the product, which the checkers must allow.
   {
