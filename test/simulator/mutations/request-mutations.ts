@@ -76,7 +76,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
             const first = outcome.body.rest();
             for (const done of callbacks) done(nextOutcome(new ByteReader(first)));
         }`,
-    checkers: ['contexts', 'quorums', 'strict quorum', 'acknowledged writes', 'shown values', 'convergence'],
+    checkers: ['contexts', 'clocks', 'quorums', 'strict quorum', 'acknowledged writes', 'shown values', 'convergence'],
     seedsMax: 1,
     scenario: 'batches are written and read while owners crash, disks fail, and messages are lost',
   },
