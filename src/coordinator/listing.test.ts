@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { damage, KEY, started } from '../../test/support/damaged-records.ts';
+import { damage, flip, KEY, started } from '../../test/support/damaged-records.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
-import { compareKeys } from '../core/ids.ts';
+import { compareKeys, objectKey, partition } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
 import type { ListKeysRequest, ListKeysResult, WriteRequest } from './api.ts';
 
@@ -253,6 +253,20 @@ describe('a partition in which a record is damaged', () => {
     await cluster.start([first]);
     expect(() => cluster.store(first).read(setting.partition, KEY)).toThrow('damaged');
     expect(await list(first)).toMatchObject({ isComplete: true, entries: [{ key: 'a' }, { key: 'k' }, { key: 'z' }] });
+  });
+
+  it('is listed by another owner if the node already tracks as much damage as it can', async () => {
+    const setting = await started(3);
+    const { first } = setting;
+    cluster = setting.cluster;
+    await write('b', ['a', 'k', 'z']);
+    await cluster.stop(first);
+    await cluster.start([first]);
+    await cluster.pass(5000);
+    await flip(setting, first);
+    const { damaged } = cluster.node(first).replicas.of(partition((setting.partition + 1) % 4));
+    for (let i = 0; i < 10_000; i++) damaged.note(objectKey('other', String(i)));
+    expect(keysOf(await list(first, { r: 1 }))).toEqual(['a', 'k', 'z']);
   });
 });
 

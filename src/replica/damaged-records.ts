@@ -37,6 +37,8 @@ export class DamageTotals {
 export class DamagedKeys {
   /** Allocated lazily, since every write checks the size. */
   private findings: Map<ObjectKey, DamagedKey> | undefined;
+  /** Counts every failed read, even one beyond the limit of findings. A repair does not reset it. */
+  failedReads = 0;
 
   constructor(
     private readonly partition: Partition,
@@ -48,6 +50,7 @@ export class DamagedKeys {
   }
 
   note(key: ObjectKey): void {
+    this.failedReads++;
     if (this.has(key) || this.totals.count >= KEYS_MAX) return;
     this.findings ??= new Map();
     this.findings.set(key, { partition: this.partition, key, triedMs: 0, incompleteSinceMs: undefined });

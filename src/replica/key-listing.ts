@@ -24,7 +24,7 @@ import type { Permissions } from '../membership/permissions.ts';
 import { type Clock, type Store, type StoredObject, sleep } from '../ports.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
-import { decodeStored } from './damaged-records.ts';
+import { type DamagedKeys, decodeStored } from './damaged-records.ts';
 import type { PartitionReplica } from './partition-replica.ts';
 import type { Replicas } from './replicas.ts';
 
@@ -89,10 +89,10 @@ const KEPT_BYTES = 4096;
 export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: number): Promise<OwnedPage> {
   const { replicas, store, clock, admit, permissions } = deps;
   const { epoch, limit, order, listed } = request;
-  const isServed = ({ partition }: { readonly partition: Partition }): boolean => {
+  const isServed = ({ partition, mayHaveSkipped }: PartitionScan): boolean => {
     admit('list', { epoch, partition });
     // If a record is damaged, another owner has to list the partition.
-    return permissions.isReadable(partition) && replicas.of(partition).damaged.size === 0;
+    return permissions.isReadable(partition) && replicas.of(partition).damaged.size === 0 && !mayHaveSkipped;
   };
   const endMs = clock.monotonicMs() + withinMs / 2;
   let scans = request.partitions.map((partition) => new PartitionScan(deps, partition, request)).filter(isServed);
@@ -140,6 +140,8 @@ class PartitionScan {
   private lastKey: ObjectKey;
   private isDone = false;
   private found: ScannedKey[] = [];
+  private readonly damaged: DamagedKeys;
+  private readonly failedReadsBefore: number;
 
   constructor(
     private readonly deps: ListDeps,
@@ -147,12 +149,19 @@ class PartitionScan {
     private readonly request: ListRequest,
   ) {
     const { range, order } = request;
+    const replica = deps.replicas.of(partition);
+    this.damaged = replica.damaged;
+    this.failedReadsBefore = replica.damaged.failedReads;
     this.lastKey = order.startOf(range);
     // The store scans from after a key, but a range includes its lower bound.
     if (order.isReverse) return;
-    const replica = deps.replicas.of(partition);
     const first = unlessDamaged(replica, range.from, () => deps.store.readOutline(partition, range.from));
     if (first !== undefined) this.visit(first, replica.causalClock);
+  }
+
+  /** Whether a read has failed since the scan began. Its record may be repaired by now, but is missing here. */
+  get mayHaveSkipped(): boolean {
+    return this.damaged.failedReads > this.failedReadsBefore;
   }
 
   get next(): ObjectKey | undefined {
