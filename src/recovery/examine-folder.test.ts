@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { containerOf, dot, dots, floor } from '../../test/support/causality.ts';
 import { createCommand, History, n1 } from '../../test/support/cluster-states.ts';
 import { openTestStore, type TestStore, turn } from '../../test/support/storage.ts';
@@ -7,6 +7,7 @@ import { type DotSet, dotSetOf, EMPTY_DOTS, union } from '../core/causality/dot-
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { epoch, logIndex, memberNumber, objectKey, type Partition, partition } from '../core/ids.ts';
+import { StoreError } from '../errors.ts';
 import { CatchUp } from '../membership/catch-up.ts';
 import { HintStore } from '../replica/hint-store.ts';
 import { examineFolder } from './examine-folder.ts';
@@ -31,6 +32,8 @@ function store(at: Partition, name: string, text: string): void {
   test.store.apply(at, objectKey('b', name), object, [dot(text)]);
 }
 
+const address = (name: string) => ({ epoch: epoch(1), partition: p1, key: objectKey('b', name) });
+const hint = (text: string) => hintedWrites(containerOf([dot(text)], dots('1.3.1')), dots(text));
 const keysOf = (at: Partition): number => test.store.scan(at, undefined, 1000).length;
 
 /** Returns the number of steps. */
@@ -106,13 +109,36 @@ describe('a folder that is put back', () => {
   });
 
   it('loses the hints of such writes, which say what they have overwritten, and no other', async () => {
-    const address = (name: string) => ({ epoch: epoch(1), partition: p1, key: objectKey('b', name) });
-    const hint = (text: string) => hintedWrites(containerOf([dot(text)], dots('1.3.1')), dots(text));
     hints.add(second, address('agreed'), hint('1.3.2'), 'required');
     hints.add(second, address('lost'), hint('1.3.3'), 'required');
     await examine();
     await again();
     expect([...hints.keysFor(second)]).toEqual([objectKey('b', 'agreed')]);
+  });
+
+  it('neither serves nor extends such a hint if a read error hid it from the examination', async () => {
+    const { retirements } = stateWith(entries);
+    hints = new HintStore(test.store, test.clock, 1 << 20, test.logger, undefined, () => retirements.values());
+    hints.add(second, address('lost'), hint('1.3.3'), 'required');
+    hints.add(second, address('agreed'), hint('1.3.2'), 'required');
+    vi.spyOn(test.store, 'meta').mockImplementationOnce(() => {
+      throw new StoreError('storage-failed', 'Stored data cannot be read.');
+    });
+    await examine();
+    test.clock.advance(1000);
+    hints.recheck();
+    expect([hints.count, hints.damaged.count]).toEqual([2, 0]);
+    expect(() => hints.mergedHint(address('lost').key)).toThrow('retired as lost');
+    expect(() => hints.add(second, address('lost'), hint('2.6.1'), 'required')).toThrow('retired as lost');
+    expect(hints.mergedHint(address('agreed').key)?.dots).toEqual(dots('1.3.2'));
+  });
+
+  it('serves and extends a new hint whose sibling is so old that only a floor stands for it', async () => {
+    const state = stateWith(union(floor(1, 2), entries));
+    hints = new HintStore(test.store, test.clock, 1 << 20, test.logger, undefined, () => state.retirements.values());
+    await examine(state);
+    for (const text of ['1.2.1', '2.6.1']) hints.add(second, address('old'), hint(text), 'required');
+    expect(hints.mergedHint(address('old').key)?.dots).toEqual(dots('1.2.1', '2.6.1'));
   });
 
   it('is looked through in steps, each small', async () => {

@@ -2,6 +2,7 @@ import { ByteReader } from '../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER } from '../core/causality/container.ts';
 import { EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { type HintedWrites, mergeHinted, sameHinted } from '../core/causality/hinted-writes.ts';
+import { hasStrays, type Retirement } from '../core/causality/retirement.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
 import type { MemberNumber, ObjectKey } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
@@ -71,6 +72,8 @@ const OPTIONAL_SHARE = 0.5;
  *    comes last.
  * 4. An unreadable hint is set aside and does not block others (H21). Its record stays in the store. Until it can be
  *    read, this node serves no reads or writes of its key: either would treat the hint as absent.
+ * 5. Retirements and the examination of a folder miss a hint while it is unreadable. If it has a write that was retired
+ *    as lost (C9), it is neither served nor extended: its context would delete live values, and no owner accepts it.
  */
 export class HintStore {
   private readonly targets = new Map<MemberNumber, TargetHints>();
@@ -90,6 +93,7 @@ export class HintStore {
     readonly bytesMax: number,
     logger: Logger,
     private readonly changed: HintChanged = () => {},
+    private readonly retirements: () => Iterable<Retirement> = () => [],
   ) {
     this.emptiedMs = clock.monotonicMs();
     this.damaged = new DamagedHints(clock, logger);
@@ -131,6 +135,7 @@ export class HintStore {
     if (this.isClosed) return undefined;
     const before = this.hint(target, key);
     if (this.damaged.has(target, key)) throw damagedHint();
+    if (before !== undefined) this.checkNotStray(before);
     const merged = before === undefined ? writes : mergeHinted(before, writes);
     const header = {
       partition,
@@ -172,6 +177,7 @@ export class HintStore {
     const hints = this.hintsOf(key);
     if (this.damaged.hasAny(key)) throw damagedHint();
     if (hints.length === 0) return undefined;
+    for (const hint of hints) this.checkNotStray(hint);
     const nothing: HintedWrites = { dots: EMPTY_DOTS, container: EMPTY_CONTAINER };
     return { ...hints.reduce(mergeHinted, nothing), sequence: Math.max(...hints.map(({ sequence }) => sequence)) };
   }
@@ -238,6 +244,11 @@ export class HintStore {
   /** Call it before the store is closed: from then on nothing is stored or removed. */
   close(): void {
     this.isClosed = true;
+  }
+
+  private checkNotStray({ dots, partition }: StoredHint): void {
+    if (hasStrays(dots, partition, this.retirements()))
+      throw new StoreError('storage-failed', 'a hint has a write that was retired as lost');
   }
 
   private load(): void {

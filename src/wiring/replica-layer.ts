@@ -38,8 +38,13 @@ export function createReplicaLayer(base: NodeBase, { notifyChanged, isStopped }:
     changedHere.changed(key);
   });
   const { replicas, versions, promises, hlc } = data;
-  const hints = new HintStore(store, clock, config.limits.hintBytes, logger, (...change) =>
-    fallback.hintChanged(...change),
+  const hints = new HintStore(
+    store,
+    clock,
+    config.limits.hintBytes,
+    logger,
+    (...change) => fallback.hintChanged(...change),
+    () => common.currentView()?.state.retirements.values() ?? [],
   );
   const fallback: Fallback = new Fallback({ store, hints, replicas, versions });
   const recovery = new Recovery({

@@ -90,6 +90,13 @@ export function isStray({ member, floor, entries }: Retirement, partition: Parti
   return !hasDot(entries.get(partition) ?? EMPTY_DOTS, dot);
 }
 
+/** Whether {@link isStray} holds for any of the dots. */
+export function hasStrays(dots: DotSet, partition: Partition, retirements: Iterable<Retirement>): boolean {
+  return [...retirements].some(
+    ({ member, floor, entries }) => !isSubset(restrictedTo(dots, member, floor), entries.get(partition) ?? EMPTY_DOTS),
+  );
+}
+
 /**
  * Whether a folder with these dots, which did not take part in the retirements, may have a write that they claim as
  * lost. A floor among the entries does not count: it says nothing about a single dot.
