@@ -1,4 +1,5 @@
 /** The client's connections, to servers that close them, respond early, or send too much. */
+import { createHook } from 'node:async_hooks';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { createServer as createSecureServer } from 'node:tls';
@@ -41,6 +42,16 @@ async function aNode(respond: (socket: Socket, text: string) => void) {
   return { url, sockets, closed, client: new QuorateClient([url]) };
 }
 
+/** The handles of the sockets that are opened from now on. The process may still have those of other test files. */
+function newSocketHandles(): readonly { hasRef(): boolean }[] {
+  const handles: { hasRef(): boolean }[] = [];
+  const hook = createHook({
+    init: (_id, type, _trigger, handle) => type === 'TCPWRAP' && handles.push(handle as { hasRef(): boolean }),
+  }).enable();
+  onTestFinished(() => void hook.disable());
+  return handles;
+}
+
 describe('a connection', () => {
   it.each([
     ['is reused', ok(), 1],
@@ -67,8 +78,10 @@ describe('a connection', () => {
 
   it('does not keep the process alive while it is idle, and is closed in the end', async () => {
     const { client, closed } = await aNode((socket) => socket.write(ok('Keep-Alive: timeout=1\r\n')));
+    const handles = newSocketHandles();
     await client.get('b', 'k');
-    expect(process.getActiveResourcesInfo()).not.toContain('TCPSocketWrap');
+    expect(handles).not.toHaveLength(0);
+    expect(handles.filter((handle) => handle.hasRef())).toHaveLength(0);
     await closed();
   });
 
