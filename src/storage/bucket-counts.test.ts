@@ -44,7 +44,7 @@ function scanned(partition = p1) {
   return [...found.keys()].sort().map((bucket) => ({ bucket, counts: found.get(bucket) }));
 }
 
-/** Yields after each object. */
+/** Yields after each object. Fails if the recount takes exact counts for wrong. */
 function* recountSteps(partition: Partition): Generator<void, void> {
   const { store } = test;
   const recount = store.recount(partition);
@@ -52,7 +52,7 @@ function* recountSteps(partition: Partition): Generator<void, void> {
     recount?.add(one.key, one.object);
     yield;
   }
-  recount?.end();
+  expect(recount?.end()).not.toBe('corrected');
 }
 
 async function reopen(meanwhile: () => unknown = () => {}): Promise<void> {
@@ -172,4 +172,13 @@ it('a recount reports and corrects counts that were wrong unnoticed', () => {
   for (const { key, object } of test.store.scan(p1, undefined, 100)) recount?.add(key, object);
   expect(recount?.end()).toBe('corrected');
   expect(kept()).toEqual(scanned());
+});
+
+it('a recount confirms the counts of a bucket that was emptied meanwhile, and has lost its row', async () => {
+  const steps = recountSteps(p1);
+  steps.next();
+  put(A, undefined);
+  await checkpoint();
+  Array.from(steps);
+  expect([kept(), test.store.counts.isExact(p1)]).toEqual([scanned(), true]);
 });

@@ -152,11 +152,12 @@ export class StoredCounts implements BucketCounts {
 
   /** Returns false if the counts were known to be exact, and are. */
   private correct(partition: Partition, actual: ReadonlyMap<string, Counts>): boolean {
-    // A damaged row has no counts, and is replaced.
+    // An empty bucket has no row. A damaged row has no counts, and is replaced.
     const kept = new Map(Array.from(this.table.range(partition, undefined), ({ bucket, counts }) => [bucket, counts]));
     for (const [bucket, { current }] of this.recentRows(partition)) kept.set(bucket, current);
     for (const bucket of new Set([...actual.keys(), ...kept.keys()])) {
-      const [had, counts] = [kept.get(bucket), actual.get(bucket) ?? NO_COUNTS];
+      const had = kept.has(bucket) ? kept.get(bucket) : NO_COUNTS;
+      const counts = actual.get(bucket) ?? NO_COUNTS;
       if (had !== undefined && sameCounts(had, counts)) continue;
       this.invalidate(partition);
       this.activeRow(partition, bucket).current = counts;

@@ -179,4 +179,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker took values for expired, although most clocks had been set back by ten minutes.',
     file: '1732758194.json.gz',
   },
+  {
+    name: "A bucket's last key expired during a recount, which then reported the missing row as a wrong count.",
+    file: '268112168.json.gz',
+  },
 ];
