@@ -18,7 +18,7 @@ import { openStore } from '../../src/storage/open-store.ts';
 import type { Hashes } from '../../src/system/hash.ts';
 import { tokenMacs } from '../../src/system/token-mac.ts';
 import { mix, roll } from './chance.ts';
-import { ObservedStore, type StoreObserver } from './observed-store.ts';
+import { ObservedStore, type StoreObserver, type WriteOf } from './observed-store.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import type { SimulatedNetwork } from './simulated-network.ts';
 import { type ClockError, NodeLife, simulatedClock, type World } from './world.ts';
@@ -266,7 +266,7 @@ export class Machine {
       engine,
       observer,
       () => node.membership.permissions.actor,
-      (dot) => writeOf(dot),
+      (dot, asFallback) => writeOf(dot, asFallback),
     );
     if (!this.options.remembersWrites) store.takeLogged();
     const node: Node = createNode(config, this.id, {
@@ -282,7 +282,7 @@ export class Machine {
       ...(this.options.metadataLog && { metadataLog: this.options.metadataLog }),
       ...(this.options.exchange && { exchange: this.options.exchange }),
     });
-    const writeOf = watchWrites(node, world);
+    const writeOf = watchWrites(node);
     node.membership.pauseDetector.onEnd((beganMs, endedMs) => {
       this.lastPause = { beganMs, endedMs };
     });
@@ -323,19 +323,31 @@ export class Machine {
 }
 
 /**
- * Returns a function that tells for which write the node has just minted a dot. The store cannot tell: a put that loses
+ * Returns a function that tells for which write the node is storing a new dot. The store cannot tell: a put that loses
  * at once leaves nothing in it but the dot.
+ *
+ * An owner also mints dots outside of writes, to delete losers. That may be the dot of a write that it has just rejected.
  */
-function watchWrites({ replicas }: Node, world: World): (dot: Dot) => ClientWrite | undefined {
+function watchWrites({ replicas }: Node): WriteOf {
   // biome-ignore lint/complexity/useLiteralKeys: TypeScript lets private members be read in this form only
   const { versions } = replicas['deps'];
-  const make = versions.make.bind(versions);
-  let last: { readonly write: ClientWrite; readonly dot: Dot; readonly event: number } | undefined;
+  const [make, coordinate] = [versions.make.bind(versions), replicas.coordinate.bind(replicas)];
+  let last: { readonly write: ClientWrite; readonly dot: Dot } | undefined;
+  let isCoordinating = false;
   versions.make = (write, dot, ...rest) => {
-    last = { write, dot, event: world.events };
+    last = { write, dot };
     return make(write, dot, ...rest);
   };
-  return (dot) => (last?.event === world.events && sameDot(last.dot, dot) ? last.write : undefined);
+  replicas.coordinate = (write, actor) => {
+    isCoordinating = true;
+    try {
+      return coordinate(write, actor);
+    } finally {
+      isCoordinating = false;
+    }
+  };
+  return (dot, asFallback) =>
+    (isCoordinating || asFallback) && last && sameDot(last.dot, dot) ? last.write : undefined;
 }
 
 /**

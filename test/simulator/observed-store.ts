@@ -49,6 +49,8 @@ export interface MintedChange {
   readonly added: readonly Sibling[];
 }
 
+export type WriteOf = (dot: Dot, asFallback: boolean) => ClientWrite | undefined;
+
 export interface StoreObserver {
   minted(event: Minted, change: MintedChange): void;
   /** The key is about to change, by a write or by a merge. */
@@ -66,7 +68,7 @@ export class ObservedStore implements Store {
     readonly inner: Store,
     private readonly observer: StoreObserver,
     private readonly actor: () => Actor | undefined,
-    private readonly writeOf: (dot: Dot) => ClientWrite | undefined,
+    private readonly writeOf: WriteOf,
   ) {}
 
   get isBehind(): boolean {
@@ -154,7 +156,7 @@ export class ObservedStore implements Store {
     for (const one of own) this.own.set(`${partition}/${formatDot(one)}`, { key, version: versionOf(one) });
     this.observer.minted(
       {
-        ...{ dot, partition, key, asFallback, version: versionOf(dot), write: this.writeOf(dot) },
+        ...{ dot, partition, key, asFallback, version: versionOf(dot), write: this.writeOf(dot, asFallback) },
         replaced: before.map((sibling) => sibling.dot).filter((one) => !after.some((other) => sameDot(other.dot, one))),
       },
       { before, added },

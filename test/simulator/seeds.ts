@@ -183,4 +183,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: "A bucket's last key expired during a recount, which then reported the missing row as a wrong count.",
     file: '268112168.json.gz',
   },
+  {
+    name: "The simulator took an owner's delete of losers for the put that the owner had just rejected.",
+    file: '268112785.json.gz',
+  },
 ];
