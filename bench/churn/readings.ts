@@ -28,13 +28,20 @@ export interface Reading {
 const LOOK_MS = 1000;
 
 const COLLECT = 'SIGUSR2';
-/** Nodes collect all garbage when they get the signal. By itself, V8 may leave it for an hour if little is written. */
+/**
+ * Nodes collect all garbage when they get the signal, and compact their heap. By itself, V8 may leave garbage for an
+ * hour if little is written, and the gaps between live objects grow and shrink by more than a figure may grow.
+ */
 const COLLECTOR = `
   import { setFlagsFromString } from 'node:v8';
   import { runInNewContext } from 'node:vm';
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc');
-  process.on('${COLLECT}', () => collect());`;
+  process.on('${COLLECT}', () => {
+    setFlagsFromString('--compact-on-every-full-gc');
+    collect();
+    setFlagsFromString('--no-compact-on-every-full-gc');
+  });`;
 /** For the nodes of whose memory there are readings. */
 export const COLLECTING_FLAGS = ['--import', `data:text/javascript,${encodeURIComponent(COLLECTOR)}`];
 
