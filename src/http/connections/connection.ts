@@ -94,6 +94,11 @@ export class Connection {
     return Math.min(nowMs - this.bufferedMs, this.http.backlog.sentMs(this, nowMs));
   }
 
+  /** The latest time up to which a close by the client would have been noticed. */
+  watchedUntilMs(): number {
+    return this.http.backlog.sentMs(this, this.http.options.clock.monotonicMs());
+  }
+
   read(bytes: Buffer): void {
     if (this.isDone || this.failure !== undefined) return;
     const readMs = this.http.options.clock.monotonicMs();

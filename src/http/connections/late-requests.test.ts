@@ -20,6 +20,7 @@ const JSON_TYPE = 'Content-Type: application/json';
 const KEPT_ALIVE = 'Connection: keep-alive';
 
 let clock: ManualClock;
+let pause: PauseDetector;
 let store: WaitingStore;
 let writeRate: () => number;
 let server: HttpServer;
@@ -31,7 +32,7 @@ beforeEach(async () => {
   clock = new ManualClock();
   store = new WaitingStore();
   writeRate = () => Number.POSITIVE_INFINITY;
-  const pause = new PauseDetector(clock);
+  pause = new PauseDetector(clock);
   server = createHttpServer({ ...httpOptions(store), clock, pause, writeRate: () => writeRate() });
   ({ port } = await server.listen('127.0.0.1', 0));
   socket = connectTo(port);
@@ -181,6 +182,21 @@ describe('a pause counts against the timeout of a batch item that waits', () => 
     };
     const response = (await ask('POST', '/v1/batch/b', puts(1), [JSON_TYPE])).json();
     expect(response).toHaveProperty('items[0].error.outcome', 'not_applied');
+  });
+
+  it('but only once, if it ended before the batch was read', async () => {
+    clock.advance(0.6 * TIMEOUT_MS);
+    writeRate = () => 0;
+    const response = ask('POST', '/v1/batch/b', puts(1), [JSON_TYPE]);
+    const heartbeat = (): number => {
+      clock.advance(100);
+      return pause.check();
+    };
+    const endMs = clock.monotonicMs() + TIMEOUT_MS;
+    await expect.poll(heartbeat).toBeGreaterThan(endMs);
+    writeRate = () => Number.POSITIVE_INFINITY;
+    heartbeat();
+    expect((await response).json()).toHaveProperty('items[0].status', 204);
   });
 });
 

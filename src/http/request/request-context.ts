@@ -11,6 +11,8 @@ interface RequestSource extends ResponseChannel {
   next(): void;
   /** The earliest time at which the client may have sent what is consumed now. */
   sentMs(): number;
+  /** The latest time up to which a close by the client would have been noticed. */
+  watchedUntilMs(): number;
 }
 
 export class RequestContext {
@@ -68,7 +70,7 @@ export class RequestContext {
    * given up at any time, and after a pause of this process, its close may still be unread.
    */
   clientWaitedMs(fromMs: number): number {
-    return this.socket.readable ? Math.max(0, this.connection.sentMs() - fromMs) : 0;
+    return this.socket.readable ? Math.max(0, this.connection.watchedUntilMs() - fromMs) : 0;
   }
 
   get hasBody(): boolean {

@@ -13,7 +13,7 @@ const requestOf = (method = 'GET', isHttp11 = true, headers: string[] = []) =>
 /** The lines that a client receives. */
 async function received(request: IncomingRequest, respond: (ctx: RequestContext) => void): Promise<string[]> {
   const server = createServer((socket) => {
-    const source = { socket, mayStayOpen: true, wallMs: () => 0, sentMs: () => 0, next() {} };
+    const source = { socket, mayStayOpen: true, wallMs: () => 0, sentMs: () => 0, watchedUntilMs: () => 0, next() {} };
     respond(new RequestContext(source, request, 0, 0));
     socket.end();
   });
