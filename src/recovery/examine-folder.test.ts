@@ -11,6 +11,7 @@ import { StoreError } from '../errors.ts';
 import { CatchUp } from '../membership/catch-up.ts';
 import { HintStore } from '../replica/hint-store.ts';
 import { examineFolder } from './examine-folder.ts';
+import { PreviousIncarnations } from './previous-incarnations.ts';
 
 const [p0, p1] = [partition(0), partition(1)];
 const [first, second] = [memberNumber(1), memberNumber(2)];
@@ -34,6 +35,14 @@ function store(at: Partition, name: string, text: string): void {
 
 const address = (name: string) => ({ epoch: epoch(1), partition: p1, key: objectKey('b', name) });
 const hint = (text: string) => hintedWrites(containerOf([dot(text)], dots('1.3.1')), dots(text));
+
+function hintsUnder({ retirements }: ClusterState): HintStore {
+  const previous = new PreviousIncarnations(test.store, () => retirements);
+  return new HintStore(test.store, test.clock, 1 << 20, test.logger, undefined, (...hint) =>
+    previous.hasStrays(...hint),
+  );
+}
+
 const keysOf = (at: Partition): number => test.store.scan(at, undefined, 1000).length;
 
 /** Returns the number of steps. */
@@ -117,8 +126,7 @@ describe('a folder that is put back', () => {
   });
 
   it('neither serves nor extends such a hint if a read error hid it from the examination', async () => {
-    const { retirements } = stateWith(entries);
-    hints = new HintStore(test.store, test.clock, 1 << 20, test.logger, undefined, () => retirements.values());
+    hints = hintsUnder(stateWith(entries));
     hints.add(second, address('lost'), hint('1.3.3'), 'required');
     hints.add(second, address('agreed'), hint('1.3.2'), 'required');
     vi.spyOn(test.store, 'meta').mockImplementationOnce(() => {
@@ -135,7 +143,7 @@ describe('a folder that is put back', () => {
 
   it('serves and extends a new hint whose sibling is so old that only a floor stands for it', async () => {
     const state = stateWith(union(floor(1, 2), entries));
-    hints = new HintStore(test.store, test.clock, 1 << 20, test.logger, undefined, () => state.retirements.values());
+    hints = hintsUnder(state);
     await examine(state);
     for (const text of ['1.2.1', '2.6.1']) hints.add(second, address('old'), hint(text), 'required');
     expect(hints.mergedHint(address('old').key)?.dots).toEqual(dots('1.2.1', '2.6.1'));

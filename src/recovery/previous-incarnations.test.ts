@@ -64,6 +64,14 @@ describe('after a promise', () => {
     expect(() => check('1.3.3')).toThrow(rejected);
   });
 
+  it('a stored hint counts as stray if a message with its writes would be refused', () => {
+    disk.store.apply(p0, key, undefined, [dot('1.3.4')]);
+    const isStray = (text: string) => previous.hasStrays(p0, dots('2.9.1', text));
+    expect(['1.3.2', '1.3.3', '1.3.4', '1.4.1'].map(isStray)).toEqual([false, true, false, false]);
+    retirements.set(first, retirement(3, dots('1.3.1', '1.3.3')));
+    expect(['1.3.2', '1.3.3'].map(isStray)).toEqual([true, false]);
+  });
+
   it('hints still come to their owners', () => {
     previous.check({ ...message('1.3.3'), isHintDelivery: true });
   });

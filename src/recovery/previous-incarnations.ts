@@ -10,9 +10,11 @@ import {
   restrictedTo,
   subtract,
   union,
+  withoutFloors,
 } from '../core/causality/dot-set.ts';
 import {
   adoptableFloors,
+  hasStrays,
   isStray,
   mayHaveStrays,
   type PartitionDots,
@@ -73,6 +75,15 @@ export class PreviousIncarnations {
     for (const { dot } of container.siblings) this.checkDot(partition, dot, isDelivery);
   }
 
+  /** Whether a write among the dots was retired as lost, or may have been: this node can miss a promise's outcome. */
+  hasStrays(partition: Partition, dots: DotSet): boolean {
+    const retirements = this.retirements();
+    if (hasStrays(dots, partition, retirements.values())) return true;
+    const open = [...this.promises.values()].filter((promise) => isOpen(promise, retirements.get(promise.member)));
+    if (open.length === 0) return false;
+    return hasStrays(subtract(dots, withoutFloors(this.store.causalClock(partition))), partition, open);
+  }
+
   private checkDot(partition: Partition, dot: Dot, isDelivery: boolean): void {
     const member = actorMember(dot.actor);
     const retirement = this.retirements().get(member);
@@ -82,10 +93,9 @@ export class PreviousIncarnations {
     throw new StoreError('conflict', `the actor of ${formatDot(dot)} has ended`, { outcome: 'not_applied' });
   }
 
-  /** A retirement supersedes the promises on which it is based, and late ones. */
   private breaksPromise(partition: Partition, dot: Dot, retirement: Retirement | undefined): boolean {
     const promise = this.promises.get(actorMember(dot.actor));
-    if (promise === undefined || promise.floor <= (retirement?.floor ?? 0)) return false;
+    if (promise === undefined || !isOpen(promise, retirement)) return false;
     return isStray(promise, partition, dot) && !this.isInClock(partition, dot);
   }
 
@@ -97,6 +107,10 @@ export class PreviousIncarnations {
     );
   }
 }
+
+/** A retirement supersedes the promises on which it is based, and late ones. */
+const isOpen = (promise: Retirement, retirement: Retirement | undefined): boolean =>
+  promise.floor > (retirement?.floor ?? 0);
 
 /** The maximum number of clocks to change in one step, since requests wait for it. */
 const CLOCKS_MAX = 1000;

@@ -1,4 +1,5 @@
 import { ByteWriter } from '../core/bytes.ts';
+import type { DotSet } from '../core/causality/dot-set.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import type { Partition } from '../core/ids.ts';
 import { METHOD, type ReplicateRequest } from '../protocol.ts';
@@ -69,6 +70,11 @@ export class Recovery {
   /** Errors: conflict, if the message brings a write that is no longer accepted. */
   check(write: ReplicateRequest): void {
     this.previous.check(write);
+  }
+
+  /** As {@link PreviousIncarnations.hasStrays}. */
+  hasStrays(partition: Partition, dots: DotSet): boolean {
+    return this.previous.hasStrays(partition, dots);
   }
 
   /** Prepares a restored or damaged folder before the incarnation takes effect. Errors: storage-failed. */

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { containerOf } from '../../test/support/causality.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { isRaft, requestMethod, requestOf } from '../../test/support/messages.ts';
@@ -8,7 +8,9 @@ import { actorIncarnation, actorMember, actorOf, type Dot, formatDot } from '../
 import { type DotSet, EMPTY_DOTS, floorIncarnation, hasDot, hasFloor } from '../core/causality/dot-set.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { type LogIndex, logIndex, memberNumber, nodeId, objectKey, type Partition, partition } from '../core/ids.ts';
+import { StoreError } from '../errors.ts';
 import { METHOD, writeHintRequest, writeReplicateRequest } from '../protocol.ts';
+import { HINTS } from '../replica/hint-records.ts';
 import type { CallOutcome } from '../rpc/calls.ts';
 import { readRetirementRequest } from './retirements.ts';
 
@@ -205,15 +207,21 @@ describe('a late write of an actor that has ended, and that a fallback was to ke
     return cluster.settle(cluster.node('n1').calls.request(nodeId(fallback), METHOD.hint, out.copy(), 1000));
   }
 
-  it('is not lost when it passes on to its owner between what the two of them promise', async () => {
+  /** A key that the fallback does not own, and a write of n2 that no node has. */
+  async function startFourNodes() {
     cluster = new InProcessCluster({ nodes: 4, n: 3, partitions: PARTITIONS, retirementMs: POLL_MS });
     await cluster.start();
     expect(cluster.node('n1').membership.leader).toBe('n1');
     const ownersOf = (each: string) => api('n1').ringOf('b', each).owners;
     const key = KEYS.find((each) => !ownersOf(each).includes(nodeId(fallback))) ?? '';
     const { partition: at, owners } = api('n1').ringOf('b', key);
-    const storedAt = (id: string) => cluster.store(id).read(at, objectKey('b', key));
     const stray = { actor: actorOf(memberNumber(2), incarnationOf('n2', 'n1')), counter: 999 };
+    return { key, at, owners, stray };
+  }
+
+  it('is not lost when it passes on to its owner between what the two of them promise', async () => {
+    const { key, at, owners, stray } = await startFourNodes();
+    const storedAt = (id: string) => cluster.store(id).read(at, objectKey('b', key));
     let heldBack: Uint8Array | undefined;
     cluster.loses = (_, to, message) => {
       if (to !== fallback || heldBack !== undefined || !isPromise(message)) return false;
@@ -233,6 +241,32 @@ describe('a late write of an actor that has ended, and that a fallback was to ke
     expect(hasDot(entries?.get(at) ?? EMPTY_DOTS, stray)).toBe(true);
     await foldedEverywhere();
     for (const id of owners) expect(Buffer.from(storedAt(id) ?? []).includes(formatDot(stray))).toBe(true);
+  });
+
+  it('takes no later write with it, if a read error hid it and the fallback has not heard of the retirement', async () => {
+    const { key, at, stray } = await startFourNodes();
+    const [store, { hints }] = [cluster.store(fallback), cluster.node(fallback)];
+    const meta = store.meta.bind(store);
+    const readErrors = vi.spyOn(store, 'meta').mockImplementation((name) => {
+      if (name.startsWith(HINTS)) throw new StoreError('storage-failed', 'Stored data cannot be read.');
+      return meta(name);
+    });
+    await leave(at, key, stray);
+    await cluster.until(() => hints.damaged.count === 1, 'the hint to be set aside');
+    await cluster.until(() => !hints.damaged.mayBeReadLater, 'the hint to be given up', 70_000);
+    let hasPromised = false;
+    cluster.loses = (_, to, message) => {
+      hasPromised ||= to === fallback && isPromise(message);
+      return hasPromised && to === fallback && isRaft(message);
+    };
+    await restart('n2');
+    await cluster.until(() => floorOf('n2', 'n1') > 0, 'the retirement');
+    readErrors.mockRestore();
+    await cluster.until(() => hints.damaged.count === 0, 'the hint to be read');
+    expect(floorOf('n2', fallback)).toBe(0);
+    const later = { actor: actorOf(memberNumber(1), incarnationOf('n1', 'n1')), counter: 999 };
+    expect(await leave(at, key, later)).toMatchObject({ kind: 'refused', code: 'storage-failed' });
+    expect(() => hints.mergedHint(objectKey('b', key))).toThrow('retired as lost');
   });
 });
 

@@ -1,10 +1,9 @@
 import { ByteReader } from '../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER } from '../core/causality/container.ts';
-import { EMPTY_DOTS } from '../core/causality/dot-set.ts';
+import { type DotSet, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { type HintedWrites, mergeHinted, sameHinted } from '../core/causality/hinted-writes.ts';
-import { hasStrays, type Retirement } from '../core/causality/retirement.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
-import type { MemberNumber, ObjectKey } from '../core/ids.ts';
+import type { MemberNumber, ObjectKey, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { Clock, Logger, MetaChange, Sequence, Store } from '../ports.ts';
 import type { KeyAddress } from '../protocol.ts';
@@ -72,8 +71,9 @@ const OPTIONAL_SHARE = 0.5;
  *    comes last.
  * 4. An unreadable hint is set aside and does not block others (H21). Its record stays in the store. Until it can be
  *    read, this node serves no reads or writes of its key: either would treat the hint as absent.
- * 5. Retirements and the examination of a folder miss a hint while it is unreadable. If it has a write that was retired
- *    as lost (C9), it is neither served nor extended: its context would delete live values, and no owner accepts it.
+ * 5. Retirements and the examination of a folder miss a hint while it is unreadable. If it has a write that may have
+ *    been retired as lost (C9), it is neither served nor extended: its context would delete live values, and no owner
+ *    would accept it.
  */
 export class HintStore {
   private readonly targets = new Map<MemberNumber, TargetHints>();
@@ -93,7 +93,7 @@ export class HintStore {
     readonly bytesMax: number,
     logger: Logger,
     private readonly changed: HintChanged = () => {},
-    private readonly retirements: () => Iterable<Retirement> = () => [],
+    private readonly hasStrays: (partition: Partition, dots: DotSet) => boolean = () => false,
   ) {
     this.emptiedMs = clock.monotonicMs();
     this.damaged = new DamagedHints(clock, logger);
@@ -247,8 +247,8 @@ export class HintStore {
   }
 
   private checkNotStray({ dots, partition }: StoredHint): void {
-    if (hasStrays(dots, partition, this.retirements()))
-      throw new StoreError('storage-failed', 'a hint has a write that was retired as lost');
+    if (this.hasStrays(partition, dots))
+      throw new StoreError('storage-failed', 'a hint has a write that may have been retired as lost');
   }
 
   private load(): void {

@@ -44,10 +44,10 @@ export function createReplicaLayer(base: NodeBase, { notifyChanged, isStopped }:
     config.limits.hintBytes,
     logger,
     (...change) => fallback.hintChanged(...change),
-    () => common.currentView()?.state.retirements.values() ?? [],
+    (partition, dots) => recovery.hasStrays(partition, dots),
   );
   const fallback: Fallback = new Fallback({ store, hints, replicas, versions });
-  const recovery = new Recovery({
+  const recovery: Recovery = new Recovery({
     ...common,
     replicas,
     hints,
