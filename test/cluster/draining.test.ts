@@ -28,6 +28,7 @@ it('`quorate drain` has another node lead, and says when the node can be stopped
   const drain = (...args: readonly string[]) => quorate(['drain', ...args, '--url', cluster.url(leader)]);
   expect(await drain()).toMatchObject({ code: 0, stderr: expect.stringContaining(`${leader} has handed over`) });
   expect(await leaderAt(leader)).not.toBe(leader);
+  expect(await eventually(async () => (await leaderAt(leader)) ?? undefined)).not.toBe(leader);
   expect((await send(cluster.httpPort(leader), '/readyz')).status).toBe(503);
   expect((await drain('--cancel')).code).toBe(0);
   expect((await send(cluster.httpPort(leader), '/readyz')).status).toBe(200);
