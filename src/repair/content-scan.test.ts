@@ -1,9 +1,10 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { createCommand, History } from '../../test/support/cluster-states.ts';
 import { clientWrite, plainVersions } from '../../test/support/replicas.ts';
 import { openTestStore, type TestStore, turn } from '../../test/support/storage.ts';
 import { actorOf } from '../core/causality/dot.ts';
 import { epoch, logIndex, memberNumber, nodeId, objectKey, type Partition, partition } from '../core/ids.ts';
+import { StoreError } from '../errors.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { siblingHash } from '../replica/content-hash.ts';
 import { Replicas } from '../replica/replicas.ts';
@@ -116,6 +117,27 @@ describe('a scan of the contents', () => {
     const lines = disk.logger.lines.length;
     await finish(scan.run([p0, p1]));
     expect(disk.logger.lines.length).toBe(lines);
+  });
+
+  it('tries again after read errors, less and less often, until it succeeds', async () => {
+    const replicas = open();
+    const scan = scanOf(replicas);
+    const readErrors = vi.spyOn(disk.store, 'scan').mockImplementation(() => {
+      throw new StoreError('storage-failed', 'Stored data cannot be read.');
+    });
+    const scansAfter = async (ms: number): Promise<number> => {
+      disk.clock.advance(ms);
+      readErrors.mockClear();
+      await finish(scan.run([p0]));
+      return readErrors.mock.calls.length;
+    };
+    const scans: number[] = [];
+    for (const ms of [0, 4000, 1000, 9000, 1000]) scans.push(await scansAfter(ms));
+    expect(scans).toEqual([1, 0, 1, 0, 1]);
+    readErrors.mockReset();
+    await scansAfter(20_000);
+    expect(await scansAfter(40_000)).toBe(0);
+    expect(replicas.of(p0).contentHash()).toEqual(expect.any(Number));
   });
 
   it('ends when the node stops, with nothing known', async () => {

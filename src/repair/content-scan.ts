@@ -18,6 +18,8 @@ const PAUSE_MS = 2;
 const TIME_SLICE_MS = 1000;
 /** Scrubbing: at this interval the next partition is read again, to detect what has vanished from the disk. */
 const RESCAN_MS = 600_000;
+/** A read error may be temporary. The pause after a failed scan doubles with each, up to {@link RESCAN_MS}. */
+const RETRY_MS = 5000;
 
 export const CONTENT_MISMATCH = 'what is stored of a partition is not what was written';
 export const COUNTS_CORRECTED = 'the counts of keys and bytes in a partition were wrong, and have been corrected';
@@ -36,6 +38,8 @@ export class ContentScan {
   private interrupted: Pass | undefined;
   /** Each scan cancels the previous one of its partition, which has one count at a time. */
   private readonly latest = new Map<Partition, Pass>();
+  /** The partitions whose last scan has failed. */
+  private readonly retries = new Map<Partition, { readonly atMs: number; readonly pauseMs: number }>();
   private isStopped = false;
   private rescanAtMs: number;
   private rescans = 0;
@@ -71,10 +75,13 @@ export class ContentScan {
   }
 
   private isDue(partition: Partition): boolean {
-    const { replicas, store } = this.options;
+    const { replicas, store, clock } = this.options;
     const replica = replicas.of(partition);
     if (replica.scan === 'due') return true;
-    return replica.hasAllData && this.latest.get(partition)?.isIntact !== false && store.needsRecount(partition);
+    const retry = this.retries.get(partition);
+    if (retry === undefined) return replica.hasAllData && store.needsRecount(partition);
+    // Damaged keys are restored first, which makes the scan due.
+    return replica.damaged.size === 0 && clock.monotonicMs() >= retry.atMs;
   }
 
   private dueAgain(partitions: readonly Partition[]): Partition | undefined {
@@ -104,8 +111,17 @@ export class ContentScan {
       if (!(error instanceof StoreError)) throw error;
       this.options.logger.error({ partition, reason: error.message }, 'a partition cannot be looked through');
     } finally {
-      if (this.interrupted !== pass) pass.recount?.abort();
+      if (this.interrupted !== pass) this.end(pass);
     }
+  }
+
+  private end(pass: Pass): void {
+    const { partition, recount, isIntact } = pass;
+    recount?.abort();
+    if (this.latest.get(partition) !== pass) return;
+    const pauseMs = Math.min(RESCAN_MS, 2 * (this.retries.get(partition)?.pauseMs ?? RETRY_MS / 2));
+    if (isIntact) this.retries.delete(partition);
+    else this.retries.set(partition, { atMs: this.options.clock.monotonicMs() + pauseMs, pauseMs });
   }
 
   /** Returns false if the time is up. The last read and the end are one step, or a write between them is missed. */
