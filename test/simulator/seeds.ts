@@ -187,4 +187,12 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: "The simulator took an owner's delete of losers for the put that the owner had just rejected.",
     file: '268112785.json.gz',
   },
+  {
+    name: 'After a read error in the expiry index, a scan was not repeated, and the counts stayed stale.',
+    file: '340425741.json.gz',
+  },
+  {
+    name: 'The checker expected a delete to leave the increments that a removed sum had taken over.',
+    file: '340425752.json.gz',
+  },
 ];

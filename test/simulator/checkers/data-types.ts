@@ -176,12 +176,13 @@ class Expected {
     return read ? this.digitsIn(read, field) : digitsShown((dataTypes.sent.get(request)?.fields ?? shown).get(field));
   }
 
-  /** The increments in the sums that the context covers. */
+  /** The increments in the sums that the context covers, and in those that they have taken over. */
   private digitsIn(context: DotSet, field: string): readonly number[] {
     return this.events
       .flatMap(({ added }) => added)
       .filter(({ entry, sibling }) => entry.field === field && hasDot(context, sibling.dot))
-      .flatMap(({ entry }) => (entry.kind === 'sum' ? digitsShown(entry.sum) : []));
+      .flatMap(({ entry }) => (entry.kind === 'sum' ? [entry.sum, ...entry.others.map(({ total }) => total)] : []))
+      .flatMap(digitsShown);
   }
 
   private removes(event: TypedEvent, one: DecodedEntry): boolean {
