@@ -73,8 +73,8 @@ describe('one node with small limits', () => {
   });
   afterAll(() => cluster.remove());
 
-  const put = (key: string, length: number): string =>
-    `PUT /v1/kv/b/${key} HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: ${length}\r\n\r\n`;
+  const put = (key: string, length: number, headers = ''): string =>
+    `PUT /v1/kv/b/${key} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n${headers}Content-Length: ${length}\r\n\r\n`;
   const connect = () => new RawConnection(cluster.httpPort('n1'));
   const admin = (path: string) => send(cluster.httpPort('n1'), path);
 
@@ -94,7 +94,10 @@ describe('one node with small limits', () => {
   it('over the bytes of bodies at once: 429; what was held is given back, also by clients that went away', async () => {
     const large = 600 * 1024;
     for (let round = 0; round < 5; round++) {
-      const held = connect().write(put('held', large), 'begun');
+      const held = connect().write(put('held', large, 'Expect: 100-continue\r\n'));
+      // If the next request overtook this one, this one would be refused.
+      await held.until(/^HTTP\/1\.1 100 /);
+      held.write('begun');
       const refusal = async () => {
         const connection = connect().write(put('over', large), Buffer.alloc(large));
         return /^HTTP\/1\.1 (\d+) /.exec(await connection.whole())?.[1];
