@@ -119,9 +119,14 @@ export class ContentScan {
     const { partition, recount, isIntact } = pass;
     recount?.abort();
     if (this.latest.get(partition) !== pass) return;
-    const pauseMs = Math.min(RESCAN_MS, 2 * (this.retries.get(partition)?.pauseMs ?? RETRY_MS / 2));
     if (isIntact) this.retries.delete(partition);
-    else this.retries.set(partition, { atMs: this.options.clock.monotonicMs() + pauseMs, pauseMs });
+    else this.retryLater(partition);
+  }
+
+  private retryLater(partition: Partition): void {
+    const last = this.retries.get(partition);
+    const pauseMs = last === undefined ? RETRY_MS : Math.min(RESCAN_MS, 2 * last.pauseMs);
+    this.retries.set(partition, { atMs: this.options.clock.monotonicMs() + pauseMs, pauseMs });
   }
 
   /** Returns false if the time is up. The last read and the end are one step, or a write between them is missed. */
