@@ -33,11 +33,11 @@ import { CRDT_TYPES, type CrdtType } from './core/kinds/version.ts';
 import { LEVEL_WORDS, type QuorumLevel } from './core/quorum/quorum-spec.ts';
 
 /** Incremented with every change of these encodings. Two nodes use the highest version that both support. */
-export const PROTOCOL_VERSION = 17;
+export const PROTOCOL_VERSION = 18;
 /** The lowest version that this release still supports, for rolling upgrades. */
-export const PROTOCOL_VERSION_MIN = 16;
+export const PROTOCOL_VERSION_MIN = 17;
 /** The first release with {@link PROTOCOL_VERSION_MIN}. Earlier ones must be upgraded to it first. */
-export const RELEASE_MIN = '0.5.0';
+export const RELEASE_MIN = '0.6.0';
 
 /** The keys are metric labels, and must not be renamed. */
 export const METHOD = {

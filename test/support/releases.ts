@@ -6,7 +6,7 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-const PREVIOUS = { version: '0.5.0', commit: '9c21dd73e979c669b39d34f5cbd7dbf76e70a0a8' };
+const PREVIOUS = { version: '0.6.0', commit: '65f83c950a2bfda2e2dde9528f690359984e9fcb' };
 
 /** Vitest runs this file where it is, and `npm run faults` its compiled copy in `dist/`. */
 const ROOT = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? '../..' : '../../..', import.meta.url));
