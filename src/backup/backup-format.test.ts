@@ -1,30 +1,31 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../test/support/backups.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
-import { storedIdentity } from '../membership/data-folder.ts';
-import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
+import { identityRecord, type StoreIdentity, storedIdentity } from '../membership/data-folder.ts';
 import { loadHashes } from '../system/hash.ts';
 import { BackupTable } from './backup-table.ts';
 
 describe('the format of a restored folder', () => {
   let cluster: InProcessCluster;
-  /** Of n1, before and after the last upgrade, and of n2 before it. */
+  /** Of n1, in formats 4 and 5, and of n2 in format 4. */
   let before: TakenBackup;
   let after: TakenBackup;
   let other: TakenBackup;
 
   beforeEach(async () => {
     cluster = new InProcessCluster({ partitions: 8 });
-    cluster.versions.set('n3', { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION_MIN, release: RELEASE_MIN });
     await cluster.start();
-    before = await backupOf(cluster, 'n1');
-    other = await backupOf(cluster, 'n2');
-    await cluster.crash('n3');
-    cluster.versions.delete('n3');
-    await cluster.start(['n3']);
-    await cluster.until(() => cluster.node('n1').membership.isUpgraded, 'n1 to raise its format');
     after = await backupOf(cluster, 'n1');
+    before = await backupInFormat4('n1');
+    other = await backupInFormat4('n2');
   });
+
+  const identityOf = (id: string) => storedIdentity(cluster.store(id)) as StoreIdentity;
+
+  function backupInFormat4(id: string): Promise<TakenBackup> {
+    cluster.store(id).applyMeta([identityRecord({ ...identityOf(id), format: 4, readFrom: '0.5.0' })]);
+    return backupOf(cluster, id);
+  }
 
   async function formatOf(id: string): Promise<readonly unknown[]> {
     const { checksum32 } = await loadHashes();
@@ -39,7 +40,7 @@ describe('the format of a restored folder', () => {
     await restoreTo(cluster, before);
     expect(await formatOf('n1')).toEqual([4, '0.5.0']);
     await cluster.launch('n1');
-    await cluster.until(() => cluster.node('n1').membership.isUpgraded, 'n1 to raise its format');
+    await cluster.until(() => identityOf('n1').format === 5, 'n1 to raise its format');
   });
 
   it('is the latest among the backups of a new cluster, because it gets data of all', async () => {

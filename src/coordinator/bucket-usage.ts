@@ -2,7 +2,6 @@
 import { dotCount, equalDotSets } from '../core/causality/dot-set.ts';
 import { consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
 import { compareKeys, type NodeId, type Partition, partition as partitionOf } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { checkNotDeleting } from '../replica/deleted-buckets.ts';
 import type { BucketRow, CountsRequest, PartitionCounts } from '../replica/owned-counts.ts';
@@ -52,11 +51,9 @@ export async function listBuckets(deps: UsageDeps, after: string, timeoutMs: num
   };
 }
 
-/** Errors: not-ready; conflict while a member runs the previous release. */
+/** Errors: not-ready. */
 export async function usageOf(deps: UsageDeps, bucket: string, timeoutMs: number): Promise<UsageOfBucket> {
   const view = requireView(deps);
-  if (!deps.isUpgraded())
-    throw new StoreError('conflict', 'buckets are counted once all members run release 0.6.0', { retryable: false });
   const sums = new Sums(await new Census(deps, timeoutMs).take('one', bucket, allPartitions(view), majorityOf(view)));
   return { ...sums.usageOf(bucket), missingPartitions: sums.missingPartitions };
 }
@@ -83,7 +80,6 @@ export async function countKeys(deps: UsageDeps, bucket: string, timeoutMs: numb
   checkNotDeleting(view.state, bucket);
   let uncounted = allPartitions(view);
   let keys = 0;
-  if (!deps.isUpgraded()) return { keys, uncounted };
   const selection = consistencyOf(view.state, bucket) === 'eventual' ? 'one' : 'unexpired';
   const census = new Census(deps, timeoutMs);
   for (let tries = 0; tries < AGREEMENT_TRIES && uncounted.length > 0; tries++) {

@@ -30,7 +30,7 @@ import {
 import { requireView } from './coordinator-deps.ts';
 import { openFeedCursor, sealFeedCursor } from './cursors.ts';
 import { type LinearizableDeps, readLinearizable } from './linearizable/requests.ts';
-import { listedEntry, listedFor } from './listing.ts';
+import { listedEntry } from './listing.ts';
 import type { OwnerQueries } from './owner-queries.ts';
 import { withoutHeads } from './pages/whole-value.ts';
 
@@ -184,7 +184,7 @@ export class ChangeFeeds {
   private async poll(request: FeedRequest, positions: readonly FeedPosition[]): Promise<PollResult> {
     const view = requireView(this.deps);
     const { bucket, prefix, values = true } = request;
-    const scope = { bucket, range: keyRange(bucket, { prefix }), listed: listedFor(this.deps, values || 'heads') };
+    const scope = { bucket, range: keyRange(bucket, { prefix }), listed: values ? 'values' : 'heads' } as const;
     const next = [...positions];
     const events: FeedEvent[] = [];
     let hasMore = false;

@@ -26,8 +26,6 @@ export interface ClusterDeps {
   readonly random: Random;
   readonly currentView: () => MembershipView | undefined;
   readonly noViewReason: () => string;
-  /** Whether this node may store and send what the previous release cannot read. Once true, it stays so. */
-  readonly isUpgraded: () => boolean;
   readonly partitionOf: (key: ObjectKey) => Partition;
   /** The MAC of context tokens under the cluster's secret. */
   readonly tokenMac: (view: MembershipView) => TokenMac;

@@ -20,8 +20,6 @@ import { requireView } from './coordinator-deps.ts';
 import { readEventual } from './eventual/eventual-reads.ts';
 import { touchEventual } from './eventual/eventual-touches.ts';
 import { type EventualDeps, writeEventual } from './eventual/eventual-writes.ts';
-import { writeViaFirstOwner } from './legacy/first-owner-write.ts';
-import { scanBuckets } from './legacy/scanned-buckets.ts';
 import {
   type LinearizableDeps,
   PreconditionFailed,
@@ -58,14 +56,13 @@ export class Keys implements KeyApi {
       const result = writeLinearizable(this.linearizable, request, batchSize);
       return request.returnValue ? result.catch((error: unknown) => this.rejectWithoutHead(request, error)) : result;
     }
-    return (this.eventual.isUpgraded() ? writeEventual : writeViaFirstOwner)(this.eventual, request, batchSize);
+    return writeEventual(this.eventual, request, batchSize);
   }
 
   /** Each write has its own outcome, but all of them share messages between nodes, flushes and acknowledgements. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
     const results = requests.map((request) => this.write(request, requests.length));
     this.eventual.batched.store.sendAll();
-    this.eventual.batched.write.sendAll();
     this.linearizable.batched.linearizableWrite.sendAll();
     return results;
   }
@@ -75,7 +72,7 @@ export class Keys implements KeyApi {
   }
 
   listBuckets(after: string, timeoutMs: number): Promise<BucketPage> {
-    return (this.listing.isUpgraded() ? listBuckets : scanBuckets)(this.listing, after, timeoutMs);
+    return listBuckets(this.listing, after, timeoutMs);
   }
 
   usageOf(bucket: string, timeoutMs: number): Promise<UsageOfBucket> {
@@ -90,8 +87,6 @@ export class Keys implements KeyApi {
     const { bucket, ttlMs } = request;
     const { state } = requireView(this.eventual);
     const details = { outcome: 'not_applied', retryable: false } as const;
-    if (!this.eventual.isUpgraded())
-      throw new StoreError('not-supported', 'a touch is not available until all members run 0.6.0', details);
     if (ttlMs === undefined && state.buckets.get(bucket)?.ttl === undefined) {
       const detail = `expected ttl or expires, since ${bucket} has no ttl of its own`;
       throw new StoreError('bad-parameter', detail, { ...details, field: 'ttl' });

@@ -51,8 +51,6 @@ export async function listKeys(
   const view = requireView(deps);
   const macOf = deps.tokenMac(view);
   const order = keyOrder(request.reverse);
-  if (order.isReverse && !deps.isUpgraded())
-    throw new StoreError('not-supported', 'reverse: not available until all members run 0.6.0', { field: 'reverse' });
   const whole = keyRange(bucket, request);
   const range = cursor === undefined ? whole : order.rest(whole, boundaryIn(bucket, cursor, order, macOf));
   checkNotDeleting(view.state, bucket);
@@ -60,7 +58,7 @@ export async function listKeys(
   const r = resolveLevel(request.r ?? (isEventual ? 1 : 'quorum'), view.state.n);
   if (r === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
   const partitions = partitionsOf(view, request.partition);
-  const search = new KeySearch(deps, listedFor(deps, values), timeoutMs, r, partitions, order, isEventual);
+  const search = new KeySearch(deps, listedFor(values), timeoutMs, r, partitions, order, isEventual);
   const { entries, next, isComplete } = await search.find(range, limit);
   const needsPages = (entry: ListedKey): boolean => values === true && !isEventual && hasPagedValue(entry);
   const divergent = entries.filter((entry) => needsPages(entry) || (isComplete && search.isDivergent(entry)));
@@ -94,9 +92,8 @@ function boundaryIn(bucket: string, cursor: string, order: KeyOrder, macOf: Toke
   throw new StoreError('bad-parameter', detail, { field: 'cursor' });
 }
 
-/** Until all members are upgraded, owners send whole values in place of heads. */
-export function listedFor({ isUpgraded }: CoordinatorDeps, values: ListKeysRequest['values']): Listed {
-  if (values === 'heads' && isUpgraded()) return 'heads';
+function listedFor(values: ListKeysRequest['values']): Listed {
+  if (values === 'heads') return 'heads';
   return values ? 'values' : 'keys';
 }
 

@@ -283,10 +283,6 @@ export class GroupMembership {
     onState(state);
   }
 
-  get isUpgraded(): boolean {
-    return this.folder.hasLatestFormat;
-  }
-
   get oldestRelease(): string {
     return this.folder.oldestReader.readFrom;
   }

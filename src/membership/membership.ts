@@ -107,11 +107,6 @@ export class Membership {
     return this.options.logger;
   }
 
-  /** Whether every member has run this release, so that none can return to the previous one. */
-  get isUpgraded(): boolean {
-    return this.groupMembership.isUpgraded;
-  }
-
   get view(): MembershipView | undefined {
     return this.current;
   }
@@ -300,7 +295,6 @@ export class Membership {
 
   /** Whether the bucket has touches, or may have got its first one unknown to this node (C16). */
   mayHaveTouches(bucket: string): boolean {
-    if (!this.isUpgraded) return false;
     const isUnsure = this.settingsKnownMs < this.peerClocks.nowMs();
     return isUnsure || this.view?.state.buckets.get(bucket)?.touchedSince !== undefined;
   }

@@ -8,7 +8,6 @@ import { valueBytesMax } from '../serving/value-limit.ts';
 import type { Buckets } from './buckets.ts';
 import type { Step } from './commands/command.ts';
 import { failureOf, wrongBucket } from './errors.ts';
-import { compatibleCondition } from './legacy-coordinators.ts';
 import { type Failure, LongReply, type Reply, type RespVersion } from './reply.ts';
 import { paced } from './stored-reads.ts';
 import { applySteps, areRejectedTogether, decodeReplies, entryOf, repliesFromSummary, updateOf } from './update.ts';
@@ -155,7 +154,7 @@ export class KeyGroup implements Work {
     if (timeoutMs < 1) throw LATE;
     const change = updateOf(this.tasks, { version, seed: random.next() }, valueBytesMax(service, bucket));
     const watched = this.watch?.watched;
-    const condition = compatibleCondition(service, watched?.condition(clock.wallMs()));
+    const condition = watched?.condition(clock.wallMs());
     if (watched !== undefined && condition === undefined) throw CHANGED;
     const request = { bucket, key, timeoutMs, change, condition, context: undefined, returnValue: false };
     this.queue.write(this, request);

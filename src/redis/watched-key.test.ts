@@ -2,16 +2,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { startRedis, TestClient } from '../../test/support/redis-server.ts';
 import { get } from '../../test/support/requests.ts';
-import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
 import { MemoryStore } from '../serving/memory-store.ts';
 
 type Line = string | readonly string[];
 
 /** A cluster in this process, with one Redis client at each node. One node owns no copy of a given key. */
-function clusterWithClients(isUpgraded: boolean) {
+function clusterWithClients() {
   const cluster = new InProcessCluster({ nodes: 4, partitions: 1 });
-  const previous = { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION_MIN, release: RELEASE_MIN };
-  if (!isUpgraded) cluster.versions.set('n4', previous);
   const clients = new Map<string, TestClient>();
   const servers: Awaited<ReturnType<typeof startRedis>>[] = [];
   beforeAll(async () => {
@@ -44,7 +41,7 @@ function clusterWithClients(isUpgraded: boolean) {
 const ABORTED = '*-1';
 
 describe('EXEC', () => {
-  const { cluster, ask, pass } = clusterWithClients(true);
+  const { cluster, ask, pass } = clusterWithClients();
   const TRANSACTIONS = [['SET k mine'], ['EXISTS k'], ['PING'], []];
   const CREATE_AND_DELETE = ['EVAL', "redis.call('SET', KEYS[1], 1) redis.call('DEL', KEYS[1])", '1', 'k'];
 
@@ -133,17 +130,5 @@ describe('EXEC', () => {
   it('has a limit on watched keys', async () => {
     const keys = Array.from({ length: 1025 }, (_, index) => `k${index}`);
     expect(await ask('n1', ['WATCH', ...keys])).toBe('-ERR a connection can watch at most 1024 keys');
-  });
-});
-
-describe('while a member runs the previous release, EXEC', () => {
-  const { ask } = clusterWithClients(false);
-
-  it('compares values', async () => {
-    expect(await ask('n1', 'WATCH k', 'MULTI', 'SET k 1', 'EXEC')).toBe('+OK');
-    expect(await ask('n1', 'WATCH k', 'MULTI', 'SET k 2', 'EXEC')).toBe('+OK');
-    await ask('n1', 'WATCH k');
-    await ask('n2', 'SET k 2');
-    expect(await ask('n1', 'MULTI', 'SET k 3', 'EXEC')).toBe(ABORTED);
   });
 });

@@ -10,8 +10,6 @@ const NOT_APPLIED = { outcome: 'not_applied', retryable: false } as const;
 
 /** Sends the piece to the key's coordinator, and turns its error reply into an error. */
 export const writePiece: WritePiece = async (service, { piece, replaces, ttlMs, ...request }) => {
-  if (service.api.olderMember(17) !== undefined)
-    throw new StoreError('conflict', 'collections can be written in pieces once all nodes are upgraded', NOT_APPLIED);
   const args = [replaces ? 'REPLACE' : 'ADD', String(ttlMs ?? ''), ...argumentsOf(piece)];
   const steps = [{ name: 'ADDPIECE', command: ADDPIECE, args }];
   const change = updateOf(steps, { version: 2, seed: 0 }, valueBytesMax(service, request.bucket));

@@ -36,7 +36,6 @@ export interface CrdtOperationsDeps {
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   /** How long an operation is recognised by its `Idempotency-Key`. */
   readonly receiptMs: number;
-  readonly isUpgraded: () => boolean;
 }
 
 interface KeyBefore {
@@ -80,7 +79,6 @@ export class CrdtOperations {
       nowMs,
       timestamp,
       sums: seen,
-      isUpgraded: this.deps.isUpgraded(),
       expiresMs: ttlMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, ttlMs),
       continues: (earlier) => mayContinue(causalClock, dot, earlier),
       receipt:

@@ -64,7 +64,6 @@ class Owner {
         nowMs: () => nowMs,
         lwwUntil: () => until,
         receiptMs: 600_000,
-        isUpgraded: () => true,
       },
       ...hashes,
     };

@@ -29,7 +29,6 @@ import { moveIndex } from '../core/kinds/crdt/entry-index.ts';
 import { withoutSupersededSums } from '../core/kinds/crdt/sums.ts';
 import { isTombstone } from '../core/kinds/encoded-version.ts';
 import type { IsStable } from '../core/kinds/kind.ts';
-import { withoutDuplicates } from '../core/kinds/legacy-duplicates.ts';
 import { tombstonesOfOrphans } from '../core/kinds/orphaned-receipts.ts';
 import { deleteOfLosers } from '../core/kinds/rank.ts';
 import { hasLosers, masksOlder, rankedValuesIn, reduce, withoutExpired } from '../core/kinds/reduction.ts';
@@ -66,7 +65,6 @@ export interface PartitionReplicaDeps {
   readonly ownActor: () => Actor | undefined;
   /** The actor, if this node owns the partition and may write to it. */
   readonly writingActor: (partition: Partition) => Actor | undefined;
-  readonly isUpgraded: () => boolean;
   /** The wall clock that most nodes agree on. */
   readonly nowMs: () => number;
   /** Called before the tombstone of a linearizable key is dropped. */
@@ -210,9 +208,8 @@ export class PartitionReplica {
   /** Drops siblings that lose under LWW or to a higher ballot. Their dots must be in the clock after this change. */
   reduced(key: ObjectKey, container: Container): Container {
     if (container.siblings.length < 2) return container;
-    const { lwwUntil, settingsKnownUntil, isUpgraded } = this.deps;
-    const distinct = isUpgraded() ? container.siblings : withoutDuplicates(container.siblings);
-    const siblings = reduce(distinct, Math.min(lwwUntil(key), settingsKnownUntil()) as Timestamp);
+    const { lwwUntil, settingsKnownUntil } = this.deps;
+    const siblings = reduce(container.siblings, Math.min(lwwUntil(key), settingsKnownUntil()) as Timestamp);
     return siblings === container.siblings ? container : { ...container, siblings };
   }
 
@@ -237,7 +234,7 @@ export class PartitionReplica {
     const gone = [...valuesIn(mine), ...valuesIn(theirs)].filter(({ dot }) => !hasSibling(stored, dot));
     const tombstones = tombstonesOfOrphans(gone, stored.siblings, this.deps.nowMs());
     if (tombstones.length === 0) return merged;
-    if (this.deps.isUpgraded() && this.deps.ownActor() === undefined)
+    if (this.deps.ownActor() === undefined)
       throw new StoreError('not-ready', 'this node has just started', { retryable: true });
     return this.withOwnDelete(merged, EMPTY_DOTS, tombstones);
   }
@@ -245,7 +242,7 @@ export class PartitionReplica {
   /** Adds a write of this owner, which replaces `covered` by tombstones. Changes nothing if it may not write. */
   private withOwnDelete(change: MergedWrite, covered: DotSet, versions: readonly Uint8Array[]): MergedWrite {
     const { stored, added } = change;
-    const actor = this.deps.isUpgraded() ? this.deps.writingActor(this.partition) : undefined;
+    const actor = this.deps.writingActor(this.partition);
     if (actor === undefined) return change;
     const counter = Math.max(this.lastOwnCounter(actor), lastCounter(dotSetOf(added), actor)) + 1;
     const tombstones = versions.map((version, i) => ({ dot: { actor, counter: counter + i }, version }));
@@ -543,7 +540,7 @@ export class PartitionReplica {
   private noteUndecided(key: ObjectKey, { siblings }: Container): void {
     const until = siblings.length < 2 ? NO_TIMESTAMP : this.deps.lwwUntil(key);
     const isReduced = until === NO_TIMESTAMP || reduce(siblings, until) === siblings;
-    if (isReduced && !(this.deps.isUpgraded() && hasLosers(siblings))) this.undecided?.delete(key);
+    if (isReduced && !hasLosers(siblings)) this.undecided?.delete(key);
     else {
       this.undecided ??= new Set();
       this.undecided.add(key);

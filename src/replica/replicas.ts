@@ -60,7 +60,6 @@ export interface ReplicasDeps
     | 'settingsKnownUntil'
     | 'ownActor'
     | 'writingActor'
-    | 'isUpgraded'
     | 'nowMs'
     | 'onOwnWriteLost'
     | 'beforeTombstoneDrop'

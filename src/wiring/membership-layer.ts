@@ -32,7 +32,6 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
   });
   const { permissions, detector, catchUp, peerClocks } = membership;
   const currentView = () => membership.view;
-  const isUpgraded = () => membership.isUpgraded;
-  const common = { self, clock, random, store, logger, currentView, isUpgraded, permissions, detector, catchUp };
+  const common = { self, clock, random, store, logger, currentView, permissions, detector, catchUp };
   return { config, ports, membership, common, nowMs: () => peerClocks.nowMs() };
 }

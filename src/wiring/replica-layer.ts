@@ -100,7 +100,6 @@ function createReplicas(
     hash64: ports.hash64,
     lwwUntil: lwwUntilOf,
     receiptMs: config.timeouts.idempotencyMs,
-    isUpgraded: common.isUpgraded,
   });
   const replicas = new Replicas({
     ...common,

@@ -33,7 +33,7 @@ export interface MachineOptions {
   readonly clock: ClockError;
   readonly metadataLog: MetadataLogLimits | undefined;
   /** Until its first restart, the others take the node for one of the release before. */
-  readonly isUpgraded: boolean;
+  readonly startsAsPrevious: boolean;
   readonly exchange: SyncLimits | undefined;
   readonly digestBytes: number | undefined;
   readonly dotLogMax: number | undefined;
@@ -79,8 +79,6 @@ export class Machine {
   /** When its folder was last lost, and when its last process ended. */
   lostMs = Number.NEGATIVE_INFINITY;
   endedMs = Number.NEGATIVE_INFINITY;
-  /** When it switched to the protocols of this release. */
-  upgradedMs = Number.POSITIVE_INFINITY;
   /** Raft ids under which this machine has made promises that its disk has forgotten. */
   readonly forsworn = new Set<number>();
   /** Down on purpose until the fault is over. */
@@ -139,12 +137,6 @@ export class Machine {
     const nowMs = membership.pauseDetector.check();
     const { beganMs, endedMs } = this.lastPause;
     return timeLeft(timeoutMs, endedMs === nowMs ? Math.floor(nowMs - beganMs) : 0);
-  }
-
-  /** To be called after every event. */
-  noteUpgrade(): void {
-    if (this.upgradedMs > this.options.world.nowMs && this.node?.membership.isUpgraded)
-      this.upgradedMs = this.options.world.nowMs;
   }
 
   /** When its processes began. */
@@ -276,7 +268,7 @@ export class Machine {
       onFatal: failed,
       digestBytes: this.options.digestBytes,
       dotLogMax: this.options.dotLogMax,
-      protocol: this.options.isUpgraded && this.lives === 1 ? PROTOCOL_VERSION_MIN : PROTOCOL_VERSION,
+      protocol: this.options.startsAsPrevious && this.lives === 1 ? PROTOCOL_VERSION_MIN : PROTOCOL_VERSION,
       retirementMs: this.options.retirementMs,
       antiEntropy: this.options.antiEntropy,
       ...(this.options.metadataLog && { metadataLog: this.options.metadataLog }),

@@ -23,8 +23,6 @@ export interface RacingWrite {
   /** Undefined for a blind write. */
   readonly token: Token | undefined;
   readonly beganMs: number;
-  /** Some node still ran the protocol of the previous release when it began. */
-  readonly isLegacy: boolean;
   readonly attempts: Attempt[];
   /** While it was in flight, an owner had just started or was catching up, and could give only a partial summary. */
   metPartialOwner: boolean;

@@ -154,13 +154,12 @@ export class RacingClients {
   }
 
   private write(race: Race, operation: RacingOperation, token: Token | undefined): void {
-    const { world, healed, tally } = this.simulation;
+    const { world, healed } = this.simulation;
     if (healed) return;
     const write: RacingWrite = {
       operation,
       token,
       beganMs: world.nowMs,
-      isLegacy: !this.areAllUpgraded(),
       attempts: [],
       metPartialOwner: false,
       copies: [],
@@ -169,13 +168,11 @@ export class RacingClients {
       majorityAcknowledgedMs: NEVER,
       completeMs: NEVER,
     };
-    if (write.isLegacy) tally.note('a racing write began before the upgrade');
     race.writes.push(write);
     this.writes.set(String(operation.id), write);
     this.attempt(race, write, operation.node);
-    // The previous release does not keep the promises about retries.
     for (const { node, afterMs } of operation.retries ?? [])
-      this.simulation.later(afterMs, () => this.areAllUpgraded() && this.attempt(race, write, node));
+      this.simulation.later(afterMs, () => this.attempt(race, write, node));
   }
 
   private attempt(race: Race, write: RacingWrite, node: number): void {
@@ -242,10 +239,6 @@ export class RacingClients {
 
   private isMajority({ owners, required }: QuorumReport): boolean {
     return Math.min(owners, required) > this.simulation.plan.shape.n / 2;
-  }
-
-  private areAllUpgraded(): boolean {
-    return this.simulation.machines.every(({ upgradedMs }) => upgradedMs < NEVER);
   }
 
   private failed(error: unknown): void {

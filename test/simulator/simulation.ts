@@ -160,7 +160,7 @@ export class Simulation {
           exchange: plan.shape.exchange,
           digestBytes: plan.shape.digestBytes,
           dotLogMax: plan.shape.dotLogMax,
-          isUpgraded: index < (plan.shape.upgraded ?? 0),
+          startsAsPrevious: index < (plan.shape.upgraded ?? 0),
           remembersWrites: plan.shape.remembersWrites,
           retirementMs: plan.shape.retirementMs,
           antiEntropy: plan.shape.antiEntropy,
@@ -188,7 +188,6 @@ export class Simulation {
     this.feeds = new FeedReaders(this);
     this.world.afterEvent = () => {
       this.watchRaft();
-      for (const machine of this.machines) machine.noteUpgrade();
       watchLostFolders(this);
       this.retirements.look(this);
       this.copies.poll();

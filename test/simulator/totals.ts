@@ -173,7 +173,6 @@ export const REQUIRED_STATES: readonly string[] = [
 
 const REQUIRED_DENSE_STATES: readonly string[] = [
   'a racing write was acknowledged',
-  'a racing write began before the upgrade',
   'a retry was stored again',
   'a hedged write was stored twice',
   'a write was agreed on',

@@ -2,21 +2,44 @@ import { type Container, mergeRemote, replaceCovered, strip } from '../../src/co
 import { type Actor, type Dot, sameDot } from '../../src/core/causality/dot.ts';
 import { addDots, type DotSet, union } from '../../src/core/causality/dot-set.ts';
 import { checkReplaced, MissingVersions } from '../../src/core/causality/partial-container.ts';
+import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/causality/timestamp.ts';
 import { applyOperation, type OperationContext } from '../../src/core/kinds/crdt/apply-operation.ts';
 import { withoutExpiredEntries } from '../../src/core/kinds/crdt/crdt-kind.ts';
-import { decodeEntries } from '../../src/core/kinds/crdt/entries.ts';
+import { decodeEntries, receiptsVersion } from '../../src/core/kinds/crdt/entries.ts';
 import { mergedValues } from '../../src/core/kinds/crdt/merged-value.ts';
 import type { Operation, Step } from '../../src/core/kinds/crdt/operation.ts';
 import { mayContinue } from '../../src/core/kinds/crdt/sums.ts';
+import { isReceiptPage } from '../../src/core/kinds/encoded-version.ts';
 import type { IsStable } from '../../src/core/kinds/kind.ts';
 import { lastTimestamp, reduce, visible } from '../../src/core/kinds/reduction.ts';
+import { headOf, openCrdtEntry } from '../../src/core/kinds/version.ts';
 import { ReplicaCopy } from './causality.ts';
 
 export const increment = (by: number, field = ''): Step => ({ kind: 'increment', field, by });
 export const add = (member: string, field = ''): Step => ({ kind: 'add', field, member });
 export const remove = (member: string | undefined, field = ''): Step => ({ kind: 'remove', field, member });
 export const assign = (field: string, value: unknown): Step => ({ kind: 'assign', field, json: JSON.stringify(value) });
+
+export interface OperationOptions extends Partial<OperationContext> {
+  /** Stores the receipts as release 0.5.0 did. */
+  readonly hasLegacyReceipts?: boolean;
+}
+
+/** A page of 0.5.0 has no format byte, and only the first 36 of a receipt's 44 bytes. */
+function withLegacyReceipts(sibling: Sibling): Sibling {
+  if (!isReceiptPage(sibling.version)) return sibling;
+  const { timestamp, expiresMs = 0 } = headOf(sibling.version);
+  const page = openCrdtEntry(sibling.version).value.rest().slice(1);
+  return {
+    ...sibling,
+    version: receiptsVersion(
+      page.filter((_, at) => at % 44 < 36),
+      timestamp,
+      expiresMs,
+    ),
+  };
+}
 
 export interface Sent {
   /** What the operation has changed. */
@@ -56,7 +79,7 @@ export class TypedCopy {
   }
 
   /** Applies the operation, and returns what the other owners are sent. */
-  operate(operation: Operation, more: Partial<OperationContext> = {}): Sent {
+  operate(operation: Operation, { hasLegacyReceipts, ...more }: OperationOptions = {}): Sent {
     const { copy, actor, nowMs } = this;
     const dot = this.nextDot();
     const stored = copy.stored();
@@ -65,13 +88,14 @@ export class TypedCopy {
       Math.max(this.lastTimestamp, lastTimestamp(stored.siblings)) as Timestamp,
       nowMs,
     );
-    const { covered, added } = applyOperation(stored.siblings, operation, {
+    const { covered, added: current } = applyOperation(stored.siblings, operation, {
       ...{ dot, nowMs, causalClock: copy.causalClock, context: undefined, expiresMs: undefined, receipt: undefined },
       sums: [],
       timestamp: this.lastTimestamp,
       continues: (earlier) => mayContinue(copy.causalClock, { actor, counter: dot.counter }, earlier),
       ...more,
     });
+    const added = hasLegacyReceipts ? current.map(withLegacyReceipts) : current;
     const dots = added.length === 0 ? [dot] : added.map((one) => one.dot);
     this.keep(replaceCovered(stored, copy.causalClock, covered, added), dots);
     return { change: { siblings: added, context: addDots(covered, dots) }, whole: copy.filled(), dots };

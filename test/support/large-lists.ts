@@ -22,7 +22,6 @@ export class LargeList {
   async createBucket(): Promise<void> {
     const { cluster } = this;
     await cluster.settle(cluster.node('n1').api.putBucket(this.bucket, { conflict: 'refuse' }, 5000));
-    await cluster.until(() => cluster.ids.every((id) => cluster.node(id).membership.isUpgraded), 'the upgrade');
     await cluster.pass(100);
   }
 

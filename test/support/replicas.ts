@@ -12,7 +12,7 @@ import { openTestStore } from './storage.ts';
 export function plainVersions(
   until: Timestamp = NO_TIMESTAMP,
   nowMs = () => 0,
-): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'settingsKnownUntil' | 'nowMs' | 'isUpgraded' | 'writingActor'> {
+): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'settingsKnownUntil' | 'nowMs' | 'writingActor'> {
   const lwwUntil = () => until;
   let last = NO_TIMESTAMP;
   const hlc = {
@@ -24,13 +24,12 @@ export function plainVersions(
   };
   return {
     versions: new NewVersions({
-      ...{ hlc, nowMs, lwwUntil, receiptMs: 600_000, isUpgraded: () => true },
+      ...{ hlc, nowMs, lwwUntil, receiptMs: 600_000 },
       ...{ checksum32: () => 0, hash64: () => 0n },
     }),
     lwwUntil,
     settingsKnownUntil: () => until,
     nowMs,
-    isUpgraded: () => true,
     writingActor: () => undefined,
   };
 }

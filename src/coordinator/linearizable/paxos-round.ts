@@ -107,12 +107,12 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
       deps.self,
       requests.map((request) => request.task),
       {
-        isUpgraded: deps.isUpgraded(),
+        isUpgraded: true,
         historyOf: (current) => deps.histories.historyOf(task.key, current),
         paging: () => ({
           pages: this.pages,
           newId: deps.newPageId,
-          bytesMax: deps.isUpgraded() ? deps.replicas.capacity.collectionBytesOf(task.key) : undefined,
+          bytesMax: deps.replicas.capacity.collectionBytesOf(task.key),
         }),
         floor: () => deps.promises.floorOf(task.partition),
         latest: () => deps.hlc.last,

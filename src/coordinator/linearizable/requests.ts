@@ -150,7 +150,6 @@ function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPage
   invariant(change.kind === 'put' && isPaged(change), 'only a head has pages');
   const key = objectKey(request.bucket, request.key);
   const bytesMax = deps.replicas.capacity.collectionBytesOf(key);
-  if (!deps.isUpgraded()) throw new StoreError('not-ready', 'a member runs an earlier release', { retryable: true });
   if (summaryOfHead(change.value).contentBytes > bytesMax)
     throw new StoreError('value-too-large', `the value would have more than ${bytesMax} bytes`);
   if (staged.isShrinking !== true) deps.replicas.quotas.check(key, staged.bytes);
@@ -172,7 +171,7 @@ function coordinate(
   const ageMs = ('ageMs' in request ? request.ageMs : undefined) ?? 0;
   const task = { partition, key, write, level, sent: timestampAt(deps.peerClocks.nowMs() - ageMs) };
   // A request keeps to one protocol, even if the last node is upgraded meanwhile.
-  const hedges = deps.isUpgraded();
+  const hedges = true;
   const machine = new RequestMachine({
     write,
     fence: hedges && write !== undefined ? deps.hlc.next(NO_TIMESTAMP) : undefined,

@@ -9,7 +9,6 @@ import type { KeyCommand, Step } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { failureOf } from '../errors.ts';
 import { bytesOf, type GroupDeps, type Target } from '../key-group.ts';
-import { compatibleUntake } from '../legacy-coordinators.ts';
 import { Encoded, encodeReply, Failure } from '../reply.ts';
 import { withEntries } from '../stored-reads.ts';
 import { decodeReplies, repliesFromSummary, updateOf } from '../update.ts';
@@ -303,7 +302,7 @@ export class WaitQueue implements Queue {
 
   /** Returns false if nothing was changed, and a later attempt may succeed. */
   private async tryToPutBack({ name, args }: PopCommand, takenIn: Epoch): Promise<boolean> {
-    const step = compatibleUntake(this.deps.service, { name: 'UNTAKE', command: UNTAKE, args: [name, ...args] });
+    const step = { name: 'UNTAKE', command: UNTAKE, args: [name, ...args] };
     try {
       const reply = await this.write(step, takenIn);
       if (reply.startsWith('-WRONGTYPE')) throw new StoreError('wrong-type', reply.trim());

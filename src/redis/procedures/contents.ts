@@ -12,11 +12,7 @@ export interface Content extends StoredValue, Pick<WriteRequest, 'staged' | 'ttl
 }
 
 export class Contents {
-  /** `mayPage`: all members can read paged values. */
-  constructor(
-    private readonly newPageId: () => string,
-    private readonly mayPage: boolean,
-  ) {}
+  constructor(private readonly newPageId: () => string) {}
 
   /**
    * `base`: the value that this one was derived from, and whose pages it shares. It must be written in place of that one,
@@ -25,8 +21,7 @@ export class Contents {
   of(value: Value, base?: SiblingView): Content {
     const expiry = base === undefined ? {} : { ttlMs: base.expiresMs ?? UNLIMITED };
     const wasPaged = base?.pages !== undefined;
-    if (value.type === 'string' || !(this.mayPage || wasPaged) || !isLarge(value, wasPaged))
-      return { ...plainValue(value), meta: [], ...expiry };
+    if (value.type === 'string' || !isLarge(value, wasPaged)) return { ...plainValue(value), meta: [], ...expiry };
     const generation = wasPaged ? summaryOfHead(base.value).generation : this.newPageId();
     const { pages, ...head } = pagedValue(value, generation, this.newPageId);
     const bytes = pages.reduce((sum, page) => sum + page.bytes.length, 0);

@@ -70,11 +70,8 @@ export class KeyAccess {
   ) {}
 
   get contents(): Contents {
-    const { api, options } = this.deps.service;
-    return new Contents(
-      pageIdGenerator((length) => options.random.bytes(length)),
-      api.olderMember(17) === undefined,
-    );
+    const { options } = this.deps.service;
+    return new Contents(pageIdGenerator((length) => options.random.bytes(length)));
   }
 
   failureOf(error: StoreError, isWrite: boolean): Failure {

@@ -51,7 +51,7 @@ class RaceChecker {
     }
     for (const write of this.race.writes) {
       this.checkOutcome(write);
-      if (!isKeyed(write) && isLastingPut(write) && !write.isLegacy) this.checkFlips(write, ofMajority);
+      if (!isKeyed(write) && isLastingPut(write)) this.checkFlips(write, ofMajority);
     }
   }
 
@@ -162,7 +162,7 @@ class RaceChecker {
 
   /** From when on the write cannot affect a put that has yet to begin. */
   private settledMs(write: RacingWrite): number {
-    const mayActAgain = write.isLegacy || this.mayCountAsNew(write);
+    const mayActAgain = this.mayCountAsNew(write);
     const lastMs = mayActAgain ? Math.max(...write.attempts.map(({ endedMs }) => endedMs)) : 0;
     const completeMs = this.tellsTimestamp(write) ? Math.min(write.completeMs, write.acknowledgedMs) : write.completeMs;
     return Math.max(completeMs, lastMs) + (this.race.isLww ? this.skewMs : 0);
@@ -187,7 +187,7 @@ class RaceChecker {
   private readsMajority(write: RacingWrite): boolean {
     const { kind, level, sloppy } = write.operation;
     const { nodes, n } = this.simulation.plan.shape;
-    if (write.isLegacy || level === 'local_quorum' || (level === 'one' && !isKeyed(write))) return false;
+    if (level === 'local_quorum' || (level === 'one' && !isKeyed(write))) return false;
     const outages = this.simulation.plan.faults.filter(isOutage).length;
     if (level !== 'quorum' || (sloppy && nodes !== n)) return outages === 0;
     // An owner with a partial summary counts for `w`, but not for the majority, which others may then be too few for.

@@ -1,7 +1,6 @@
 import { decodeContainer, EMPTY_CONTAINER } from '../../../src/core/causality/container.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import { dotSetOf, hasDot, isSubset, subtract, union } from '../../../src/core/causality/dot-set.ts';
-import { NO_TIMESTAMP, type Timestamp } from '../../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
 import { ALL_ZONES, headOf } from '../../../src/core/kinds/version.ts';
 import type { Answer, Request, WriteEvent } from '../history.ts';
@@ -144,18 +143,14 @@ type Read = Extract<Answer, { kind: 'read' }>;
 interface Acknowledged {
   readonly request: Request;
   readonly answer: Written;
-  /** Of a put. */
-  readonly timestamp: Timestamp | undefined;
   /** It cannot have been stored without reading a majority of the owners first. */
   readonly hasRead: boolean;
-  /** No node had switched to the current protocol when it ended. */
-  readonly isLegacy: boolean;
 }
 
 /**
  * C13: a blind write that needs a majority of the owners replaces what a majority had acknowledged before it began,
- * whatever the clocks say. Beside the previous release, a put replaces only what has an earlier timestamp. Judged where
- * owners alone make each two of the three quorums meet, in reads during the run and in those of all owners at its end.
+ * whatever the clocks say. Judged where owners alone make each two of the three quorums meet, in reads
+ * during the run and in those of all owners at its end.
  */
 export function checkBlindWrites(simulation: Simulation): void {
   for (const key of simulation.history.keys()) {
@@ -187,8 +182,7 @@ function checkRead(
 
 function replaces(blind: Acknowledged, shown: Acknowledged): boolean {
   if (!isBefore(shown.request, blind.request) || !meets(shown, blind.answer)) return false;
-  if (!blind.isLegacy) return blind.hasRead && shown.answer.due > shown.answer.n / 2;
-  return blind.timestamp === undefined || (shown.timestamp ?? NO_TIMESTAMP) < blind.timestamp;
+  return blind.hasRead && shown.answer.due > shown.answer.n / 2;
 }
 
 const isBefore = (one: Request, other: Request): boolean =>
@@ -201,19 +195,16 @@ const isBefore = (one: Request, other: Request): boolean =>
 const meets = ({ answer: { due } }: Acknowledged, other: Written | Read): boolean =>
   due + (other.kind === 'read' ? other.owners : other.whole) > other.n;
 
-function acknowledged({ history, machines, founders }: Simulation, key: ObjectKey): readonly Acknowledged[] {
+function acknowledged({ history, machines }: Simulation, key: ObjectKey): readonly Acknowledged[] {
   return history.requestsOf(key).flatMap((request) => {
     const { answer, operation } = request;
     if (answer?.kind !== 'written') return [];
     const [event] = history.acknowledgedEvents(request);
     if (event !== undefined && (history.wasOwnerless(event) || history.isLost(event))) return [];
-    const timestamp = event?.version === undefined ? undefined : headOf(event.version).timestamp;
     const { level, sloppy } = operation;
-    const isCurrent = founders.every(({ upgradedMs }) => upgradedMs < request.invokedMs);
     const isStrict = level !== 'local_quorum' && (sloppy === false || machines.length === answer.n);
-    const hasRead = event?.write?.checkedIn === ALL_ZONES || (isCurrent && isStrict && answer.required > answer.n / 2);
-    const isLegacy = machines.every(({ upgradedMs }) => upgradedMs > (request.completedMs ?? 0));
-    return [{ request, answer, timestamp, hasRead, isLegacy }];
+    const hasRead = event?.write?.checkedIn === ALL_ZONES || (isStrict && answer.required > answer.n / 2);
+    return [{ request, answer, hasRead }];
   });
 }
 

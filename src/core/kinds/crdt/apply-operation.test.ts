@@ -11,7 +11,7 @@ import { fieldHash } from './receipt-list.ts';
 import { withoutSupersededSums } from './sums.ts';
 
 const MAX = Number.MAX_SAFE_INTEGER;
-const KEYED = { receipt: { fingerprint: 1, digest: 0, expiresMs: 1000 }, isUpgraded: true };
+const KEYED = { receipt: { fingerprint: 1, digest: 0, expiresMs: 1000 } };
 
 describe('an increment', () => {
   it('begins at 0 where the same operation removes the counter', () => {
@@ -104,18 +104,18 @@ describe('receipts of 0.5.0', () => {
       .filter(({ version }) => isReceiptPage(version))
       .map(({ version }) => openCrdtEntry(version).value.rest());
 
-  it('are written until the cluster is upgraded', () => {
+  it('have the released encoding in these tests', () => {
     const copy = new TypedCopy(actor(1, 1));
-    copy.operate(count, { ...KEYED, isUpgraded: false });
+    copy.operate(count, { ...KEYED, hasLegacyReceipts: true });
     // Fingerprint 1, counter 1, amount 5, digest 0, the hash of '', and one dot.
     const released = ['000000000000f03f', '000000000000f03f', '0000000000001440', '00000000', 'c59d1c81', '01000000'];
     expect(pagesOf(copy).map((page) => Buffer.from(page).toString('hex'))).toEqual([released.join('')]);
   });
 
-  it.each([false, true])('reveal a duplicate (applied after the upgrade: %s)', (isUpgraded) => {
+  it.each([false, true])('reveal a duplicate (whose receipt is of 0.5.0 too: %s)', (hasLegacyReceipts) => {
     const [one, two] = [new TypedCopy(actor(1, 1)), new TypedCopy(actor(2, 1))];
-    one.operate(count, { ...KEYED, isUpgraded: false });
-    one.take(two.operate(count, { ...KEYED, isUpgraded }));
+    one.operate(count, { ...KEYED, hasLegacyReceipts: true });
+    one.take(two.operate(count, { ...KEYED, hasLegacyReceipts }));
     expect(one.value).toBe(5);
     one.operate(count, { ...KEYED, receipt: { ...KEYED.receipt, fingerprint: 2 } });
     expect([one.value, one.receiptOf(1)?.counter, one.receiptOf(2)?.counter]).toEqual([10, 1, 3]);

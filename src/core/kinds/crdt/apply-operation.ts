@@ -31,8 +31,6 @@ export interface OperationContext extends RemovalContext {
   readonly expiresMs: number | undefined;
   /** Undefined if the client does not retry the operation. */
   readonly receipt: NewReceipt | undefined;
-  /** Whether all members read receipts that name their sums. Otherwise they get the form of 0.5.0. */
-  readonly isUpgraded?: boolean;
 }
 
 export interface NewReceipt extends Pick<OperationReceipt, 'fingerprint' | 'digest'> {
@@ -159,14 +157,13 @@ class DeltaBuilder {
 
   /** Call it after all entries are added. An operation rewrites one page of receipts; each page expires as a whole. */
   noteReceipts(): void {
-    const { dot, timestamp, receipt, isUpgraded } = this.ctx;
+    const { dot, timestamp, receipt } = this.ctx;
     if (receipt === undefined) return;
-    const empty = isUpgraded ? ReceiptList.EMPTY : ReceiptList.EMPTY_LEGACY;
     const open = this.before.receipts.find(
-      ({ sibling, list }) => sibling.dot.actor === dot.actor && !list.isFull && list.namesSums === empty.namesSums,
+      ({ sibling, list }) => sibling.dot.actor === dot.actor && !list.isFull && list.namesSums,
     );
     if (open !== undefined) this.covered.push(open.sibling.dot);
-    const list = (open?.list ?? empty).plus(this.newReceipts(receipt));
+    const list = (open?.list ?? ReceiptList.EMPTY).plus(this.newReceipts(receipt));
     this.addVersion(receiptsVersion(list, timestamp, Math.max(receipt.expiresMs, open?.expiresMs ?? 0)));
   }
 

@@ -1,11 +1,18 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { actor, floor } from '../../../../test/support/causality.ts';
-import { add, assign, increment, remove, type Sent, TypedCopy } from '../../../../test/support/crdts.ts';
+import {
+  add,
+  assign,
+  increment,
+  type OperationOptions,
+  remove,
+  type Sent,
+  TypedCopy,
+} from '../../../../test/support/crdts.ts';
 import { runs } from '../../../../test/support/times.ts';
 import { actorIncarnation, type Dot } from '../../causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, equalDotSets, hasDot, union } from '../../causality/dot-set.ts';
-import type { OperationContext } from './apply-operation.ts';
 import { decodeEntries } from './entries.ts';
 import type { Step } from './operation.ts';
 
@@ -132,8 +139,8 @@ class Counting {
     if (one === undefined || copy.receiptOf(fingerprint) !== undefined) return;
     const receipt = fingerprint % 2 === 1 ? { fingerprint, digest: 0, expiresMs: 1000 } : undefined;
     // Owners switch to the new receipts one after the other.
-    const isUpgraded = this.increments.length > 5 * (at + 1);
-    one.dots = [...one.dots, ...this.operate(copy, increment(one.by, this.field), { receipt, isUpgraded })];
+    const hasLegacyReceipts = this.increments.length <= 5 * (at + 1);
+    one.dots = [...one.dots, ...this.operate(copy, increment(one.by, this.field), { receipt, hasLegacyReceipts })];
   }
 
   /** `read`: what the client had seen. Undefined: what the owner holds. */
@@ -142,7 +149,7 @@ class Counting {
     this.removals.push({ seen, dots: this.operate(copy, remove(undefined, this.field), read) });
   }
 
-  private operate(copy: TypedCopy, step: Step, more?: Partial<OperationContext>): readonly Dot[] {
+  private operate(copy: TypedCopy, step: Step, more?: OperationOptions): readonly Dot[] {
     const sent = copy.operate({ type: this.isInMap ? 'map' : 'counter', steps: [step] }, more);
     this.owners.send(copy, sent);
     return sent.dots;
@@ -207,7 +214,7 @@ class Hedging {
     if (one?.sentMs !== this.nowMs || copy.receiptOf(fingerprint) !== undefined) return;
     const steps = one.fields.map((field) => increment(BASE ** fingerprint, field));
     const receipt = { fingerprint, digest: 0, expiresMs: this.nowMs + 1000 };
-    one.dots = [...one.dots, ...this.operate(copy, steps, { receipt, isUpgraded: true }).slice(0, 1)];
+    one.dots = [...one.dots, ...this.operate(copy, steps, { receipt }).slice(0, 1)];
   }
 
   private remove(copy: TypedCopy, pick: number): void {
@@ -217,7 +224,7 @@ class Hedging {
     this.removals.push({ field, seen, dots: this.operate(copy, [remove(undefined, field)], read) });
   }
 
-  private operate(copy: TypedCopy, steps: readonly Step[], more?: Partial<OperationContext>): readonly Dot[] {
+  private operate(copy: TypedCopy, steps: readonly Step[], more?: OperationOptions): readonly Dot[] {
     const sent = copy.operate({ type: 'map', steps }, more);
     this.owners.send(copy, sent);
     return sent.dots;

@@ -41,8 +41,6 @@ const SINCE = 36;
 
 export class ReceiptList {
   static readonly EMPTY = new ReceiptList(Uint8Array.of(FORMAT));
-  /** Legacy: begins a page that 0.5.0 can read. Such pages stay readable for as long as their data is. */
-  static readonly EMPTY_LEGACY = new ReceiptList(new Uint8Array(0));
 
   private readonly bytes: Buffer;
   private readonly headBytes: number;
@@ -102,7 +100,7 @@ export class ReceiptList {
     return false;
   }
 
-  /** The encoded list with the receipts of one more operation. */
+  /** The encoded list with the receipts of one more operation. Pages of 0.5.0 must not be extended. */
   plus(receipts: readonly (OperationReceipt & { readonly since: number })[]): Uint8Array {
     const at = this.startOf(this.firstFrom(receipts[0]?.fingerprint ?? 0));
     const end = at + receipts.length * this.recordBytes;
@@ -111,7 +109,7 @@ export class ReceiptList {
     for (const [i, receipt] of receipts.entries()) {
       const start = at + i * this.recordBytes;
       write(longer, start, receipt);
-      if (this.namesSums) longer.writeDoubleLE(receipt.since, start + SINCE);
+      longer.writeDoubleLE(receipt.since, start + SINCE);
     }
     this.bytes.copy(longer, end, at);
     return longer;
