@@ -7,6 +7,8 @@ import { QuorateClient } from 'quorate';
 const [bucket, ...urls] = process.argv.slice(2);
 const [here, there] = urls.map((url) => ({ client: new QuorateClient([url]), seen: new Map() }));
 const writtenAt = ({ meta, lastModified }) => meta.written ?? lastModified;
+/** In a linearizable bucket a context is a condition, and a copy must not fail after a concurrent write. */
+const causal = (context) => (context?.startsWith('etag:') ? undefined : context);
 
 /** Records an event, and returns the keys that have changed. */
 function see({ seen }, event) {
@@ -28,11 +30,11 @@ async function send(key, from, to) {
   const old = to.seen.get(key);
   if (value && !value.type && !(old?.written >= written)) {
     const { contentType, expires = 'never' } = value;
-    const options = { context: old?.context, contentType, expires, meta: { ...value.meta, written } };
+    const options = { context: causal(old?.context), contentType, expires, meta: { ...value.meta, written } };
     const { context } = await to.client.put(bucket, key, value.value, options);
     to.seen.set(key, { part: old?.part ?? part, context, value, written });
   } else if (!value && old?.value && old.written <= written) {
-    const { context } = await to.client.delete(bucket, key, { context: old.context });
+    const { context } = await to.client.delete(bucket, key, { context: causal(old.context) });
     to.seen.set(key, { ...old, context, value });
   }
 }

@@ -188,7 +188,7 @@ describe('with the option batch, calls of one turn', () => {
     const client = new QuorateClient([canned.address], { batch: true });
     const results = await Promise.all(['k', 'l'].map((key) => client.put('b', key, '')));
     await canned.stop();
-    expect(results).toEqual(Array(2).fill({ context: '', etag: '"1.7"', fence: 7, facts: {} }));
+    expect(results).toEqual(Array(2).fill({ context: 'etag:~1.7~', etag: '"1.7"', fence: 7, facts: {} }));
   });
 
   it('say that no node can be reached', async () => {

@@ -3,6 +3,7 @@ import type { CrdtType } from '../core/kinds/version.ts';
 import { packDocument } from '../encoding/message-pack.ts';
 import {
   badOption,
+  checkConditions,
   expiryIn,
   type FieldsOf as NamesOf,
   type PutOptions,
@@ -10,6 +11,7 @@ import {
   rejectUnknown,
 } from './call-options.ts';
 import { ClientError } from './client-error.ts';
+import { contextOf, sentConditions } from './conditions.ts';
 import { definedFields } from './defined-fields.ts';
 import { checkBucketAndKey } from './object-path.ts';
 import { badResponse, type Fields, fieldsOf, type NodeResponse, outcomeOf } from './response.ts';
@@ -91,6 +93,7 @@ export function checkItems(items: readonly BatchItem[]): void {
   for (const item of items) {
     rejectUnknown(item, ITEM_FIELDS, RESULT_FIELDS);
     if (!OPS.includes(item.op)) throw badOption(`op: expected ${OPS.join(', ')}, not ${String(item.op)}`);
+    checkConditions(item, item.op === 'get' ? 'read' : 'write');
   }
 }
 
@@ -105,29 +108,25 @@ export function sentItem(bucket: string, item: BatchItem): SentItem | Promise<Se
   return hasBytes(encoded) ? putItem(key, encoded, item) : bytesOf(encoded).then((bytes) => putItem(key, bytes, item));
 }
 
-export function deleteItem(key: string, { context, ifMatch, idempotencyKey }: VersionOptions): SentItem {
-  return { op: 'delete', key, ...definedFields({ context: context || undefined, ifMatch, idempotencyKey }) };
+export function deleteItem(key: string, options: VersionOptions): SentItem {
+  return { op: 'delete', key, ...writeFields(options) };
 }
 
 export function updateItem(key: string, { type, operation }: CrdtOperation, options: VersionOptions): SentItem {
-  const { context, idempotencyKey, ttl } = options;
-  const expires = expiryIn(options);
-  return { op: 'update', key, type, operation, ...definedFields({ context, idempotencyKey, ttl, expires }) };
+  const expiry = definedFields({ ttl: options.ttl, expires: expiryIn(options) });
+  return { op: 'update', key, type, operation, ...writeFields(options), ...expiry };
 }
 
 export function putItem(key: string, { body: value, contentType }: EncodedBytes, options: VersionOptions): SentItem {
-  const { context, ifMatch, idempotencyKey, meta, ttl } = options;
-  const conditions = { ifMatch, ifNoneMatch: options.ifAbsent === true ? '*' : undefined };
+  const { meta, ttl } = options;
   // JavaScript callers pass null for missing options.
   const type = options.contentType ?? contentType;
-  return {
-    op: 'put',
-    key,
-    value,
-    ...definedFields({ context: context || undefined, ...conditions, idempotencyKey, meta, contentType: type }),
-    ...definedFields({ ttl, expires: expiryIn(options) }),
-  };
+  const ofValue = definedFields({ meta, contentType: type, ttl, expires: expiryIn(options) });
+  return { op: 'put', key, value, ...writeFields(options), ...ofValue };
 }
+
+const writeFields = (options: VersionOptions) =>
+  definedFields({ ...sentConditions(options), idempotencyKey: options.idempotencyKey });
 
 export const batchBody = (items: readonly SentItem[]): Uint8Array => packDocument({ items });
 
@@ -145,7 +144,7 @@ export function batchResults(
 
 function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeResponse, path: string): BatchResult {
   const { status, siblings, lastModified, expires } = fields;
-  const context = typeof fields.context === 'string' ? fields.context : '';
+  const context = contextOf(fields.context, fields.etag);
   const { etag, fence } = fields;
   const names = definedFields({
     etag: typeof etag === 'string' ? etag : undefined,

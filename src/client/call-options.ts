@@ -65,7 +65,10 @@ export interface ReadOptions extends CallOptions {
 export interface DeleteOptions extends CallOptions {
   readonly w?: QuorumLevel | undefined;
   readonly pw?: QuorumLevel | undefined;
-  /** The `context` of an earlier result: the write replaces exactly the values that it covers. */
+  /**
+   * The `context` of an earlier result: the write replaces exactly the values that it covers. In a linearizable bucket,
+   * it fails with `precondition-failed` if the key has changed since.
+   */
   readonly context?: string | undefined;
   /**
    * The `etag` of an earlier result, for compare-and-set: the write fails with `precondition-failed` if that value has
@@ -281,11 +284,47 @@ export function checkOptions(options: object, kind: keyof typeof OPTIONS = 'call
   checkDuration('timeoutMs', timeoutMs);
   if (hedge !== undefined && typeof hedge !== 'boolean')
     throw badOption(`hedge: expected true or false, not ${String(hedge)}`);
-  // Without its precondition the write would replace anything.
-  if ('ifMatch' in options && OPTIONS[kind].includes('ifMatch') && options.ifMatch === undefined)
-    throw badOption('ifMatch: expected an ETag, not undefined');
   if (signal !== undefined && !(signal instanceof AbortSignal))
     throw badOption(`signal: expected an AbortSignal, not ${String(signal)}`);
+}
+
+/**
+ * The conditions that each kind of call cannot honour, and why. A read accepts a context and an idempotency key, since it
+ * replaces nothing, however often it is sent.
+ */
+const UNSUPPORTED = {
+  read: [['ifMatch', 'ifAbsent'], 'a read has no condition'],
+  write: [['dot'], 'a write cannot select one sibling'],
+  update: [
+    ['context', 'ifMatch', 'ifAbsent', 'idempotencyKey', 'dot'],
+    'update sets its own for each attempt: use put',
+  ],
+  batch: [['context', 'ifMatch', 'ifAbsent', 'idempotencyKey', 'dot'], 'it cannot apply to all items of a batch'],
+} as const;
+
+/** Checks the options of a call on keys. Errors: those of {@link checkOptions} and {@link checkConditions}. */
+export function checkCall(options: object, kind: keyof typeof UNSUPPORTED): void {
+  checkOptions(options);
+  checkConditions(options, kind);
+}
+
+/** Errors: {@link ClientError} `bad-parameter` for a condition that would otherwise have no effect. */
+export function checkConditions(options: object, kind: keyof typeof UNSUPPORTED): void {
+  const given: PutOptions & ReadOptions & Pick<PostResult, 'etag'> = options;
+  const { ifMatch, ifAbsent, etag, context } = given;
+  // The program has not chosen the fields of a result that it passes for its content type and metadata.
+  const isResult = 'facts' in options || 'lastModified' in options;
+  const [names, reason] = UNSUPPORTED[kind];
+  for (const name of names)
+    if (given[name] && !(isResult && RESULT_FIELDS.includes(name)))
+      throw badOption(`${name}: expected none, since ${reason}`);
+  if (kind === 'read') return;
+  // This is usually the `etag` of a missing value. Without its precondition the write would replace anything.
+  if ('ifMatch' in options && typeof ifMatch !== 'string')
+    throw badOption(`ifMatch: expected an ETag, not ${String(ifMatch)}`);
+  if (typeof (ifAbsent ?? false) !== 'boolean')
+    throw badOption(`ifAbsent: expected true or false, not a ${typeof ifAbsent}`);
+  if (etag && !ifMatch && !context && !isResult) throw badOption('etag: expected it as ifMatch');
 }
 
 export function rejectUnknown(options: object, known: readonly string[], ignored: readonly string[]): void {

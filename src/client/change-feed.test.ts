@@ -75,7 +75,7 @@ describe('the changes of a bucket', () => {
         ...{ kind: 'change', key: 'a', part: 17, context: 'abc', deleted: false },
         siblings: [{ ...MILK, value: Buffer.from('mölk') }],
       },
-      { kind: 'change', key: 'b', part: 17, context: '', deleted: true, siblings: [] },
+      { kind: 'change', key: 'b', part: 17, context: 'etag:none', deleted: true, siblings: [] },
       { kind: 'change', key: 'c', part: 17, context: 'abc', deleted: false, siblings: [] },
       { kind: 'change', key: 'd', part: 17, context: 'abc', deleted: true, siblings: [] },
       { kind: 'complete', part: 17, keys: new Set(['a', 'c']) },

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { backoffMs } from './backoff.ts';
 import { ClientError } from './client-error.ts';
+import { contextOf } from './conditions.ts';
 import type { Credentials } from './credentials.ts';
 import { whenAborted } from './deadline.ts';
 import { reasonOf } from './http/reason-of.ts';
@@ -191,17 +192,19 @@ function lineOf(line: Uint8Array, bucket: string, url: string): Line | undefined
   const response: NodeResponse = { status: 200, headers: new Map(), body: line, url, isWrite: false };
   const document = jsonOf(response);
   if (typeof document !== 'object') throw badResponse(response, 'no line of a feed');
-  const { key, part, context, siblings, deleted, reset, complete, cursor, error } = fieldsOf(document);
+  const { key, part, context, etag, siblings, deleted, reset, complete, cursor, error } = fieldsOf(document);
   if (typeof key === 'string') {
     if (typeof part !== 'number') throw badResponse(response, 'a change without its part');
     const found = siblings === undefined ? [] : siblingsOf(siblings, response, `${bucket}/${key}`);
+    const isDeleted = siblings === undefined ? deleted === true : found.length === 0;
     return {
       kind: 'change',
       key,
       part,
-      context: typeof context === 'string' ? context : '',
+      context: contextOf(context, etag, !isDeleted),
+      ...(typeof etag === 'string' && { etag }),
       siblings: found,
-      deleted: siblings === undefined ? deleted === true : found.length === 0,
+      deleted: isDeleted,
     };
   }
   if (typeof cursor === 'string') return { kind: 'cursor', cursor };

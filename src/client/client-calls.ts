@@ -4,6 +4,7 @@ import { headerBytes } from '../encoding/header-text.ts';
 import { messageOf } from '../errors.ts';
 import { checkOptions, expiryIn, type PutOptions, type SignalOption, type TouchOptions } from './call-options.ts';
 import { ClientError } from './client-error.ts';
+import { isOfLinearizable, sentConditions } from './conditions.ts';
 import { definedEntries } from './defined-fields.ts';
 import { badResponse, type NodeResponse, problemOf } from './response.ts';
 import { bytesOf, type EncodedValue } from './stored-value.ts';
@@ -17,7 +18,7 @@ export interface KeyTarget {
   readonly bucket: string;
   /** Undefined: the server generates one. */
   readonly key?: string;
-  /** By default, only a write without a context does: its bucket may be linearizable. */
+  /** By default, only a write without a causal context does: its bucket may be linearizable. */
   readonly prefersFirstOwner?: boolean;
 }
 
@@ -73,7 +74,7 @@ export class ClientCalls {
     const bytes = value && (await bytesOf(value));
     // JavaScript callers pass null for missing options.
     const contentType = options.contentType ?? bytes?.contentType;
-    const use = { bucket, key, prefersFirstOwner: prefersFirstOwner ?? !context };
+    const use = { bucket, key, prefersFirstOwner: prefersFirstOwner ?? (!context || isOfLinearizable(context)) };
     const headers = writeHeaders({ context, ifMatch, ifAbsent, idempotencyKey, contentType, meta });
     const r = method === 'PATCH' ? options.r : undefined;
     const ofValue = {
@@ -133,10 +134,9 @@ interface Call extends Omit<TransportRequest, 'target' | 'headers' | 'deadlineMs
 
 /** Errors: {@link ClientError} `bad-header` for values that no header can carry. */
 function writeHeaders(options: PutOptions): Readonly<Record<string, string>> {
-  const { context, ifMatch, ifAbsent, idempotencyKey, contentType, meta } = options;
-  const ifNoneMatch = ifAbsent === true ? '*' : undefined;
-  // The context of a linearizable bucket is empty.
-  const texts = definedEntries({ context: context || undefined, ifMatch, ifNoneMatch, idempotencyKey, contentType });
+  const { idempotencyKey, contentType, meta } = options;
+  const { context, ifMatch, ifNoneMatch } = sentConditions(options);
+  const texts = definedEntries({ context, ifMatch, ifNoneMatch, idempotencyKey, contentType });
   const metaTexts = definedEntries(meta ?? {});
   if (texts.length + metaTexts.length === 0) return {};
   try {

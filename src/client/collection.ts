@@ -1,4 +1,4 @@
-import { checkOptions, type PutOptions, type ReadOptions } from './call-options.ts';
+import { checkCall, type PutOptions, type ReadOptions } from './call-options.ts';
 import { type ClientCalls, type KeyTarget, queryString, type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
 import type { Credentials } from './credentials.ts';
@@ -45,7 +45,7 @@ export class Collection {
    * throws after the first piece, read again from the start. Errors: `wrong-type` for any other value.
    */
   async *pieces(options: Pick<ReadOptions, 'r' | 'signal'> = {}): AsyncGenerator<ReadPiece, void> {
-    checkOptions(options);
+    checkCall(options, 'read');
     const controller = new AbortController();
     const forget = whenAborted(options.signal, () => controller.abort());
     try {
@@ -70,7 +70,7 @@ export class Collection {
   }
 
   private async write(method: 'PUT' | 'POST', { contentType, members }: Piece, options: PieceOptions): Promise<void> {
-    checkOptions(options);
+    checkCall(options, 'write');
     const body = encodeValue({ json: members });
     const startedMs = performance.now();
     await writeOnce(async (name) => {

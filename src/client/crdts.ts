@@ -94,7 +94,7 @@ export class TextSet extends CrdtHandle {
    */
   async remove(members: string | Iterable<string>, options: OperationOptions = {}): Promise<void> {
     const remove = listOf(members);
-    const context = this.observed.contextFor(remove);
+    const context = this.observed.contextFor(remove, options);
     if (remove.length > 0)
       await this.observed.change(remove, () => this.key.operate({ remove }, { ...options, context }));
   }
@@ -153,7 +153,7 @@ export class FieldMap<Fields extends object = Record<string, unknown>> extends C
     const members = (part: 'add' | 'remove') =>
       updates.flatMap(([field, update]) => memberNames(field, fieldsOf(update)[part]));
     const removed = members('remove');
-    const context = this.observed.contextFor(removed);
+    const context = this.observed.contextFor(removed, options);
     const changed = [...updates.map(([field]) => nameOf(field)), ...members('add'), ...removed];
     await this.observed.change(changed, () => this.key.operate({ update: fields }, { ...options, context }));
   }
@@ -168,7 +168,7 @@ export class FieldMap<Fields extends object = Record<string, unknown>> extends C
   ): Promise<void> {
     const remove = listOf(fields);
     const names = remove.map((field) => nameOf(field));
-    const context = this.observed.contextFor(names);
+    const context = this.observed.contextFor(names, options);
     if (remove.length > 0)
       await this.observed.change(names, () => this.key.operate({ remove }, { ...options, context }));
   }
@@ -196,7 +196,9 @@ class Observed {
     this.names = new Set(names);
   }
 
-  contextFor(removed: readonly string[]): string | undefined {
+  /** A context that the program has passed comes first. */
+  contextFor(removed: readonly string[], { context }: PutOptions): string | undefined {
+    if (context) return context;
     return removed.length > 0 && removed.every((name) => this.names.has(name)) ? this.context : undefined;
   }
 

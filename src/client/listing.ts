@@ -1,5 +1,6 @@
 import type { ListOptions } from './call-options.ts';
 import { ClientError } from './client-error.ts';
+import { contextOf } from './conditions.ts';
 import { badResponse, fieldsOf, jsonOf, type NodeResponse } from './response.ts';
 import { type Sibling, siblingsOf } from './results.ts';
 
@@ -18,6 +19,8 @@ export interface ListedEntry {
   readonly key: string;
   /** The causal context of `siblings`: a write with it replaces exactly these values. */
   readonly context: string;
+  /** The version of the value, for `ifMatch`. Only in linearizable buckets. */
+  readonly etag?: string;
   /** One value, or several concurrent ones. */
   readonly siblings: readonly Sibling[];
 }
@@ -57,10 +60,15 @@ export function listPage(response: NodeResponse, bucket: string): ListPage {
 }
 
 function entryOf(item: unknown, response: NodeResponse, bucket: string): ListedEntry {
-  const { key, context, siblings } = fieldsOf(item);
+  const { key, context, etag, siblings } = fieldsOf(item);
   if (typeof key !== 'string' || typeof context !== 'string')
     throw badResponse(response, 'an item without key or context');
-  return { key, context, siblings: siblingsOf(siblings, response, `${bucket}/${key}`) };
+  return {
+    key,
+    context: contextOf(context, etag, true),
+    ...(typeof etag === 'string' && { etag }),
+    siblings: siblingsOf(siblings, response, `${bucket}/${key}`),
+  };
 }
 
 /** Errors: {@link ClientError} `incomplete` for a page with missing keys, unless `partial` allows them. */

@@ -17,6 +17,8 @@ import {
   type BatchOptions,
   type ChangesOptions,
   type ClientOptions,
+  checkCall,
+  checkConditions,
   checkOptions,
   type DeleteOptions,
   type KeysOptions,
@@ -32,6 +34,7 @@ import { ClientCalls, type KeyTarget, queryString, type SentOptions, type WriteI
 import { ClientError } from './client-error.ts';
 import { ClusterAdmin } from './cluster-admin.ts';
 import { Collection } from './collection.ts';
+import { isConditional } from './conditions.ts';
 import { Counter, FieldMap, handleName, type MergedKey, TextSet } from './crdts.ts';
 import { type Credentials, credentialsOf } from './credentials.ts';
 import { readyCheck } from './failed-nodes.ts';
@@ -111,7 +114,7 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   async get(bucket: string, key: string, options: ReadOptions = {}): Promise<ReadResult> {
-    checkOptions(options);
+    checkCall(options, 'read');
     const { r, pr, sloppy, timeoutMs, signal } = options;
     const alone = (): Promise<ReadResult> => this.getAlone(targetOf(bucket, key), options);
     if (this.batcher === undefined || options.dot !== undefined) return alone();
@@ -132,13 +135,13 @@ export class QuorateClient extends ClusterAdmin {
 
   /** Writes text, bytes, or `{ json: document }`. */
   async put(bucket: string, key: string, value: StoredValue, options: PutOptions = {}): Promise<WriteResult> {
-    checkOptions(options);
+    checkCall(options, 'write');
     const encoded = encodeValue(value);
     return this.withRetries(options, (call) => {
       const alone = async (): Promise<WriteResult> =>
         writeResult(await this.calls.write('PUT', targetOf(bucket, key), call, encoded));
       if (this.batcher === undefined || isAlone(call)) return alone();
-      const item = hasBytes(encoded) ? putItem(key, encoded, options) : ({ op: 'put', key } as const);
+      const item = hasBytes(encoded) ? putItem(key, encoded, call) : ({ op: 'put', key } as const);
       return this.batchWrite(bucket, item, options, alone);
     });
   }
@@ -163,11 +166,11 @@ export class QuorateClient extends ClusterAdmin {
 
   /** Deletes a key. Succeeds even if it does not exist. */
   async delete(bucket: string, key: string, options: DeleteOptions = {}): Promise<WriteResult> {
-    checkOptions(options);
+    checkCall(options, 'write');
     return this.withRetries(options, (call) => {
       const alone = async (): Promise<WriteResult> =>
         writeResult(await this.calls.write('DELETE', targetOf(bucket, key), call));
-      return isAlone(call) ? alone() : this.batchWrite(bucket, deleteItem(key, options), options, alone);
+      return isAlone(call) ? alone() : this.batchWrite(bucket, deleteItem(key, call), options, alone);
     });
   }
 
@@ -177,10 +180,13 @@ export class QuorateClient extends ClusterAdmin {
    */
   async touch(bucket: string, key: string, options: TouchOptions = {}): Promise<WriteResult | undefined> {
     checkOptions(options, 'touch');
+    checkConditions(options, 'write');
     try {
-      return await this.withRetries(options, async (call) =>
+      const touched = await this.withRetries(options, async (call) =>
         writeResult(await this.calls.write('PATCH', targetOf(bucket, key), call)),
       );
+      // Outside linearizable buckets, the response to a touch says nothing about the key's values.
+      return touched.etag === undefined ? { ...touched, context: '' } : touched;
     } catch (error) {
       // Without an epoch, it is the path that was not found, maybe by a proxy.
       const isMissing = error instanceof ClientError && error.code === 'not-found' && error.problem.epoch !== undefined;
@@ -202,7 +208,7 @@ export class QuorateClient extends ClusterAdmin {
     next: (values: readonly Content[]) => NextValue | Promise<NextValue>,
     options: UpdateOptions = {},
   ): Promise<ReadResult> {
-    checkOptions(options);
+    checkCall(options, 'update');
     return updateKey(next, {
       read: () => this.get(bucket, key, { ...options, dot: undefined }),
       write: async (value, conditions) => {
@@ -251,18 +257,18 @@ export class QuorateClient extends ClusterAdmin {
     const path = `${bucket}/${key}`;
     return {
       get: async (options = {}) => {
-        checkOptions(options);
+        checkCall(options, 'read');
         return this.getAlone(target, { ...options, dot: undefined });
       },
       operate: async (operation, options = {}, returnsValue = false) => {
-        checkOptions(options);
+        checkCall(options, 'write');
         const encoded = encodeValue({ json: operation });
         const callOptions = { ...options, contentType: undefined, meta: undefined };
         const alone = async (name: WriteId): Promise<ReadResult> =>
           readResult(await this.calls.write('POST', target, { ...callOptions, ...name }, encoded, returnsValue), path);
         const send = async (name: WriteId): Promise<ReadResult> => {
-          // Writes in a batch return no value, and none of them can have an age of its own.
-          if (this.batcher === undefined || returnsValue || name.firstSentMs !== undefined) return alone(name);
+          // Writes in a batch return no value.
+          if (this.batcher === undefined || returnsValue || isAlone(name)) return alone(name);
           // The same as in a single request, whose operation is JSON.
           const sent = { type, operation: JSON.parse(JSON.stringify(operation)) };
           const item = updateItem(key, sent, { ...options, ...name });
@@ -309,7 +315,7 @@ export class QuorateClient extends ClusterAdmin {
     items: readonly BatchItem[],
     options: BatchOptions = {},
   ): Promise<readonly BatchResult[]> {
-    checkOptions(options);
+    checkCall(options, 'batch');
     checkItems(items);
     return this.sendBatch(bucket, await Promise.all(items.map((item) => sentItem(bucket, item))), options);
   }
@@ -360,7 +366,7 @@ export class QuorateClient extends ClusterAdmin {
 
   /** Writes a value like `put`, under a key that the server generates. */
   async post(bucket: string, value: StoredValue, options: PutOptions = {}): Promise<PostResult> {
-    checkOptions(options);
+    checkCall(options, 'write');
     const response = await this.calls.write('POST', { path: bucketPath(bucket), bucket }, options, encodeValue(value));
     const key = keyOfPath(bucket, response.headers.get('location') ?? '');
     if (key === undefined) throw badResponse(response, 'a new key without its Location');
@@ -445,8 +451,5 @@ export class QuorateClient extends ClusterAdmin {
 
 const targetOf = (bucket: string, key: string): KeyTarget => ({ path: objectPath(bucket, key), bucket, key });
 
-/** Writes in a batch have no precondition, and none of them can have an age of its own. */
-const isAlone = (call: SentOptions): boolean => isConditional(call) || call.firstSentMs !== undefined;
-
-const isConditional = ({ ifMatch, ifAbsent }: PutOptions): boolean =>
-  (ifMatch ?? undefined) !== undefined || ifAbsent === true;
+/** A retry must state its age, and a write in a batch has none of its own. */
+const isAlone = ({ firstSentMs }: SentOptions): boolean => firstSentMs !== undefined;

@@ -2,6 +2,7 @@ import { CRDT_TYPES, type CrdtType } from '../core/kinds/version.ts';
 import { headerText } from '../encoding/header-text.ts';
 import { messageOf } from '../errors.ts';
 import { ClientError } from './client-error.ts';
+import { contextOf } from './conditions.ts';
 import { definedFields } from './defined-fields.ts';
 import { badResponse, type Fields, fieldsOf, jsonOf, type NodeResponse, problemOf } from './response.ts';
 
@@ -15,8 +16,8 @@ export interface AnswerFacts {
 
 export interface WriteResult {
   /**
-   * The causal context of what this call has read or written. A write with it replaces exactly that. Empty in
-   * linearizable buckets.
+   * The causal context of what this call has read or written. A write with it replaces exactly that. In a
+   * linearizable bucket, it is the condition that the key is unchanged. Elsewhere, that of a touch is empty.
    */
   readonly context: string;
   /**
@@ -98,8 +99,14 @@ export function writeResult(response: NodeResponse): WriteResult {
   const context = headers.get('causal-context');
   const fence = headers.get('quorate-fence');
   if (context === undefined && !headers.has('quorate-quorum')) throw badResponse(response, 'no Causal-Context');
-  const names = fence === undefined ? {} : { ...definedFields({ etag: headers.get('etag') }), fence: Number(fence) };
-  return { context: context ?? '', ...names, facts: factsOf(response) };
+  if (fence === undefined) return { context: contextOf(context, undefined), facts: factsOf(response) };
+  const etag = headers.get('etag');
+  return {
+    context: contextOf(context, etag),
+    ...definedFields({ etag }),
+    fence: Number(fence),
+    facts: factsOf(response),
+  };
 }
 
 export function factsOf({ headers }: NodeResponse): AnswerFacts {
@@ -118,7 +125,7 @@ export function readResult(response: NodeResponse, path: string): ReadResult {
   if (response.status === 204) return withoutContent({ kind: 'missing', ...writeResult(response) }, path);
   const problem = problemOf(response);
   if (problem.code !== 'not-found') throw problem;
-  const context = response.headers.get('causal-context') ?? '';
+  const context = contextOf(response.headers.get('causal-context'), undefined);
   return withoutContent({ kind: 'missing', context, facts: factsOf(response) }, path);
 }
 

@@ -4,6 +4,7 @@ import { backoffMs } from './backoff.ts';
 import type { PutOptions } from './call-options.ts';
 import { type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
+import { isOfLinearizable } from './conditions.ts';
 import type { Content, ReadResult } from './results.ts';
 import { encodeValue, type StoredValue } from './stored-value.ts';
 
@@ -13,7 +14,7 @@ export type NextValue = StoredValue | undefined;
 export interface UpdateCalls {
   read(): Promise<ReadResult>;
   /** Returns what the coordinator holds after a put; `missing` after a delete. */
-  write(value: NextValue, options: Pick<PutOptions, 'context' | 'ifMatch' | 'ifAbsent'> & WriteId): Promise<ReadResult>;
+  write(value: NextValue, options: Pick<PutOptions, 'context'> & WriteId): Promise<ReadResult>;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -29,15 +30,15 @@ export async function updateKey(
     const beganMs = performance.now();
     const value = await next(valuesOf(read));
     if (value === undefined && read.kind === 'missing') return read;
-    // Another client has merged what this call wrote before. Writing it again would only disturb others that merge.
-    if (round > 0 && read.context !== '' && isStored(value, read)) return read;
-    if (read.context === '') {
+    if (isOfLinearizable(read.context)) {
       const written = await writeIfUnchanged(read, value, calls);
       if (written !== undefined) return written;
       await pauseAfter(round, performance.now() - beganMs, calls.signal);
       read = await calls.read();
       continue;
     }
+    // Another client has merged what this call wrote before. Writing it again would only disturb others that merge.
+    if (round > 0 && isStored(value, read)) return read;
     const { context } = read;
     const written = await writeOnce((name) => calls.write(value, { context, ...name }));
     // This response lacks concurrent writes through another owner. The client that reads last sees both.
@@ -52,15 +53,14 @@ export async function updateKey(
   throw new ClientError({ code: 'conflict', title: 'Not updated alone', detail, retryable: true });
 }
 
-/** Compare-and-set in a linearizable bucket, whose reads have no context. Undefined after a concurrent write. */
+/** Compare-and-set in a linearizable bucket. Undefined after a concurrent write. */
 async function writeIfUnchanged(
   read: ReadResult,
   value: NextValue,
   calls: UpdateCalls,
 ): Promise<ReadResult | undefined> {
-  const condition = read.kind === 'missing' ? { ifAbsent: true } : { ifMatch: read.etag };
   try {
-    return await writeOnce((name) => calls.write(value, { ...condition, ...name }));
+    return await writeOnce((name) => calls.write(value, { context: read.context, ...name }));
   } catch (error) {
     if (error instanceof ClientError && error.code === 'precondition-failed') return undefined;
     throw error;

@@ -76,8 +76,15 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
         const { prefix, yes, ...call } = options;
         if ((key === undefined) === (prefix === undefined)) return command.error('expected either KEY or --prefix');
         if (key !== undefined) return write(call, (client, requested) => client.delete(bucket, key, requested));
-        const { context, idempotencyKey, timeout, showContext, json } = call;
-        const ofOneKey = { context, 'idempotency-key': idempotencyKey, timeout, 'show-context': showContext, json };
+        const { context, ifMatch, idempotencyKey, timeout, showContext, json } = call;
+        const ofOneKey = {
+          context,
+          'if-match': ifMatch,
+          'idempotency-key': idempotencyKey,
+          timeout,
+          'show-context': showContext,
+          json,
+        };
         const [first] = Object.keys(definedFields(ofOneKey));
         if (first !== undefined) return command.error(`--${first} works for one key, not for a prefix`);
         return deletePrefix(bucket, prefix ?? '', options);

@@ -57,7 +57,7 @@ async function dumpLines(bucket: string, { url, prefix, output }: DumpOptions, w
   try {
     const pages = client.lines(bucket, { prefix, r: 'quorum', values: true, timeoutMs: BULK_TIMEOUT_MS });
     for await (const { lines, count, complete } of pages) {
-      for await (const some of withPieces(client, bucket, lines))
+      for await (const some of withPieces(client, bucket, withoutEtags(lines)))
         if (!(await writePage(some))) return exitCodeOf(isComplete);
       keys += count;
       isComplete &&= complete;
@@ -69,6 +69,13 @@ async function dumpLines(bucket: string, { url, prefix, output }: DumpOptions, w
     status.show([]);
   }
   return exitCodeOf(isComplete);
+}
+
+/** An ETag has no meaning in another bucket, and `load` before 0.7.0 rejects the field. */
+function withoutEtags(lines: Uint8Array): Uint8Array {
+  if (!bufferOf(lines).includes('"context":"","etag":')) return lines;
+  const head = /^(\{"key":"(?:[^"\\]|\\.)*","context":""),"etag":"[^,]*"/gm;
+  return Buffer.from(bufferOf(lines).toString('latin1').replace(head, '$1'), 'latin1');
 }
 
 /** Escapes each line by itself, because {@link forTerminal} would escape the line breaks. */

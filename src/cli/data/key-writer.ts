@@ -3,6 +3,7 @@ import { setTimeout } from 'node:timers/promises';
 import { backoffMs } from '../../client/backoff.ts';
 import type { BatchOptions } from '../../client/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
+import { isOfLinearizable } from '../../client/conditions.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import type { Content, ReadResult } from '../../client/results.ts';
 import { NODE_FAILED } from '../../client/round.ts';
@@ -264,7 +265,7 @@ export class KeyWriter {
 
   /** Replaces the existing values by writes that do not replace each other. */
   private async replaceSeen(key: KeyToWrite, deletesFirst: boolean): Promise<void> {
-    const { context } = await this.find(key);
+    const context = causalContextOf(await this.find(key));
     if (deletesFirst) await this.remember(key.key);
     const removed = deletesFirst ? [this.remove(key.key, context)] : [];
     await allOf([...removed, ...key.versions.map((version) => this.put(key.key, version, context))]);
@@ -288,7 +289,7 @@ export class KeyWriter {
     found: ReadResult,
     deletesFirst: boolean,
   ): Promise<Writes> {
-    const { context } = found;
+    const context = causalContextOf(found);
     const isRecreated = deletesFirst || found.kind === 'siblings';
     const current = found.kind === 'value' ? jsonOf(found) : undefined;
     const operation = isRecreated
@@ -297,7 +298,7 @@ export class KeyWriter {
     const { ttl, expires } = merged;
     const options = { ...this.options, ttl, expires, context, idempotencyKey: randomUUID() };
     const operate = () => this.client.merged(merged.type, this.bucket, key).operate(operation, options);
-    // Reads of a linearizable bucket have no context. It rejects the operation, so its value must not be deleted.
+    // Reads of a linearizable bucket have no causal context. It rejects the operation, so its value must not be deleted.
     if (!isRecreated || !context) return () => [operate()];
     await this.remember(key);
     return () => [this.remove(key, context), operate()];
@@ -320,6 +321,10 @@ export class KeyWriter {
     return this.client.put(this.bucket, key, value, options);
   }
 }
+
+/** A load replaces whatever a key has, so its writes to a linearizable bucket have no condition. */
+const causalContextOf = ({ context }: ReadResult): string | undefined =>
+  isOfLinearizable(context) ? undefined : context;
 
 /** Waits for all writes even if one fails, because the key must not be written again while any is in flight. */
 async function allOf(writes: readonly Promise<unknown>[]): Promise<void> {

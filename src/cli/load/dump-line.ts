@@ -55,7 +55,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const VERSION_FIELDS = ['value', 'valueBase64', 'json', 'contentType', 'meta', 'ttl', 'expires'];
 /** Fields that refer to writes of the listed bucket, and have no meaning in another one. */
-const IGNORED_FIELDS = ['dot', 'lastModified', 'context'];
+const IGNORED_FIELDS = ['dot', 'lastModified', 'context', 'etag'];
 
 const WITH_YEAR_AND_DAY = /\d{4}\D+\d|\d\D+\d{4}/;
 

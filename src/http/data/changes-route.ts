@@ -11,7 +11,7 @@ import { ClientGone, readJson } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { decodeBucket, FEED_PREFIX } from '../request/request-target.ts';
 import { type Route, rejectBody } from '../request-runner.ts';
-import { EVENTS_TYPE, feedType, LINES_TYPE, siblingJson } from '../response/representations.ts';
+import { EVENTS_TYPE, feedType, LINES_TYPE, listedEtag, siblingJson } from '../response/representations.ts';
 import { errorEvent, problemText, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
 
@@ -160,7 +160,7 @@ class Feed implements ResponseStream {
   }
 
   private encode(step: FeedStep): ResponseChunk {
-    return this.type === EVENTS_TYPE ? asEvents(step, this.request.values) : asLines(step, this.request.values);
+    return (this.type === EVENTS_TYPE ? asEvents : asLines)(step, this.request.values, this.http.creation);
   }
 
   end(reason: StoreError | undefined): string {
@@ -198,28 +198,32 @@ function encoded(kind: keyof typeof chunks, step: FeedStep, values: boolean, enc
   return chunk;
 }
 
-const asLines = (step: FeedStep, values: boolean): ResponseChunk =>
+const asLines = (step: FeedStep, values: boolean, creation: string): ResponseChunk =>
   encoded('lines', step, values, () => {
     const lines = step.events.map((event) =>
-      JSON.stringify(event.kind === 'change' ? changeJson(event, values) : { [event.kind]: event.partition }),
+      JSON.stringify(event.kind === 'change' ? changeJson(event, values, creation) : { [event.kind]: event.partition }),
     );
     return [...lines, `{"cursor":"${step.cursor}"}\n`].join('\n');
   });
 
 /** A message without data only sets the event ID with which a browser reconnects. */
-const asEvents = (step: FeedStep, values: boolean): ResponseChunk =>
+const asEvents = (step: FeedStep, values: boolean, creation: string): ResponseChunk =>
   encoded('events', step, values, () => {
     const messages = step.events.map((event) => {
-      const data = event.kind === 'change' ? changeJson(event, values) : { part: event.partition };
+      const data = event.kind === 'change' ? changeJson(event, values, creation) : { part: event.partition };
       return `event: ${event.kind}\ndata: ${JSON.stringify(data)}\n\n`;
     });
     return `${messages.join('')}id: ${step.cursor}\n\n`;
   });
 
-function changeJson({ partition, entry }: Extract<FeedEvent, { kind: 'change' }>, values: boolean): object {
+function changeJson(
+  { partition, entry }: Extract<FeedEvent, { kind: 'change' }>,
+  values: boolean,
+  creation: string,
+): object {
   const { key, found = { context: '', siblings: [] } } = entry;
   const { context, siblings } = found;
-  const head = { key, part: partition, context };
+  const head = { key, part: partition, context, etag: listedEtag(creation, siblings) };
   if (values) return { ...head, siblings: siblings.map(siblingJson) };
   return siblings.length === 0 ? { ...head, deleted: true } : head;
 }

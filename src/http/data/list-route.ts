@@ -6,7 +6,7 @@ import { LIST_LIMIT_MAX, listParameters } from '../request/query-parameters.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { decodeBucket, KV_PREFIX } from '../request/request-target.ts';
 import { rejectBody } from '../request-runner.ts';
-import { JSON_TYPE, LINES_TYPE, preferredType, siblingJson } from '../response/representations.ts';
+import { JSON_TYPE, LINES_TYPE, listedEtag, preferredType, siblingJson } from '../response/representations.ts';
 import { sendBytes, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
 
@@ -37,7 +37,7 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
     return sendStream(http, ctx, lines);
   }
   const entries = request.values
-    ? { items: page.entries.map(entryJson) }
+    ? { items: page.entries.map((entry) => entryJson(http, entry)) }
     : { keys: page.entries.map(({ key }) => key) };
   const body = Buffer.from(JSON.stringify({ ...entries, ...endJson(page) }));
   http.budget.take(ctx, body.length);
@@ -87,7 +87,7 @@ class ListStream implements ResponseStream {
 
   private chunkOf({ entries, cursor, isComplete }: ListKeysResult): ResponseChunk {
     this.left -= entries.length;
-    const lines = entries.map((entry) => `${JSON.stringify(entryJson(entry))}\n`).join('');
+    const lines = entries.map((entry) => `${JSON.stringify(entryJson(this.http, entry))}\n`).join('');
     return new ResponseChunk(lines, () => {
       this.at = { cursor, isComplete: isComplete && this.at?.isComplete !== false };
     });
@@ -98,6 +98,8 @@ type ListEnd = Pick<ListKeysResult, 'cursor' | 'isComplete'>;
 
 const endJson = ({ cursor, isComplete }: ListEnd): object => ({ cursor: cursor ?? null, complete: isComplete });
 
-function entryJson({ key, found }: ListedEntry): object {
-  return found === undefined ? { key } : { key, context: found.context, siblings: found.siblings.map(siblingJson) };
+function entryJson({ creation }: HttpContext, { key, found }: ListedEntry): object {
+  if (found === undefined) return { key };
+  const { context, siblings } = found;
+  return { key, context, etag: listedEtag(creation, siblings), siblings: siblings.map(siblingJson) };
 }

@@ -11,6 +11,7 @@ const texts = z.array(text);
 const time = text.meta({ format: 'date-time' });
 const base64 = text.meta({ contentEncoding: 'base64' });
 const context = text.describe('The `Causal-Context` to send with the next write to this key.');
+const etag = text.optional().describe('In a linearizable bucket, where `context` is empty: the ETag for `If-Match`.');
 
 export const BYTES = text.meta({ format: 'binary' });
 
@@ -73,21 +74,28 @@ export const KEY_PAGE = listEnd
   .extend({
     keys: texts.optional().describe('Without `values=true`.'),
     items: z
-      .array(z.object({ key: text, context, siblings }))
+      .array(z.object({ key: text, context, etag, siblings }))
       .optional()
       .describe('With `values=true`.'),
   })
   .meta({ id: 'KeyPage' });
 
 export const LIST_LINE = z
-  .union([z.object({ key: text, context: context.optional(), siblings: siblings.optional() }), listEnd])
+  .union([z.object({ key: text, context: context.optional(), etag, siblings: siblings.optional() }), listEnd])
   .meta({ id: 'ListLine', description: 'One line: a key or, as the last line, the end of the listing.' });
 
 const errorLine = z.object({ error: PROBLEM });
 
 export const CHANGE_LINE = z
   .union([
-    z.object({ key: text, part: z.int(), context, siblings: siblings.optional(), deleted: z.literal(true).optional() }),
+    z.object({
+      key: text,
+      part: z.int(),
+      context,
+      etag,
+      siblings: siblings.optional(),
+      deleted: z.literal(true).optional(),
+    }),
     z.object({ reset: z.int().describe('A snapshot of this part follows. Keys missing from it no longer exist.') }),
     z.object({ complete: z.int().describe('The snapshot of this part has ended.') }),
     z.object({ cursor: text.describe('Send it as `since` to continue from here.') }),

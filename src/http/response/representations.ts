@@ -85,6 +85,10 @@ export function etagOf(creation: string, siblings: readonly SiblingView[], repre
   return `"${creation}-${representation}-${digestOfDots(siblings)}"`;
 }
 
+/** The `etag` of an entry in a listing or feed. Undefined outside linearizable buckets, where no write accepts one. */
+export const listedEtag = (creation: string, siblings: readonly SiblingView[]): string | undefined =>
+  siblings[0]?.fencingToken === undefined ? undefined : etagOf(creation, siblings, 'value');
+
 export function creationTag(clusterId: string): string {
   return createHash('sha256').update(clusterId).digest().subarray(0, 6).toString('base64url');
 }

@@ -1,0 +1,50 @@
+/**
+ * The conditions of writes. A linearizable bucket has no causal contexts, so there the client derives a result's
+ * `context` from its ETag, and sends it back as a precondition. In every bucket, a write with the context of a read
+ * then replaces no value that this read did not see.
+ */
+import { badOption, type PutOptions } from './call-options.ts';
+
+/** No causal context begins like this, since those are base64url. */
+const PREFIX = 'etag:';
+const ABSENT = `${PREFIX}none`;
+/** Nodes of 0.6.0 list values without their ETags. */
+const UNKNOWN = `${PREFIX}unknown`;
+
+/** A result's `context`, from what the node has sent. It has no quotes, so that it can be pasted into a shell. */
+export function contextOf(causal: unknown, etag: unknown, hasValue = false): string {
+  if (typeof causal === 'string' && causal !== '') return causal;
+  if (typeof etag === 'string') return `${PREFIX}${etag.replaceAll('"', '~')}`;
+  return hasValue ? UNKNOWN : ABSENT;
+}
+
+export const isOfLinearizable = (context: unknown): boolean =>
+  typeof context === 'string' && context.startsWith(PREFIX);
+
+export const isConditional = ({ context, ifMatch, ifAbsent }: PutOptions): boolean =>
+  ifMatch !== undefined || ifAbsent === true || isOfLinearizable(context);
+
+interface SentConditions {
+  readonly context?: string | undefined;
+  readonly ifMatch?: string | undefined;
+  readonly ifNoneMatch?: string | undefined;
+}
+
+/** The conditions as a node takes them. Errors: `bad-parameter` if they contradict the context. */
+export function sentConditions({ context, ifMatch, ifAbsent }: PutOptions): SentConditions {
+  if (!context || !isOfLinearizable(context))
+    return { context: context || undefined, ifMatch, ifNoneMatch: ifAbsent === true ? '*' : undefined };
+  if (context === UNKNOWN)
+    throw badOption(
+      'context: expected that of a get, since a node before 0.7.0 has listed this value without its ETag',
+    );
+  if (context === ABSENT) {
+    if (ifMatch !== undefined) throw badOption('ifMatch: expected none beside the context of a missing key');
+    return { ifNoneMatch: '*' };
+  }
+  const etag = context.slice(PREFIX.length).replaceAll('~', '"');
+  if (ifAbsent === true) throw badOption('ifAbsent: expected none beside the context of a value');
+  if (ifMatch !== undefined && ifMatch !== '*' && ifMatch !== etag)
+    throw badOption(`ifMatch: expected ${etag}, to which the context belongs, not ${ifMatch}`);
+  return { ifMatch: etag };
+}
