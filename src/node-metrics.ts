@@ -190,11 +190,7 @@ export function registerNodeMetrics(
     'Entries in the causal clocks of all partitions that this node owns.',
     () => node.recovery.clockEntries,
   );
-  total(
-    'writes_missed',
-    'Writes without a context that needed a second write, which happens only while a member runs 0.5.0',
-    () => node.writes.missed,
-  );
+  total('writes_missed', 'Deprecated, and always 0: writes that needed a second write', () => 0);
   total(
     'writes_unchecked',
     'Writes that had to read first, and went on without a majority of the owners',

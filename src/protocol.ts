@@ -5,6 +5,7 @@
  * requests as generic serialization. The rest (Raft, introductions, forwarded errors) is msgpack, see `membership/`.
  * Every message about a partition carries the epoch of the sender's view (H22).
  */
+
 import { type ByteReader, ByteWriter, DecodeError } from './core/bytes.ts';
 import { type Container, readContainer, writeContainer } from './core/causality/container.ts';
 import { compareDots, type Dot, readDot, writeDot } from './core/causality/dot.ts';
@@ -12,7 +13,6 @@ import { type DotSet, EMPTY_DOTS, readDotSet, writeDotSet } from './core/causali
 import { type HintedWrites, readHinted, writeHinted } from './core/causality/hinted-writes.ts';
 import { NO_VERSION } from './core/causality/partial-container.ts';
 import type { Sibling } from './core/causality/sibling-list.ts';
-import type { Timestamp } from './core/causality/timestamp.ts';
 import {
   decodedObjectKey,
   type Epoch,
@@ -27,10 +27,10 @@ import { DELETE, type KeyChange, type Operate, type Put, TOUCH } from './core/ke
 import { NO_FACTS, readFacts, writeFacts } from './core/kinds/context-facts.ts';
 import { decodeOperation, encodeOperation } from './core/kinds/crdt/operation.ts';
 import type { SumState } from './core/kinds/crdt/sum-states.ts';
-import type { BlindWrite } from './core/kinds/legacy-missed-writes.ts';
 import type { Receipt } from './core/kinds/receipt.ts';
 import { CRDT_TYPES, type CrdtType } from './core/kinds/version.ts';
 import { LEVEL_WORDS, type QuorumLevel } from './core/quorum/quorum-spec.ts';
+import { StoreError } from './errors.ts';
 
 /** Incremented with every change of these encodings. Two nodes use the highest version that both support. */
 export const PROTOCOL_VERSION = 18;
@@ -50,11 +50,11 @@ export const METHOD = {
   /** Forwards a write to its coordinator. */
   store: 38,
   storeAll: 39,
-  /** Legacy: the same in the protocol of release 0.5.0. */
+  /** Legacy: see {@link rejectLegacyWrite}. */
   write: 6,
+  writeAll: 8,
   /** Batches of requests of one kind, see {@link BATCH_METHODS}. */
   replicateAll: 7,
-  writeAll: 8,
   hintAll: 9,
   /** The read before a write: all that is known of a key, except its values. */
   summary: 36,
@@ -116,6 +116,15 @@ export const BATCH_METHODS = {
   [METHOD.accept]: METHOD.acceptAll,
   [METHOD.agree]: METHOD.agreeAll,
 } as const;
+
+/**
+ * Legacy: a node of release 0.6.0 writes in the protocol of 0.5.0 while its folder has format 4, as a new one does at
+ * first. `not-ready` tells it that nothing was stored. Can go once no member can run 0.6.0.
+ */
+export function rejectLegacyWrite(): never {
+  const detail = 'a node of release 0.6.0 uses an unsupported write protocol until all members have started';
+  throw new StoreError('not-ready', detail);
+}
 
 export interface KeyAddress {
   readonly epoch: Epoch;
@@ -231,8 +240,6 @@ export interface ReplicateRequest extends KeyAddress {
   readonly isHintDelivery?: boolean;
   /** A read waits for this repair, so even a full disk accepts it. Otherwise the key could not be read. */
   readonly writeBack?: boolean;
-  /** Legacy: set by release 0.5.0 in the first message of a blind write. See `replica/legacy-missed-writes.ts`. */
-  readonly blind?: BlindWrite | undefined;
   readonly dots: readonly Dot[];
   readonly container: Container;
   /**
@@ -244,21 +251,16 @@ export interface ReplicateRequest extends KeyAddress {
 
 const HINT_DELIVERY = 1;
 const WRITE_BACK = 2;
-const BLIND = 4;
-const KEEPS_LATER = 8;
+const LEGACY_BLIND = 4;
 const DELTA = 16;
 
 export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest): void {
   writeAddress(out, request);
-  const { blind } = request;
   out.u8(
     (request.isHintDelivery === true ? HINT_DELIVERY : 0) |
       (request.writeBack === true ? WRITE_BACK : 0) |
-      (blind === undefined ? 0 : BLIND) |
-      (blind?.keepsLater === true ? KEEPS_LATER : 0) |
       (request.deltaClock === undefined ? 0 : DELTA),
   );
-  if (blind !== undefined) out.varint(blind.timestamp);
   if (request.deltaClock !== undefined) writeDotSet(out, request.deltaClock);
   out.varint(request.dots.length);
   for (const dot of request.dots) writeDot(out, dot);
@@ -268,9 +270,8 @@ export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest
 export function readReplicateRequest(source: ByteReader): ReplicateRequest {
   const { epoch, partition, key } = readAddress(source);
   const flags = source.u8();
-  if (flags > (HINT_DELIVERY | WRITE_BACK | BLIND | KEEPS_LATER | DELTA)) throw new DecodeError('an unknown flag');
-  const keepsLater = (flags & KEEPS_LATER) !== 0;
-  const blind = (flags & BLIND) === 0 ? undefined : { timestamp: source.varint() as Timestamp, keepsLater };
+  if ((flags & LEGACY_BLIND) !== 0) rejectLegacyWrite();
+  if ((flags & ~(HINT_DELIVERY | WRITE_BACK | DELTA)) !== 0) throw new DecodeError('an unknown flag');
   const deltaClock = (flags & DELTA) === 0 ? undefined : readDotSet(source);
   const count = source.varint();
   if (count > source.remaining) throw new DecodeError('more dots than bytes');
@@ -281,7 +282,7 @@ export function readReplicateRequest(source: ByteReader): ReplicateRequest {
   source.end();
   // No spread: it takes microseconds, and this runs for every write.
   const [isHintDelivery, writeBack] = [(flags & HINT_DELIVERY) !== 0, (flags & WRITE_BACK) !== 0];
-  return { epoch, partition, key, dots, container, isHintDelivery, writeBack, blind, deltaClock };
+  return { epoch, partition, key, dots, container, isHintDelivery, writeBack, deltaClock };
 }
 
 /** The reply to a replicate request once the write is durable. */

@@ -61,7 +61,7 @@ export interface StoreApi {
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void>;
   /**
    * Deletes the bucket with its keys and properties. Returns the nodes that have not finished yet, and go on by
-   * themselves. Errors: as putBucket; not-found; conflict if a member runs an earlier release.
+   * themselves. Errors: as putBucket; not-found.
    */
   deleteBucket(bucket: string, timeoutMs: number): Promise<readonly NodeId[]>;
   /** Changes the given settings, and keeps the others. Errors: as putBucket. */
@@ -123,7 +123,7 @@ export interface BucketsView {
   readonly complete: boolean;
   /** The buckets that are being deleted, whether or not they still have keys. Absent if there are none. */
   readonly deleting?: readonly string[];
-  /** The counts of the buckets of both lists, ascending, up to `next`. Absent while a member runs release 0.5.0. */
+  /** The counts of the buckets of both lists, ascending, up to `next`. Earlier releases may omit them. */
   readonly usage?: readonly BucketUsage[];
   /** With `usage`: the number of partitions that no owner could count. */
   readonly missingPartitions?: number;

@@ -229,15 +229,6 @@ describe('the deletion of a bucket (C15)', () => {
     goOn();
     expect([await cluster.settle(reply), stored()]).toEqual([expect.stringContaining('was deleted meanwhile'), []]);
   });
-
-  it('is rejected until all members run this release', async () => {
-    const cluster = new InProcessCluster();
-    cluster.versions.set('n3', { latest: 16, least: 16, release: '0.5.0' });
-    await cluster.start();
-    const { api } = cluster.node('n1');
-    await cluster.settle(api.keys.write(put('k', 'old')));
-    expect((await cluster.settle(errorOf(api.deleteBucket('b', 2000)))).message).toContain('start n3 with it first');
-  });
 });
 
 const SEEDS = Number(process.env.QUORATE_DELETION_SEEDS ?? 3);

@@ -172,15 +172,6 @@ describe('one zone', () => {
     });
     expect(api.notReady()).toBeUndefined();
   });
-
-  it('a node of release 0.5.0 is believed', async () => {
-    const { detector, vitals } = cluster.node('n1').membership;
-    const [, id] = cluster.ids;
-    if (id === undefined) throw new Error('no second node');
-    vitals.disconnected(id);
-    detector.heard(id, cluster.clock.monotonicMs(), { mayCoordinate: true, slowWritesMs: 900, loopDelayMs: 800 });
-    expect(problems('n1')).toBe('n2 gets too little processor time');
-  });
 });
 
 it('a distant zone is well, until its link becomes much slower', async () => {

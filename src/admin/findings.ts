@@ -1,6 +1,5 @@
 /** Slow nodes and faulty links as problems for operators, and the problems that are merely their consequences. */
 import { diagnose, type Finding, type ReportingNode } from '../core/health/diagnosis.ts';
-import { NO_SYMPTOMS } from '../core/health/node-report.ts';
 import type { NodeId } from '../core/ids.ts';
 import { formatDuration, type Problem } from './problem-text.ts';
 import type { SeenMember } from './seen-members.ts';
@@ -23,7 +22,7 @@ export class Findings {
     reports: readonly ReportingNode[],
   ) {
     this.unheard = reports.find(({ id }) => id === self)?.report.unheard ?? [];
-    const nodes = members.flatMap((one) => reports.find(({ id }) => id === one.member.id) ?? legacyReport(one));
+    const nodes = members.flatMap((one) => reports.find(({ id }) => id === one.member.id) ?? []);
     const found = diagnose(nodes).filter((finding) => !hasWorseDisk(finding, members));
     // A node that receives nothing has no reports to diagnose that from.
     const hasFallenSilent = members.filter(({ seen, wasHeard }) => seen === 'suspect' && wasHeard);
@@ -51,16 +50,6 @@ export class Findings {
 
 const isOfOneNode = (finding: Finding): finding is Extract<Finding, { readonly kind: Trouble }> =>
   finding.nodes.length === 1;
-
-/** Legacy: a node of release 0.5.0 sends no report, but says whether it is often late, or its disk is. */
-function legacyReport({ member: { id, zone }, isUp, condition }: SeenMember): readonly ReportingNode[] {
-  const { loopDelayMs: pauseMs = 0, slowWritesMs: flushMs = 0 } = condition;
-  if (!isUp || pauseMs + flushMs === 0) return [];
-  const cause = pauseMs > 0 ? 'paused' : 'slow-disk';
-  return [
-    { id, zone, report: { ...NO_SYMPTOMS, pauseMs, flushMs, cause, isSettled: false, unheard: [] }, isCurrent: true },
-  ];
-}
 
 function hasWorseDisk(finding: Finding, members: readonly SeenMember[]): boolean {
   if (finding.kind !== 'slow-disk') return false;

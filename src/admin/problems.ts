@@ -10,7 +10,6 @@ import type { Membership } from '../membership/membership.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { SKEW_MS_MAX } from '../membership/peer-clocks.ts';
 import { CATCHING_UP } from '../membership/permissions.ts';
-import { incompatibleAction, incompatibleMember, incompatibleProblem } from '../membership/skipped-release.ts';
 import { Findings, findingProblem } from './findings.ts';
 import { type Outage, outagesOf } from './outages.ts';
 import { formatDuration, type Problem } from './problem-text.ts';
@@ -37,6 +36,12 @@ interface ProblemKind<Subject> {
 type ProblemKinds<Subject> = Readonly<Record<string, ProblemKind<Subject>>>;
 
 const GROUP: ProblemKinds<HealthContext> = {
+  'skipped-release': {
+    applies: ({ membership }) => membership.upgradeObstacle !== undefined,
+    problem: (_, { membership }) => membership.upgradeObstacle?.problem ?? '',
+    effect: () => 'this node accepts no writes',
+    action: (_, { membership }) => membership.upgradeObstacle?.action ?? '',
+  },
   leaderless: {
     applies: ({ membership }) => membership.metadata?.whyNoLeader !== undefined,
     problem: (_, { membership }) => membership.metadata?.whyNoLeader ?? '',
@@ -62,12 +67,6 @@ const MEMBERS: ProblemKinds<JudgedMember> = {
       `${id} runs a release before ${neededRelease}, which is incompatible with this one`,
     action: (id, { neededRelease }) =>
       `Upgrade ${id} to ${neededRelease} first. If this node cannot serve until then, return it to ${neededRelease}`,
-  },
-  'skipped-release': {
-    applies: ({ seen, member, neededRelease }, { state }) =>
-      seen === 'down' && neededRelease === undefined && incompatibleMember(state) === member.id,
-    problem: incompatibleProblem,
-    action: incompatibleAction,
   },
   'not-started': {
     applies: ({ seen, member, neededRelease }) => seen === 'down' && member.grant === 0 && neededRelease === undefined,

@@ -26,7 +26,7 @@ export interface KeyApi {
   list(request: ListKeysRequest): Promise<ListKeysResult>;
   /** The first buckets whose names follow `after`. Errors: not-ready, quorum-impossible, deadline-exceeded. */
   listBuckets(after: string, timeoutMs: number): Promise<BucketPage>;
-  /** Errors: not-ready; conflict while a member runs release 0.5.0. */
+  /** Errors: not-ready. */
   usageOf(bucket: string, timeoutMs: number): Promise<UsageOfBucket>;
   /** Counts a linearizable bucket's keys without a scan, in the partitions where that is exact. Errors: not-ready. */
   countKeys(bucket: string, timeoutMs: number): Promise<KeyCount>;
@@ -97,8 +97,7 @@ export interface BucketPage {
   readonly others: readonly string[];
   /** False if there may be more. */
   readonly isComplete: boolean;
-  /** Undefined while a member runs release 0.5.0. */
-  readonly counted: CountedBuckets | undefined;
+  readonly counted: CountedBuckets;
 }
 
 interface CountedBuckets {

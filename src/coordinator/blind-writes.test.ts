@@ -4,20 +4,15 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { isNotice, requestMethod } from '../../test/support/messages.ts';
 import { get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { objectKey, partition } from '../core/ids.ts';
-import { METHOD, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
+import { METHOD } from '../protocol.ts';
 import type { WriteRequest } from './api.ts';
 
 const EXCHANGES: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare, METHOD.hint];
 
 const counted = { kind: 'operate', operation: { type: 'counter', steps: [increment(3)] } } as const;
 
-const PREVIOUS = { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION_MIN, release: RELEASE_MIN };
-
-/** Three owners that converge only through requests. Beside the previous release, the first one coordinates. */
-describe.each([
-  ['', false],
-  [', while a member runs the previous release', true],
-])('a write without a context (C13)%s', (_, isLegacy) => {
+/** Three owners that converge only through requests. */
+describe('a write without a context (C13)', () => {
   let cluster: InProcessCluster;
   let [first, second, third] = ['', '', ''];
   let empty: string;
@@ -45,7 +40,6 @@ describe.each([
 
   beforeEach(async () => {
     cluster = new InProcessCluster({ partitions: 1 });
-    if (isLegacy) cluster.versions.set('n3', PREVIOUS);
     await cluster.start();
     [first = '', second = '', third = ''] = api('n1').ringOf('b', 'k').owners;
     empty = (await cluster.settle(api(first).keys.get(get('k')))).context;
@@ -264,8 +258,7 @@ describe.each([
       write(second, put('k', 'later', { context, w: 1 })),
     );
     await only([[first, third]], () => write(first, put('k', 'y', { w: 2 })));
-    // The second write of the previous release goes by timestamps, and `later` has one from a fast clock.
-    expect(await readBy(first, third)).toEqual(isLegacy ? ['y', 'later'] : ['y']);
+    expect(await readBy(first, third)).toEqual(['y']);
   });
 
   it('that deletes needs no room for what its coordinator had missed', async () => {
@@ -314,12 +307,7 @@ describe.each([
     await cluster.pass(10);
     await writeBehindFirst('later', { idempotencyKey: 'later' });
     await arrive();
-    if (!isLegacy) return expect(await readBy(first, second)).toEqual(['y', 'later']);
-    expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
-
-    await cluster.settle(api(first).putBucket('b', { conflict: 'lww' }, 2000));
-    await cluster.pass(1000);
-    expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
+    expect(await readBy(first, second)).toEqual(['y', 'later']);
   });
 
   it('takes nothing away after its deadline, when its coordinator has stood still', async () => {
@@ -331,7 +319,7 @@ describe.each([
     await cluster.pass(2000);
     cluster.resume(first);
     await expect(cluster.settle(reply)).rejects.toMatchObject({
-      details: { outcome: isLegacy ? 'unknown' : 'not_applied' },
+      details: { outcome: 'not_applied' },
     });
     await cluster.pass(100);
     expect(await shownByAny()).toEqual([['x'], ['x'], ['x']]);

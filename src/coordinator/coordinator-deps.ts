@@ -7,6 +7,7 @@ import type { FailureDetector } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { PeerClocks } from '../membership/peer-clocks.ts';
 import type { Permissions } from '../membership/permissions.ts';
+import type { UpgradeObstacle } from '../membership/skipped-release.ts';
 import type { Clock, Random, Store } from '../ports.ts';
 import type { Admit } from '../replica/admission.ts';
 import type { HintStore } from '../replica/hint-store.ts';
@@ -26,6 +27,7 @@ export interface ClusterDeps {
   readonly random: Random;
   readonly currentView: () => MembershipView | undefined;
   readonly noViewReason: () => string;
+  readonly upgradeObstacle: () => UpgradeObstacle | undefined;
   readonly partitionOf: (key: ObjectKey) => Partition;
   /** The MAC of context tokens under the cluster's secret. */
   readonly tokenMac: (view: MembershipView) => TokenMac;

@@ -46,6 +46,10 @@ export class Keys implements KeyApi {
 
   /** `batchSize`: how many writes share messages with it, itself included. 0 if it is in no batch. */
   write(request: WriteRequest, batchSize = 0): Promise<WriteResult> {
+    // Without an incarnation this node would still forward the write, and its coordinator would store it.
+    const obstacle = this.eventual.upgradeObstacle();
+    if (obstacle !== undefined)
+      return Promise.reject(new StoreError('not-ready', obstacle.problem, { outcome: 'not_applied', retryable: true }));
     const isLinearizable = this.isLinearizable(request.bucket);
     if (this.isForDeletedBucket(request, isLinearizable)) {
       const details = { outcome: 'not_applied', retryable: false } as const;

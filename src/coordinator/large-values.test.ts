@@ -107,13 +107,3 @@ it.each([
     await cluster.settle(api().keys.write(remove(key, { bucket, context: found?.context, w: 'all' })));
   expect((await list({ bucket })).entries).toEqual([]);
 });
-
-it('owners are asked for whole values while a member runs the previous release', async () => {
-  const mixed = new InProcessCluster({ partitions: 1 });
-  mixed.versions.set('n3', { least: 16, latest: 16, release: '0.5.0' });
-  await mixed.start();
-  const { keys } = mixed.node('n1').api;
-  await mixed.settle(keys.write(put('a', 'x'.repeat(VALUE_BYTES), { w: 'all' })));
-  const { entries } = await mixed.settle(keys.list({ bucket: 'b', limit: 1, values: 'heads', timeoutMs: 2000 }));
-  expect(entries[0]?.found?.siblings[0]?.value.length).toBe(VALUE_BYTES);
-});

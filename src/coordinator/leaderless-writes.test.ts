@@ -5,18 +5,13 @@ import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { decodeContainer } from '../core/causality/container.ts';
 import { objectKey, partition } from '../core/ids.ts';
-import { METHOD, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
+import { METHOD } from '../protocol.ts';
 import type { WriteRequest } from './api.ts';
 
 const REPAIRS: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare, METHOD.hint];
 
-async function start(
-  options: InProcessOptions = {},
-  conflict: 'siblings' | 'lww' = 'siblings',
-  before = (_: InProcessCluster) => {},
-) {
+async function start(options: InProcessOptions = {}, conflict: 'siblings' | 'lww' = 'siblings') {
   const cluster = new InProcessCluster({ partitions: 1, ...options });
-  before(cluster);
   await cluster.start();
   const api = (node: string) => cluster.node(node).api;
   await cluster.settle(api('n1').putBucket('b', { conflict }, 2000));
@@ -363,28 +358,4 @@ describe('a node that is no owner (H3)', () => {
     await write(stranger, put('k', 'second'));
     expect(await settled()).toEqual(['second']);
   });
-});
-
-it('the last upgrade switches the protocol while writes are in flight, and they leave one value', async () => {
-  const previous = { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION_MIN, release: RELEASE_MIN };
-  const { cluster, begin, read, settled } = await start({}, 'siblings', (early) => early.versions.set('n3', previous));
-  const methods = new Set<number | undefined>();
-  cluster.loses = (_, __, message) => !methods.add(requestMethod(message));
-  let last = '';
-  const writeFor = async (count: number) => {
-    for (let i = 0; i < count; i++) {
-      last = `${cluster.clock.monotonicMs()}`;
-      await cluster.settle(begin(i % 2 === 0 ? 'n1' : 'n2', put('k', last, { idempotencyKey: last })));
-      expect(valuesOf(await cluster.settle(cluster.node('n1').api.keys.get(get('k'))))).toEqual([last]);
-    }
-  };
-  await writeFor(10);
-  expect(methods).not.toContain(METHOD.summary);
-  await cluster.stop('n3');
-  await cluster.pass(5);
-  cluster.versions.delete('n3');
-  await cluster.launch('n3');
-  while (!methods.has(METHOD.summary)) await writeFor(2);
-  await writeFor(10);
-  expect([await settled(), valuesOf(await read('n3'))]).toEqual([[last], [last]]);
 });

@@ -186,13 +186,6 @@ describe('a listing in reverse', () => {
     expect(found.flat()).toEqual(numbered.slice(0, 12).toReversed());
   });
 
-  it('is rejected while a member runs the previous release', async () => {
-    cluster = new InProcessCluster();
-    cluster.versions.set('n3', { least: 16, latest: 16, release: '0.5.0' });
-    await cluster.start();
-    expect(await errorOf(list('n1', { reverse: true }))).toMatchObject({ code: 'not-supported' });
-  });
-
   it.each([true, false])('rejects a cursor of the other direction (reverse: %s)', async (reverse) => {
     await write('b', ['one', 'two']);
     const { cursor } = await list('n1', { limit: 1, reverse: !reverse });

@@ -146,17 +146,3 @@ describe('Redis clients', () => {
     expect(await send('LLEN', 'queue')).toBe(':5\r\n');
   });
 });
-
-it('while a member runs the previous release, a quota is rejected and buckets are listed without counts', async () => {
-  cluster = new InProcessCluster({ nodes: 3, partitions: 8 });
-  cluster.versions.set('n3', { least: 15, latest: 16, release: '0.4.0' });
-  await cluster.start();
-  expect(await errorOf(configure({ quotaBytes: QUOTA }))).toMatchObject({
-    code: 'conflict',
-    message: expect.stringContaining('n3'),
-  });
-  for (const bucket of ['a', 'b']) await write(put('k', 'v', { bucket, w: 'all' }));
-  expect(await cluster.settle(api().keys.listBuckets('', 2000))).toEqual({ others: ['a', 'b'], isComplete: true });
-  expect((await cluster.settle(api().keys.listBuckets('a', 2000))).others).toEqual(['b']);
-  expect(await errorOf(usage())).toMatchObject({ code: 'conflict' });
-});

@@ -17,9 +17,8 @@ const RESERVE_NEARLY_USED = 8e6;
 const REJECTED = { code: 'disk-full', details: { outcome: 'not_applied' } };
 
 /** Four nodes, so that one is not an owner of the key. */
-async function start(properties: BucketProperties = {}, older: readonly string[] = []) {
+async function start(properties: BucketProperties = {}) {
   const cluster = new InProcessCluster({ nodes: 4, n: 3, partitions: 4 });
-  for (const id of older) cluster.versions.set(id, { least: 16, latest: 16, release: '0.5.0' });
   await cluster.start();
   const configure = async (next: BucketProperties): Promise<void> => {
     await cluster.settle(cluster.node('n1').api.putBucket('b', next, 2000));
@@ -72,16 +71,6 @@ describe('on full disks', () => {
     expect((await write(remove('k', { w: 3, idempotencyKey: 'once' }))).quorum.owners).toBe(3);
     expect(valuesOf(await read())).toEqual([]);
   });
-
-  it.each(['siblings', 'refuse'] as const)(
-    'no write is begun that owners of release 0.5.0 would refuse (%s)',
-    async (conflict) => {
-      const { write, leave } = await start({ conflict }, ['n2', 'n3', 'n4']);
-      await write(put('k', 'long', { w: 3 }));
-      await leave(IN_RESERVE);
-      expect(await errorOf(write(put('k', 'a')))).toMatchObject(REJECTED);
-    },
-  );
 
   it('siblings are resolved', async () => {
     const { write, read, leave } = await start();

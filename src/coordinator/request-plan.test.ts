@@ -33,7 +33,6 @@ const blind: ForwardedWrite = {
   change: { kind: 'put', value: new Uint8Array(1), contentType: '', meta: [] },
 };
 const withContext = { ...blind, context: [] };
-const inRingOrder = { ...blind, viaFirstOwner: true };
 
 let nowMs: number;
 let detector: FailureDetector;
@@ -84,19 +83,14 @@ describe('the plan of a request', () => {
     expect(status(new MembershipView({ ...view.state, members: joining }))).toBe('stalled');
   });
 
-  it('names this node first, unless all nodes must choose the same coordinator', () => {
+  it('names this node first', () => {
     expect([plan(), plan(withContext)].map(({ contacts }) => named(contacts))).toEqual(['n2, n1, n3', 'n2, n1, n3']);
-    expect([named(plan(inRingOrder).contacts), named(plan(inRingOrder).coordinators)]).toEqual([
-      'n1, n2, n3',
-      'n1, n2, n3',
-    ]);
   });
 
-  it('names near nodes before far ones, unless all nodes must choose the same coordinator', () => {
+  it('names near nodes before far ones', () => {
     distances.set('n1', 2);
     plans.invalidate();
     expect([plan(), plan(withContext)].map(({ contacts }) => named(contacts))).toEqual(['n2, n3, n1', 'n2, n3, n1']);
-    expect(named(plan(inRingOrder).contacts)).toBe('n1, n2, n3');
   });
 
   it('has a read of several owners ask those first that stay while the partition changes its owners', () => {

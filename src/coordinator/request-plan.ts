@@ -21,10 +21,7 @@ import type { NodeDistances } from './node-distances.ts';
 export const NO_SPACE = 'no space left on the disk';
 export const MALFORMED = 'malformed answer';
 
-export interface PlannedWrite extends Pick<ForwardedWrite, 'change'> {
-  /** All nodes take the owners in the order of the ring, so that they choose the same coordinator. */
-  readonly viaFirstOwner?: boolean;
-}
+type PlannedWrite = Pick<ForwardedWrite, 'change'>;
 
 /** A node in its role for one request: an owner, or a fallback for one. */
 export interface Contact {
@@ -314,7 +311,7 @@ export class RequestPlans {
 }
 
 const isLocalFirst = ({ store }: PlanDeps, write: PlannedWrite | undefined): boolean =>
-  write === undefined || !(store.stalled || write.viaFirstOwner === true);
+  write === undefined || !store.stalled;
 
 function without(contacts: readonly Contact[], others: readonly Contact[]): readonly Contact[] {
   return contacts.filter((contact) => !others.includes(contact));

@@ -1,8 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import { connectRedis, type RedisConnection } from '../../test/support/cluster-redis.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
-import { requestMethod } from '../../test/support/messages.ts';
-import { METHOD, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
 import { sha1 } from '../redis/scripts/lua-command.ts';
 import { WAIT_MS } from './script-exchange.ts';
 
@@ -68,18 +66,4 @@ it('waits once for a node that stands still, and not at all if another has the s
   expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(WAIT_MS);
   expect(await ask('n1', RUN, RUN, RUN, 'SCRIPT FLUSH')).toBe(`${NOSCRIPT} ${NOSCRIPT} ${NOSCRIPT} +OK`);
   expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(2 * WAIT_MS);
-});
-
-it('does not ask a member of the previous release', async () => {
-  cluster = new InProcessCluster({ partitions: 2 });
-  cluster.versions.set('n3', { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION - 1, release: RELEASE_MIN });
-  await start(cluster.ids);
-  const methods: readonly unknown[] = [METHOD.fetchScript, METHOD.keepScript, METHOD.flushScripts];
-  const asked: string[] = [];
-  cluster.loses = (_from, to, message) => {
-    if (methods.includes(requestMethod(message))) asked.push(to);
-    return false;
-  };
-  await ask('n1', RUN, ['SCRIPT', 'LOAD', TEXT], 'SCRIPT FLUSH');
-  expect(asked).toEqual(['n2', 'n2', 'n2']);
 });

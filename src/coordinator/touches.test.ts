@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { isHeartbeat, requestMethod } from '../../test/support/messages.ts';
 import { errorOf, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { startWithBucket, touch } from '../../test/support/touches.ts';
@@ -173,12 +172,4 @@ it('a touch in a linearizable bucket is a write with a condition, a new ETag and
   }
   const reused = touch('lock', 5000, { idempotencyKey: 'put' });
   expect(await errorOf(write(reused))).toMatchObject({ code: 'idempotency-mismatch' });
-});
-
-it('a touch is rejected while a member runs the previous release', async () => {
-  const cluster = new InProcessCluster({ partitions: 2 });
-  cluster.versions.set('n3', { least: 16, latest: 16, release: '0.5.0' });
-  await cluster.start();
-  const error = await errorOf(cluster.settle(cluster.node('n1').api.keys.write(touch('k', 1000))));
-  expect(error).toMatchObject({ code: 'not-supported', details: { outcome: 'not_applied' } });
 });

@@ -141,14 +141,7 @@ const command = z.discriminatedUnion('kind', [
 ]);
 
 /** The commands that the previous release cannot read, each with the first protocol version that has it. */
-export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = {
-  deleteBucket: 17,
-  purged: 17,
-  touched: 17,
-  announce: 17,
-};
-
-const FIRST_WITH_QUOTAS = 17;
+export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = {};
 
 /**
  * The first protocol version whose nodes can read the command; 0 if the previous release reads it too. It is proposed
@@ -156,7 +149,6 @@ const FIRST_WITH_QUOTAS = 17;
  * the schema above gains needs an entry in {@link NEW_COMMANDS}, and each new field a condition here.
  */
 export function readableFrom(command: Command): number {
-  if (command.kind === 'bucket' && command.properties.quotaBytes !== undefined) return FIRST_WITH_QUOTAS;
   return NEW_COMMANDS[command.kind] ?? 0;
 }
 

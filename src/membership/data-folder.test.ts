@@ -72,37 +72,31 @@ describe('the format of a data folder', () => {
     return folder;
   }
 
-  it('is that of the previous release until the last member is upgraded', async () => {
-    const disk = await openTestStore();
-    const folder = await joined(disk);
-    expect([folder.raiseFormat(stateOf(now, now, before)), formatOn(disk), folder.hasLatestFormat]).toEqual([
-      false,
-      4,
-      false,
-    ]);
-    expect(folder.oldestReader).toMatchObject({ readFrom: '0.5.0', protocol: before });
-  });
-
-  it.each([2, 3, 4])('goes from %i to 5 once all members are upgraded, and never back', async (format) => {
+  async function inFormat(format: number) {
     const disk = await openTestStore();
     disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, format, store: 's' }) }]);
     const folder = await joined(disk);
-    expect([folder.raiseFormat(stateOf(now, now, now)), formatOn(disk)]).toEqual([true, 5]);
-    expect([folder.raiseFormat(stateOf(now, now, before)), formatOn(disk)]).toEqual([false, 5]);
-    disk.store.applyMeta(folder.renew());
-    const restarted = await claimed(disk);
-    expect(restarted.hasLatestFormat).toBe(true);
-    expect(restarted.oldestReader).toMatchObject({ readFrom: '0.6.0', protocol: now });
+    return (...protocols: readonly number[]) => {
+      folder.raiseFormat(stateOf(...protocols));
+      return formatOn(disk);
+    };
+  }
+
+  it('is 5 from the start, since this release has no other way to write', async () => {
+    const disk = await openTestStore();
+    await claimed(disk);
+    expect(formatOn(disk)).toBe(5);
   });
 
-  it.each([2, 3])('stays %i until this release may write: before, the node can return', async (format) => {
-    const disk = await openTestStore();
-    disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, format, store: 's' }) }]);
-    const folder = await joined(disk);
-    expect(folder.oldestReader).toMatchObject({ readFrom: '0.5.0', protocol: before });
-    for (const state of [stateOf(tooOld, tooOld, tooOld), stateOf(now, before, tooOld)])
-      expect([folder.raiseFormat(state), formatOn(disk)]).toEqual([false, format]);
-    expect([folder.raiseFormat(stateOf(now, now, tooOld)), formatOn(disk)]).toEqual([true, 4]);
+  it.each([2, 3, 4])('goes from %i to 5 beside the previous release, and never back', async (format) => {
+    const formatWith = await inFormat(format);
+    expect([formatWith(now, before, before), formatWith(now, before, tooOld)]).toEqual([5, 5]);
+  });
+
+  it.each([2, 3, 4])('stays %i until this release may write: before, the node can return', async (format) => {
+    const formatWith = await inFormat(format);
+    expect([formatWith(tooOld, tooOld, tooOld), formatWith(now, before, tooOld)]).toEqual([format, format]);
+    expect(formatWith(now, now, tooOld)).toBe(5);
   });
 });
 
@@ -125,7 +119,7 @@ describe('a data folder of an earlier release', () => {
     const disk = await folderOfEarlierRelease(3);
     expect((await claimed(disk)).clusterIdentity).toEqual({ clusterId: 'first', recoveries: [] });
     const { store } = await afterPowerCut(disk);
-    const stored = { ...expected, format: 4, readFrom: '0.5.0', store: 's', clusterId: 'first', recoveries: [] };
+    const stored = { ...expected, format: 5, readFrom: '0.6.0', store: 's', clusterId: 'first', recoveries: [] };
     expect(unpack(store.meta('identity') ?? Buffer.of())).toEqual(stored);
   });
 

@@ -1,25 +1,15 @@
 import { pack, unpack } from 'msgpackr';
 import type { ClusterIdentity } from '../core/cluster/cluster-identity.ts';
 import type { Addresses, ClusterState, Member } from '../core/cluster/cluster-state.ts';
-import { membersBefore } from '../core/cluster/member-status.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../core/ids.ts';
 import { FatalError } from '../errors.ts';
 import type { MetaChange, Random, Store } from '../ports.ts';
 import { PROTOCOL_VERSION } from '../protocol.ts';
 import { upgradeLegacyIdentity } from './legacy-folder.ts';
-import { incompatibleMember } from './skipped-release.ts';
+import { upgradeObstacle } from './skipped-release.ts';
 
-interface FolderFormat {
-  readonly format: number;
-  /** The first release that can read it. Earlier ones reject the folder. */
-  readonly readFrom: string;
-  readonly protocol: number;
-}
-
-/** The format of new folders. The previous release reads it too. */
-const FORMAT: FolderFormat = { format: 4, readFrom: '0.5.0', protocol: 16 };
-/** The latest format that this release reads. A folder gets it once all members read it. */
-const LATEST_FORMAT: FolderFormat = { format: 5, readFrom: '0.6.0', protocol: 17 };
+/** The format that this release writes, and the first release that reads it. Earlier ones reject the folder. */
+const FORMAT = { format: 5, readFrom: '0.6.0' } as const;
 /** Legacy: earlier formats store tombstones with values. Can go when folders before format 4 need not open. */
 const FIRST_WITH_TOMBSTONES_APART = 4;
 
@@ -114,8 +104,8 @@ export class DataFolder {
     if (found !== undefined && store.meta(BACKUP) !== undefined) return this.claimBackup(found);
     const identity =
       found === undefined
-        ? { ...formatOf(FORMAT), ...expected, store: nonce(random) }
-        : upgradeLegacyIdentity(store, found, formatOf(FORMAT));
+        ? { ...FORMAT, ...expected, store: nonce(random) }
+        : upgradeLegacyIdentity(store, found, FORMAT);
     if (identity !== found) await store.durable(store.applyMeta([identityRecord(identity)]), 'flush');
     this.setIdentity(identity);
   }
@@ -132,32 +122,23 @@ export class DataFolder {
     return this.claimed.store;
   }
 
-  /** The first release, and its protocol version, whose nodes can read what this node stores and sends. */
-  get oldestReader(): Omit<FolderFormat, 'format'> {
-    return this.hasLatestFormat ? LATEST_FORMAT : FORMAT;
-  }
-
-  get hasLatestFormat(): boolean {
-    return this.identity?.format === LATEST_FORMAT.format;
+  get format(): number {
+    return this.claimed.format;
   }
 
   /**
-   * Upgrades the folder to the latest format that is due, and returns whether that has changed it.
-   *
-   * - The latest one is due once all members read it: until then, each node can return to the previous release.
-   * - The one of new folders is due once this release may write. A node that was upgraded too far may not, and can
-   *   return with its folder as it was.
+   * Gives an older folder the current format as soon as this node may write. Until then the node can return to its
+   * earlier release, with its folder as it was.
    */
-  raiseFormat(state: ClusterState): boolean {
+  raiseFormat(state: ClusterState): void {
+    if (this.format === FORMAT.format) return;
     const own = state.members.find(({ number }) => number === this.number);
-    if (own === undefined || own.protocol < PROTOCOL_VERSION || incompatibleMember(state) !== undefined) return false;
-    const due = membersBefore(state, LATEST_FORMAT.protocol).length === 0 ? LATEST_FORMAT : FORMAT;
-    if (due.format <= this.claimed.format) return false;
-    this.identity = { ...this.claimed, ...formatOf(due) };
+    if (own === undefined || own.protocol < PROTOCOL_VERSION || upgradeObstacle(state, this.format) !== undefined)
+      return;
+    this.identity = { ...this.claimed, ...FORMAT };
     // Everything that only later releases can read follows this record in the log, so it never exists without it.
     this.deps.store.applyMeta([identityRecord(this.identity)]);
     this.useFormat();
-    return true;
   }
 
   private useFormat(): void {
@@ -242,7 +223,7 @@ export class DataFolder {
 /** Undefined in a new folder. Errors: FatalError (2) if a later release has written it. */
 export function storedIdentity(store: Pick<Store, 'meta'>): StoreIdentity | undefined {
   const found = recordIn<StoreIdentity>(store, IDENTITY);
-  if (found === undefined || found.format <= LATEST_FORMAT.format) return found;
+  if (found === undefined || found.format <= FORMAT.format) return found;
   const needed = found.readFrom === undefined ? 'a later one' : `release ${found.readFrom} or a later one`;
   throw new FatalError(
     `this release cannot read the data folder, which has format ${found.format}: install ${needed}`,

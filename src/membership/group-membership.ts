@@ -28,6 +28,7 @@ import { LostFolders } from './lost-folders.ts';
 import { MetadataGroup } from './metadata-group.ts';
 import type { Peers } from './peers.ts';
 import { clusterStateIn, type MetadataLogLimits, RaftStorage } from './raft-storage.ts';
+import { type UpgradeObstacle, upgradeObstacle } from './skipped-release.ts';
 import { latestStartHandler, StaleFolderCheck } from './stale-folder-check.ts';
 
 const PEERS_WAIT_MS = 5000;
@@ -37,7 +38,7 @@ export interface MembershipOptions {
   readonly self: NodeId;
   readonly config: ClusterConfig;
   readonly store: Store;
-  readonly transport: Pick<Transport, 'setPeers' | 'identify' | 'setMinVersion'>;
+  readonly transport: Pick<Transport, 'setPeers' | 'identify'>;
   /** Default: this node has no secret. */
   readonly security?: PeerSecurity | undefined;
   readonly clock: Clock;
@@ -125,7 +126,6 @@ export class GroupMembership {
     const { self, store, peers, config, security } = this.options;
     const { cluster, partitions, given } = config;
     await this.folder.claim(self, { cluster, partitions: given.has('partitions') ? partitions : undefined });
-    this.rejectOlderReleases();
     const stored = new RaftStorage(store).load();
     const state = stored && clusterStateIn(stored, stored.hardState.commit);
     if (state !== undefined) {
@@ -271,7 +271,7 @@ export class GroupMembership {
     } else
       invariant(clusterId === state.clusterId, `a folder of ${clusterId} is shown the state of ${state.clusterId}`);
     this.requireSecret(state);
-    if (folder.raiseFormat(state)) this.rejectOlderReleases();
+    folder.raiseFormat(state);
     const own = state.members.find(({ number }) => number === folder.number);
     if (folder.number !== undefined && isGone(state, self, folder.number)) {
       // A member that an operator has declared lost still has the state `down`.
@@ -283,14 +283,10 @@ export class GroupMembership {
     onState(state);
   }
 
-  get oldestRelease(): string {
-    return this.folder.oldestReader.readFrom;
-  }
-
-  /** Rejects releases that could not read what this node stores and sends. */
-  private rejectOlderReleases(): void {
-    const { protocol, readFrom } = this.folder.oldestReader;
-    this.options.transport.setMinVersion(protocol, readFrom);
+  /** Why this node cannot start to write, if the release of another member is the reason. */
+  get upgradeObstacle(): UpgradeObstacle | undefined {
+    const state = this.hadIncarnation ? undefined : this.group?.currentState;
+    return state && upgradeObstacle(state, this.folder.format);
   }
 
   /** Errors: FatalError (2). Without a secret, the node would serve everyone the data that the others protect. */

@@ -5,7 +5,7 @@ import { FatalError, StoreError } from '../errors.ts';
 import { sleep } from '../ports.ts';
 import type { JoinDeps } from './join-cluster.ts';
 import type { MetadataGroup } from './metadata-group.ts';
-import { incompatibleAction, incompatibleMember, incompatibleProblem } from './skipped-release.ts';
+import { upgradeObstacle } from './skipped-release.ts';
 
 export interface Incarnation {
   readonly actor: Actor;
@@ -40,7 +40,7 @@ export async function requestIncarnation(
       );
       if (result.kind === 'granted') {
         await folder.recordIncarnation(start, result.grant);
-        await waitForUpgrades({ clock, logger }, group);
+        await waitForUpgrades({ clock, logger, folder }, group);
         // If the folder was dropped from the group meanwhile, the incarnation is void.
         if (group.isStopped) return undefined;
         const state = group.currentState;
@@ -63,19 +63,16 @@ export async function requestIncarnation(
 }
 
 /**
- * Waits until no member could misread this node's writes. The incarnation comes first, because it records the release
+ * Waits until all members can work with this node's writes. The incarnation comes first, because it records the release
  * of this node: otherwise nodes that are upgraded together would wait for each other.
  */
 async function waitForUpgrades(
-  { clock, logger }: Pick<JoinDeps, 'clock' | 'logger'>,
+  { clock, logger, folder }: Pick<JoinDeps, 'clock' | 'logger' | 'folder'>,
   group: MetadataGroup,
 ): Promise<void> {
-  const incompatible = () => group.currentState && incompatibleMember(group.currentState);
-  const first = incompatible();
+  const obstacle = () => group.currentState && upgradeObstacle(group.currentState, folder.format);
+  const first = obstacle();
   if (first === undefined) return;
-  logger.warn(
-    { action: incompatibleAction(first) },
-    `this node coordinates no writes yet: ${incompatibleProblem(first)}`,
-  );
-  while (!group.isStopped && incompatible() !== undefined) await sleep(clock, RETRY_MS);
+  logger.warn({ action: first.action }, `this node coordinates no writes yet: ${first.problem}`);
+  while (!group.isStopped && obstacle() !== undefined) await sleep(clock, RETRY_MS);
 }

@@ -15,7 +15,7 @@ import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { OwnershipTable } from '../core/ring/planner.ts';
 import { type ErrorCode, FatalError, messageOf, StoreError } from '../errors.ts';
 import { type Logger, type PeerRejection, sleep } from '../ports.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD, RELEASE_MIN } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { NoticeHandler, RequestHandler } from '../rpc/incoming.ts';
 import { CatchUp } from './catch-up.ts';
@@ -32,6 +32,7 @@ import { PeerClocks, SKEW_MS_MAX } from './peer-clocks.ts';
 import { Peers, withConfigAddresses } from './peers.ts';
 import { NO_INCARNATION, Permissions } from './permissions.ts';
 import { dueReport } from './self-report.ts';
+import type { UpgradeObstacle } from './skipped-release.ts';
 import { Vitals } from './vitals.ts';
 
 /** How long reads wait for a metadata leader. Then a data folder that is not empty serves them provisionally. */
@@ -105,6 +106,10 @@ export class Membership {
 
   get logger(): Logger {
     return this.options.logger;
+  }
+
+  get upgradeObstacle(): UpgradeObstacle | undefined {
+    return this.groupMembership.upgradeObstacle;
   }
 
   get view(): MembershipView | undefined {
@@ -212,7 +217,7 @@ export class Membership {
 
   /** The first release with which the peer would work with this node. Undefined if it does, or is unreachable. */
   releaseNeededBy(peer: NodeId): string | undefined {
-    return this.tooOld.has(peer) ? this.groupMembership.oldestRelease : undefined;
+    return this.tooOld.has(peer) ? RELEASE_MIN : undefined;
   }
 
   timedOut(peer: NodeId, waitedMs: number): void {

@@ -3,8 +3,6 @@ import type { NodeConfig } from '../config/cluster-config.ts';
 import { isSameAnnouncement } from '../core/cluster/announcement.ts';
 import type { Announcement, ClusterState, Origin } from '../core/cluster/cluster-state.ts';
 import type { Command } from '../core/cluster/command.ts';
-import { membersBefore } from '../core/cluster/member-status.ts';
-import { NEW_COMMANDS } from './command-codec.ts';
 
 /**
  * The next command that the node must propose, if any. `hasSharedPort`: a supervisor listens on the port of the node's
@@ -23,7 +21,6 @@ export function dueReport(
     ...(announce && { announced: { host: announce.host, http: announce.port } }),
     ...(group && hasSharedPort && { sharedPort: group.http }),
   };
-  const isReadable = membersBefore(state, NEW_COMMANDS.announce ?? 0).length === 0;
-  if (!isReadable || isSameAnnouncement(member, announcement)) return undefined;
+  if (isSameAnnouncement(member, announcement)) return undefined;
   return (origin) => ({ kind: 'announce', origin, announcement });
 }

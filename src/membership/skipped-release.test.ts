@@ -2,28 +2,31 @@ import { expect, it } from 'vitest';
 import { createCommand, History } from '../../test/support/cluster-states.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { memberOf } from '../../test/support/newcomers.ts';
+import { put } from '../../test/support/requests.ts';
 import { logIndex } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../protocol.ts';
 import { OWN_VERSIONS } from '../rpc/handshake.ts';
-import { incompatibleMember } from './skipped-release.ts';
+import { upgradeObstacle } from './skipped-release.ts';
 
 const [NOW, PREVIOUS, TOO_OLD] = [PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, PROTOCOL_VERSION_MIN - 1];
 const NEVER_STARTED = 0;
 
 it.each([
-  ['in a rolling upgrade', [NOW, PREVIOUS, PREVIOUS], undefined],
-  ['in a rolling upgrade with a member that has never started', [NOW, PREVIOUS, NEVER_STARTED], undefined],
-  ['if a majority has skipped a release, and the rest is refused', [NOW, NOW, TOO_OLD], undefined],
-  ['with three releases', [NOW, PREVIOUS, TOO_OLD], 'n3'],
-  ['while the release of the other voter is unknown', [NOW, TOO_OLD, TOO_OLD], 'n2'],
-])('the member that could misread writes %s: %j, %s', (_, protocols, expected) => {
+  ['in a rolling upgrade', [NOW, PREVIOUS, PREVIOUS], 5, undefined],
+  ['in a rolling upgrade with a member that has never started', [NOW, PREVIOUS, NEVER_STARTED], 5, undefined],
+  ['if a majority has skipped a release, and the rest is refused', [NOW, NOW, TOO_OLD], 5, undefined],
+  ['with three releases', [NOW, PREVIOUS, TOO_OLD], 4, 'n3'],
+  ['while the release of the other voter is unknown', [NOW, TOO_OLD, TOO_OLD], 4, 'n2'],
+  ['if 0.6.0 has kept its old write protocol', [NOW, PREVIOUS, NEVER_STARTED], 4, 'n3'],
+  ['once no node of such a cluster runs 0.6.0', [NOW, NOW, NEVER_STARTED], 4, undefined],
+])('the member that prevents writes %s: %j, format %i, %s', (_, protocols, format, expected) => {
   const { present } = new History(createCommand());
   const members = present.members.map((member, i) => {
     const protocol = protocols[i] ?? NEVER_STARTED;
     return { ...member, protocol, grant: logIndex(protocol === NEVER_STARTED ? 0 : 5 + i) };
   });
-  expect(incompatibleMember({ ...present, members })).toBe(expected);
+  expect(upgradeObstacle({ ...present, members }, format)?.problem.split(' ')[0]).toBe(expected);
 });
 
 it('a node coordinates no writes while they could reach a member that is too old, and says why', async () => {
@@ -46,10 +49,14 @@ it('a node coordinates no writes while they could reach a member that is too old
   await cluster.launch('n1');
   await cluster.pass(10_000);
   expect(hasIncarnation('n1')).toBe(false);
+  await expect(cluster.settle(cluster.node('n1').api.keys.write(put('k', 'v')))).rejects.toMatchObject({
+    code: 'not-ready',
+    details: { outcome: 'not_applied' },
+  });
   expect(cluster.node('n1').api.health().problems).toContainEqual({
-    problem: 'n3 last ran a release before 0.5.0, which would misread the writes of this one',
+    problem: 'n3 last ran a release before 0.6.0, which would misread the writes of this one',
     effect: expect.any(String),
-    action: expect.stringContaining('Start n3 with 0.5.0 or a later release'),
+    action: expect.stringContaining('Start n3 with 0.6.0 or a later release'),
   });
 
   await cluster.stop('n2');

@@ -56,7 +56,7 @@ class Peer {
  * ```
  * The transit times of the two directions add up to a round trip, in which the difference of the clocks cancels out.
  * The further reports are from nodes that the receiver does not hear. They show it that those nodes run, and whether
- * they hear it. Nodes of release 0.5.0 send none of this, and ignore it.
+ * they hear it.
  */
 export class Vitals {
   symptoms = NO_SYMPTOMS;

@@ -18,9 +18,8 @@ const IN_RESERVE = 40e6;
 const target = { bucket: 'redis', key: 'k', version: 2, isReadOnly: false, waitedMs: 0 } as const;
 
 /** The clients use a node that is not an owner of the key. */
-async function start(older: readonly string[] = []) {
+async function start() {
   const cluster = new InProcessCluster({ nodes: 4, n: 3, partitions: 4 });
-  for (const id of older) cluster.versions.set(id, { least: 16, latest: 16, release: '0.5.0' });
   await cluster.start();
   const limitTo = async (valueBytes: number): Promise<void> => {
     await cluster.settle(cluster.node('n1').api.putBucket('redis', { conflict: 'refuse', valueBytes }, 2000));
@@ -110,16 +109,6 @@ describe('the item of a blocked client that has disconnected', () => {
     expect(await ask('LRANGE 0 -1')).toEqual(['*3$1a$1b$1c']);
   });
 
-  it('waits until the list has room, if a member is of release 0.5.0', async () => {
-    const { cluster, limitTo, ask, vanish } = await start(['n2']);
-    await ask('RPUSH a b c');
-    await limitTo(9);
-    await vanish('BLPOP');
-    expect(await ask('LPOP')).toEqual(['$1b']);
-    await cluster.pass(1000);
-    expect(await ask('LRANGE 0 -1')).toEqual(['*2$1a$1c']);
-  });
-
   it('waits until the disks have space', async () => {
     const { cluster, leave, ask, vanish } = await start();
     await ask('RPUSH a b c');
@@ -132,11 +121,11 @@ describe('the item of a blocked client that has disconnected', () => {
   });
 
   it('does not overwrite a score that was written since', async () => {
-    const { cluster, limitTo, ask, vanish } = await start(['n2']);
+    const { cluster, leave, ask, vanish } = await start();
     await ask('ZADD 1 a 2 b');
-    await limitTo(5);
+    await leave(IN_RESERVE);
     await vanish('BZPOPMIN');
-    await limitTo(1000);
+    await leave(1e12);
     expect(await ask('ZADD 9 a')).toEqual([':1']);
     await cluster.pass(5000);
     expect(await ask('ZSCORE a')).toEqual(['$19']);

@@ -15,9 +15,8 @@ const listOf = (all: readonly string[]): string =>
 const wordsIn = (reply: string): string[] => reply.split('\r\n').filter((line) => line !== '' && !/^[*$]/.test(line));
 
 /** One partition, with three owners, the proposer first, and one other node. */
-async function start(older: readonly string[] = []) {
+async function start() {
   const cluster = new InProcessCluster({ nodes: 4, n: 3, partitions: 1, remembersWrites: true });
-  for (const id of older) cluster.versions.set(id, { least: 16, latest: 16, release: '0.5.0' });
   await cluster.start();
   await cluster.settle(cluster.node('n1').api.putBucket('redis', { conflict: 'refuse' }, 2000));
   await cluster.pass(1000);
@@ -258,20 +257,5 @@ describe('a large collection', () => {
     await cluster.pass(2100);
     expect(await run('RPUSH k more')).toMatch(/^-OOM/);
     for (const step of range(30)) expect(await run('LPOP k 50')).toBe(listOf(items(50, 50 * step)));
-  });
-
-  it('stays in one piece until every member is upgraded, and can grow then', async () => {
-    const { cluster, first, run, on, pagesAt } = await start(['n4']);
-    const upgraded = on('n1');
-    expect(await upgraded('RPUSH k', items(10_000))).toBe(':10000\r\n');
-    expect(await upgraded('RPUSH k', items(1000, 10_000))).toMatch(/^-ERR the value would have more than 1048576/);
-    expect(pagesAt(first)).toBe(0);
-    expect(await run('LLEN k')).toBe(':10000\r\n');
-    await cluster.stop('n4');
-    cluster.versions.delete('n4');
-    await cluster.start(['n4']);
-    await cluster.pass(5000);
-    expect(await upgraded('RPUSH k', items(1000, 10_000))).toBe(':11000\r\n');
-    expect(await upgraded('LRANGE k 0 -1')).toBe(listOf(items(11_000)));
   });
 });

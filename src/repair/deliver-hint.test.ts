@@ -80,7 +80,7 @@ async function nodeOf(self: NodeId, network: MemoryNetwork, view: MembershipView
   const transport = network.transport(self);
   transport.setPeers(peersInMemory(...names.filter((id) => id !== self)));
   const ingest = writeIngester({ replicas, store, admit: () => {} });
-  const replicate = replicateHandler(ingest, store, { atOwner: () => new Uint8Array(0) });
+  const replicate = replicateHandler(ingest, store);
   const calls = new Calls({
     ...{ transport, clock, random: seededRandom(1), logger: memoryLogger(), notices: new Map(), pendingMax: 10 },
     ...{ onConnected: () => {}, onDisconnected: () => {} },

@@ -44,7 +44,7 @@ export interface ChangesRequest {
   readonly epoch: Epoch;
   readonly range: KeyRange;
   readonly positions: readonly PartitionPosition[];
-  /** As the kind of listing `heads`. Release 0.5.0 rejects such a request. */
+  /** As the kind of listing `heads`. */
   readonly onlyHeads?: boolean;
 }
 

@@ -19,7 +19,6 @@ import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
 import type { MayContinue, WriteToStore } from './client-write.ts';
 import type { HintChanged, HintStore } from './hint-store.ts';
-import type { LegacyMissedWrites } from './legacy-missed-writes.ts';
 import type { NewVersions } from './new-versions.ts';
 import { type LocalWrite, type Replicas, repeatedWrite } from './replicas.ts';
 
@@ -204,19 +203,13 @@ export interface HintHandlerDeps extends FallbackDeps {
   readonly admit: Admit;
 }
 
-export function hintHandler(
-  { fallback, store, admit, replicas }: HintHandlerDeps,
-  missed: Pick<LegacyMissedWrites, 'atFallback'>,
-): RequestHandler {
+export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDeps): RequestHandler {
   return (body, request) => {
     const hint = readHintRequest(body);
     admit('hint', hint);
-    const reply = hint.blind === undefined ? ACK : missed.atFallback(hint, hint.blind);
-    const hintSequence = fallback.storeHint(hint);
-    // The reply also shows what else the hints hold, which must be durable too.
-    const sequence = reply === ACK ? hintSequence : store.lastSequence;
+    const sequence = fallback.storeHint(hint);
     const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
-    return request.replyAfter(flush, reply);
+    return request.replyAfter(flush, ACK);
   };
 }
 

@@ -29,7 +29,7 @@ import type { PartitionReplica } from './partition-replica.ts';
 import type { Replicas } from './replicas.ts';
 
 /**
- * - `heads`: like `values`, but large values are empty, except those of CRDTs. Release 0.5.0 does not know it.
+ * - `heads`: like `values`, but large values are empty, except those of CRDTs.
  * - `buckets`: the name of each bucket that has keys, followed by a NUL.
  */
 export type Listed = (typeof LISTED)[number];
@@ -270,7 +270,7 @@ export function unlessDamaged<T>(replica: PartitionReplica, key: ObjectKey, read
   }
 }
 
-/** A flag beside the kind of listing. Release 0.5.0 rejects it as an unknown kind. */
+/** A flag beside the kind of listing. */
 const REVERSE = 0x80;
 
 /** The epoch comes first in every message about partitions. */

@@ -15,7 +15,6 @@ import {
 import type { Calls } from '../rpc/calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
-import type { LegacyMissedWrites } from './legacy-missed-writes.ts';
 import type { Replicas } from './replicas.ts';
 
 export interface IngestDeps {
@@ -44,17 +43,13 @@ export function writeIngester({ replicas, store, admit }: IngestDeps): IngestWri
   };
 }
 
-export function replicateHandler(
-  ingest: IngestWrite,
-  store: Pick<Store, 'causalClock'>,
-  missed: Pick<LegacyMissedWrites, 'atOwner'>,
-): RequestHandler {
+export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causalClock'>): RequestHandler {
   return (body, request) => {
     try {
       const write = readReplicateRequest(body);
-      let reply = write.blind === undefined ? ACK : missed.atOwner(write, write.blind);
       const flush = ingest(write);
-      if (write.deltaClock !== undefined) reply = lackingReply(write.deltaClock, store.causalClock(write.partition));
+      const reply =
+        write.deltaClock === undefined ? ACK : lackingReply(write.deltaClock, store.causalClock(write.partition));
       return request.replyAfter(flush, reply);
     } catch (error) {
       if (!(error instanceof MissingVersions)) throw error;

@@ -71,7 +71,6 @@ export function callBatchers(calls: Pick<Calls, 'call'>) {
   return {
     /** To a coordinator. Only the writes of one batch may share a message, since they get one reply. */
     store: new CallBatcher(calls, METHOD.store),
-    write: new CallBatcher(calls, METHOD.write),
     linearizableWrite: new CallBatcher(calls, METHOD.agree),
     replicate: new CallBatcher(calls, METHOD.replicate),
     summary: new CallBatcher(calls, METHOD.summary),

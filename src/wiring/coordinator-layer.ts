@@ -5,7 +5,6 @@ import { ReadRepairs } from '../coordinator/eventual/read-repairs.ts';
 import { storeHandler } from '../coordinator/eventual/store-handler.ts';
 import { TouchedBuckets } from '../coordinator/eventual/touched-buckets.ts';
 import { writeChannels } from '../coordinator/eventual/write-channels.ts';
-import { firstOwnerHandler } from '../coordinator/legacy/first-owner-write.ts';
 import { NodeDistances } from '../coordinator/node-distances.ts';
 import { OwnerQueries } from '../coordinator/owner-queries.ts';
 import { QuotaPolls } from '../coordinator/quota-polls.ts';
@@ -42,7 +41,7 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
     writeChannels: writeChannels(storing),
     unique: idempotencyKeyGenerator(() => random.bytes(6)),
     touchedBuckets: new TouchedBuckets(base.membership),
-    counts: { unchecked: 0, hedged: 0, missed: 0 },
+    counts: { unchecked: 0, hedged: 0 },
   };
   const ownerQueries = new OwnerQueries(deps);
   return {
@@ -54,18 +53,14 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
     distances,
     ...createRedisSharing(deps),
     handleStore: storeHandler(storing, eventual.writeChannels),
-    handleLegacyWrite: firstOwnerHandler(eventual),
     ...createLinearizableCoordinator(deps, replica, base.config.limits.valueBytes),
   };
 }
 
-/** Legacy: the first protocol version with pub/sub and shared scripts. Can go once it is the lowest one. */
-const SHARING_SINCE = 17;
-
 function createRedisSharing({ self, clock, random, calls, detector, currentView }: CoordinatorDeps) {
   const peers = () =>
     (currentView()?.state.members ?? [])
-      .filter(({ id, state, protocol }) => id !== self && state !== 'down' && protocol >= SHARING_SINCE)
+      .filter(({ id, state, grant }) => id !== self && state !== 'down' && grant > 0)
       .map(({ id }) => id);
   const deps = { clock, random, calls, peers, isUp: (peer: NodeId) => detector.isUp(peer, clock.monotonicMs()) };
   return { relay: new Relay(deps), scripts: new ScriptExchange(deps) };
@@ -81,6 +76,7 @@ function createSharedDeps({ config, ports, membership, common }: NodeBase, repli
   const deps: CoordinatorDeps = {
     ...common,
     noViewReason,
+    upgradeObstacle: () => membership.upgradeObstacle,
     peerClocks: membership.peerClocks,
     plans,
     partitionOf: partitionerOfView({ currentView, noViewReason }, ports),

@@ -4,7 +4,7 @@ import { latencyHandler } from '../admin/quorum-predictions.ts';
 import { reportHandler } from '../admin/transfers.ts';
 import { decodedObjectKey, type Epoch, epoch } from '../core/ids.ts';
 import type { CallKind } from '../core/quorum/peer-ranking.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD, rejectLegacyWrite } from '../protocol.ts';
 import { syncHandlers } from '../repair/sync-handlers.ts';
 import { acceptHandler, floorHandler, prepareHandler } from '../replica/acceptors.ts';
 import { changesHandler } from '../replica/changed-keys.ts';
@@ -12,7 +12,6 @@ import { emptyBucketHandler } from '../replica/empty-bucket.ts';
 import { hintHandler, readHintHandler } from '../replica/fallback.ts';
 import { listHandler } from '../replica/key-listing.ts';
 import { summaryHandler } from '../replica/key-summaries.ts';
-import { LegacyMissedWrites } from '../replica/legacy-missed-writes.ts';
 import { countsHandler } from '../replica/owned-counts.ts';
 import { changePagesHandler, fetchPagesHandler } from '../replica/page-store.ts';
 import { readHandler } from '../replica/read-handler.ts';
@@ -101,23 +100,22 @@ export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncSta
 /** The handlers that must not run before this node has the epoch of the request. */
 function dataHandlers(
   { ports, membership, common }: NodeBase,
-  { replicas, admit, ingest, fallback, hints, versions, acceptors, pageStore, summaries, hlc }: ReplicaLayer,
+  { replicas, admit, ingest, fallback, hints, versions, acceptors, pageStore, summaries }: ReplicaLayer,
   sync: SyncState,
   upper: UpperLayers,
 ): (readonly [number, RequestHandler])[] {
   const { store, clock, permissions, currentView } = common;
   const { digestBytes } = ports;
-  const missed = new LegacyMissedWrites({ replicas, hints, admit, permissions, hlc });
   return [
     [METHOD.store, (body, request) => upper.coordinator().handleStore(body, request)],
-    [METHOD.write, (body, request) => upper.coordinator().handleLegacyWrite(body, request)],
+    [METHOD.write, rejectLegacyWrite],
     [METHOD.read, readHandler({ replicas, store, clock, admit, permissions, digestBytes })],
     [METHOD.list, listHandler({ replicas, store, clock, admit, permissions })],
     [METHOD.counts, countsHandler({ replicas, store, clock, admit, permissions })],
     [METHOD.changes, changesHandler({ replicas, store, admit, permissions, currentView })],
-    [METHOD.replicate, replicateHandler(ingest, store, missed)],
+    [METHOD.replicate, replicateHandler(ingest, store)],
     [METHOD.summary, summaryHandler({ summaries, permissions, clock })],
-    [METHOD.hint, hintHandler({ fallback, hints, replicas, versions, store, admit }, missed)],
+    [METHOD.hint, hintHandler({ fallback, hints, replicas, versions, store, admit })],
     [METHOD.promise, prepareHandler(acceptors, store)],
     [METHOD.accept, acceptHandler(acceptors, store)],
     [METHOD.floor, floorHandler(acceptors, store)],

@@ -53,9 +53,9 @@ async function forRedis(): Promise<readonly string[] | null> {
   return (await client.ask('CLUSTER NODES').finally(() => client.close())).match(/[\d.]+:\d+(?=@)/g);
 }
 
-it('takes effect when the last node is upgraded', { timeout: 300_000 }, async () => {
+it('takes effect with the restart of each node', { timeout: 300_000 }, async () => {
   for (const id of ['n1', 'n2']) await restart(id);
-  expect(await forRedis()).toEqual(inside());
+  await expect.poll(forRedis).toEqual([outside[0], outside[1], inside()[2]]);
   expect(cluster.process('n3').isRunning).toBe(true);
   await restart('n3');
   await expect.poll(forRedis).toEqual(outside);

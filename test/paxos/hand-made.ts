@@ -16,9 +16,9 @@ import {
 import { type Ballot, ballotOf, NO_BALLOT } from '../../src/core/paxos/ballot.ts';
 import { Electorate } from '../../src/core/paxos/electorate.ts';
 import { KeyHistory } from '../../src/core/paxos/key-history.ts';
-import { type PlainWrite, versionAfterWrite } from '../../src/core/paxos/linearizable-write.ts';
+import type { PlainWrite } from '../../src/core/paxos/linearizable-write.ts';
 import { type ProposedRequest, Proposer, type Step } from '../../src/core/paxos/proposer.ts';
-import { knowing } from '../support/paxos.ts';
+import { knowing, versionBy } from '../support/paxos.ts';
 import { swapFor } from './paxos-request.ts';
 
 const OWNERS = ['a', 'b', 'c'] as const;
@@ -35,14 +35,10 @@ function create(name: string, ttlMs?: number): PlainWrite {
   return { change, condition: { kind: 'absent' }, ttlMs, idempotencyKey: name, digest: 1 };
 }
 
-function versionBy(write: PlainWrite, by: Ballot, present?: Sibling): Sibling {
-  return { dot: dotOf(by), version: versionAfterWrite(write, present, by, dotOf(by), 0) };
-}
-
 const request = (write: PlainWrite | undefined): ProposedRequest => ({
   write,
   sent: timestampAt(MINUTE_MS),
-  fence: undefined,
+  fence: write && timestampAt(0),
   isHedge: false,
 });
 const isUnknown = (step: Step): boolean => step.kind === 'done' && step.results[0]?.verdict === 'unknown';

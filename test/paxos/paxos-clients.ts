@@ -38,7 +38,7 @@ export interface Client {
   readonly record: Record;
   /** A request of it may have been carried out, or may still be. */
   mayHaveBegun: boolean;
-  /** Undefined in a cluster that is not upgraded yet. */
+  /** Undefined for a read. */
   readonly fence: Timestamp | undefined;
   /** Takes the results in place of the client, if a node has handed the write to several owners. */
   readonly sender?: (report: AttemptReport) => void;
@@ -75,7 +75,6 @@ export class Clients {
     private readonly sentMs: () => number,
     /** Writes have no `Idempotency-Key`, and half of them are deletes. */
     private readonly areBrief: boolean,
-    private readonly areFenced: boolean,
   ) {}
 
   /**
@@ -178,7 +177,7 @@ export class Clients {
       mayHaveBegun: false,
       open: 0,
       sent,
-      fence: this.areFenced && write !== undefined ? sent : undefined,
+      fence: write !== undefined ? sent : undefined,
       endMs,
       isFollowed,
     };

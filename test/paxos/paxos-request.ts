@@ -33,7 +33,6 @@ export class Request {
     this.key = key;
     const requests = clients.map((client) => ({ ...client, isHedge: client.mayHaveBegun }));
     this.proposer = new Proposer(at.id, requests, {
-      isUpgraded: world.isUpgraded,
       historyOf: (present) => at.histories.historyOf(key, present),
       floor: () => at.promises.floorOf(PARTITION),
       latest: () => at.timestamps.last,

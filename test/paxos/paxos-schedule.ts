@@ -14,8 +14,6 @@ const WORLDS: readonly WorldOptions[] = [
   { competes: true },
   { hedges: true },
   { hedges: true },
-  { isSlow: true, isLegacy: true },
-  { isBusy: true, isLegacy: true },
 ];
 
 export interface PaxosRun {

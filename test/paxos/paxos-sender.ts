@@ -37,7 +37,6 @@ export class Sender {
       write: client.write,
       fence: client.write && timestampAt(world.nowMs + world.dice.pick(OFFSETS_MS)),
       isRetry: false,
-      hedges: true,
       needsAll: false,
       fastRead: undefined,
       proposers: () => owners.map(nameOf),

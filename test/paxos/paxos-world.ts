@@ -37,8 +37,6 @@ export interface WorldOptions {
   readonly competes?: boolean;
   /** Writes go to several owners, at any moment. Clocks run at different rates. */
   readonly hedges?: boolean;
-  /** Writes have no fence, as during a rolling upgrade. */
-  readonly isLegacy?: boolean;
 }
 
 /**
@@ -93,17 +91,7 @@ export class PaxosWorld {
       return new Owner(id, ++this.restarts, () => this.nowMs + skewMs + drift * this.tickedMs);
     });
     const sentMs = () => dice.pick(this.owners).wallMs();
-    this.clients = new Clients(
-      dice,
-      () => this.nowMs,
-      sentMs,
-      options.isSlow === true || options.hedges === true,
-      this.isUpgraded,
-    );
-  }
-
-  get isUpgraded(): boolean {
-    return this.options.isLegacy !== true;
+    this.clients = new Clients(dice, () => this.nowMs, sentMs, options.isSlow === true || options.hedges === true);
   }
 
   run(requests: number): void {

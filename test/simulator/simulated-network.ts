@@ -279,9 +279,6 @@ export class SimulatedTransport implements Transport {
     this.network.dialAgain();
   }
 
-  /** All simulated nodes run this release. */
-  setMinVersion(): void {}
-
   setPeers(peers: ReadonlyMap<NodeId, readonly PeerAddress[]>): void {
     const former = [...this.peers.keys()].filter((peer) => !peers.has(peer));
     this.peers = peers;

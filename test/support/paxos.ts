@@ -2,6 +2,7 @@ import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
 import type { Ballot } from '../../src/core/paxos/ballot.ts';
 import { Electorate } from '../../src/core/paxos/electorate.ts';
+import { Fences } from '../../src/core/paxos/fences.ts';
 import { KeyHistory } from '../../src/core/paxos/key-history.ts';
 import type { LinearizableWrite, PlainWrite } from '../../src/core/paxos/linearizable-write.ts';
 import { versionAfterWrite } from '../../src/core/paxos/linearizable-write.ts';
@@ -25,13 +26,12 @@ export const remove = (name: string): PlainWrite => put(name, { change: { kind: 
 export const request = (write: LinearizableWrite | undefined): ProposedRequest => ({
   write,
   sent: timestampAt(3_600_000),
-  fence: undefined,
+  fence: write && NO_TIMESTAMP,
   isHedge: false,
 });
 
 /** A node that has purged nothing, and knows of a key only what its version says. */
 export const knowing = (more: Partial<LocalKnowledge> = {}): LocalKnowledge => ({
-  isUpgraded: false,
   historyOf: (current) => new KeyHistory().advanceTo(current),
   floor: () => NO_TIMESTAMP,
   latest: () => NO_TIMESTAMP,
@@ -41,7 +41,10 @@ export const knowing = (more: Partial<LocalKnowledge> = {}): LocalKnowledge => (
 /** The version that the write leaves if it is agreed on under this ballot. Its dot has the same number. */
 export function versionBy(write: PlainWrite, by: Ballot, current?: Sibling, nowMs = 0): Sibling {
   const dot = { actor: by.actor, counter: by.timestamp };
-  return { dot, version: versionAfterWrite(write, current, by, dot, nowMs) };
+  return {
+    dot,
+    version: versionAfterWrite(write, current, by, dot, nowMs, undefined, Fences.of(current, NO_TIMESTAMP).encode()),
+  };
 }
 
 /** Owners with names of one letter. */

@@ -41,8 +41,6 @@ export interface WriteCounts {
   unchecked: number;
   /** Forwards to a further coordinator, because the others were slow. */
   hedged: number;
-  /** Legacy: blind writes that needed a second write, as those of release 0.5.0 do. */
-  missed: number;
 }
 
 export function writeEventual(deps: EventualDeps, request: WriteRequest, batchSize: number): Promise<WriteResult> {

@@ -20,7 +20,6 @@ import type { WriteToStore } from '../../replica/client-write.ts';
 import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
 import type { Fallback } from '../../replica/fallback.ts';
 import type { KeySummaries } from '../../replica/key-summaries.ts';
-import { acceptsReducingWrites } from '../../replica/legacy-full-disk.ts';
 import type { LocalWrite } from '../../replica/replicas.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
@@ -136,10 +135,9 @@ export function planWrite(
   if (!plan.skipped.some(({ status }) => status === 'full')) return plan;
   const actor = permissions.actorOf(write.partition);
   if (plan.local === undefined || !isOwner(plan.local) || actor === undefined) return plan;
-  const wouldAccept = plan.skipped.every(({ status, owner }) => status !== 'full' || acceptsReducingWrites(owner));
   const addsNothing = asOneStep(deps, () => {
     replicas.ownership.check({ epoch: view.epoch, partition: write.partition });
-    return wouldAccept && !replicas.wouldGrow(write, actor);
+    return !replicas.wouldGrow(write, actor);
   });
   if (addsNothing) return plans.plan(view, write.partition, write.sloppy, { change: DELETE });
   if (store.hasSpaceFor(1)) return plan;

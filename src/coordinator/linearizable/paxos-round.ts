@@ -16,7 +16,6 @@ import type { Acceptors, ReplyAfterFlush } from '../../replica/acceptors.ts';
 import { checkBackpressure } from '../../replica/admission.ts';
 import { isGrowth } from '../../replica/capacity-guard.ts';
 import type { KeyHistories } from '../../replica/key-histories.ts';
-import { acceptsReducingWrites } from '../../replica/legacy-full-disk.ts';
 import type { PromiseStore } from '../../replica/promise-store.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { QuorumReport } from '../api.ts';
@@ -107,7 +106,6 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
       deps.self,
       requests.map((request) => request.task),
       {
-        isUpgraded: true,
         historyOf: (current) => deps.histories.historyOf(task.key, current),
         paging: () => ({
           pages: this.pages,
@@ -368,16 +366,12 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
   private ownersWithoutSpace(proposed: Sibling, electorate: Electorate<NodeId>): readonly NodeId[] {
     const { self, detector, store, replicas } = this.deps;
     const { owners } = electorate;
-    let fullOwners = owners.filter((owner) => owner !== self && detector.isFull(owner));
+    const fullOwners = owners.filter((owner) => owner !== self && detector.isFull(owner));
     if (isAbsent(proposed) || (fullOwners.length === 0 && store.hasSpaceFor(proposed.version.length))) return NOBODY;
     const { current } = this.proposer;
     const before = current === undefined ? [] : [current];
-    if (isGrowth(before, [proposed]))
-      replicas.capacity.checkDisk(EMPTY_CONTAINER, { ...EMPTY_CONTAINER, siblings: [proposed] });
-    else
-      fullOwners = fullOwners.filter(
-        (id) => !this.view.state.members.some((one) => one.id === id && acceptsReducingWrites(one)),
-      );
+    if (!isGrowth(before, [proposed])) return NOBODY;
+    replicas.capacity.checkDisk(EMPTY_CONTAINER, { ...EMPTY_CONTAINER, siblings: [proposed] });
     if (electorate.isQuorum(owners.filter((owner) => !fullOwners.includes(owner)))) return fullOwners;
     throw new StoreError('disk-full', 'too few owners have free disk space', { retryable: true });
   }

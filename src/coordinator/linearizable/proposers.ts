@@ -1,10 +1,12 @@
 /** How a request reaches a proposer: an owner of its key, on this node or another. */
+
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import type { NodeId, Partition } from '../../core/ids.ts';
 import type { DecodeUpdate } from '../../core/key-change.ts';
 import { HedgeDelay, WRITES } from '../../core/quorum/hedge-delay.ts';
 import { StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
+import { rejectLegacyWrite } from '../../protocol.ts';
 import type { CallDone } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { notApplied } from '../../rpc/rejection.ts';
@@ -137,6 +139,7 @@ export function enqueueRequest(
 export function linearizableHandler(deps: ProposerDeps): RequestHandler {
   return coordinatorHandler<ProposerReply>(deps, (body, view) => {
     const task = readForwardedTask(body, deps.readUpdate);
+    if (task.write !== undefined && task.fence === undefined) rejectLegacyWrite();
     deps.replicas.ownership.check(task);
     requireKnownQuorum(view, { total: task.level, owners: 0 });
     return {

@@ -40,7 +40,7 @@ class Play {
 
   constructor(options: Partial<RequestOptions> = {}) {
     const fence = 100 as Timestamp;
-    const defaults = { write: put('x'), fence, isRetry: false, hedges: true, needsAll: false, fastRead: undefined };
+    const defaults = { write: put('x'), fence, isRetry: false, needsAll: false, fastRead: undefined };
     this.machine = new RequestMachine({ ...defaults, proposers: () => OWNERS, ...options });
   }
 
@@ -104,12 +104,6 @@ describe('a write', () => {
     hedged.on('start', 'timer');
     hedged.lose('b', { ...REJECTED, error });
     expect(hedged.on('deadline')).toBe('value-too-large unknown');
-  });
-
-  it('is not hedged, and has no second answer, until all nodes are upgraded', () => {
-    const play = new Play({ hedges: false, fence: undefined });
-    expect(play.on('start', 'timer')).toBe('send a; ');
-    expect([play.lose('a'), play.reply('b', outcome('unmet'))]).toEqual(['hedge b', 'quorum-not-met unknown']);
   });
 });
 

@@ -28,8 +28,6 @@ export interface Attempt {
   readonly fence: Timestamp | undefined;
   /** Another attempt may apply the write. */
   readonly isHedge: boolean;
-  /** No other owner is left to try. */
-  readonly isLast: boolean;
 }
 
 export type RequestMessage = Attempt | AcceptorMessage;
@@ -47,8 +45,6 @@ export interface RequestOptions {
   readonly fence: Timestamp | undefined;
   /** The client says that it has sent the write before. */
   readonly isRetry: boolean;
-  /** False until all nodes are upgraded: one attempt follows the other, and the first answer is the last. */
-  readonly hedges: boolean;
   /** A hedge would wait for the same slow owner, and so would all requests for the key in that proposer's queue. */
   readonly needsAll: boolean;
   readonly fastRead: FastReadMachine | undefined;
@@ -160,7 +156,6 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     }
     if (isApplied(outcome) || outcome.isCancelled === true || !this.mayBeApplied)
       return this.respond(outcome, overtaken);
-    if (!this.options.hedges) return this.fail(this.finalError());
     this.unconfirmed = outcome;
     // As a hedge, the same owner could confirm its answer.
     if (!attempt.isHedge) this.tried = this.tried.filter((owner) => owner !== attempt.to);
@@ -196,13 +191,13 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     }
     this.decidedError = error;
     // Another owner may be able to tell what has become of the write.
-    const isOpen = this.options.hedges && (this.isInDoubt || this.inFlight.length > 0);
+    const isOpen = this.isInDoubt || this.inFlight.length > 0;
     return isOpen || this.unconfirmed !== undefined ? this.tryNext() : this.fail(this.finalError());
   }
 
   private hedge(): Effects {
     const last = this.inFlight.at(-1);
-    if (last === undefined || !this.options.hedges) return NO_EFFECTS;
+    if (last === undefined) return NO_EFFECTS;
     this.hedgeCount++;
     // An owner that cannot propose now may be able to by the next time.
     return this.sendToNext() ?? [{ kind: 'hedge', message: last, earlier: this.hedgeCount }];
@@ -217,15 +212,13 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   private sendToNext(): Effects | undefined {
     const { tried, options } = this;
     const all = options.proposers();
-    const untried = tried.length === 0 ? all : all.filter((owner) => !tried.includes(owner));
-    const [to] = untried;
+    const to = all.find((owner) => !tried.includes(owner));
     if (to === undefined) return undefined;
-    const isLast = untried.length === 1;
-    const message: Attempt = { kind: 'attempt', to, fence: this.fence, isHedge: this.mayBeApplied, isLast };
+    const message: Attempt = { kind: 'attempt', to, fence: this.fence, isHedge: this.mayBeApplied };
     this.tried = appended(tried, to);
     this.inFlight = appended(this.inFlight, message);
     const send = { kind: 'send', to, message } as const;
-    return options.hedges && !options.needsAll ? [send, { kind: 'hedge', message, earlier: this.hedgeCount }] : [send];
+    return options.needsAll ? [send] : [send, { kind: 'hedge', message, earlier: this.hedgeCount }];
   }
 
   /** No attempt with the old fence matters any more. */

@@ -29,7 +29,6 @@ import { requireQuorum } from '../request-plan.ts';
 import { siblingView } from '../visible-siblings.ts';
 import type { FastReadMachine } from './fast-read-machine.ts';
 import { acceptsOneOwner, type LinearizableKey, type LinearizableOutcome } from './key-queues.ts';
-import { withTimedTakeover } from './legacy-takeover.ts';
 import { AttemptChannel, type ProposerDeps } from './proposers.ts';
 import { RequestMachine, type RequestMessage, type RequestReply, type RequestResult } from './request-machine.ts';
 
@@ -170,20 +169,16 @@ function coordinate(
   const partition = deps.partitionOf(key);
   const ageMs = ('ageMs' in request ? request.ageMs : undefined) ?? 0;
   const task = { partition, key, write, level, sent: timestampAt(deps.peerClocks.nowMs() - ageMs) };
-  // A request keeps to one protocol, even if the last node is upgraded meanwhile.
-  const hedges = true;
   const machine = new RequestMachine({
     write,
-    fence: hedges && write !== undefined ? deps.hlc.next(NO_TIMESTAMP) : undefined,
+    fence: write === undefined ? undefined : deps.hlc.next(NO_TIMESTAMP),
     isRetry: ageMs > 0,
-    hedges,
     needsAll: level === 'all' || level === view.state.n,
     fastRead: write === undefined ? fastReadOf(deps, view, task) : undefined,
     proposers: () => proposers.inOrder(view, partition, write !== undefined && write.change.kind !== 'delete'),
   });
   const withValue = !('change' in request) || request.returnValue;
-  const fenced = new AttemptChannel(deps, view, task, withValue, batchSize > 0 && !withValue);
-  const attempts = hedges ? fenced : withTimedTakeover(fenced, deps.clock, write !== undefined);
+  const attempts = new AttemptChannel(deps, view, task, withValue, batchSize > 0 && !withValue);
   return new Promise((resolve, reject) =>
     drive<RequestMessage, RequestReply, RequestResult>(deps, {
       machine,

@@ -1,7 +1,7 @@
 /** The first two bytes of an encoded version: its format and its flags. `src/core/kinds/version.ts` has the rest. */
 
 export const FORMAT = 2;
-/** The same, with a touch after the expiry time ({@link ./touch.ts}). Written only once all members run 0.6.0. */
+/** The same, with a touch after the expiry time ({@link ./touch.ts}). Since folder format 5. */
 export const FORMAT_WITH_TOUCH = 3;
 /** Legacy: release 0.1.0, with timestamps in ms and no flags. It can go once its data need not be opened. */
 export const FORMAT_1 = 1;

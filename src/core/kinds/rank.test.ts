@@ -5,7 +5,6 @@ import { formatDot } from '../causality/dot.ts';
 import { inOrder, type Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { LWW_FOREVER } from './kind.ts';
-import { withoutDuplicates } from './legacy-duplicates.ts';
 import { deleteOfLosers, losersAmong } from './rank.ts';
 import type { Receipt } from './receipt.ts';
 import { forwardedName, receiptsOf, receiptWith } from './receipts.ts';
@@ -61,12 +60,6 @@ describe('a value loses (C14)', () => {
     for (const until of [NO_TIMESTAMP, LWW_FOREVER])
       expect(names(visible(reduce([successor, retry], until), until, 0))).toEqual(['1.1.2']);
   });
-});
-
-it('an owner that has yet to switch protocols never drops the copy that the others keep', () => {
-  const copy = (name: string, time: number) => put(name, time, { rank: at(50), receipts: [receipt('a', name, time)] });
-  const both = [copy('1.1.1', 200), copy('2.1.1', 100)];
-  expect(names(withoutDuplicates(both))).toEqual(expect.arrayContaining(names(settled(both))));
 });
 
 describe('the delete of losers', () => {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ballot, electorate, knowing, put, remove, request, versionBy } from '../../../test/support/paxos.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
-import { decodeVersion } from '../kinds/version.ts';
+import { decodeVersion, encodeVersion } from '../kinds/version.ts';
 import { floorAfterDrop } from './acceptor.ts';
 import { ballotOf, NO_BALLOT } from './ballot.ts';
 import { CANCELLED_MAX, Fences } from './fences.ts';
@@ -54,7 +54,8 @@ describe('a write with a fence', () => {
   });
 
   it('is rejected if it is older than all receipts of a version from before the upgrade', () => {
-    const current = versionBy(put('old'), ballot(700));
+    const { dot, version } = versionBy(put('old'), ballot(700));
+    const current = { dot, version: encodeVersion({ ...decodeVersion(version), fences: undefined }) };
     expect([698, 699].map((fence) => verdictOn(current, attempt('x', fence)))).toEqual(['fenced', 'change']);
   });
 
@@ -96,12 +97,4 @@ describe('a hedge that changes nothing', () => {
       expect(verdictOn(current, attempt('x', 5000))).toBe('fenced');
     }
   });
-});
-
-it('stores nothing that the previous release cannot read, until a node has been upgraded', () => {
-  const unfenced = [request(put('x'))];
-  const hasFences = (version: Sibling): boolean => Fences.storedIn(version) !== undefined;
-  expect(hasFences(proposedAfter(undefined, unfenced))).toBe(false);
-  expect(hasFences(proposedAfter(undefined, unfenced, knowing({ isUpgraded: true })))).toBe(true);
-  expect(hasFences(proposedAfter(proposedAfter(undefined, [attempt('y', 1)]), unfenced))).toBe(true);
 });

@@ -44,7 +44,7 @@ export class Fences {
     return Fences.storedIn(current) ?? new Fences(horizonOfReceipts(current), NONE);
   }
 
-  /** Undefined for a version from before the cluster was upgraded. */
+  /** Undefined for a version that was written before folder format 5. */
   static storedIn({ version }: Pick<Sibling, 'version'>): Fences | undefined {
     const { fences: bytes } = headOf(version);
     if (bytes === undefined) return undefined;

@@ -3,7 +3,8 @@ import { expect, it } from 'vitest';
 import { asBefore050 } from '../../../test/support/legacy-receipts.ts';
 import { ballot, put, remove, versionBy } from '../../../test/support/paxos.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { timestampAt } from '../causality/timestamp.ts';
+import { NO_TIMESTAMP, timestampAt } from '../causality/timestamp.ts';
+import { Fences } from './fences.ts';
 import { inheritedReceipts, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
 import { reproposedVersion } from './linearizable-write.ts';
 import { VersionChain } from './version-chain.ts';
@@ -42,7 +43,13 @@ it('are passed on from version to version, whatever has made the version before'
         const by = ballot(Math.max(timestampAt(nowMs + Math.min(0, ms)), timestamp));
         timestamp = by.timestamp + 100;
         const earlier = inheritedReceipts(receiptLogOf(current));
-        const chain = new VersionChain(current, by, { actor: by.actor, counter: by.timestamp }, nowMs, undefined);
+        const chain = new VersionChain(
+          current,
+          by,
+          { actor: by.actor, counter: by.timestamp },
+          nowMs,
+          Fences.of(current, NO_TIMESTAMP),
+        );
         const names = Array.from({ length: writes }, (_, i) => `${name}-${i}`);
         for (const one of names) chain.write(put(one), undefined);
         const next = chain.toProposal();

@@ -33,7 +33,6 @@ import { type Ballot, NO_BALLOT } from './ballot.ts';
 import type { Electorate } from './electorate.ts';
 import { Fences } from './fences.ts';
 import type { KeyHistory } from './key-history.ts';
-import { isUnfencedRetry } from './legacy-attempts.ts';
 import {
   hasClientKey,
   hasExpired,
@@ -97,7 +96,7 @@ export interface ProposedRequest {
   readonly write: LinearizableWrite | undefined;
   /** When the client first sent it, as far as that is known. */
   readonly sent: Timestamp;
-  /** Undefined for a read, and for a write from a node that is not upgraded yet. */
+  /** Undefined for a read. */
   readonly fence: Timestamp | undefined;
   /** Another proposer may have the write, with the same fence. */
   readonly isHedge: boolean;
@@ -107,8 +106,6 @@ export interface ProposedRequest {
 
 /** What the proposer's own node knows at present. */
 export interface LocalKnowledge {
-  /** Whether versions may have what the previous release cannot read. */
-  readonly isUpgraded: boolean;
   historyOf(current: Sibling | undefined): KeyHistory;
   paging?(): Paging;
   /** The floor of its acceptor. It has had each tombstone that was purged, since that requires all owners (L6). */
@@ -202,10 +199,10 @@ export class Proposer<N> {
     if (request === undefined || this.excluded.includes(index)) return { verdict: 'unknown', current };
     const { write, fence } = request;
     if (write === undefined) return { verdict: 'read', current };
+    invariant(fence !== undefined, 'every write has a fence');
     const receipt = chain?.receiptOf(write.idempotencyKey) ?? this.earlierReceiptOf(write, fence);
     if (receipt === undefined && !this.knowsAllRetries(index, write, request, nowMs))
       return { verdict: 'unknown', current };
-    if (fence === undefined) return this.resultOfWrite(write, current, nowMs, receipt);
     const fences = chain?.fences ?? this.fences;
     const isFenced = this.isBehindHorizon(fence, fences) || this.isTooFarAhead(fence, nowMs);
     if (receipt === undefined && isFenced) return { verdict: 'fenced', current };
@@ -234,8 +231,8 @@ export class Proposer<N> {
   }
 
   /** Most writes need no history: they have one fence, and nothing was written since. */
-  private earlierReceiptOf(write: LinearizableWrite, fence: Timestamp | undefined): Receipt | undefined {
-    const mayExist = fence === undefined || hasClientKey(write) || this.isWrittenSince(fence);
+  private earlierReceiptOf(write: LinearizableWrite, fence: Timestamp): Receipt | undefined {
+    const mayExist = hasClientKey(write) || this.isWrittenSince(fence);
     return mayExist ? this.history.receiptOf(write.idempotencyKey) : undefined;
   }
 
@@ -257,7 +254,7 @@ export class Proposer<N> {
   /** Each retry by a client has a fence of its own, so only its age tells how far back the history must reach. */
   private knowsAllRetries(index: number, write: LinearizableWrite, request: ProposedRequest, nowMs: number): boolean {
     const base = this.proposalBases[index];
-    if (!hasClientKey(write) && !isUnfencedRetry(request, base !== undefined)) return true;
+    if (!hasClientKey(write)) return true;
     // All that came before was known when the write was proposed.
     if (base !== undefined) return this.history.isCompleteSince(base.current);
     return this.history.isCompleteSinceTime(request.sent, nowMs);
@@ -319,7 +316,7 @@ export class Proposer<N> {
     invariant(this.baseState !== undefined && this.results.length === 0, 'a version is proposed once for each ballot');
     const { current, nowMs } = this.baseState;
     if (this.past.current !== current) this.past = { current, history: undefined, fences: undefined };
-    const fences = this.storesFences ? this.fences.withoutOld(nowMs) : undefined;
+    const fences = this.fences.withoutOld(nowMs);
     const chain = new VersionChain(current, this.ballot, first, nowMs, fences);
     this.previousBases = this.proposalBases;
     const proposalBases = [...this.proposalBases];
@@ -347,12 +344,6 @@ export class Proposer<N> {
     }
     this.unreachable = [];
     return chain.toProposal();
-  }
-
-  /** A fence, or a version that has some, proves that all nodes can read them. */
-  private get storesFences(): boolean {
-    if (this.local.isUpgraded || this.requests.some(({ fence }) => fence !== undefined)) return true;
-    return this.past.current !== undefined && Fences.storedIn(this.past.current) !== undefined;
   }
 
   private get updates(): Updates {

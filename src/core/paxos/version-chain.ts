@@ -21,16 +21,13 @@ export class VersionChain {
   private readonly before: Sibling | undefined;
   private hasCancelled = false;
 
-  /**
-   * `first`: the dot of the first new version. The others have consecutive counters. `fences`: undefined if the version
-   * must be readable by the previous release.
-   */
+  /** `first`: the dot of the first new version. The others have consecutive counters. */
   constructor(
     public current: Sibling | undefined,
     private readonly ballot: Ballot,
     private readonly first: Dot,
     private readonly nowMs: number,
-    public fences: Fences | undefined,
+    public fences: Fences,
   ) {
     this.before = current;
     if (hasExpired(current, nowMs)) this.repropose();
@@ -41,7 +38,7 @@ export class VersionChain {
   }
 
   repropose(): void {
-    const version = reproposedVersion(this.current, this.ballot, this.nowMs, this.fences?.encode());
+    const version = reproposedVersion(this.current, this.ballot, this.nowMs, this.fences.encode());
     this.current = { dot: this.first, version };
   }
 
@@ -56,7 +53,7 @@ export class VersionChain {
   write(write: PlainWrite, fence: Timestamp | undefined): Sibling {
     const { current, ballot, nowMs, next: dot } = this;
     const { idempotencyKey, digest } = write;
-    const version = versionAfterWrite(write, current, ballot, dot, nowMs, fence, this.fences?.encode());
+    const version = versionAfterWrite(write, current, ballot, dot, nowMs, fence, this.fences.encode());
     this.receipts = [{ idempotencyKey, digest, dot, timestamp: writtenTimestampOf(version) }, ...this.receipts];
     this.current = { dot, version };
     return this.current;
@@ -64,7 +61,7 @@ export class VersionChain {
 
   /** The value, its `ETag` and its fencing token stay as they are. */
   cancel(fence: Timestamp): void {
-    this.fences = this.fences?.withCancelled(fence);
+    this.fences = this.fences.withCancelled(fence);
     this.hasCancelled = true;
   }
 
@@ -73,7 +70,7 @@ export class VersionChain {
     invariant(current !== undefined, 'there is a version of this ballot');
     if (length === 0 || (length === 1 && !this.hasCancelled)) return current;
     const receipts = [...this.receipts, ...inheritedReceipts(receiptLogOf(this.before))];
-    const fences = this.fences?.encode();
+    const fences = this.fences.encode();
     return {
       ...current,
       version: encodeVersion({ ...decodeVersion(current.version, 0), receipts, roundSize: length, fences }),

@@ -62,7 +62,6 @@ async function bucketsAfter(api: StoreApi, after: string, timeoutMs: number): Pr
   const known = { buckets, ...(deleting.length > 0 && { deleting }) };
   try {
     const { others, isComplete: complete, counted } = await api.keys.listBuckets(after, timeoutMs);
-    if (counted === undefined) return { ...known, others, complete };
     const { usage, missingPartitions, next } = counted;
     return { ...known, others, complete, usage, missingPartitions, ...(next !== undefined && { next }) };
   } catch (error) {

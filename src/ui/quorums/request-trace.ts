@@ -90,7 +90,7 @@ function spanOf({
   };
 }
 
-/** Legacy: nodes of 0.5.0 report no `read`. */
+/** Legacy: nodes of 0.6.0 report no `read` until all members have started. */
 function writeTrace({ read = [], coordinators, replicas, required, dot }: WriteExplanation): Trace {
   const reads = read.map(summarySpan);
   if (coordinators.length === 0)
