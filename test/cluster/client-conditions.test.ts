@@ -13,7 +13,7 @@ const UNMET = { code: 'precondition-failed', outcome: 'not_applied' };
 const PIECE = { contentType: 'application/vnd.quorate.set+json', members: ['x'] };
 
 beforeAll(async () => {
-  cluster = await RealCluster.create({});
+  cluster = await RealCluster.create({ nodes: 1 });
   await cluster.start();
   client = new QuorateClient([cluster.url('n1')]);
   await client.bucket('strict').configure({ conflict: 'refuse' });
@@ -67,7 +67,7 @@ describe.each([false, true])('with batch: %s', (batch) => {
   it.each(Object.entries(SOURCES))('the context of %s is a condition in a linearizable bucket', async (_, source) => {
     for (const write of WRITES) {
       const key = newKey();
-      await client.put('strict', key, 'old', { w: 'all' });
+      await client.put('strict', key, 'old');
       const options = { context: (await source(key))?.context };
       await accompanied(write(key, options));
       const { etag } = await client.put('strict', key, 'newer');
