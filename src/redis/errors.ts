@@ -16,6 +16,10 @@ export function failureOf(error: StoreError, isWrite: boolean): Failure {
   return new Failure(`${isUnknown ? 'ERR' : word} ${message}${reasons && ` (${reasons})`}`);
 }
 
+/** For a command that has failed on some keys only. The code of `text`, such as `TRYAGAIN`, would deny any change. */
+export const partlyApplied = (text: string): Failure =>
+  new Failure(`ERR some of the keys may have been changed: ${text.trim().replace(/^ERR /, '')}`);
+
 /** Error codes that leave the outcome open. */
 const MAY_HAVE_BEGUN: readonly ErrorCode[] = ['quorum-not-met', 'deadline-exceeded', 'storage-failed', 'internal'];
 

@@ -4,6 +4,7 @@ import type { Step } from './commands/command.ts';
 import { CommandError, type KeyCommand, wrongArity } from './commands/command.ts';
 import { keyCallOf } from './commands/key-call.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
+import { partlyApplied } from './errors.ts';
 import { Encoded, Failure, inOnePiece, LongReply, Members, OK, type Reply } from './reply.ts';
 
 export interface KeyStep extends Step {
@@ -32,15 +33,15 @@ export function planOf(name: string, args: readonly string[]): KeyPlan | undefin
 type Planner = (args: readonly string[], name: string) => KeyPlan;
 
 const ON_SEVERAL_KEYS: Readonly<Record<string, Planner>> = {
-  DEL: forEach(sum),
-  UNLINK: forEach(sum),
+  DEL: forEach((replies) => failureOfWrites(replies) ?? sum(replies)),
+  UNLINK: forEach((replies) => failureOfWrites(replies) ?? sum(replies)),
   EXISTS: forEach(sum),
   TOUCH: forEach(sum),
   MGET: (keys, name) => {
     if (keys.length === 0) throw wrongArity(name);
     return { steps: keys.map((key) => stepOf('GET', key)), join: joinValues };
   },
-  MSET: (args, name) => ({ steps: setAll(args, name), join: (replies) => replies.find(isFailure) ?? OK }),
+  MSET: (args, name) => ({ steps: setAll(args, name), join: (replies) => failureOfWrites(replies) ?? OK }),
   MSETNX: (args, name) => {
     const [step, ...others] = setAll(args, name);
     if (step === undefined || others.length > 0) throw new CommandError(`${CROSS_SLOT}MSETNX`);
@@ -59,6 +60,17 @@ function errorIn(reply: Reply): string | undefined {
 }
 
 const isFailure = (reply: Reply): boolean => errorIn(reply) !== undefined;
+
+/** Undefined if all writes have succeeded. One that replies 0 has changed nothing, and one with `ERR` may have. */
+function failureOfWrites(replies: readonly Reply[]): Reply | undefined {
+  const failure = replies.find(isFailure);
+  const text = failure === undefined ? undefined : errorIn(failure);
+  if (text === undefined || text.startsWith('ERR')) return failure;
+  const mayHaveChanged = (reply: Reply): boolean => errorIn(reply)?.startsWith('ERR') ?? countIn(reply) !== 0;
+  return replies.some(mayHaveChanged) ? partlyApplied(text) : failure;
+}
+
+const countIn = (reply: Reply): number => Number(reply instanceof Encoded ? reply.text.slice(1, -2) : reply);
 
 function stepOf(name: string, key: string, args: readonly string[] = []): KeyStep {
   return { key, name, command: COMMANDS_ON_KEYS.get(name) as KeyCommand, args };
@@ -82,7 +94,7 @@ function sum(replies: readonly Reply[]): Reply {
   let total = 0;
   for (const reply of replies) {
     if (isFailure(reply)) return reply;
-    total += reply instanceof Encoded ? Number(reply.text.slice(1, -2)) : Number(reply);
+    total += countIn(reply);
   }
   return total;
 }

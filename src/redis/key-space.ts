@@ -5,7 +5,7 @@ import { DELETE } from '../core/key-change.ts';
 import { StoreError } from '../errors.ts';
 import type { Buckets } from './buckets.ts';
 import { CommandError, NOT_AN_INTEGER, numberIn, Options, SYNTAX } from './commands/command.ts';
-import { wrongBucket } from './errors.ts';
+import { partlyApplied, wrongBucket } from './errors.ts';
 import { type Glob, glob } from './glob.ts';
 import { nameOf } from './key-names.ts';
 import { OK, type Reply } from './reply.ts';
@@ -197,13 +197,20 @@ async function flush(space: KeySpace): Promise<Reply> {
   const { api, options } = space.service;
   const timeoutMs = options.limits.requestTimeoutMs;
   const common = { timeoutMs, change: DELETE, context: undefined, returnValue: false };
-  for (const bucket of space.used.values())
-    for await (const entries of pages({ ...space, bucket }, { pattern: glob('*') })) {
-      for (let at = 0; at < entries.length; at += DELETES_AT_ONCE) {
-        const some = entries.slice(at, at + DELETES_AT_ONCE);
-        const requests = some.map(({ key }) => ({ bucket, key, ...common }));
-        await Promise.all(api.keys.writeAll(requests));
+  let hasBegun = false;
+  try {
+    for (const bucket of space.used.values())
+      for await (const entries of pages({ ...space, bucket }, { pattern: glob('*') })) {
+        for (let at = 0; at < entries.length; at += DELETES_AT_ONCE) {
+          const some = entries.slice(at, at + DELETES_AT_ONCE);
+          const requests = some.map(({ key }) => ({ bucket, key, ...common }));
+          hasBegun = true;
+          await Promise.all(api.keys.writeAll(requests));
+        }
       }
-    }
+  } catch (error) {
+    if (hasBegun && error instanceof StoreError) return partlyApplied(error.message);
+    throw error;
+  }
   return OK;
 }

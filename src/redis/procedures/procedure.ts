@@ -9,6 +9,7 @@ import { DELETE } from '../../core/key-change.ts';
 import { pageIdGenerator } from '../../core/pages/page.ts';
 import type { Condition } from '../../core/paxos/linearizable-write.ts';
 import { StoreError } from '../../errors.ts';
+import { sleep } from '../../ports.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
@@ -77,6 +78,14 @@ export class KeyAccess {
   failureOf(error: StoreError, isWrite: boolean): Failure {
     if (!this.hasWritten) return failureOf(error, isWrite);
     return failureOf(new StoreError(error.code, error.message, { ...error.details, outcome: 'unknown' }), true);
+  }
+
+  /** Returns false without waiting once half of the command's time is over. */
+  async pause(ms: number): Promise<boolean> {
+    const { clock, limits } = this.deps.service.options;
+    if (this.leftMs() - ms < limits.requestTimeoutMs / 2) return false;
+    await sleep(clock, ms);
+    return true;
   }
 
   async readAll(names: readonly string[]): Promise<readonly (SiblingView | undefined)[]> {
