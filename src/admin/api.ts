@@ -187,7 +187,7 @@ export interface ClientNode {
   readonly announced?: ClientAddress;
   /** Higher for a node that has started later. */
   readonly incarnation: number;
-  /** Whether it is up, has all of its data, and is not about to stop. */
+  /** Whether it is up, has all of its data, and is neither cut off nor about to stop. */
   readonly isReady: boolean;
 }
 

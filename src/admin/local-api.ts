@@ -146,10 +146,13 @@ export class LocalApi implements StoreApi {
     const members = requireView(this.deps).state.members.filter(({ state }) => state !== 'down');
     // A member with weight 0 only votes, and may be far away.
     const owning = members.filter(({ weight }) => weight > 0);
+    // The peers that a cut-off node still reaches are usually cut off with it.
+    const { isCutOff } = this.membership.condition;
     return (owning.length === 0 ? members : owning).map((member) => {
       const { id, number, rpc, grant: incarnation } = member;
       const isStopping = id === this.deps.self && this.isDraining;
-      const isReady = this.members.mayCoordinate(id) && !isStopping;
+      const isReady =
+        this.members.mayCoordinate(id) && !isStopping && !isCutOff && !this.deps.detector.conditionOf(id).isCutOff;
       return { id, number, ...machineAddresses(member), rpc, incarnation, isReady };
     });
   }

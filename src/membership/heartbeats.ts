@@ -34,15 +34,16 @@ const FLAGS = [
   'awaitsIncarnation',
   'lacksQuorums',
   'claimsCompaction',
+  'isCutOff',
 ] as const;
 
 /**
  * Sends every peer a heartbeat with this node's {@link Condition}, every {@link HEARTBEAT_MS}.
  *
  * ```
- * [u8 flags][u32 0][0][wall clock in ms][monotonic clock in ms][slowWritesMs][loopDelayMs][vitals]
+ * [u8 flags 0-7][u32 further flags][0][wall clock in ms][monotonic clock in ms][slowWritesMs][loopDelayMs][vitals]
  * ```
- * Legacy: the two zeros are unused, but release 0.5.0 skips them. They can go with a new protocol version, and so can
+ * Legacy: the zero is unused, but release 0.6.0 skips it. It can go with a new protocol version, and so can
  * `loopDelayMs`, which {@link Vitals} replace.
  *
  * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not
@@ -76,10 +77,11 @@ export class Heartbeats {
     this.lastBeatMs = nowMs;
     const current = condition();
     if (current === undefined) return;
+    const flags = FLAGS.reduce((all, name, bit) => all | (current[name] === true ? 1 << bit : 0), 0);
     const head = this.out
       .reset()
-      .u8(FLAGS.reduce((flags, name, bit) => flags | (current[name] === true ? 1 << bit : 0), 0))
-      .u32(0)
+      .u8(flags & 0xff)
+      .u32(flags >>> 8)
       .varint(0)
       .varint(Math.max(0, Math.floor(clock.wallMs())))
       .varint(Math.floor(nowMs))
@@ -96,9 +98,8 @@ export class Heartbeats {
 
   received(from: NodeId, body: ByteReader): void {
     const { calls, detector, peerClocks, peers, pauseDetector, leader, vitals } = this.deps;
-    const flags = body.u8();
+    const flags = body.u8() | (body.u32() << 8);
     const has = (name: (typeof FLAGS)[number]): boolean => (flags & (1 << FLAGS.indexOf(name))) !== 0;
-    body.u32();
     body.varint();
     const wallMs = body.varint();
     // A node that has left the cluster may still run.
@@ -116,6 +117,7 @@ export class Heartbeats {
       awaitsIncarnation: has('awaitsIncarnation'),
       lacksQuorums: has('lacksQuorums'),
       claimsCompaction: has('claimsCompaction'),
+      isCutOff: has('isCutOff'),
       slowWritesMs,
       loopDelayMs,
     });

@@ -20,6 +20,7 @@ import type { Calls } from '../rpc/calls.ts';
 import type { NoticeHandler, RequestHandler } from '../rpc/incoming.ts';
 import { CatchUp } from './catch-up.ts';
 import { CompactionTurns } from './compaction-turns.ts';
+import { isCutOff } from './cut-off.ts';
 import { type Condition, FailureDetector } from './failure-detector.ts';
 import { GroupMembership, type MembershipOptions } from './group-membership.ts';
 import { Heartbeats, PauseDetector } from './heartbeats.ts';
@@ -242,7 +243,7 @@ export class Membership {
   }
 
   get condition(): Condition {
-    const { store, hasHints } = this.options;
+    const { store, hasHints, self, clock } = this.options;
     const { cause, pauseMs } = this.vitals.symptoms;
     return {
       mayCoordinate: this.permissions.mayCoordinate && !this.isDraining,
@@ -252,6 +253,7 @@ export class Membership {
       isCatchingUp: !this.catchUp.isDone,
       awaitsIncarnation: !this.permissions.mayRead,
       lacksQuorums: !this.hasSeenQuorums,
+      isCutOff: this.view !== undefined && isCutOff(this.view, self, this.detector, clock.monotonicMs()),
       claimsCompaction: this.compactionTurns.isClaimed,
       slowWritesMs: store.slowWritesMs,
       loopDelayMs: isPausing(cause) ? pauseMs : 0,

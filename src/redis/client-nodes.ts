@@ -11,12 +11,16 @@ export interface DiscoveryContext {
   readonly session: Session;
 }
 
-/** Ordered by number, so that all nodes reply the same. Errors: not-ready, if no node is ready. */
+/** Ordered by number, so that all nodes reply the same. */
 export function nodesFor(context: DiscoveryContext): readonly ClientNode[] {
   const { api, options } = context.service;
-  const all = api.clientNodes();
-  if (!all.some(({ isReady }) => isReady)) throw new StoreError('not-ready', api.notReady() ?? 'no node is ready');
-  return byAddress(all.map(addressing(context)), options.node);
+  return byAddress(api.clientNodes().map(addressing(context)), options.node);
+}
+
+/** Errors: not-ready if no node is ready, so that the client asks another one. */
+export function requireReady({ api }: Service, nodes: readonly ClientNode[]): readonly ClientNode[] {
+  if (nodes.some(({ isReady }) => isReady)) return nodes;
+  throw new StoreError('not-ready', api.notReady() ?? 'this node reaches too few others: ask another one');
 }
 
 /** Returns a function that gives a node the address at which this client reaches it. */

@@ -87,5 +87,6 @@ describe('a client that means a single server, and asks all the same, is told of
 
   it.each(['rueidis', 'valkey'])('the library %s for Go', async (name) => {
     expect(await plain(`CLIENT SETINFO LIB-NAME ${name}`, 'CLUSTER SLOTS')).toBe(`+OK ${disabled}`);
+    expect(await plain(`CLIENT SETINFO LIB-NAME ${name}`, 'SENTINEL MASTERS')).toContain(' name mymaster ');
   });
 });

@@ -2,7 +2,7 @@
 import type { ClientNode } from '../admin/api.ts';
 import { StoreError } from '../errors.ts';
 import type { Service } from '../serving/service.ts';
-import { type DiscoveryContext, nameOf, nodesFor } from './client-nodes.ts';
+import { type DiscoveryContext, nameOf, nodesFor, requireReady } from './client-nodes.ts';
 import { CommandError, wrongArity } from './commands/command.ts';
 import { Pairs, type Reply } from './reply.ts';
 import { SLOTS, type SlotRange, slotOf, slotRanges } from './slots.ts';
@@ -15,7 +15,10 @@ export function cluster(context: DiscoveryContext, [word = '', key]: readonly st
   if (session.expectsStandalone) throw new CommandError(DISABLED);
   const nodes = nodesFor(context);
   const ranges = slotRanges(nodes);
-  switch (word.toUpperCase()) {
+  const subcommand = word.toUpperCase();
+  if (['SLOTS', 'SHARDS', 'NODES'].includes(subcommand)) requireReady(service, nodes);
+  const served = ranges.length > 0 ? SLOTS : 0;
+  switch (subcommand) {
     case 'SLOTS':
       return ranges.map(({ from, to, node }) => [from, to, [node.host, node.http, nameOf(service, node), []]]);
     case 'SHARDS':
@@ -29,11 +32,11 @@ export function cluster(context: DiscoveryContext, [word = '', key]: readonly st
       return nameOf(service, ownNode(service, nodes));
     case 'INFO':
       return Object.entries({
-        cluster_state: 'ok',
+        cluster_state: served > 0 ? 'ok' : 'fail',
         cluster_slots_assigned: SLOTS,
-        cluster_slots_ok: SLOTS,
+        cluster_slots_ok: served,
         cluster_slots_pfail: 0,
-        cluster_slots_fail: 0,
+        cluster_slots_fail: SLOTS - served,
         cluster_known_nodes: nodes.length,
         cluster_size: nodes.length,
       })

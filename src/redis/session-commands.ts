@@ -68,7 +68,10 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   CONFIG: command(1, MANY, ({ session }, [word, ...patterns]) => {
     const name = word?.toUpperCase();
     session.hasSentServerCommand = true;
-    if (patterns.some((pattern) => pattern.toLowerCase() === 'databases')) session.expectsStandalone = true;
+    if (patterns.some((pattern) => pattern.toLowerCase() === 'databases')) {
+      session.expectsStandalone = true;
+      session.hasAskedForDatabases = true;
+    }
     if (name === 'GET')
       return new Pairs(
         patterns.flatMap((pattern) =>

@@ -24,6 +24,8 @@ export class Session {
    * connections, but `CLIENT` and `CONFIG` before that only on those for data.
    */
   expectsSentinel = false;
+  /** The client has sent `CONFIG GET databases`, as StackExchange.Redis does on its connections for data. */
+  hasAskedForDatabases = false;
   /** The client has sent `CLIENT` or `CONFIG`. */
   hasSentServerCommand = false;
   /** Number of owners that have the client's last write. */
@@ -76,6 +78,7 @@ export class Session {
     this.isReadOnly = false;
     this.expectsStandalone = false;
     this.expectsSentinel = false;
+    this.hasAskedForDatabases = false;
     this.token = undefined;
     this.auth = undefined;
     this.user = DEFAULT_USER;

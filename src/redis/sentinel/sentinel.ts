@@ -2,7 +2,7 @@
 import type { ClientNode } from '../../admin/api.ts';
 import { StoreError } from '../../errors.ts';
 import type { Service } from '../../serving/service.ts';
-import { addressing, byAddress, nameOf, nodesFor } from '../client-nodes.ts';
+import { addressing, byAddress, nameOf, nodesFor, requireReady } from '../client-nodes.ts';
 import { CommandError } from '../commands/command.ts';
 import type { Subscriber } from '../pubsub/subscriber.ts';
 import { Pairs, type Reply } from '../reply.ts';
@@ -35,12 +35,16 @@ export class Sentinel {
 
   /** Runs `SENTINEL`. Accepts any name that a client gives to its master. */
   run(session: Session, [word = '', name = DEFAULT_NAME]: readonly string[]): Reply {
-    if (session.expectsStandalone) throw new CommandError("ERR unknown command 'SENTINEL'");
     const subcommand = word.toUpperCase();
+    // StackExchange.Redis probes with this command whether a server is a sentinel.
+    if (subcommand === 'MASTERS' && session.hasAskedForDatabases)
+      throw new CommandError("ERR unknown command 'SENTINEL'");
     // Set before anything can fail: a node that is not ready is still a sentinel.
     if (subcommand === 'MASTERS' && !session.hasSentServerCommand) session.expectsSentinel = true;
     const { service } = this;
-    const others = nodesFor({ service, session }).filter(({ id, isReady }) => isReady && id !== service.options.node);
+    const others = requireReady(service, nodesFor({ service, session })).filter(
+      ({ id, isReady }) => isReady && id !== service.options.node,
+    );
     const master = addressing({ service, session })(this.currentMaster());
     const counts = { 'num-slaves': '0', 'num-other-sentinels': String(others.length), quorum: '1' };
     this.remember(session.channelBucket, name);
