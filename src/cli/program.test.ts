@@ -229,6 +229,16 @@ describe('quorate delete and list', () => {
     expect(JSON.parse(text)).toEqual(item);
   });
 
+  it('list takes --r, and warns if it had fewer owners than it tried for', async () => {
+    const response = {
+      status: 200,
+      body: JSON.stringify({ keys: ['a'], cursor: null, complete: true, degraded: true }),
+    };
+    expect((await against(response, ['list', 'b', '--r', 'all'])).request?.target).toBe('/v1/kv/b?r=all');
+    const stderr = expect.stringContaining('recent writes may be missing');
+    expect(await against(response, ['list', 'b'])).toMatchObject({ code: 0, text: 'a\n', stderr });
+  });
+
   it('list says when keys are missing, with exit code 5', async () => {
     const listing = { keys: ['a'], cursor: null, complete: false };
     const result = await against({ status: 200, body: JSON.stringify(listing) }, ['list', 'carts']);

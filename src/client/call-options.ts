@@ -140,7 +140,10 @@ export interface KeysOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'> {
   readonly end?: string | undefined;
   /** The same keys, from the highest to the lowest. `start` is still the lower bound. */
   readonly reverse?: boolean | undefined;
-  /** How many owners of each partition must respond. Default: one, which may lack keys if it was recently down. */
+  /**
+   * How many owners of each partition must respond. Default: a majority in a linearizable bucket. Elsewhere the bucket's
+   * `r` if that many respond, and otherwise at least one.
+   */
   readonly r?: CountLevel | undefined;
   /**
    * Continue although keys of some partitions may be missing, because too few of their owners respond. Default: an

@@ -13,6 +13,8 @@ export interface ListPage {
   readonly cursor?: string;
   /** False: the keys of some partitions are missing, because none of their owners responded. */
   readonly complete: boolean;
+  /** Without `r`: fewer owners responded than the bucket's `r`, so recent writes may be missing. */
+  readonly degraded?: true;
 }
 
 export interface ListedEntry {
@@ -31,6 +33,7 @@ export interface ListedLines {
   readonly count: number;
   readonly cursor?: string;
   readonly complete: boolean;
+  readonly degraded?: true;
 }
 
 export const NEWLINE = 0x0a;
@@ -39,16 +42,22 @@ export function listedLines(response: NodeResponse): ListedLines {
   const { body } = response;
   // The last line has the end of the listing.
   const end = body.lastIndexOf(NEWLINE, -2) + 1;
-  const { cursor, complete } = fieldsOf(jsonOf({ body: body.subarray(end) }));
+  const { cursor, complete, degraded } = fieldsOf(jsonOf({ body: body.subarray(end) }));
   if (typeof complete !== 'boolean') throw badResponse(response, 'no lines of a listing');
   const lines = body.subarray(0, end);
   let count = 0;
   for (let at = lines.indexOf(NEWLINE); at >= 0; at = lines.indexOf(NEWLINE, at + 1)) count++;
-  return { lines, count, ...(typeof cursor === 'string' ? { cursor } : {}), complete };
+  return {
+    lines,
+    count,
+    ...(typeof cursor === 'string' ? { cursor } : {}),
+    complete,
+    ...(degraded === true && { degraded }),
+  };
 }
 
 export function listPage(response: NodeResponse, bucket: string): ListPage {
-  const { keys, items = [], cursor, complete } = fieldsOf(jsonOf(response));
+  const { keys, items = [], cursor, complete, degraded } = fieldsOf(jsonOf(response));
   if (!Array.isArray(items) || typeof complete !== 'boolean') throw badResponse(response, 'no page of a listing');
   const entries = items.map((item) => entryOf(item, response, bucket));
   return {
@@ -56,6 +65,7 @@ export function listPage(response: NodeResponse, bucket: string): ListPage {
     entries,
     ...(typeof cursor === 'string' ? { cursor } : {}),
     complete,
+    ...(degraded === true && { degraded }),
   };
 }
 

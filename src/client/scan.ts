@@ -93,7 +93,7 @@ export async function* linesInOrder(
     const taken = { lines: Buffer.concat(chunk, bytes), count: chunk.length, complete: pages.areComplete };
     chunk = [];
     bytes = 0;
-    return taken;
+    return pages.areDegraded ? { ...taken, degraded: true } : taken;
   };
   try {
     const all = positions.map((position) => new PartitionLines(pages, position));
@@ -118,6 +118,7 @@ export async function* linesInOrder(
 /** Fetches a limited number of pages concurrently, in FIFO order. */
 class Pages {
   areComplete = true;
+  areDegraded = false;
   private fetching = 0;
   private readonly waiting: (() => void)[] = [];
   private heldBytes = 0;
@@ -143,6 +144,7 @@ class Pages {
     try {
       const page = await this.list({ ...position, limit: this.limit });
       this.areComplete &&= page.complete;
+      this.areDegraded ||= page.degraded === true;
       this.heldBytes += page.lines.length;
       this.seen.lines += page.count;
       this.seen.bytes += page.lines.length;

@@ -74,7 +74,7 @@ export interface ListKeysRequest extends KeyBounds {
   /** `heads`: with contexts, content types and metadata, but the values themselves may be empty. */
   readonly values: boolean | 'heads';
   readonly partition?: number | undefined;
-  /** How many owners of each partition must reply. Default: one. */
+  /** How many owners of each partition must reply. Default: see {@link ListKeysResult.isDegraded}. */
   readonly r?: CountLevel | undefined;
   readonly timeoutMs: number;
 }
@@ -85,6 +85,11 @@ export interface ListKeysResult {
   readonly cursor: string | undefined;
   /** False if too few owners of some partitions have replied: their keys may be missing. */
   readonly isComplete: boolean;
+  /**
+   * Without `r`, a linearizable bucket needs a majority. Any other tries for the bucket's `r`, but is complete with one
+   * owner of each partition. This is set if it had fewer than it tried for.
+   */
+  readonly isDegraded?: boolean | undefined;
 }
 
 export interface ListedEntry {

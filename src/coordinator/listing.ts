@@ -2,15 +2,16 @@ import { sameSiblings } from '../core/causality/container.ts';
 import { type DotSet, hasDot, isSubset } from '../core/causality/dot-set.ts';
 import { touchIn } from '../core/causality/touch.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
-import { bucketOf, type Epoch, keyOf, type ObjectKey, type Partition, partition } from '../core/ids.ts';
+import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partition, partition } from '../core/ids.ts';
 import { type KeyOrder, keyOrder } from '../core/key-order.ts';
 import { type KeyPage, mergePages } from '../core/key-page.ts';
 import { ALL_KEYS, type KeyRange, keyRange } from '../core/key-range.ts';
 import type { TokenMac } from '../core/kinds/context-token.ts';
 import { pagedHeadIn } from '../core/kinds/version.ts';
-import { resolveLevel } from '../core/quorum/quorum-spec.ts';
+import { type QuorumLevel, resolveLevel } from '../core/quorum/quorum-spec.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
+import { endsWithin } from '../ports.ts';
 import { readableClock } from '../replica/changed-keys.ts';
 import { checkNotDeleting } from '../replica/deleted-buckets.ts';
 import {
@@ -21,11 +22,18 @@ import {
   type OwnedPage,
 } from '../replica/key-listing.ts';
 import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult } from './api.ts';
-import { type ClusterDeps, type CoordinatorDeps, requireView, type StorageDeps } from './coordinator-deps.ts';
+import {
+  type ClusterDeps,
+  type CoordinatorDeps,
+  localZone,
+  requireView,
+  type StorageDeps,
+} from './coordinator-deps.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
+import { type ListingQuorum, PartitionTally } from './listing-quorum.ts';
 import { CHANGES, LIST, type OwnerQueries } from './owner-queries.ts';
 import { withoutHeads } from './pages/whole-value.ts';
-import type { PartitionQuery } from './query-machine.ts';
+import { requireQuorum } from './request-plan.ts';
 import { contextOfRead, visibleSiblings } from './visible-siblings.ts';
 
 export interface ListingDeps extends CoordinatorDeps {
@@ -36,6 +44,9 @@ export interface ListingDeps extends CoordinatorDeps {
 
 /** Maximum number of concurrent reads of keys on which owners differ: their values may be large. */
 const READS_MAX = 16;
+/** The longest wait for owners that a listing can do without, and its largest fraction of the timeout. */
+const GRACE_MS_MAX = 500;
+const GRACE_TIME_DIVISOR = 8;
 
 /**
  * Lists keys in byte order or its reverse, merged from `r` live owners of each partition. Keys on which they differ get
@@ -55,21 +66,16 @@ export async function listKeys(
   const range = cursor === undefined ? whole : order.rest(whole, boundaryIn(bucket, cursor, order, macOf));
   checkNotDeleting(view.state, bucket);
   const isEventual = consistencyOf(view.state, bucket) === 'eventual';
-  const r = resolveLevel(request.r ?? (isEventual ? 1 : 'quorum'), view.state.n);
-  if (r === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
+  const quorum = quorumOf(view, request, isEventual);
   const partitions = partitionsOf(view, request.partition);
-  const search = new KeySearch(deps, listedFor(values), timeoutMs, r, partitions, order, isEventual);
+  const search = new KeySearch(deps, listedFor(values), timeoutMs, quorum, partitions, order, isEventual);
   const { entries, next, isComplete } = await search.find(range, limit);
   const needsPages = (entry: ListedKey): boolean => values === true && !isEventual && hasPagedValue(entry);
-  const divergent = entries.filter((entry) => needsPages(entry) || (isComplete && search.isDivergent(entry)));
-  const valueBytes = values === true ? deps.valueBytes : undefined;
-  const read = new Map<ObjectKey, ListedEntry['found']>();
-  for (let at = 0; at < divergent.length; at += READS_MAX) {
-    const some = divergent.slice(at, at + READS_MAX);
-    await Promise.all(
-      some.map(async ({ key }) => read.set(key, await readFrom(keys, key, r, search.leftMs, valueBytes))),
-    );
-  }
+  const isRequired = quorum.kind === 'required';
+  const mayRead = isComplete || !isRequired;
+  const divergent = entries.filter((entry) => needsPages(entry) || (mayRead && search.divergent.has(entry.key)));
+  const read = await readAll(keys, divergent, search, values === true ? deps.valueBytes : undefined);
+  const hasReadAll = read.size === divergent.length;
   return {
     entries: entries.flatMap((entry) => {
       const found = read.get(entry.key);
@@ -77,8 +83,42 @@ export async function listKeys(
       return found.siblings.length === 0 ? [] : { key: keyOf(entry.key), ...(values ? { found } : {}) };
     }),
     cursor: next && sealListCursor(bucket, next, order, macOf),
-    isComplete: isComplete && divergent.every(({ key }) => read.get(key) !== undefined),
+    isComplete: isComplete && (hasReadAll || !isRequired),
+    ...(!isRequired && (search.isDegraded || !hasReadAll) && { isDegraded: true }),
   };
+}
+
+/** Errors: bad-parameter. */
+function quorumOf(view: MembershipView, { bucket, r, timeoutMs }: ListKeysRequest, isEventual: boolean): ListingQuorum {
+  if (r === undefined && isEventual) {
+    const graceMs = Math.min(GRACE_MS_MAX, timeoutMs / GRACE_TIME_DIVISOR);
+    return { kind: 'preferred', level: requireQuorum(view, 'r', bucket, undefined).total, graceMs };
+  }
+  const level = resolveLevel(r ?? 'quorum', view.state.n);
+  if (level === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
+  return { kind: 'required', level };
+}
+
+/** Omits the keys whose read fails. Unless the quorum is required, it ends at the first failure. */
+async function readAll(
+  keys: Pick<KeyApi, 'get'>,
+  entries: readonly ListedKey[],
+  search: KeySearch,
+  valueBytes: number | undefined,
+): Promise<ReadonlyMap<ObjectKey, ListedEntry['found']>> {
+  const { quorum, divergent } = search;
+  const read = new Map<ObjectKey, ListedEntry['found']>();
+  for (let at = 0; at < entries.length; at += READS_MAX) {
+    if (quorum.kind === 'preferred' && (read.size < at || search.leftMs < 2 * quorum.graceMs)) break;
+    // A read can take two round trips, since it writes back.
+    const timeoutMs = quorum.kind === 'preferred' ? 2 * quorum.graceMs : search.leftMs;
+    const reads = entries.slice(at, at + READS_MAX).map(async ({ key }) => {
+      const found = await readFrom(keys, key, divergent.get(key) ?? quorum.level, timeoutMs, valueBytes);
+      if (found !== undefined) read.set(key, found);
+    });
+    await Promise.all(reads);
+  }
+  return read;
 }
 
 /** Errors: bad-parameter. */
@@ -104,7 +144,7 @@ const hasPagedValue = ({ container }: ListedKey): boolean =>
 async function readFrom(
   keys: Pick<KeyApi, 'get'>,
   key: ObjectKey,
-  r: number,
+  r: QuorumLevel,
   timeoutMs: number,
   valueBytes: number | undefined,
 ): Promise<ListedEntry['found']> {
@@ -137,9 +177,8 @@ interface Found extends KeyPage<ListedKey> {
   readonly isComplete: boolean;
 }
 
-interface PendingPartition extends PartitionQuery {
-  readonly partition: Partition;
-}
+/** The causal clocks of other owners, by partition. */
+type Clocks = ReadonlyMap<Partition, ReadonlyMap<NodeId, DotSet>>;
 
 /**
  * Finds keys for one request, with one message to each owner for all its partitions.
@@ -149,17 +188,16 @@ interface PendingPartition extends PartitionQuery {
  */
 export class KeySearch {
   private readonly startMs: number;
-  /** The entries that owners have sent for each key. Only kept if several owners must respond. */
-  private readonly reported = new Map<ObjectKey, ListedKey[]>();
-  /** Keys with values that this node has listed alone, and another owner does not have yet. */
-  private readonly recent = new Set<ObjectKey>();
+  /** The keys on which owners differ, with the quorum for their reads. */
+  readonly divergent = new Map<ObjectKey, QuorumLevel>();
+  /** Whether some partition had fewer owners than a preferred quorum asks for. */
+  isDegraded = false;
 
   constructor(
     private readonly deps: ListingDeps,
     private readonly listed: Listed,
     private readonly timeoutMs: number,
-    /** How many owners of each partition must respond. */
-    private readonly required: number,
+    readonly quorum: ListingQuorum,
     private readonly partitions: readonly Partition[],
     private readonly order: KeyOrder,
     private readonly mayListLocally = true,
@@ -193,68 +231,94 @@ export class KeySearch {
     return hasContainers(this.listed) ? 1 : limit;
   }
 
-  isDivergent({ key, container }: ListedKey): boolean {
-    const reported = this.reported.get(key);
-    if (reported === undefined) return this.recent.has(key);
-    if (reported.length < this.required) return true;
-    return container !== undefined && reported.some((one) => one.container && !sameSiblings(one.container, container));
-  }
-
   /** Undefined if no owner responds. */
   private async findPage(range: KeyRange, limit: number): Promise<Found | undefined> {
+    const { self, plans } = this.deps;
     const view = requireView(this.deps);
-    const pending = this.partitions.map((partition): PendingPartition => {
-      const owners = this.deps.plans.plan(view, partition, false).contacts.map(({ node }) => node.id);
-      return { partition, owners, missing: this.required };
-    });
-    const clocks = this.required === 1 || !this.mayListLocally ? NO_CLOCKS : await this.locallyListable(view, pending);
-    const pages: OwnedPage[] = [];
-    const local = pending.filter(({ partition }) => clocks.has(partition));
-    const alone = local.map(({ partition }) => ({ partition, owners: [this.deps.self], missing: 1 }));
-    const [reported, [own]] = await Promise.all([
-      this.queryPages(view, without(pending, local), range, limit),
-      this.queryPages(view, alone, range, limit),
+    const zone = localZone(this.deps, view);
+    const tallies = this.partitions.map(
+      (one) => new PartitionTally(one, this.quorum, plans.plan(view, one, false), zone),
+    );
+    const asksSeveral = tallies.some(({ missing }) => missing > 1);
+    const clocks = asksSeveral && this.mayListLocally ? await this.locallyListable(view, tallies) : NO_CLOCKS;
+    const local = tallies.filter(({ partition }) => clocks.has(partition));
+    const shared = tallies.filter(({ partition }) => !clocks.has(partition));
+    const [reported, own] = await Promise.all([
+      this.queryPages(view, shared, range, limit),
+      this.ownPage(view, local, range, limit),
     ]);
-    pages.push(...reported);
-    if (own !== undefined) {
-      pages.push(own);
-      for (const one of local) if (own.partitions.includes(one.partition)) one.missing = 0;
-    }
+    const listed = new Set(own?.partitions);
+    for (const tally of local)
+      if (listed.has(tally.partition))
+        for (const owner of [self, ...(clocks.get(tally.partition)?.keys() ?? [])]) tally.add(owner);
     // Some partitions may have become unreadable on this node.
     const left = local.filter(({ missing }) => missing > 0);
-    if (left.length > 0) pages.push(...(await this.queryPages(view, left, range, limit)));
+    if (left.length > 0) reported.push(...(await this.queryPages(view, left, range, limit)));
+    const pages = own === undefined ? reported : [...reported, own];
     if (pages.length === 0) return undefined;
     const page = mergePages(pages, { limit, order: this.order });
-    if (this.required > 1) for (const one of pages) if (one !== own) this.recordReported(one.entries, page.next);
-    if (own !== undefined) this.recordRecent(own, clocks);
-    return { ...page, isComplete: pending.every(({ missing }) => missing === 0) };
+    if (asksSeveral) this.recordDivergent(page.entries, tallies, reported, clocks);
+    this.isDegraded ||= tallies.some(({ isDegraded }) => isDegraded);
+    return { ...page, isComplete: tallies.every(({ isComplete }) => isComplete) };
   }
 
   /** Queries as many owners of each partition as must respond, and others in place of those that fail or are late. */
   private async queryPages(
     view: MembershipView,
-    pending: readonly PendingPartition[],
+    tallies: readonly PartitionTally[],
     range: KeyRange,
     limit: number,
-  ): Promise<readonly OwnedPage[]> {
+  ): Promise<OwnedPage[]> {
     const pages: OwnedPage[] = [];
-    await this.deps.ownerQueries.ask(LIST, {
-      queries: pending,
+    let onComplete = (): void => {};
+    const complete = new Promise<void>((resolve) => {
+      onComplete = resolve;
+    });
+    const asking = this.deps.ownerQueries.ask(LIST, {
+      queries: tallies,
       timeoutMs: this.leftMs,
       requestFor: (batch) => this.requestFor(view, batch, range, limit),
-      accept(_owner, batch, page) {
-        const served = new Set(page.partitions);
-        const settled = batch.filter(({ partition, missing }) => missing > 0 && served.has(partition));
-        for (const one of settled) one.missing--;
-        if (settled.length > 0) pages.push(page);
+      accept(owner, batch, page) {
+        const listed = new Set(page.partitions);
+        const served = batch.filter(({ partition }) => listed.has(partition));
+        if (served.every(({ missing }) => missing === 0)) return;
+        for (const tally of served) tally.add(owner);
+        pages.push(page);
+        if (tallies.every(({ isComplete, owners }) => isComplete || owners.length === 0)) onComplete();
       },
     });
+    await Promise.race([asking, complete]);
+    if (this.quorum.kind === 'required') await asking;
+    else await endsWithin(this.deps.clock, this.quorum.graceMs, asking);
+    // No further owner is asked, and later replies are ignored.
+    for (const tally of tallies) tally.missing = 0;
     return pages;
+  }
+
+  private async ownPage(
+    view: MembershipView,
+    local: readonly PartitionTally[],
+    range: KeyRange,
+    limit: number,
+  ): Promise<OwnedPage | undefined> {
+    if (local.length === 0) return undefined;
+    let own: OwnedPage | undefined;
+    await this.deps.ownerQueries.ask(LIST, {
+      queries: [{ owners: [this.deps.self], missing: 1 }],
+      timeoutMs: this.leftMs,
+      requestFor: () => this.requestFor(view, local, range, limit),
+      // If this node's disk hangs, the other owners must be asked in time.
+      isOptional: () => true,
+      accept(_owner, _batch, page) {
+        if (page.partitions.length > 0) own = page;
+      },
+    });
+    return own;
   }
 
   private requestFor(
     view: MembershipView,
-    pending: readonly PendingPartition[],
+    pending: readonly PartitionTally[],
     range: KeyRange,
     limit: number,
   ): ListRequest {
@@ -264,60 +328,60 @@ export class KeySearch {
   }
 
   /** Returns the partitions that this node can list alone, with the clocks of the other owners that count. */
-  private async locallyListable(
-    { epoch }: MembershipView,
-    pending: readonly PendingPartition[],
-  ): Promise<ReadonlyMap<Partition, readonly DotSet[]>> {
+  private async locallyListable({ epoch }: MembershipView, tallies: readonly PartitionTally[]): Promise<Clocks> {
     const { self, ownerQueries } = this.deps;
-    const queries = pending
-      .filter(({ owners }) => owners[0] === self && owners.length >= this.required)
-      .map(({ partition, owners }) => ({
+    const queries = tallies
+      .filter(({ owners, missing }) => owners[0] === self && owners.length >= missing)
+      .map(({ partition, owners, missing }) => ({
         partition,
         clock: undefined,
-        missing: this.required - 1,
+        missing: missing - 1,
         owners: owners.slice(1),
+        received: new Map<NodeId, DotSet>(),
       }));
-    const known = new Map<Partition, DotSet[]>();
     await ownerQueries.ask(CHANGES, {
       queries,
-      timeoutMs: this.leftMs / CLOCKS_TIME_DIVISOR,
+      timeoutMs: this.quorum.kind === 'preferred' ? this.quorum.graceMs : this.leftMs / CLOCKS_TIME_DIVISOR,
       // Without a clock of this node, they only send theirs, and no keys.
       requestFor: (positions) => ({ epoch, range: ALL_KEYS, positions }),
-      accept(_owner, batch, changes) {
+      accept(owner, batch, changes) {
         const clocks = new Map(changes.map(({ partition, clock }) => [partition, clock]));
         for (const query of batch) {
           const clock = clocks.get(query.partition);
           if (clock === undefined || query.missing === 0) continue;
           query.missing--;
-          known.set(query.partition, [...(known.get(query.partition) ?? []), clock]);
+          query.received.set(owner, clock);
         }
       },
     });
-    for (const [partition, clocks] of known) {
-      const own = localClock(this.deps, epoch, partition);
-      const isBehind = own === undefined || clocks.some((clock) => !isSubset(clock, own));
-      if (isBehind || clocks.length < this.required - 1) known.delete(partition);
-    }
-    return known;
+    const upToDate = queries.filter(({ partition, missing, received }) => {
+      const own = missing === 0 ? localClock(this.deps, epoch, partition) : undefined;
+      return own !== undefined && [...received.values()].every((clock) => isSubset(clock, own));
+    });
+    return new Map(upToDate.map(({ partition, received }) => [partition, received]));
   }
 
-  /** Records keys that another owner does not have yet. Their quorum read sends them there. */
-  private recordRecent({ entries }: OwnedPage, clocks: ReadonlyMap<Partition, readonly DotSet[]>): void {
-    for (const { key, container } of entries) {
-      if (container === undefined) continue;
-      const others = clocks.get(this.deps.partitionOf(key)) ?? [];
-      const writes = container.siblings.map(({ dot, version }) => touchIn(version)?.dot ?? dot);
-      if (writes.some((dot) => others.some((clock) => !hasDot(clock, dot)))) this.recent.add(key);
-    }
-  }
-
-  /** Records the entries of the page. Owners will send later entries again. */
-  private recordReported(entries: readonly ListedKey[], next: ObjectKey | undefined): void {
+  /** `reported`: the pages of partitions that this node has not listed alone. Each reaches at least as far as `entries`. */
+  private recordDivergent(
+    entries: readonly ListedKey[],
+    tallies: readonly PartitionTally[],
+    reported: readonly OwnedPage[],
+    clocks: Clocks,
+  ): void {
+    const byPartition = new Map(tallies.map((tally) => [tally.partition, tally]));
+    const byKey = new Map<ObjectKey, readonly ListedKey[]>();
+    for (const page of reported)
+      for (const entry of page.entries) byKey.set(entry.key, [...(byKey.get(entry.key) ?? []), entry]);
     for (const entry of entries) {
-      if (next !== undefined && !this.order.isBefore(entry.key, next)) return;
-      const reported = this.reported.get(entry.key);
-      if (reported === undefined) this.reported.set(entry.key, [entry]);
-      else reported.push(entry);
+      const copies = byKey.get(entry.key);
+      if (copies === undefined && entry.container === undefined) continue;
+      const tally = byPartition.get(this.deps.partitionOf(entry.key));
+      if (tally === undefined) continue;
+      const isDivergent =
+        copies === undefined
+          ? isRecent(entry, [...(clocks.get(tally.partition)?.values() ?? [])])
+          : copies.length < tally.count || copies.some((copy) => differ(copy, entry));
+      if (isDivergent) this.divergent.set(entry.key, tally.readLevel);
     }
   }
 
@@ -331,7 +395,7 @@ export class KeySearch {
   }
 }
 
-const NO_CLOCKS: ReadonlyMap<Partition, readonly DotSet[]> = new Map();
+const NO_CLOCKS: Clocks = new Map();
 /** Owners get this fraction of the remaining time to send their clocks. */
 const CLOCKS_TIME_DIVISOR = 4;
 
@@ -344,10 +408,14 @@ function localClock(deps: ClusterDeps & StorageDeps, epoch: Epoch, partition: Pa
   }
 }
 
-const without = (
-  pending: readonly PendingPartition[],
-  others: readonly PendingPartition[],
-): readonly PendingPartition[] => (others.length === 0 ? pending : pending.filter((one) => !others.includes(one)));
+const differ = ({ container: one }: ListedKey, { container: other }: ListedKey): boolean =>
+  one !== undefined && other !== undefined && !sameSiblings(one, other);
+
+/** Whether another owner does not have a value yet. Its quorum read sends it there. */
+function isRecent({ container }: ListedKey, clocks: readonly DotSet[]): boolean {
+  const writes = container?.siblings.map(({ dot, version }) => touchIn(version)?.dot ?? dot) ?? [];
+  return writes.some((dot) => clocks.some((clock) => !hasDot(clock, dot)));
+}
 
 const DEVIATIONS = 4;
 

@@ -98,6 +98,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .option('--reverse', 'print the highest key first')
     .option('--limit <count>', 'print at most this many keys', count)
     .option('--values', 'print one JSON document per line: the key, its context and its siblings')
+    .option('--r <level>', 'owners of each partition that must respond; otherwise exit with 5', levelFrom(1))
     .option('--timeout <duration>', 'the deadline for every 1,000 keys', timeoutMs)
     .action(exitWith((bucket: string, options: ListCommandOptions) => list(bucket, options)));
   remote(program, 'dump', 'export a bucket for `load`, one key per line; exit with 5 if keys may be missing')

@@ -4,6 +4,7 @@ import { backoffMs } from '../../client/backoff.ts';
 import type { BatchOptions } from '../../client/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { isOfLinearizable } from '../../client/conditions.ts';
+import { checkComplete } from '../../client/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import type { Content, ReadResult } from '../../client/results.ts';
 import { NODE_FAILED } from '../../client/round.ts';
@@ -215,7 +216,9 @@ export class KeyWriter {
   private async remember(key: string): Promise<void> {
     if (this.earlier.has(key)) return;
     const options = { prefix: key, limit: 1, values: true, r: 'quorum', timeoutMs: BULK_TIMEOUT_MS } as const;
-    const [first] = (await this.client.list(this.bucket, options)).entries;
+    const page = await this.client.list(this.bucket, options);
+    const [first] = page.entries;
+    if (first?.key !== key) checkComplete(page);
     if (this.isClosed) throw new Error('not written, because the command has stopped');
     this.earlier.set(key, first?.key === key ? dumpedKeyOf(first) : { key, versions: [] });
   }

@@ -20,6 +20,7 @@ export async function list(bucket: string, options: ListCommandOptions): Promise
   const client = clientOf({ url });
   let count = 0;
   let isComplete = true;
+  let isDegraded = false;
   let cursor: string | undefined;
   do {
     const left = limit - count;
@@ -38,8 +39,10 @@ export async function list(bucket: string, options: ListCommandOptions): Promise
     if (!(await print(lines.map((line) => `${forTerminal(line)}\n`).join('')))) break;
     count += lines.length;
     isComplete &&= page.complete;
+    isDegraded ||= page.degraded === true;
     cursor = page.cursor;
   } while (cursor !== undefined && count < limit);
+  if (isComplete && isDegraded) say("recent writes may be missing: fewer owners responded than the bucket's r");
   return exitCodeOf(isComplete);
 }
 

@@ -85,18 +85,26 @@ class ListStream implements ResponseStream {
     return this.at && `${JSON.stringify(endJson(this.at))}\n`;
   }
 
-  private chunkOf({ entries, cursor, isComplete }: ListKeysResult): ResponseChunk {
+  private chunkOf({ entries, cursor, isComplete, isDegraded }: ListKeysResult): ResponseChunk {
     this.left -= entries.length;
     const lines = entries.map((entry) => `${JSON.stringify(entryJson(this.http, entry))}\n`).join('');
     return new ResponseChunk(lines, () => {
-      this.at = { cursor, isComplete: isComplete && this.at?.isComplete !== false };
+      this.at = {
+        cursor,
+        isComplete: isComplete && this.at?.isComplete !== false,
+        isDegraded: isDegraded || this.at?.isDegraded,
+      };
     });
   }
 }
 
-type ListEnd = Pick<ListKeysResult, 'cursor' | 'isComplete'>;
+type ListEnd = Pick<ListKeysResult, 'cursor' | 'isComplete' | 'isDegraded'>;
 
-const endJson = ({ cursor, isComplete }: ListEnd): object => ({ cursor: cursor ?? null, complete: isComplete });
+const endJson = ({ cursor, isComplete, isDegraded }: ListEnd): object => ({
+  cursor: cursor ?? null,
+  complete: isComplete,
+  ...(isDegraded && { degraded: true }),
+});
 
 function entryJson({ creation }: HttpContext, { key, found }: ListedEntry): object {
   if (found === undefined) return { key };

@@ -68,6 +68,10 @@ export const PROBLEM = z
 const listEnd = z.object({
   cursor: text.nullable().describe('Send it to get the next page. Null after the last page.'),
   complete: z.boolean().describe('False if keys may be missing, because too few owners have replied.'),
+  degraded: z
+    .literal(true)
+    .optional()
+    .describe("Without `r`: fewer owners have replied than the bucket's `r`, so recent writes may be missing."),
 });
 
 export const KEY_PAGE = listEnd

@@ -86,6 +86,7 @@ interface Page {
   readonly keys: readonly string[];
   readonly cursor: string | null;
   readonly complete: boolean;
+  readonly degraded?: boolean;
 }
 
 const PAGE_KEYS = 200;
@@ -136,6 +137,9 @@ function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
             ))}
           </ul>
           {!page.complete && <p class="trouble">Keys may be missing: the owners of some partitions did not answer.</p>}
+          {page.complete && page.degraded && (
+            <p class="trouble">Recent writes may be missing: too few owners answered.</p>
+          )}
           {page.cursor !== null && (
             <button type="button" onClick={() => setWanted(page.keys.length + PAGE_KEYS)}>
               Show more keys
@@ -175,6 +179,7 @@ async function keysIn(path: string, options: RequestOptions): Promise<Page> {
   const [start = '', limit = '', rest = ''] = path.split(/limit=(\d+)/);
   const keys: string[] = [];
   let [cursor, isComplete]: [string | null, boolean] = [null, true];
+  let degraded = false;
   do {
     const more = cursor === null ? '' : `&cursor=${encodeURIComponent(cursor)}`;
     const next: Page = await getJson<Page>(
@@ -184,8 +189,9 @@ async function keysIn(path: string, options: RequestOptions): Promise<Page> {
     keys.push(...next.keys);
     cursor = next.cursor;
     isComplete &&= next.complete;
+    degraded ||= next.degraded === true;
   } while (cursor !== null && keys.length < Number(limit));
-  return { keys, cursor, complete: isComplete };
+  return { keys, cursor, complete: isComplete, degraded };
 }
 
 function Beginning(): VNode {
