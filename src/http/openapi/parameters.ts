@@ -63,7 +63,9 @@ export const LIST_QUERY = {
   cursor: text('The `cursor` of the previous page.'),
   values: flag('Include the values.'),
   partition: z.int().min(0).describe('Only keys of this partition.'),
-  r: z.union([z.int().min(1), z.enum(['one', 'quorum', 'all'])]).describe('The owners to ask in each partition.'),
+  r: z
+    .union([z.int().min(1), z.enum(['one', 'quorum', 'all'])])
+    .describe('The owners that must reply in each partition.'),
   timeout,
 };
 
