@@ -47,7 +47,7 @@ export class ExpiryIndex {
   /** A queue of its own: while a node is unreachable, tombstones pile up, and expired values must not wait for them. */
   readonly tombstoneCursor: IndexCursor = { prefix: KEPT, lastRecord: KEPT, nextMs: 0 };
 
-  /** Entries of the latest returned keys that still exist. */
+  /** Entries of the latest returned keys that are to be removed. */
   private returned = new Set<string>();
 
   /** For each partition, the time by which all postponed entries of expired values are due again. */
@@ -77,7 +77,8 @@ export class ExpiryIndex {
     if (changes.length === 0) return;
     for (const { dueMs, value } of changes) if (value !== undefined) this.rewindTo(dueMs);
     const records = changes.map(({ dueMs, value }) => ({ key: recordOf(partition, key, dueMs), value }));
-    for (const record of records) if (record.value === undefined) this.returned.delete(record.key);
+    // An added entry stays even if it was just returned: an expired value may leave a tombstone that is due already.
+    for (const record of records) this.returned.delete(record.key);
     this.store.applyMeta(records);
   }
 
@@ -93,9 +94,10 @@ export class ExpiryIndex {
     this.store.applyMeta([{ key: recordOf(partition, key, dueMs, prefix), value: NO_VALUE }]);
   }
 
-  /** Adds a later entry for a key that was due. `hasValue`: it has more than tombstones. */
-  postpone({ partition, key }: DueKey, untilMs: number, hasValue: boolean): void {
+  /** Adds a later entry for a key that was due, so its returned one may go. `hasValue`: it has more than tombstones. */
+  postpone({ record, partition, key }: DueKey, untilMs: number, hasValue: boolean): void {
     this.add(partition, key, untilMs, hasValue ? DUE : KEPT);
+    this.returned.add(record);
     if (hasValue) this.postponedUntilMs.set(partition, Math.max(untilMs, this.postponedUntilMs.get(partition) ?? 0));
   }
 
@@ -128,7 +130,7 @@ export class ExpiryIndex {
     return due;
   }
 
-  /** Removes some of the keys that were returned last. If a key was changed since, its entry was removed then. */
+  /** Removes some of the keys that were returned last. Entries that a change has removed or added since are skipped. */
   remove(keys: readonly DueKey[]): void {
     const left = keys.filter(({ record }) => this.returned.has(record));
     if (left.length > 0) this.store.applyMeta(left.map(({ record }) => ({ key: record, value: undefined })));

@@ -2,9 +2,11 @@ import { expect, it } from 'vitest';
 import { dot, versionOf } from '../../test/support/causality.ts';
 import { key, openTestStore, p1 } from '../../test/support/storage.ts';
 import { type Container, EMPTY_CONTAINER } from '../core/causality/container.ts';
+import { dotOf } from '../core/causality/dot.ts';
 import { EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import type { ObjectKey } from '../core/ids.ts';
+import { encodeVersion, NO_CONTENT } from '../core/kinds/version.ts';
 import { Expiry } from './expiry.ts';
 import { ExpiryIndex } from './expiry-index.ts';
 import type { Dropped } from './partition-replica.ts';
@@ -150,4 +152,20 @@ it('remembers one time for a value that is prolonged again and again', async () 
   expect(expiryIndex.next(expiryIndex.dueCursor, 100, 100).map(({ dueMs }) => dueMs)).toEqual([20]);
   expiryIndex.changed(p1, key('session'), lasting(20), EMPTY_CONTAINER);
   expect(expiryIndex.next(expiryIndex.dueCursor, 100, 100)).toEqual([]);
+});
+
+it('keeps the entry of a tombstone that is added while an equal entry is being processed', async () => {
+  const index = new ExpiryIndex((await openTestStore()).store);
+  const version = encodeVersion({
+    ...NO_CONTENT,
+    timestamp: NO_TIMESTAMP,
+    expiresMs: 5,
+    isTombstone: true,
+    receipts: [],
+  });
+  index.add(p1, key('k'), 5);
+  const due = index.next(index.dueCursor, 10, 10);
+  index.changed(p1, key('k'), EMPTY_CONTAINER, { siblings: [{ dot: dotOf(1, 1, 1), version }], context: EMPTY_DOTS });
+  index.remove(due);
+  expect(index.next(index.dueCursor, 10, 10)).toMatchObject([{ key: key('k'), dueMs: 5 }]);
 });
