@@ -48,6 +48,9 @@ export class Guests {
   /** The machines of the other cluster, which do not run any more. */
   private foreigners: readonly Machine[] = [];
 
+  /** All second processes so far. One that outlives the first process takes its place, and acknowledges writes. */
+  readonly doubles: Machine[] = [];
+
   constructor(private readonly simulation: Simulation) {}
 
   /** Founds the other cluster, in a world and a network of its own, and lets it write to the same keys. */
@@ -97,6 +100,7 @@ export class Guests {
     if (this.guest !== undefined || !isThere) return;
     const second = this.enter(first, undefined);
     if (isCopied) second.disk.become(first.disk);
+    this.doubles.push(second);
     second.start();
   }
 

@@ -15,6 +15,11 @@ export const PLANS = 'test/simulator/plans';
 export const NAMED_RUNS: readonly NamedRun[] = [
   // Faults of the product.
   {
+    name: 'An expired value became a tombstone that was due with another one, lost its index entry, and stayed.',
+    file: '152530419.json.gz',
+    failsOn: '65f83c95',
+  },
+  {
     name: 'A disk read error while objects were being counted crashed the node.',
     file: '35.json.gz',
     failsOn: 'eede7c96',
@@ -194,5 +199,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
   {
     name: 'The checker expected a delete to leave the increments that a removed sum had taken over.',
     file: '340425752.json.gz',
+  },
+  {
+    name: 'The checker did not look for a write on the second process of a node, which had replaced the first.',
+    file: '471944815.json.gz',
   },
 ];

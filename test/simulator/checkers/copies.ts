@@ -71,8 +71,13 @@ export class CopyWatch {
     this.simulation.violated('copies', `${write} ${finding} [${holders.map(({ id }) => id)}], not ${hosts} hosts`);
   }
 
-  /** A node that cannot be inspected counts if it ran after the write was made, and so does one that lost its disk. */
   private mayHold(machine: Machine, event: WriteEvent): boolean {
+    const doubles = this.simulation.faults.guests.doubles.filter(({ id }) => id === machine.id);
+    return [machine, ...doubles].some((one) => this.mayBeOnDisk(one, event));
+  }
+
+  /** A node that cannot be inspected counts if it ran after the write was made, and so does one that lost its disk. */
+  private mayBeOnDisk(machine: Machine, event: WriteEvent): boolean {
     const { key, partition, dot, atMs } = event;
     const { store, disk, isDisplaced, lostMs, endedMs } = machine;
     if (isDisplaced || lostMs >= atMs) return true;
