@@ -57,6 +57,8 @@ export interface StoreApi {
   /** The effective properties of a bucket: its own, with the cluster's as defaults. */
   bucket(bucket: string): EffectiveProperties;
   consistency(bucket: string): Consistency;
+  /** Whether the bucket is being deleted, or may have been after that epoch. */
+  mayBeDeleted(bucket: string, since: Epoch): boolean;
   /** Replaces all properties of the bucket. Errors: no-leader, deadline-exceeded. */
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void>;
   /**

@@ -13,11 +13,20 @@ import type { ClusterSettings, PartitionOwners } from '../core/cluster/cluster-s
 import { locationOf } from '../core/cluster/member-location.ts';
 import { olderMember } from '../core/cluster/member-status.ts';
 import type { Finding } from '../core/health/diagnosis.ts';
-import { type MemberNumber, type NodeId, nodeId, objectKey, type Partition, partition } from '../core/ids.ts';
+import {
+  type Epoch,
+  type MemberNumber,
+  type NodeId,
+  nodeId,
+  objectKey,
+  type Partition,
+  partition,
+} from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { PeerSecurity, ProcessPort } from '../ports.ts';
+import { mayBeDeleted } from '../replica/deleted-buckets.ts';
 import type {
   AccessView,
   CatchUpView,
@@ -240,6 +249,10 @@ export class LocalApi implements StoreApi {
     const waitsFor = deletionWaitsFor(state, bucket);
     const deletion = waitsFor && ({ deleting: true, waitsFor } as const);
     return { r, w, conflict: 'siblings', valueBytes: this.valueBytesMax, ...own, ...deletion };
+  }
+
+  mayBeDeleted(bucket: string, since: Epoch): boolean {
+    return mayBeDeleted(requireView(this.deps), { epoch: since, key: objectKey(bucket, '') });
   }
 
   consistency(bucket: string): Consistency {

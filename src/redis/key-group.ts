@@ -155,9 +155,23 @@ export class KeyGroup implements Work {
     const change = updateOf(this.tasks, { version, seed: random.next() }, valueBytesMax(service, bucket));
     const watched = this.watch?.watched;
     const condition = watched?.condition(clock.wallMs());
-    if (watched !== undefined && condition === undefined) throw CHANGED;
-    const request = { bucket, key, timeoutMs, change, condition, context: undefined, returnValue: false };
+    if (watched !== undefined && (condition === undefined || this.isWatchedBucketDeleted)) throw CHANGED;
+    const request = {
+      bucket,
+      key,
+      timeoutMs,
+      change,
+      condition,
+      readIn: watched?.missingIn,
+      context: undefined,
+      returnValue: false,
+    };
     this.queue.write(this, request);
+  }
+
+  private get isWatchedBucketDeleted(): boolean {
+    const since = this.watch?.watched?.missingIn;
+    return since !== undefined && this.queue.deps.service.api.mayBeDeleted(this.target.bucket, since);
   }
 
   awaitWrite(result: Promise<WriteResult>): void {
@@ -211,7 +225,10 @@ export class KeyGroup implements Work {
     const { clock, random, limits } = this.queue.deps.service.options;
     const env = { nowMs: clock.wallMs(), seed: random.next(), bytesMax: limits.valueBytes };
     const { watch } = this;
-    if (watch?.onChanged !== undefined && watch.watched?.isUnchanged(found, env.nowMs) === false)
+    if (
+      watch?.onChanged !== undefined &&
+      (watch.watched?.isUnchanged(found, env.nowMs) === false || this.isWatchedBucketDeleted)
+    )
       return this.failed(CHANGED);
     const [current] = found.siblings;
     const compute = (): readonly Reply[] => {

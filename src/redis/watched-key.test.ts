@@ -66,7 +66,12 @@ describe('EXEC', () => {
       for (const line of lines) await ask('n2', line);
     };
 
+  const deleteBucket = (bucket: string) => cluster.settle(cluster.node('n1').api.deleteBucket(bucket, 5000));
+  const createAndDeleteBucket = () => ask('n2', 'SET k 1').then(() => deleteBucket('redis'));
+
   it.each<[string, readonly Line[], () => Promise<unknown>]>([
+    ['was created, and its bucket deleted', [], createAndDeleteBucket],
+    ['was created, and its bucket replaced', [], () => createAndDeleteBucket().then(oneByOne('SET other 1'))],
     ['was overwritten with the same value', ['SET k 1'], oneByOne('SET k 1')],
     ['was deleted', ['SET k 1'], oneByOne('DEL k')],
     ['has expired', ['SET k 1 PX 2000'], () => pass(2000)],
@@ -86,6 +91,11 @@ describe('EXEC', () => {
     ['has a field that expires later', ['HSET k a 1 b 2', 'HEXPIRE k 100 FIELDS 1 a'], ['HDEL k c']],
   ])('succeeds if nobody changes a key that %s', async (_, before, between) => {
     expect(await aborted(before, oneByOne(...between))).toEqual(Array(8).fill(false));
+  });
+
+  it('succeeds if another bucket was deleted', async () => {
+    const between = () => ask('n2', 'SELECT 2', 'SET k 1', 'SELECT 0').then(() => deleteBucket('redis-2'));
+    expect(await aborted([], between)).toEqual(Array(8).fill(false));
   });
 
   it('does not depend on how long the owners remember a delete', async () => {

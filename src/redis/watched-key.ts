@@ -1,6 +1,7 @@
 import type { GetResult } from '../coordinator/api.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { typeOf, valueIn } from '../core/collections/stored-value.ts';
+import type { Epoch } from '../core/ids.ts';
 import { type Condition, REQUEST_MS_MAX } from '../core/paxos/linearizable-write.ts';
 import { isUnchanged, type KeyState, type WatchedState } from '../core/paxos/watched-state.ts';
 
@@ -10,12 +11,18 @@ const MISSING_KEY_MS_MAX = REQUEST_MS_MAX;
 export class WatchedKey {
   /** If the read fails, the key counts as changed. */
   private state: WatchedState = { hasValue: false, lastWrite: undefined, untilMs: 0 };
+  /**
+   * The epoch of the read, if it found no value. The deletion of a bucket leaves no tombstones, so after one such a key
+   * counts as changed. A value needs no epoch: no write to a later bucket has its dot.
+   */
+  missingIn: Epoch | undefined;
 
   /** `readMs`: when the read began, in ms since 1970. Errors: MissingPages. */
   record(found: GetResult, readMs: number): void {
     const state = stateOf(found);
     const untilMs = state.hasValue ? nextFieldExpiryMs(found, readMs) : Math.floor(readMs) + MISSING_KEY_MS_MAX;
     this.state = { ...state, untilMs };
+    this.missingIn = state.hasValue ? undefined : found.quorum.epoch;
   }
 
   isUnchanged(found: GetResult, nowMs: number): boolean {

@@ -94,6 +94,7 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   access: ClusterAccess = UNSECURED;
   private readonly entries = new Map<ObjectKey, Entry>();
   private readonly signal = new ChangeSignal();
+  private readonly deletedIn = new Map<string, number>();
   private readonly properties = new Map<string, BucketProperties>();
   private settings: ClusterSettings = { r: 'quorum', w: 'quorum', durability: 'flush' };
   private counter = 0;
@@ -298,8 +299,12 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     if (!this.properties.delete(bucket) && keys.length === 0)
       throw new StoreError('not-found', 'there is no such bucket');
     for (const key of keys) this.entries.delete(key);
-    this.version++;
+    this.deletedIn.set(bucket, ++this.version);
     return [];
+  }
+
+  mayBeDeleted(bucket: string, since: number): boolean {
+    return (this.deletedIn.get(bucket) ?? 0) > since;
   }
 
   async putSettings(settings: Partial<ClusterSettings>): Promise<void> {
