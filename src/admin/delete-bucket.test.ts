@@ -145,6 +145,25 @@ describe('the deletion of a bucket (C15)', () => {
     expect([heldBack.length > 0, stored()]).toEqual([true, []]);
   });
 
+  it('keeps a late request to a proposer out of the next bucket', async () => {
+    const { cluster, api, values, remove } = await started({ nodes: 4 });
+    const create = () =>
+      cluster.settle(api().putBucket('b', { conflict: 'refuse' }, 2000)).then(() => cluster.pass(50));
+    await create();
+    const late: [string, string, Uint8Array][] = [];
+    cluster.loses = (from, to, message) =>
+      requestMethod(message) === METHOD.agree && late.push([from, to, message.slice()]) > 0;
+    const sender = cluster.ids.find((id) => !api().ringOf('b', 'k').owners.includes(id));
+    const failure = errorOf(api(sender).keys.write(put('k', 'old', { timeoutMs: 10_000 })));
+    await cluster.until(() => late.length > 0, 'the request to be forwarded');
+    expect(await remove()).toEqual([]);
+    await create();
+    cluster.loses = () => false;
+    for (const message of late) cluster.send(...message);
+    await cluster.settle(failure);
+    expect(await values('k')).toEqual([]);
+  });
+
   it('leaves an older copy of a folder nothing to bring back', async () => {
     const { cluster, write, values, remove, stored } = await started();
     await write('k', { w: 'all' });

@@ -13,6 +13,7 @@ import { addDots, type DotSet } from '../core/causality/dot-set.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { keyOf, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { keyRange } from '../core/key-range.ts';
+import { acceptedIn } from '../core/kinds/linearizable.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { sleep } from '../ports.ts';
@@ -292,7 +293,7 @@ export class ChangeFeeds {
     for (let at = 0; at < entries.length; at += READS_MAX) {
       const reads = entries.slice(at, at + READS_MAX).map(async ({ key: stored, container }) => {
         const request = { bucket, key: keyOf(stored), timeoutMs: READ_MS, r: 'quorum', paged: true } as const;
-        const found = await readLinearizable(this.deps, request, container?.siblings[0]);
+        const found = await readLinearizable(this.deps, request, container && acceptedIn(container.siblings));
         return toEvent({ key: request.key, found: await withoutHeads(found, valueBytes) });
       });
       try {

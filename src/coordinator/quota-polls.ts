@@ -1,7 +1,7 @@
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import type { Partition } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 import { PeriodicTask } from '../periodic-task.ts';
+import { rethrowIfBug } from '../replica/damaged-records.ts';
 import { bytesOutside, type UsageDeps } from './bucket-usage.ts';
 
 const TICK_MS = 250;
@@ -84,7 +84,7 @@ export class QuotaPolls {
       // After a start, the other nodes may not be connected yet.
       if (!isComplete) schedule.busyUntilMs = clock.monotonicMs() + BUSY_MS;
     } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
+      rethrowIfBug(error);
     }
   }
 }

@@ -1,7 +1,7 @@
 import type { NodeId, Partition } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 import { PeriodicTask } from '../periodic-task.ts';
 import { type Clock, type Random, sleep } from '../ports.ts';
+import { storeErrorOf } from '../replica/damaged-records.ts';
 import type { CausalStability } from './causal-stability.ts';
 import { isSameSyncPoint, type SyncPoint } from './in-sync-peers.ts';
 import { runOrLog, SyncSession, type SyncSessionDeps } from './sync-session.ts';
@@ -184,8 +184,7 @@ export class AntiEntropy {
 
   /** Rethrows other errors: a broken store or invariant stops the process. */
   private warn(error: unknown): void {
-    if (!(error instanceof StoreError)) throw error;
-    this.options.logger.warn({ reason: error.message }, 'an exchange with other owners failed');
+    this.options.logger.warn({ reason: storeErrorOf(error).message }, 'an exchange with other owners failed');
   }
 
   /** Drops what was only needed until clocks had grown, the settings were known, or the other owners had a write. */

@@ -8,12 +8,12 @@ import {
   type Partition,
   partition as partitionAt,
 } from '../core/ids.ts';
-import { PAGES_BUCKET } from '../core/pages/page.ts';
-import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import { PeriodicTask } from '../periodic-task.ts';
 import type { Clock, Logger, Store } from '../ports.ts';
+import { storeErrorOf } from '../replica/damaged-records.ts';
+import { keyPrefixesOf } from '../replica/deleted-buckets.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import type { KeyHistories } from '../replica/key-histories.ts';
 import type { PromiseStore } from '../replica/promise-store.ts';
@@ -113,9 +113,9 @@ export class BucketPurge {
       pass.dueMs = clock.monotonicMs() + RETRY_MS;
     };
     const failed = (error: unknown): void => {
-      if (!(error instanceof StoreError)) throw error;
-      const level = error.code === 'storage-failed' ? 'warn' : 'debug';
-      logger[level]({ bucket: deletion.bucket, reason: error.message }, 'the deletion of a bucket has to wait');
+      const failure = storeErrorOf(error);
+      const level = failure.code === 'storage-failed' ? 'warn' : 'debug';
+      logger[level]({ bucket: deletion.bucket, reason: failure.message }, 'the deletion of a bucket has to wait');
       repeatLater();
     };
     pass.dueMs = clock.monotonicMs();
@@ -139,7 +139,7 @@ export class BucketPurge {
     const keys = objectKey(bucket, '');
     let isEmpty = yield* this.purgeHints(keys);
     for (const index of currentView()?.state.ownership.keys() ?? [])
-      for (const prefix of [keys, objectKey(PAGES_BUCKET, keys)])
+      for (const prefix of keyPrefixesOf(bucket))
         isEmpty = (yield* this.purgeObjects(partitionAt(index), prefix)) && isEmpty;
     promises.discardAll(keys);
     histories.forgetAll(keys);

@@ -13,9 +13,9 @@
 import { formatDot } from '../core/causality/dot.ts';
 import { equalDotSets } from '../core/causality/dot-set.ts';
 import { keyOf, type NodeId, type ObjectKey, type Partition } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type Clock, type Logger, sleep } from '../ports.ts';
+import { storeErrorOf } from '../replica/damaged-records.ts';
 import { mayBeDeleted } from '../replica/deleted-buckets.ts';
 import type { PartitionReplica } from '../replica/partition-replica.ts';
 import type { Mismatch } from '../replica/peer-replica.ts';
@@ -186,9 +186,8 @@ export class ContentRepair {
     try {
       await this.repair();
     } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
       contents.postpone(peer, partition);
-      logger.error({ peer, partition, reason: error.message }, 'a partition cannot be mended');
+      logger.error({ peer, partition, reason: storeErrorOf(error).message }, 'a partition cannot be mended');
     } finally {
       replica.isInRepair = false;
     }

@@ -29,7 +29,8 @@ const open = (): Replicas =>
     ownActor: () => mine,
     onOwnWriteLost: () => {},
   });
-const scanOf = (replicas: Replicas): ContentScan => new ContentScan({ ...disk, replicas, keys: 2 });
+const scanOf = (replicas: Replicas): ContentScan =>
+  new ContentScan({ ...disk, replicas, keys: 2, currentView: () => undefined, permissions: { actor: undefined } });
 const write = (replicas: Replicas, at: Partition, name: string, value: string): void =>
   void replicas.coordinate(clientWrite({ epoch: epoch(1), partition: at, key: objectKey('b', name) }, value), mine);
 

@@ -1,6 +1,12 @@
-import { keyOf, type ObjectKey, type Partition } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
-import { type Clock, type Logger, type Recount, type Store, sleep } from '../ports.ts';
+import { tryDecode } from '../core/bytes.ts';
+import { decodeContainer } from '../core/causality/container.ts';
+import { consistencyOf } from '../core/cluster/bucket-properties.ts';
+import { bucketOf, keyOf, type ObjectKey, type Partition } from '../core/ids.ts';
+import type { MembershipView } from '../membership/membership-view.ts';
+import type { Permissions } from '../membership/permissions.ts';
+import { type Clock, type Logger, type Recount, type Store, type StoredObject, sleep } from '../ports.ts';
+import { storeErrorOf } from '../replica/damaged-records.ts';
+import { predateBucket } from '../replica/deleted-buckets.ts';
 import type { Replicas } from '../replica/replicas.ts';
 
 export interface ContentScanOptions {
@@ -9,6 +15,8 @@ export interface ContentScanOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly keys: number;
+  readonly permissions: Pick<Permissions, 'actor'>;
+  readonly currentView: () => MembershipView | undefined;
 }
 
 const STEP_BYTES = 1 << 20;
@@ -108,8 +116,10 @@ export class ContentScan {
     } catch (error) {
       pass.isIntact = false;
       this.options.replicas.of(partition).content.abortScan();
-      if (!(error instanceof StoreError)) throw error;
-      this.options.logger.error({ partition, reason: error.message }, 'a partition cannot be looked through');
+      this.options.logger.error(
+        { partition, reason: storeErrorOf(error).message },
+        'a partition cannot be looked through',
+      );
     } finally {
       if (this.interrupted !== pass) this.end(pass);
     }
@@ -139,6 +149,7 @@ export class ContentScan {
       if (found.length === 0) break;
       for (const { key, object } of found) pass.isIntact = this.note(partition, key, object) && pass.isIntact;
       for (const { key, object } of found) pass.recount?.add(key, object);
+      for (const one of found) this.purgeIfObsolete(partition, one);
       pass.lastKey = found.at(-1)?.key;
       await sleep(clock, PAUSE_MS);
       if (this.isStopped) {
@@ -159,14 +170,25 @@ export class ContentScan {
     return true;
   }
 
+  /** Deletes values that a restore has brought back into a linearizable bucket. */
+  private purgeIfObsolete(partition: Partition, { key, object }: StoredObject): void {
+    const { currentView, permissions, replicas } = this.options;
+    const state = permissions.actor === undefined ? undefined : currentView()?.state;
+    if (state === undefined || object === undefined || consistencyOf(state, bucketOf(key)) !== 'linearizable') return;
+    if (predateBucket(state, key, tryDecode(() => decodeContainer(object))?.siblings ?? []))
+      replicas.of(partition).purge(key);
+  }
+
   /** Returns false for a damaged record, which must not hide those after it. */
   private note(partition: Partition, key: ObjectKey, object: Uint8Array | undefined): boolean {
     try {
       this.options.replicas.of(partition).onScanned(key, object);
       return true;
     } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      this.options.logger.error({ partition, key: keyOf(key), reason: error.message }, 'a damaged record');
+      this.options.logger.error(
+        { partition, key: keyOf(key), reason: storeErrorOf(error).message },
+        'a damaged record',
+      );
       return false;
     }
   }

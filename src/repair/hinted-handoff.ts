@@ -7,9 +7,11 @@ import type { MemberNumber, ObjectKey, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { FailureDetector } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
+import type { Permissions } from '../membership/permissions.ts';
 import { PeriodicTask } from '../periodic-task.ts';
 import type { Clock, Logger, Random, Store } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
+import { predateBucket } from '../replica/deleted-buckets.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import { type ReplicateDeps, replicate } from '../replica/replicate.ts';
 import type { Calls } from '../rpc/calls.ts';
@@ -18,6 +20,7 @@ import { readSyncReply, writeSyncRequest } from './sync-messages.ts';
 export interface DeliverDeps extends ReplicateDeps {
   readonly store: Store;
   readonly hints: HintStore;
+  readonly permissions: Pick<Permissions, 'actor'>;
   readonly currentView: () => MembershipView | undefined;
 }
 
@@ -225,10 +228,14 @@ export async function deliverHint(deps: DeliverDeps, target: MemberNumber, key: 
   const view = currentView();
   if (hint === undefined) return true;
   if (view === undefined) return false;
+  const isViewCurrent = deps.permissions.actor !== undefined;
   if (hint.sequence !== 0) await store.durable(hint.sequence, view.state.settings.durability);
   const owners = view.allOwnersOf(hint.partition);
   const recipients = owners.filter(({ number }) => number === target);
-  const { partition, container } = hint;
+  const { partition } = hint;
+  // The owners would reject such values for ever.
+  const isObsolete = isViewCurrent && predateBucket(view.state, key, hint.container.siblings);
+  const container = isObsolete ? { ...hint.container, siblings: [] } : hint.container;
   for (const dots of piecesOf(hint.dots)) {
     // Each message has the whole container: a dot needs the effect of its write, even if an earlier message was lost.
     const message = { epoch: view.epoch, partition, key, dots, container, isHintDelivery: true };

@@ -82,7 +82,15 @@ beforeEach(async () => {
   const calls = await callsOf(network, self);
   for (const peer of [n2, n3]) await callsOf(network, peer, reply);
   const contents = new ContentChecks({ self, replicas, clock, logger, currentView });
-  const scan = new ContentScan({ store, replicas, clock, logger, keys: 10 });
+  const scan = new ContentScan({
+    store,
+    replicas,
+    clock,
+    logger,
+    keys: 10,
+    currentView: () => undefined,
+    permissions: { actor: undefined },
+  });
   const deps = { replicas, store, calls, clock, logger, contents, scan, currentView };
   repairFrom = (peer) => new ContentRepair(deps, view, peer, at);
 });

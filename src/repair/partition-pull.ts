@@ -7,6 +7,7 @@ import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type Clock, type Logger, type Store, type StoredObject, sleep } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
+import { storeErrorOf } from '../replica/damaged-records.ts';
 import { checkNotDeleted } from '../replica/deleted-buckets.ts';
 import type { FullComparison, PartitionReplica, Pull } from '../replica/partition-replica.ts';
 import type { Replicas } from '../replica/replicas.ts';
@@ -217,8 +218,8 @@ export class PartitionPull implements Pull {
         if (theirs.siblings.length > 0) checkNotDeleted(this.deps.currentView(), { epoch: this.view.epoch, key });
         this.replica.mergeSynced(key, theirs, theirClock, dots);
       } catch (error) {
-        if (!(error instanceof StoreError)) throw error;
-        damage = { error: damage?.error ?? error, keys: (damage?.keys ?? 0) + 1 };
+        const failure = storeErrorOf(error);
+        damage = { error: damage?.error ?? failure, keys: (damage?.keys ?? 0) + 1 };
         continue;
       }
       this.counts.keys++;

@@ -1,13 +1,13 @@
 import { ByteWriter, tryDecode } from '../core/bytes.ts';
 import { type DotSet, isSubset } from '../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 import type { CatchUp } from '../membership/catch-up.ts';
 import type { FailureDetector } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import type { Logger } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
+import { storeErrorOf } from '../replica/damaged-records.ts';
 import { type ContentChecks, ContentRepair } from './content-repair.ts';
 import type { ContentScan } from './content-scan.ts';
 import type { InSyncPeers } from './in-sync-peers.ts';
@@ -279,9 +279,9 @@ export async function runOrLog(logger: Logger, partition: Partition, task: () =>
   try {
     await task();
   } catch (error) {
-    if (!(error instanceof StoreError)) throw error;
+    const failure = storeErrorOf(error);
     // The store itself reports a full disk, and an ownership change is not an error.
-    if (error.code === 'disk-full' || error.code === 'conflict') return;
-    logger.warn({ partition, reason: error.message }, 'a partition could not be compared or tidied');
+    if (failure.code === 'disk-full' || failure.code === 'conflict') return;
+    logger.warn({ partition, reason: failure.message }, 'a partition could not be compared or tidied');
   }
 }

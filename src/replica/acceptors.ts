@@ -6,6 +6,7 @@ import type { Sibling } from '../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey } from '../core/ids.ts';
+import { acceptedIn } from '../core/kinds/linearizable.ts';
 import { type AcceptorState, acceptNack, type PromiseReply, prepareNack, sameVersion } from '../core/paxos/acceptor.ts';
 import { type Ballot, ballotOf, isNack, NO_BALLOT } from '../core/paxos/ballot.ts';
 import { dotsOfRound, isSuccessorOf } from '../core/paxos/linearizable-receipts.ts';
@@ -93,7 +94,7 @@ export class Acceptors {
     }
     // The merge keeps the version with the higher ballot (`linearizableKind`), and may know this one as replaced.
     const sequence = replica.merge(key, before, container, dots, this.spaceClaimOf(before, version));
-    const [accepted] = replica.container(key).siblings;
+    const accepted = acceptedIn(replica.container(key).siblings);
     return {
       reply: sameVersion(accepted, version) ? undefined : ballotOf(accepted),
       sequence: this.afterAccept(address, ballot, accepted, sequence),
@@ -134,8 +135,8 @@ export class Acceptors {
    * An owner that has missed a version may have to store more than it had, even for a read or a write that shrinks the
    * value. If it rejected, a key whose last write only a minority had space for could be neither read nor shrunk.
    */
-  private spaceClaimOf({ siblings: [accepted] }: Container, version: Sibling): 'growing' | 'catchUp' {
-    return this.deps.store.hasSpaceFor(version.version.length) || isSuccessorOf(version, accepted)
+  private spaceClaimOf({ siblings }: Container, version: Sibling): 'growing' | 'catchUp' {
+    return this.deps.store.hasSpaceFor(version.version.length) || isSuccessorOf(version, acceptedIn(siblings))
       ? 'growing'
       : 'catchUp';
   }
@@ -167,7 +168,7 @@ export class Acceptors {
     stored = this.deps.replicas.of(partition).container(key),
   ): AcceptorState {
     const { promises } = this.deps;
-    const [accepted] = stored.siblings;
+    const accepted = acceptedIn(stored.siblings);
     return { promised: promises.of(partition, key), accepted, floor: promises.floorOf(partition) };
   }
 

@@ -65,8 +65,10 @@ export function admission({ ownership, permissions, store, checkIncarnation, cur
     if (isWrite !== true) return;
     const write = address as ReplicateRequest;
     // The hints of a deleted bucket are delivered without their values.
-    if (write.isHintDelivery !== true || write.container.siblings.length > 0) checkNotDeleted(currentView(), write);
-    checkEventualAllowed(currentView(), write);
+    if (write.isHintDelivery !== true || write.container.siblings.length > 0) {
+      checkNotDeleted(currentView(), write);
+      checkEventualAllowed(currentView(), write);
+    }
     checkIncarnation(write);
     checkBackpressure(store);
   };

@@ -14,6 +14,28 @@ export function decodeStored(partition: Partition, bytes: Uint8Array | undefined
   }
 }
 
+/**
+ * Returns the failure of work on stored records, and rethrows a bug. {@link decodeStored} leaves versions encoded, so a
+ * malformed one shows only when it is used. That must fail the work on its key, and not end the node.
+ */
+export function storeErrorOf(error: unknown): StoreError {
+  rethrowIfBug(error);
+  if (error instanceof StoreError) return error;
+  return new StoreError('storage-failed', `a malformed record: ${error.message}`, {}, { cause: error });
+}
+
+export function rethrowIfBug(error: unknown): asserts error is StoreError | DecodeError {
+  if (!(error instanceof StoreError || error instanceof DecodeError)) throw error;
+}
+
+export function tryRead<T>(read: () => T): T | StoreError {
+  try {
+    return read();
+  } catch (error) {
+    return storeErrorOf(error);
+  }
+}
+
 /** One finding. If the key is written again and damaged again, that is another one. */
 export interface DamagedKey {
   readonly partition: Partition;

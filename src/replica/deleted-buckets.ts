@@ -1,8 +1,12 @@
 /** Keeps the data of a deleted bucket from being stored again (rule C15). */
+
+import type { Siblings } from '../core/causality/sibling-list.ts';
 import { deletionOf, hasDeletionsSince, waitsFor, wasDeletedSince } from '../core/cluster/bucket-deletion.ts';
+import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
-import { bucketOf } from '../core/ids.ts';
-import { ownerKeyOf } from '../core/pages/page.ts';
+import { bucketOf, type ObjectKey, objectKey } from '../core/ids.ts';
+import { acceptedIn } from '../core/kinds/linearizable.ts';
+import { ownerKeyOf, PAGES_BUCKET } from '../core/pages/page.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { KeyAddress } from '../protocol.ts';
@@ -31,4 +35,23 @@ export function checkNotDeleting(state: ClusterState, bucket: string): void {
   const nodes = waitsFor(state, deletion).map(({ id }) => id);
   const rest = nodes.length === 0 ? '' : `: its name is free again once it is gone from ${nodes.join(', ')}`;
   throw new StoreError('conflict', `${bucket} is being deleted${rest}`, { outcome: 'not_applied', retryable: true });
+}
+
+/** The prefixes of the bucket's keys and of their pages. */
+export function keyPrefixesOf(bucket: string): readonly ObjectKey[] {
+  const keys = objectKey(bucket, '');
+  return [keys, objectKey(PAGES_BUCKET, keys)];
+}
+
+/**
+ * Whether these are eventually consistent values in a linearizable bucket. It was empty when it became linearizable
+ * (rule L9), so they were deleted before that, and have come back with a backup.
+ *
+ * A node's state proves that only while the node has an incarnation: then no deletion of the bucket can have ended
+ * without its report.
+ */
+export function predateBucket(state: ClusterState, key: ObjectKey, siblings: Siblings): boolean {
+  return (
+    siblings.length > 0 && consistencyOf(state, bucketOf(key)) === 'linearizable' && acceptedIn(siblings) === undefined
+  );
 }

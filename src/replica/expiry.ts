@@ -5,6 +5,7 @@ import { withoutExpired } from '../core/kinds/reduction.ts';
 import { StoreError } from '../errors.ts';
 import { PeriodicTask } from '../periodic-task.ts';
 import type { Clock } from '../ports.ts';
+import { rethrowIfBug } from './damaged-records.ts';
 import type { DueKey, ExpiryIndex } from './expiry-index.ts';
 import type { HintStore } from './hint-store.ts';
 import type { Dropped, PartitionReplica } from './partition-replica.ts';
@@ -153,7 +154,7 @@ export class Expiry {
       return { blockedSinceMs, hasValue };
     } catch (error) {
       // A damaged record: it is restored from the other owners, and checked again after that.
-      if (!(error instanceof StoreError)) throw error;
+      rethrowIfBug(error);
       return { blockedSinceMs: nowMs, hasValue: true };
     }
   }

@@ -155,15 +155,4 @@ export class DamagedHints {
   }
 }
 
-export function tryRead<T>(read: () => T): T | StoreError {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof StoreError) return error;
-    if (error instanceof DecodeError) return damagedHint(error);
-    throw error;
-  }
-}
-
-export const damagedHint = (cause?: DecodeError): StoreError =>
-  new StoreError('storage-failed', 'a damaged hint', {}, { cause });
+export const damagedHint = (): StoreError => new StoreError('storage-failed', 'a damaged hint');

@@ -7,6 +7,7 @@ import type { MemberNumber, ObjectKey, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { Clock, Logger, MetaChange, Sequence, Store } from '../ports.ts';
 import type { KeyAddress } from '../protocol.ts';
+import { tryRead } from './damaged-records.ts';
 import {
   DamagedHints,
   damagedHint,
@@ -19,7 +20,6 @@ import {
   hintKey,
   parseHintKey,
   readHeader,
-  tryRead,
 } from './hint-records.ts';
 
 interface HintEntry extends HintHeader {

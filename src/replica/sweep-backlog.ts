@@ -1,3 +1,4 @@
+import { tryDecode } from '../core/bytes.ts';
 import type { Container } from '../core/causality/container.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
@@ -70,8 +71,8 @@ export class SweepBacklog {
   }
 }
 
-/** Undefined unless the version is paged. */
+/** Undefined unless the version is paged, and its head is readable. */
 export function summaryIn(version: Sibling | undefined): HeadSummary | undefined {
   const head = version !== undefined && isLinearizable(version.version) ? pagedHeadIn(version.version) : undefined;
-  return head && summaryOfHead(head);
+  return head && tryDecode(() => summaryOfHead(head));
 }

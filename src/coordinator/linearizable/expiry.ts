@@ -2,7 +2,7 @@ import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../core/ids.ts';
-import { areLinearizable } from '../../core/kinds/linearizable.ts';
+import { acceptedIn } from '../../core/kinds/linearizable.ts';
 import { hasExpired } from '../../core/paxos/linearizable-write.ts';
 import type { Timer } from '../../ports.ts';
 import { enqueueRequest, type ProposerDeps } from './proposers.ts';
@@ -56,8 +56,8 @@ export class LinearizableExpiry {
   private expiredVersion(partition: Partition, key: ObjectKey): Sibling | undefined {
     const { replicas, peerClocks } = this.deps;
     const { siblings } = replicas.of(partition).container(key);
-    const [accepted] = siblings;
-    return areLinearizable(siblings) && hasExpired(accepted, peerClocks.nowMs()) ? accepted : undefined;
+    const accepted = acceptedIn(siblings);
+    return hasExpired(accepted, peerClocks.nowMs()) ? accepted : undefined;
   }
 
   private startBatch(): void {

@@ -1,6 +1,6 @@
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
-import type { ObjectKey } from '../../core/ids.ts';
+import type { Epoch, ObjectKey } from '../../core/ids.ts';
 import type { Verdict } from '../../core/paxos/linearizable-write.ts';
 import type { ProposedRequest } from '../../core/paxos/proposer.ts';
 import type { ProposedReply } from '../../core/paxos/updates.ts';
@@ -90,6 +90,8 @@ export interface LinearizableKey extends Omit<KeyAddress, 'epoch'> {
 export const acceptsOneOwner = ({ level }: LinearizableKey): boolean => level === 1 || level === 'one';
 
 export interface LinearizableTask extends LinearizableKey, ProposedRequest {
+  /** The epoch in which a client's request began. It must not reach a later bucket of the same name (rule C15). */
+  readonly epoch?: Epoch;
   readonly timeoutMs: number;
 }
 

@@ -15,6 +15,8 @@ import type { KeyAddress } from '../../protocol.ts';
 import type { Acceptors, ReplyAfterFlush } from '../../replica/acceptors.ts';
 import { checkBackpressure } from '../../replica/admission.ts';
 import { isGrowth } from '../../replica/capacity-guard.ts';
+import { storeErrorOf } from '../../replica/damaged-records.ts';
+import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
 import type { KeyHistories } from '../../replica/key-histories.ts';
 import type { PromiseStore } from '../../replica/promise-store.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
@@ -138,8 +140,7 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     try {
       effects = this.handleWithPages(event);
     } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      this.fail(error);
+      this.fail(storeErrorOf(error));
     }
     this.isDriven = this.state.kind !== 'ended';
     return this.isDriven ? effects : END;
@@ -199,6 +200,7 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
   /** The expiry of a value is a write, which always needs a ballot (rule L8). */
   private begin(): Effects {
     const { proposer, nowMs } = this;
+    this.checkBucket();
     const areReads = this.requests.every(({ task }) => task.write === undefined);
     if (areReads && acceptsOneOwner(this.key)) return this.tryFastRead(true);
     const { accepted } = this.deps.acceptors.read(this.address).reply;
@@ -209,6 +211,12 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     return accepted !== undefined && !needsPrepare && this.isOwnProposal(accepted)
       ? this.proposeWithoutPrepare(accepted)
       : this.prepare(NO_BALLOT);
+  }
+
+  /** Acceptors check only the round's epoch, which may be later than those of its requests. Errors: conflict. */
+  private checkBucket(): void {
+    for (const { task } of this.requests)
+      if (task.epoch !== undefined) checkNotDeleted(this.view, { epoch: task.epoch, key: task.key });
   }
 
   private tryFastRead(isOneEnough: boolean): Effects {
@@ -246,6 +254,7 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     const { acceptors, acceptorCalls, hlc } = this.deps;
     // The owners may have changed since the last ballot.
     this.view = requireView(this.deps);
+    this.checkBucket();
     const { address } = this;
     this.prepareCount++;
     this.ballotSinceMs = this.deps.clock.monotonicMs();

@@ -3,12 +3,14 @@ import { type DotSet, isSubset, readDotSet } from '../../core/causality/dot-set.
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partition } from '../../core/ids.ts';
+import { acceptedIn } from '../../core/kinds/linearizable.ts';
 import { ballotOf, compareBallots } from '../../core/paxos/ballot.ts';
 import { REQUEST_MS_MAX } from '../../core/paxos/linearizable-write.ts';
 import { StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { PeriodicTask } from '../../periodic-task.ts';
 import { METHOD } from '../../protocol.ts';
+import { rethrowIfBug, tryRead } from '../../replica/damaged-records.ts';
 import { writeFloorRequest } from '../../replica/paxos-messages.ts';
 import type { PromiseStore } from '../../replica/promise-store.ts';
 import { type LinearizableDeps, readLinearizable } from './requests.ts';
@@ -54,7 +56,10 @@ export class PromiseResolver {
     if (permissions.actor !== undefined) this.promises.onRestart(view.partitionsOf(self));
     this.recovery.poll(view);
     for (const { partition, key } of this.promises.olderThan(peerClocks.nowMs() - REQUEST_MS_MAX, KEYS_PER_POLL)) {
-      const [accepted] = replicas.of(partition).container(key).siblings;
+      const stored = tryRead(() => replicas.of(partition).container(key));
+      // A damaged record is restored from the other owners first.
+      if (stored instanceof StoreError) continue;
+      const accepted = acceptedIn(stored.siblings);
       // A repair may have brought the promised version, or a later one.
       const isFulfilled = compareBallots(this.promises.of(partition, key), ballotOf(accepted)) <= 0;
       if (isFulfilled || !view.owns(self, partition)) this.promises.discard(partition, key);
@@ -70,7 +75,7 @@ export class PromiseResolver {
     readLinearizable(this.deps, { bucket, key: keyOf(key), timeoutMs: READ_MS, r: 'all', paged: true }).catch(
       (error: unknown) => {
         // The next poll retries it.
-        if (!(error instanceof StoreError)) throw error;
+        rethrowIfBug(error);
       },
     );
   }

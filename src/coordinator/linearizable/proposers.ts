@@ -86,7 +86,7 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
     const sentMs = clock.monotonicMs();
     const request = enqueueRequest(
       this.deps,
-      { partition, key, write, level, sent, fence, isHedge, timeoutMs },
+      { epoch: this.view.epoch, partition, key, write, level, sent, fence, isHedge, timeoutMs },
       {
         done: (reply) => {
           // The driver measures only other nodes, but this one may be the proposer of all busy keys.

@@ -1,13 +1,14 @@
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, timestampMs } from '../../core/causality/timestamp.ts';
 import type { ObjectKey } from '../../core/ids.ts';
+import { acceptedIn } from '../../core/kinds/linearizable.ts';
 import { pagedHeadIn } from '../../core/kinds/version.ts';
 import { pageKeyOf, pageNameIn } from '../../core/pages/page.ts';
 import { type Ballot, ballotOf, compareBallots, maxBallot, NO_BALLOT } from '../../core/paxos/ballot.ts';
 import { StoreError } from '../../errors.ts';
 import { PeriodicTask } from '../../periodic-task.ts';
 import { type StoredObject, sleep } from '../../ports.ts';
-import { decodeStored } from '../../replica/damaged-records.ts';
+import { decodeStored, rethrowIfBug } from '../../replica/damaged-records.ts';
 import { pageIn } from '../../replica/page-store.ts';
 import { type SweepBacklog, type SweepCandidate, summaryIn } from '../../replica/sweep-backlog.ts';
 import { requireView } from '../coordinator-deps.ts';
@@ -120,7 +121,7 @@ export class PageSweeper {
     try {
       await work();
     } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
+      rethrowIfBug(error);
       this.scheduled.set(candidate.key, { candidate, dueMs: this.nowMs + GRACE_MS, isForced: true });
     }
   }
@@ -129,7 +130,7 @@ export class PageSweeper {
     const { self, replicas } = this.deps;
     const { partition, key } = candidate;
     if (!requireView(this.deps).owns(self, partition)) return this.backlog.forget(candidate);
-    const [accepted] = replicas.of(partition).container(key).siblings;
+    const accepted = acceptedIn(replicas.of(partition).container(key).siblings);
     const isOpen = undecided !== undefined && !isDecided(undecided.latest, ballotOf(accepted));
     // On an idle key, only a new ballot can rule out the proposal that such pages were written for.
     const needsBallot = isOpen && this.msUntil(undecided.latest) === 0;

@@ -21,6 +21,17 @@ export const linearizableKind: SiblingKind = {
   masksOlder: isAbsent,
 };
 
+/**
+ * The version that an acceptor with these siblings has accepted. It stores only that one, but a folder that release
+ * 0.6.0 has restored may have several, or values of an earlier bucket.
+ */
+export function acceptedIn(siblings: Siblings): Sibling | undefined {
+  let accepted: Sibling | undefined;
+  for (const one of siblings)
+    if (isLinearizable(one.version) && (accepted === undefined || isLater(one, accepted))) accepted = one;
+  return accepted;
+}
+
 const latestOf = (siblings: Siblings): Sibling =>
   siblings.reduce((latest, one) => (isLater(one, latest) ? one : latest));
 

@@ -39,10 +39,13 @@ export const forwardedName = (unique: string, timeoutMs: number): string =>
 
 export const isForwardedName = (name: string): boolean => name.startsWith(FORWARDED);
 
-/** How long a tombstone must keep these receipts. */
+/**
+ * How long a tombstone must keep these receipts. A generated name without a timeout is that of a linearizable version,
+ * which a restore of release 0.6.0 has left in an eventual bucket.
+ */
 export function receiptsLifeMs(receipts: readonly Receipt[]): number {
   const lifeMs = ({ idempotencyKey: name }: Receipt): number =>
-    isForwardedName(name) ? 1000 * Number.parseInt(name.slice(FORWARDED.length), 10) : RECEIPTS_MS;
+    isForwardedName(name) ? 1000 * (Number.parseInt(name.slice(FORWARDED.length), 10) || 0) : RECEIPTS_MS;
   return Math.max(0, ...receipts.map(lifeMs));
 }
 
