@@ -1,10 +1,22 @@
-import { bucketOf, compareKeys, keyOf, type NodeId, type ObjectKey, type Partition, partition } from '../core/ids.ts';
+import { bucketsDeletedSince, type CopyEpochs } from '../core/cluster/bucket-deletion.ts';
+import {
+  bucketOf,
+  compareKeys,
+  type Epoch,
+  epoch,
+  keyOf,
+  type NodeId,
+  type ObjectKey,
+  type Partition,
+  partition,
+} from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { CatchUp } from '../membership/catch-up.ts';
 import { BACKUP, foundersRecord, identityRecord, storedIdentity } from '../membership/data-folder.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import { type Clock, type Logger, type MetaChange, type Store, sleep } from '../ports.ts';
+import { storeErrorOf } from '../replica/damaged-records.ts';
 import { hintKey } from '../replica/hint-records.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import type { Checksum32 } from '../storage/devices.ts';
@@ -106,8 +118,9 @@ export class BackupSource {
     const { actor } = permissions;
     const incomplete = new IncompleteValues();
     try {
+      const copiedIn = { hints: this.epoch, partitions: [] };
       let beganMs = clock.monotonicMs();
-      for (const step of this.steps(incomplete)) {
+      for (const step of this.steps(incomplete, copiedIn)) {
         const isWaiting = step === 'awaiting-repair';
         const frame = writer.frame(isWaiting || step.length === 0 ? [NO_CHANGE] : step);
         const tookMs = clock.monotonicMs() - beganMs;
@@ -120,24 +133,24 @@ export class BackupSource {
       await store.durable(store.lastSequence, 'flush');
       this.requireExamined();
       if (permissions.actor !== actor) throw new StoreError('not-ready', 'the node has joined its cluster meanwhile');
-      yield writer.end(this.mark(incomplete));
+      yield writer.end(this.mark(incomplete, copiedIn));
     } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      logger.warn({ reason: error.message }, 'a backup was broken off');
-      yield writer.failure(error.message);
+      const failure = storeErrorOf(error);
+      logger.warn({ reason: failure.message }, 'a backup was broken off');
+      yield writer.failure(failure.message);
     } finally {
       this.isRunning = false;
     }
   }
 
-  private *steps(incomplete: IncompleteValues): Generator<Step, void> {
-    yield* this.hints();
+  private *steps(incomplete: IncompleteValues, copiedIn: { hints: Epoch; partitions: Epoch[] }): Generator<Step, void> {
+    yield* this.hints(copiedIn.hints);
     for (let index = 0; index < this.view.state.ownership.length; index++)
-      yield* this.partition(partition(index), incomplete);
+      copiedIn.partitions.push(yield* this.partition(partition(index), incomplete));
   }
 
   /** Sends the hints that exist now, except those that are delivered before they are read. */
-  private *hints(): Generator<readonly LogRecord[], void> {
+  private *hints(since: Epoch): Generator<readonly LogRecord[], void> {
     const { store, hints } = this.deps;
     let changes: MetaChange[] = [];
     let bytes = 0;
@@ -146,6 +159,8 @@ export class BackupSource {
       for (const key of hints.keysFor(target)) {
         // Newer ones are behind these, and may arrive faster than they can be sent.
         if (left-- === 0) break;
+        // This hint belongs to a new bucket, but a restore would take it for one of the deleted bucket.
+        if (bucketsDeletedSince(this.view.state, since).has(bucketOf(key))) continue;
         const name = hintKey(target, key);
         const value = store.meta(name);
         changes.push({ key: name, value });
@@ -159,7 +174,8 @@ export class BackupSource {
     if (changes.length > 0) yield [{ kind: 'meta', changes }];
   }
 
-  private *partition(partitionId: Partition, incomplete: IncompleteValues): Generator<Step, void> {
+  /** Returns the epoch of the moment that the copy shows. */
+  private *partition(partitionId: Partition, incomplete: IncompleteValues): Generator<Step, Epoch> {
     const { store } = this.deps;
     const audit = new PageAudit(store, partitionId);
     const changed = new Set<ObjectKey>();
@@ -188,8 +204,9 @@ export class BackupSource {
           const lacking = causalClock.length === 0 ? [] : [...audit.incomplete];
           if (lacking.length === 0 || incomplete.waitsLeft === 0) {
             for (const key of lacking) incomplete.add(key);
+            const copiedIn = this.epoch;
             yield [...records, { kind: 'new-clock', partition: partitionId, causalClock }];
-            return;
+            return copiedIn;
           }
           incomplete.waitsLeft--;
           yield records;
@@ -218,17 +235,17 @@ export class BackupSource {
   }
 
   /** The records that make the copy a backup. A node that starts from it examines it, and then catches up. */
-  private mark(incomplete: IncompleteValues): readonly MetaChange[] {
+  private mark(incomplete: IncompleteValues, copiedIn: CopyEpochs): readonly MetaChange[] {
     const { store, clock, appliedIndex } = this.deps;
     const identity = storedIdentity(store);
     if (identity === undefined) throw new StoreError('not-ready', 'this data folder is new');
     const { state } = this.view;
     const gaps = [...this.gaps(identity.node), ...incomplete.gaps];
-    const metadata = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, gaps };
+    const metadata = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, copiedIn, gaps };
     return [
       identityRecord(identity),
       foundersRecord(state.members),
-      CatchUp.ofWholeFolder(true),
+      CatchUp.ofBackup(copiedIn),
       { key: BACKUP, value: encodeMetadata(metadata) },
     ];
   }
@@ -241,6 +258,11 @@ export class BackupSource {
     if (open > 0) gaps.push(`${open} of ${owned.length} partitions were catching up: other owners may have more`);
     if (hints.damaged.count > 0) gaps.push(`${hints.damaged.count} writes kept for other nodes could not be read`);
     return gaps;
+  }
+
+  /** Without an incarnation, the folder may be an old copy whose view is behind its data. Then it proves no deletion. */
+  private get epoch(): Epoch {
+    return this.deps.permissions.actor === undefined ? LAST_EPOCH : this.view.epoch;
   }
 
   private get view(): MembershipView {
@@ -259,6 +281,7 @@ export class BackupSource {
 }
 
 const RETRY_S = 10;
+const LAST_EPOCH = epoch(2 ** 32 - 1);
 
 const costOf = (object: Uint8Array | undefined): number => KEY_BYTES + (object?.length ?? 0);
 

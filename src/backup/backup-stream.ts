@@ -11,7 +11,9 @@
 import { pack, unpack } from 'msgpackr';
 import { z } from 'zod';
 import { DecodeError } from '../core/bytes.ts';
+import type { CopyEpochs } from '../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
+import { epoch } from '../core/ids.ts';
 import { FatalError } from '../errors.ts';
 import { decodeState, encodeState } from '../membership/command-codec.ts';
 import type { MetaChange } from '../ports.ts';
@@ -96,6 +98,7 @@ export interface BackupMetadata {
   readonly appliedIndex: number;
   /** The cluster state without its secret, which signs context tokens. */
   readonly state: ClusterState;
+  readonly copiedIn: CopyEpochs;
   /** Data that the backup may lack, as text. */
   readonly gaps: readonly string[];
 }
@@ -107,11 +110,14 @@ export interface BackupTotals {
   readonly highestGrant: number;
 }
 
+const packedEpoch = z.int().min(0).transform(epoch);
+
 const packedMetadata = z.object({
   version: z.literal(1),
   takenMs: z.number(),
   appliedIndex: z.int().min(0),
   state: z.instanceof(Uint8Array),
+  copiedIn: z.object({ hints: packedEpoch, partitions: z.array(packedEpoch) }).optional(),
   gaps: z.array(z.string()),
   objects: z.int().min(0).default(0),
   highestGrant: z.int().min(0).default(0),
@@ -128,5 +134,7 @@ export function decodeMetadata(bytes: Uint8Array): BackupMetadata & BackupTotals
   const state = metadata.success ? decodeState(metadata.data.state) : undefined;
   if (!metadata.success || state === undefined)
     throw new FatalError('another release of Quorate has made this backup', 2);
-  return { ...metadata.data, state };
+  // Backups of releases before 0.7.0 have only the epoch in which they ended.
+  const { copiedIn = { hints: state.epoch, partitions: state.ownership.map(() => state.epoch) } } = metadata.data;
+  return { ...metadata.data, state, copiedIn };
 }

@@ -1,6 +1,7 @@
 import { pack } from 'msgpackr';
 import { DecodeError } from '../core/bytes.ts';
 import { FatalError } from '../errors.ts';
+import { CatchUp } from '../membership/catch-up.ts';
 import { BACKUP, storedIdentity } from '../membership/data-folder.ts';
 import type { MetaChange } from '../ports.ts';
 import type { Checksum32, StateTable } from '../storage/devices.ts';
@@ -87,7 +88,7 @@ export async function restoreBackup(
 ): Promise<void> {
   const table = new BackupTable(state, checksum32);
   requireComplete(await readThrough(source, step, (entries) => table.takeEntries(entries)), backup);
-  table.putMeta([{ key: BACKUP, value: RESTORED }]);
+  table.putMeta([{ key: BACKUP, value: RESTORED }, CatchUp.ofBackup(backup.metadata.copiedIn)]);
   await table.flush();
 }
 

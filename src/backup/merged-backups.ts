@@ -1,4 +1,6 @@
+import { tryDecode } from '../core/bytes.ts';
 import {
+  type Container,
   decodeContainer,
   EMPTY_CONTAINER,
   encodeContainer,
@@ -8,7 +10,14 @@ import {
   strip,
 } from '../core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS, union } from '../core/causality/dot-set.ts';
-import type { Partition } from '../core/ids.ts';
+import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
+import { bucketsDeletedSince } from '../core/cluster/bucket-deletion.ts';
+import type { ClusterState } from '../core/cluster/cluster-state.ts';
+import { bucketOf, type ObjectKey, type Partition } from '../core/ids.ts';
+import { reduce } from '../core/kinds/reduction.ts';
+import { ownerKeyOf } from '../core/pages/page.ts';
+import { predateBucket } from '../replica/deleted-buckets.ts';
+import { decodeHint, encodeHint, HINTS, parseHintKey } from '../replica/hint-records.ts';
 import type { Checksum32, StateTable } from '../storage/devices.ts';
 import { clockValue, parseStateKey } from '../storage/state-format.ts';
 import { type BackupEntry, BackupTable, BackupVerifier } from './backup-table.ts';
@@ -21,7 +30,7 @@ export interface RestoredFolder extends FoundBackup {
   readonly target: StateTable;
 }
 
-type RestorePlan = Pick<RestoredCluster, 'changes' | 'owns' | 'partitions' | 'splitFactor'>;
+type RestorePlan = Pick<RestoredCluster, 'changes' | 'owns' | 'partitions' | 'splitFactor' | 'state'>;
 
 export interface RestoreHashes {
   readonly checksum32: Checksum32;
@@ -35,7 +44,8 @@ const KEYS_PER_STEP = 500;
  *
  * Backups of a running cluster differ by the writes that arrived between them. Each table gets the state to which
  * anti-entropy would bring the owners: for every key the merge of the filled containers, and for every partition the
- * union of the clocks. So the restored owners are in sync before they serve.
+ * union of the clocks. So the restored owners are in sync before they serve. A backup contributes nothing to a bucket
+ * that was deleted after it was copied (rule C15).
  *
  * This is a k-way merge: all backups are read side by side in key order, each entry once. Errors: FatalError, if one of
  * them is damaged.
@@ -50,18 +60,22 @@ export async function mergeBackups(
   const inputs = folders.map((folder) => new MergeInput(folder, plan, split, checksum32));
   /** For each partition, the dots that any of the backups has seen. */
   const clocks = new Map<Partition, DotSet>();
+  const putAll = (partition: Partition, key: Uint8Array, value: Uint8Array | undefined): void => {
+    for (const input of inputs) if (input.holds(partition)) input.put(key, value);
+  };
   let keys = 0;
   for (let key = firstKey(inputs); key !== undefined; key = firstKey(inputs)) {
     const parsed = parseStateKey(key);
     const values = inputs.map((input) => input.take(key));
-    if (parsed.kind === 'own' || parsed.kind === 'meta') {
-      for (const [i, input] of inputs.entries()) input.put(key, values[i]);
-    } else {
-      const { partition } = parsed;
-      if (parsed.kind === 'clock') clocks.set(partition, inputs.map((input) => input.clockOf(partition)).reduce(union));
-      const causalClock = clocks.get(partition) ?? EMPTY_DOTS;
-      const value = parsed.kind === 'clock' ? clockValue(causalClock) : merged(inputs, partition, values, causalClock);
-      for (const input of inputs) if (input.holds(partition)) input.put(key, value);
+    if (parsed.kind === 'meta') {
+      for (const [i, input] of inputs.entries()) input.put(key, input.restoredRecord(parsed.key, values[i]));
+    } else if (parsed.kind === 'clock') {
+      const causalClock = inputs.map((input) => input.clockOf(parsed.partition)).reduce(union);
+      clocks.set(parsed.partition, causalClock);
+      putAll(parsed.partition, key, clockValue(causalClock));
+    } else if (parsed.kind === 'object') {
+      const copies = inputs.flatMap((input, i) => input.copyOf(parsed.partition, parsed.key, values[i]) ?? []);
+      putAll(parsed.partition, key, merged(plan.state, parsed.key, copies, clocks.get(parsed.partition) ?? EMPTY_DOTS));
     }
     const full = inputs.filter(({ target }) => target.isFull);
     if (full.length > 0) await Promise.all(full.map(({ target }) => target.flush()));
@@ -78,26 +92,39 @@ function firstKey(inputs: readonly MergeInput[]): Uint8Array | undefined {
   return first;
 }
 
+/** What one backup has of a key, with the clock of its partition. */
+interface Copy {
+  readonly value: Uint8Array | undefined;
+  readonly causalClock: DotSet;
+}
+
 /**
- * Merges the values that the copies have for one key. Undefined if none is left, because one of the copies has seen a
- * delete. A copy without a clock has no replica of the partition, and is ignored.
+ * Merges and reduces the copies of a key as a replica does (H5). Undefined if nothing is left.
+ *
+ * The settings in a backup may be outdated, so nothing is dropped by LWW or by expiry. The restored owners do that, and
+ * delete the losers of racing puts, which takes a write.
  */
 function merged(
-  inputs: readonly MergeInput[],
-  partition: Partition,
-  values: readonly (Uint8Array | undefined)[],
+  state: ClusterState,
+  key: ObjectKey,
+  copies: readonly Copy[],
   causalClock: DotSet,
 ): Uint8Array | undefined {
-  const held = inputs.flatMap((input, i) => {
-    const own = input.clockOf(partition);
-    return own.length === 0 ? [] : [{ own, value: values[i] }];
-  });
-  const first = held[0]?.value;
-  if (first !== undefined && held.every(({ value }) => value !== undefined && Buffer.compare(value, first) === 0))
-    return first;
-  const filled = held.map(({ own, value }) => fill(value ? decodeContainer(value) : EMPTY_CONTAINER, own));
-  const stored = strip(filled.reduce(merge, EMPTY_CONTAINER), causalClock);
+  const { siblings, context } = strip(joined(copies), causalClock);
+  // One malformed version must not prevent the restore of all other keys.
+  const reduced = tryDecode(() => reduce(siblings, NO_TIMESTAMP)) ?? siblings;
+  const stored = { siblings: predateBucket(state, key, siblings) ? [] : reduced, context };
   return isEmptyContainer(stored) ? undefined : Uint8Array.from(encodeContainer(stored));
+}
+
+function joined(copies: readonly Copy[]): Container {
+  const first = copies[0]?.value;
+  // Most keys are equal in all backups.
+  if (first !== undefined && copies.every(({ value }) => value !== undefined && Buffer.compare(value, first) === 0))
+    return decodeContainer(first);
+  return copies
+    .map(({ value, causalClock }) => fill(value ? decodeContainer(value) : EMPTY_CONTAINER, causalClock))
+    .reduce(merge, EMPTY_CONTAINER);
 }
 
 class MergeInput {
@@ -108,6 +135,9 @@ class MergeInput {
   private readonly steps: Iterator<readonly BackupEntry[], void>;
   private read: readonly BackupEntry[] = [];
   private position = 0;
+  /** The buckets that were deleted after the hints were copied, and after each partition was. */
+  private readonly deletedInHints: ReadonlySet<string>;
+  private readonly deletedInPartitions: readonly ReadonlySet<string>[];
 
   constructor(
     private readonly folder: RestoredFolder,
@@ -115,6 +145,9 @@ class MergeInput {
     private readonly split: SplitPartitions,
     checksum32: Checksum32,
   ) {
+    const { hints, partitions } = folder.metadata.copiedIn;
+    this.deletedInHints = bucketsDeletedSince(plan.state, hints);
+    this.deletedInPartitions = partitions.map((since) => bucketsDeletedSince(plan.state, since));
     this.target = new BackupTable(folder.target, checksum32);
     this.steps = folder.source.entries();
     this.advance();
@@ -130,6 +163,22 @@ class MergeInput {
 
   clockOf(partition: Partition): DotSet {
     return this.check.clockOf(partition);
+  }
+
+  /** Undefined if the backup has no replica of the partition, or one with an earlier bucket of that name. */
+  copyOf(partition: Partition, key: ObjectKey, value: Uint8Array | undefined): Copy | undefined {
+    const causalClock = this.clockOf(partition);
+    const isDeleted = this.deletedInPartitions[partition]?.has(bucketOf(ownerKeyOf(key)));
+    return causalClock.length === 0 || isDeleted ? undefined : { value, causalClock };
+  }
+
+  /** A hint of a deleted bucket loses its values. Without its dots, the owners' clocks would keep gaps. */
+  restoredRecord(name: string, value: Uint8Array | undefined): Uint8Array | undefined {
+    if (value === undefined || !name.startsWith(HINTS)) return value;
+    if (!this.deletedInHints.has(bucketOf(parseHintKey(name).key))) return value;
+    const { writes, ...header } = decodeHint(value);
+    const container = { ...writes.container, siblings: [] };
+    return Uint8Array.from(encodeHint({ ...header, writes: { ...writes, container } }));
   }
 
   /** Whether the folder gets the partition. The node may own one that its backup lacks. */

@@ -1,5 +1,6 @@
 import type { ClusterAccess } from '../core/cluster/access.ts';
 import { withoutAnnouncement } from '../core/cluster/announcement.ts';
+import { mayHaveForgotten } from '../core/cluster/bucket-deletion.ts';
 import type { Addresses, ClusterState } from '../core/cluster/cluster-state.ts';
 import { isMember } from '../core/cluster/member-status.ts';
 import { newRecoveryId, recoveredState } from '../core/cluster/recovery.ts';
@@ -32,6 +33,9 @@ export interface RestoredCluster {
   readonly founder: NodeId;
   readonly members: readonly NodeId[];
   readonly missing: number;
+  /** The nodes whose backups may have keys of deleted buckets that {@link RestoredCluster.state} does not remember. */
+  readonly outdated: readonly NodeId[];
+  readonly state: ClusterState;
   /** For the copy of each node, the records that move it to the new cluster. */
   readonly changes: ReadonlyMap<NodeId, readonly MetaChange[]>;
   readonly partitions: number;
@@ -122,7 +126,21 @@ export function restoredCluster(
   const view = new MembershipView(state);
   const owns = (id: NodeId, partition: Partition): boolean => view.owns(id, partitionAt(partition * splitFactor));
   const members = state.members.map(({ id }) => id);
-  return { founder: node, members, missing: missing * splitFactor, changes, ...size, splitFactor, owns, access };
+  const outdated = backups
+    .filter(({ metadata }) => mayHaveForgotten(state, metadata.copiedIn.hints))
+    .map(({ identity }) => identity.node);
+  return {
+    founder: node,
+    members,
+    outdated,
+    state,
+    missing: missing * splitFactor,
+    changes,
+    ...size,
+    splitFactor,
+    owns,
+    access,
+  };
 }
 
 /** Whether the node served reads. A next or former owner may have had only a part of the partition. */

@@ -1,4 +1,5 @@
 import { pack, unpack } from 'msgpackr';
+import type { CopyEpochs } from '../core/cluster/bucket-deletion.ts';
 import type { MemberNumber, Partition } from '../core/ids.ts';
 import type { MetaChange, Sequence, Store } from '../ports.ts';
 
@@ -16,6 +17,8 @@ interface CatchUpRecord {
   readonly excepted: readonly MemberNumber[];
   /** The folder may have writes that the cluster has retired as lost. */
   readonly unexamined?: boolean;
+  /** Set if the unexamined folder is a backup. It may have keys of buckets that were deleted since. */
+  readonly copiedIn?: CopyEpochs | undefined;
 }
 
 const NOTHING: CatchUpRecord = { all: false, closed: [], lost: [], done: [], excepted: [] };
@@ -43,6 +46,10 @@ export class CatchUp {
     return { key: CATCH_UP, value: pack({ ...NOTHING, all: true, unexamined }) };
   }
 
+  static ofBackup(copiedIn: CopyEpochs): MetaChange {
+    return { key: CATCH_UP, value: pack({ ...NOTHING, all: true, unexamined: true, copiedIn }) };
+  }
+
   /** No catch-up, since no other folder of the cluster has more data. The folder must still be examined. */
   static ofRestoredCluster(): MetaChange {
     return { key: CATCH_UP, value: pack({ ...NOTHING, unexamined: true }) };
@@ -67,13 +74,17 @@ export class CatchUp {
     return this.stored.unexamined === true;
   }
 
+  get copiedIn(): CopyEpochs | undefined {
+    return this.stored.copiedIn;
+  }
+
   /** Call it when the cluster knows a later folder of this node than that of {@link CatchUp.ofRestoredCluster}. */
   markOutdated(): Sequence {
     return this.isDone || this.stored.all ? 0 : this.save({ ...NOTHING, all: true, unexamined: true });
   }
 
   markExamined(): Sequence {
-    return this.save({ ...this.stored, unexamined: false });
+    return this.save({ ...this.stored, unexamined: false, copiedIn: undefined });
   }
 
   get excepted(): readonly MemberNumber[] {

@@ -2,13 +2,15 @@ import { encodeContainer, fill } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { mayHaveStrays, type Retirement } from '../core/causality/retirement.ts';
+import { bucketsDeletedSince } from '../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
-import { type NodeId, type ObjectKey, type Partition, partition as partitionAt } from '../core/ids.ts';
+import { bucketOf, type NodeId, type ObjectKey, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { CatchUp } from '../membership/catch-up.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { type Clock, type Logger, type Store, type StoredObject, sleep } from '../ports.ts';
 import { decodeStored } from '../replica/damaged-records.ts';
+import { keyPrefixesOf } from '../replica/deleted-buckets.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import { discardStray } from './previous-incarnations.ts';
 
@@ -39,6 +41,7 @@ export async function examineFolder(deps: FolderDeps, state: ClusterState): Prom
   const view = new MembershipView(state);
   if (deps.catchUp.isUnexamined) {
     if (!(await dropFormerPartitions(deps, view))) return;
+    for (const _ of dropDeletedBuckets(deps, state)) if (!(await yieldStep(deps))) return;
     await dropStrayWrites(deps, view);
   }
   await forgetVanished(deps, view);
@@ -58,6 +61,38 @@ async function dropFormerPartitions(deps: FolderDeps, view: MembershipView): Pro
     if (!(await clearPartition(deps, partition))) return false;
   }
   return true;
+}
+
+/**
+ * Drops what a backup has of buckets that were deleted since (rule C15), and yields after each step. Catching up is not
+ * enough: it removes only the writes that another owner has seen.
+ */
+function* dropDeletedBuckets({ store, hints, catchUp }: FolderDeps, state: ClusterState): Generator<void, void> {
+  const { copiedIn } = catchUp;
+  if (copiedIn === undefined) return;
+  for (const [index, since] of copiedIn.partitions.entries())
+    for (const prefix of [...bucketsDeletedSince(state, since)].flatMap(keyPrefixesOf))
+      yield* dropKeys(store, partitionAt(index), prefix);
+  const deleted = bucketsDeletedSince(state, copiedIn.hints);
+  let emptied = 0;
+  for (const { target } of hints.totals())
+    for (const key of [...hints.keysFor(target)].filter((one) => deleted.has(bucketOf(one)))) {
+      const hint = hints.hint(target, key);
+      if (hint !== undefined) hints.reduce(hint, []);
+      if (++emptied % KEYS_PER_STEP === 0) yield;
+    }
+}
+
+function* dropKeys(store: Store, partition: Partition, prefix: ObjectKey): Generator<void, void> {
+  for (let after = prefix; ; yield) {
+    const limit = after === prefix ? 1 : KEYS_PER_STEP;
+    const found = store.scan(partition, after, limit, STEP_BYTES).filter(({ key }) => key.startsWith(prefix));
+    if (found.length === 0) return;
+    for (const { key } of found) {
+      store.apply(partition, key, undefined, []);
+      after = key;
+    }
+  }
 }
 
 /**

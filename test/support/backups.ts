@@ -1,7 +1,7 @@
 /** Test helpers for backups. */
 
 import { BackupTable } from '../../src/backup/backup-table.ts';
-import { foundBackup, receiveBackup, restoreBackup } from '../../src/backup/backup-transfer.ts';
+import { foundBackup, receiveBackup, restoreBackup, type Step } from '../../src/backup/backup-transfer.ts';
 import { mergeBackups } from '../../src/backup/merged-backups.ts';
 import { type FoundBackup, restoredCluster } from '../../src/backup/restored-cluster.ts';
 import { loadHashes } from '../../src/system/hash.ts';
@@ -15,12 +15,12 @@ export interface TakenBackup extends FoundBackup {
   readonly state: MemoryStateTable;
 }
 
-/** Takes a backup of a node, as `quorate backup` does. */
-export async function backupOf(cluster: InProcessCluster, id: string): Promise<TakenBackup> {
+/** Takes a backup of a node, as `quorate backup` does. `received` is awaited after each frame. */
+export async function backupOf(cluster: InProcessCluster, id: string, received: Step = atOnce): Promise<TakenBackup> {
   const { checksum32 } = await loadHashes();
   const state = new MemoryStateTable();
   const { frames } = cluster.node(id).backups.begin();
-  await cluster.settle(receiveBackup(frames, state, checksum32, { received: atOnce, readBack: atOnce }));
+  await cluster.settle(receiveBackup(frames, state, checksum32, { received, readBack: atOnce }));
   const found = foundBackup(new BackupTable(state, checksum32));
   if (found === undefined) throw new Error('the copy is no backup');
   return { state, ...found };

@@ -4,6 +4,7 @@ import { BackupTable } from '../../backup/backup-table.ts';
 import { foundBackup, restoreBackup } from '../../backup/backup-transfer.ts';
 import { mergeBackups, type RestoreHashes } from '../../backup/merged-backups.ts';
 import { type FoundBackup, restoredCluster } from '../../backup/restored-cluster.ts';
+import { ENDED_DELETIONS_MAX } from '../../core/cluster/bucket-deletion.ts';
 import { nodesNamed } from '../../core/cluster/processes.ts';
 import { FatalError } from '../../errors.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
@@ -130,7 +131,7 @@ async function restoreCluster(
   { partitions, withoutTokens }: Pick<RestoreOptions, 'partitions' | 'withoutTokens'>,
 ): Promise<void> {
   const plan = restoredCluster(backups, systemRandom(), partitions, withoutTokens);
-  const { founder, members, missing, changes, access } = plan;
+  const { founder, members, missing, outdated, changes, access } = plan;
   const folders = backups.map(({ identity }) => join(parent, identity.node));
   const total = Math.max(...backups.map(({ metadata }) => metadata.objects));
   const step = track(`${parent}: objects restored`, total);
@@ -143,6 +144,10 @@ async function restoreCluster(
   });
   if (missing > 0)
     say(`${missing} partitions are not complete in any backup: writes that only other nodes had are lost`);
+  for (const node of outdated)
+    say(
+      `${ENDED_DELETIONS_MAX} or more buckets were deleted after the backup of ${node}: some of their keys may be back`,
+    );
   const lines = backups.map((backup, i) => describe(backup, folders[i] ?? ''));
   const others = members.filter((id) => id !== founder);
   const next = others.length === 0 ? '' : `, then ${others.join(', ')}`;

@@ -27,10 +27,26 @@ export function hasDeletionsSince({ deletions }: WithDeletions, since: Epoch): b
 }
 
 /** Whether a deletion of the bucket has ended after that epoch, or may have. */
-export function wasDeletedSince({ deletions }: WithDeletions, bucket: string, since: Epoch): boolean {
-  const later = deletions?.ended.filter((one) => one.epoch > since) ?? [];
-  return later.length === ENDED_DELETIONS_MAX || later.some((one) => one.bucket === bucket);
+export function wasDeletedSince(state: WithDeletions, bucket: string, since: Epoch): boolean {
+  return mayHaveForgotten(state, since) || bucketsDeletedSince(state, since).has(bucket);
 }
+
+/** The epochs in which the parts of a backup were copied. A bucket may be deleted and created again between two. */
+export interface CopyEpochs {
+  readonly hints: Epoch;
+  readonly partitions: readonly Epoch[];
+}
+
+/**
+ * The buckets whose deletion is known to have ended after that epoch. All that a member stored under their names in
+ * that epoch is deleted, since it accepts nothing for a new bucket until it knows of the end.
+ */
+export const bucketsDeletedSince = ({ deletions }: WithDeletions, since: Epoch): ReadonlySet<string> =>
+  new Set(deletions?.ended.filter((one) => one.epoch > since).map(({ bucket }) => bucket));
+
+/** Whether so many deletions have ended after that epoch that the state may have forgotten some of them. */
+export const mayHaveForgotten = ({ deletions }: WithDeletions, since: Epoch): boolean =>
+  (deletions?.ended.at(-ENDED_DELETIONS_MAX)?.epoch ?? 0) > since;
 
 /** The members that have yet to report. Those that an operator has declared lost never return with their data. */
 export const waitsFor = ({ members }: ClusterState, { purged }: RunningDeletion): readonly Member[] =>
