@@ -90,6 +90,7 @@ const LONGEST = [
     'cluster/growing',
     'cluster/whole-machines',
     'cluster/shared-machines',
+    'cluster/unfinished-upgrade',
     'cluster/way-back',
     'cluster/counting',
     'cluster/costs',

@@ -125,8 +125,9 @@ describe('the item of a blocked client that has disconnected', () => {
     await ask('ZADD 1 a 2 b');
     await leave(IN_RESERVE);
     await vanish('BZPOPMIN');
+    // Together they add no data, so the full disks accept them before the item returns.
+    expect(await ask('ZREM b', 'ZADD 9 a')).toEqual([':1', ':1']);
     await leave(1e12);
-    expect(await ask('ZADD 9 a')).toEqual([':1']);
     await cluster.pass(5000);
     expect(await ask('ZSCORE a')).toEqual(['$19']);
   });

@@ -193,7 +193,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     () => {
       const x = versionBy(create('x'), ballot(5));
       const write = { ...create('y'), change: swapFor('y'), condition: undefined };
-      const proposer = new Proposer<string>('a', [{ ...request(undefined), write }], knowing());
+      const proposer = new Proposer<string>('a', [{ ...request(create('y')), write }], knowing());
       const begin = (timestamp: number, present: Sibling): Step => {
         proposer.prepare(ballot(timestamp), electorate);
         proposer.onPromise('a', told(present), 0);

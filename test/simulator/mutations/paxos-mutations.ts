@@ -153,7 +153,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     name: 'a hedge that changes nothing leaves its fence valid',
     rule: 'L5',
     file: 'core/paxos/version-chain.js',
-    find: 'this.fences = this.fences?.withCancelled(fence);',
+    find: 'this.fences = this.fences.withCancelled(fence);',
     replace: '',
     seedsMax: 400,
     ...COMMON,
