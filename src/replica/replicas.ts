@@ -76,7 +76,7 @@ export interface ReplicasDeps
 }
 
 /** Above this many missing writes, their keys are not looked up: a full comparison may leave thousands. */
-export const DOTS_LOOKED_UP_MAX = 1000;
+const DOTS_LOOKED_UP_MAX = 1000;
 
 /** Serves requests about keys from this node's replicas of partitions. Each change is one synchronous step. */
 export class Replicas {

@@ -1,6 +1,6 @@
 /**
- * Legacy: a new folder of release 0.6.0 keeps format 4, and its node the write protocol of 0.5.0, until every member has
- * started. Here n4 is admitted but never starts, and then n1 gets a new folder.
+ * Legacy: a new folder of release 0.6.0 keeps format 4, and its node the write protocol of 0.5.0, until every member
+ * has started. Here n4 is admitted but never starts, and then n1 gets a new folder.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { releasedProgram } from '../support/releases.ts';
@@ -60,7 +60,7 @@ it('upgraded nodes reject its writes with the reason, until the last member has 
   await expect
     .poll(async () => String((await put('n1', 'b/k', 'rejected')).body))
     .toContain('unsupported write protocol');
-  // Upgraded proposers reject a write without a fence, so n1 proposes it.
+  // Upgraded proposers reject a write without a fence, which must not reach their rounds.
   for (let i = 0; i < 10; i++) await put('n1', `locks/${i}`, 'unfenced');
   expect(['n2', 'n3'].map((id) => cluster.process(id).isRunning)).toEqual([true, true]);
 

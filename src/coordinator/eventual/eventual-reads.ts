@@ -26,7 +26,7 @@ export function readEventual(deps: ReadDeps, request: GetRequest): Promise<GetRe
 }
 
 /** Errors: not-ready, bad-parameter. */
-export function planRead(deps: ReadDeps, request: GetRequest): PlannedRead {
+function planRead(deps: ReadDeps, request: GetRequest): PlannedRead {
   const view = requireView(deps);
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
@@ -39,7 +39,7 @@ export function planRead(deps: ReadDeps, request: GetRequest): PlannedRead {
 
 const channelsByNode = new WeakMap<ReadRepairs, Channels<ReadMessage, ReadReply>>();
 
-export function channelsOf(deps: ReadDeps): Channels<ReadMessage, ReadReply> {
+function channelsOf(deps: ReadDeps): Channels<ReadMessage, ReadReply> {
   let channels = channelsByNode.get(deps.readRepairs);
   if (channels === undefined) {
     channels = readChannels(deps, deps.readRepairs);

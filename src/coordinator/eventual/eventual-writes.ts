@@ -77,7 +77,7 @@ export function runWrite(
 }
 
 /** Errors: not-ready, wrong-type, not-supported, bad-parameter, bad-context. */
-export function taskOf(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
+function taskOf(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
   const view = requireView(deps);
   const { bucket, change, returnValue, timeoutMs } = request;
   if (change.kind === 'update') {
@@ -127,7 +127,7 @@ function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, tok
   throw new StoreError('bad-context', detail, { field: 'Causal-Context' });
 }
 
-export function resultOf(
+function resultOf(
   deps: EventualDeps,
   view: MembershipView,
   write: WriteToStore,
@@ -154,7 +154,7 @@ function receiptsAfter(
   return [{ idempotencyKey, digest: versions.digest(write), dot, timestamp }, ...others];
 }
 
-export function explanationHead({ write, view, zone }: WriteTask) {
+function explanationHead({ write, view, zone }: WriteTask) {
   const requirements = requirementsOf({ total: write.w, owners: write.pw }, view.readersOf(write.partition), zone);
   const owners = view.allOwnersOf(write.partition).map(({ id }) => id);
   return [{ epoch: view.epoch, required: requiredBy(requirements) }, owners] as const;

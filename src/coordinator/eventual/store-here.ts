@@ -125,7 +125,7 @@ function isStale({ peerClocks }: StoreDeps, { view, write }: StoreMessage): bool
  * Rejection if it adds data and this node is full too (another owner may have more of the key); those of
  * `Replicas.coordinate`.
  */
-export function planWrite(
+function planWrite(
   deps: CoordinatorDeps,
   view: MembershipView,
   write: WriteToStore,

@@ -38,7 +38,7 @@ export interface RemovedSums {
   readonly kind: 'removed sums';
   /**
    * Empty if they apply to whichever fields the sums are in. Otherwise the {@link entryName} of the one field that was
-   * removed: its owner knew these sums only by a hash, which another field may share. Release 0.5.0 ignores it.
+   * removed: its owner knew these sums only by a hash, which another field may share.
    */
   readonly field: string;
   readonly states: readonly SumState[];
