@@ -77,7 +77,7 @@ export function runWrite(
 }
 
 /** Errors: not-ready, wrong-type, not-supported, bad-parameter, bad-context. */
-function taskOf(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
+export function taskOf(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
   const view = requireView(deps);
   const { bucket, change, returnValue, timeoutMs } = request;
   if (change.kind === 'update') {
