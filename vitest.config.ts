@@ -20,6 +20,7 @@ const ONLY_IN_ALL = [
   'src/admin/quorum-predictions.test.ts',
   'src/backup/backup-folder.test.ts',
   'src/backup/moved-partitions.test.ts',
+  'src/backup/restored-buckets.test.ts',
   'src/backup/restored-cluster.test.ts',
   'src/backup/split-partitions.test.ts',
   'src/cli/program.test.ts',
