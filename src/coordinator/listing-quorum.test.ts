@@ -26,7 +26,7 @@ async function behind(r: QuorumLevel) {
   const list = async (more: Partial<ListKeysRequest> = {}) => {
     const request = { bucket: 'b', limit: 1000, values: true, timeoutMs: TIMEOUT_MS, ...more };
     const listing = cluster.node('n1').api.keys.list(request);
-    const { entries, isComplete, isDegraded = false } = await cluster.settle(listing, TIMEOUT_MS / 2);
+    const { entries, isComplete, isDegraded = false } = await cluster.settle(listing, 0.6 * TIMEOUT_MS);
     return {
       found: entries.map(({ key, found }) => (found ? `${key}=${valuesOf(found)}` : key)),
       isComplete,
@@ -59,6 +59,20 @@ it.each([
     for (const id of lost) await cluster[fault](id);
     expect(await list()).toEqual({ found, isComplete: true, isDegraded });
   }
+});
+
+it('it waits for owners that are slow but alive', async () => {
+  const { cluster, list } = await behind('quorum');
+  const { loses } = cluster;
+  const delayed = new WeakSet<Uint8Array>();
+  cluster.loses = (from, to, message) => {
+    if (requestMethod(message) !== METHOD.list || delayed.has(message)) return loses(from, to, message);
+    const copy = Uint8Array.from(message);
+    delayed.add(copy);
+    cluster.clock.after(TIMEOUT_MS / 3, () => cluster.send(from, to, copy));
+    return true;
+  };
+  expect(await list()).toEqual({ found: CURRENT, isComplete: true, isDegraded: false });
 });
 
 it('it keeps a key on which the owners differ if its read fails', async () => {

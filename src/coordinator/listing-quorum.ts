@@ -8,8 +8,8 @@ import type { RequestPlan } from './request-plan.ts';
 export type ListingQuorum =
   /** With fewer, the listing is incomplete. */
   | { readonly kind: 'required'; readonly level: number }
-  /** With fewer, it is degraded. It is complete with one, and waits at most `graceMs` at a time for the others. */
-  | { readonly kind: 'preferred'; readonly level: QuorumLevel; readonly graceMs: number };
+  /** With fewer, it is degraded. It is complete with one. */
+  | { readonly kind: 'preferred'; readonly level: QuorumLevel };
 
 /** The owners of one partition that have responded for one page. */
 export class PartitionTally implements PartitionQuery {
@@ -35,6 +35,11 @@ export class PartitionTally implements PartitionQuery {
   add(owner: NodeId): void {
     this.responded.add(owner);
     this.missing = Math.max(0, this.missing - 1);
+  }
+
+  /** The owners whose response would still count. */
+  get awaited(): readonly NodeId[] {
+    return this.missing === 0 ? [] : this.owners.filter((owner) => !this.responded.has(owner));
   }
 
   get count(): number {

@@ -44,9 +44,8 @@ export interface ListingDeps extends CoordinatorDeps {
 
 /** Maximum number of concurrent reads of keys on which owners differ: their values may be large. */
 const READS_MAX = 16;
-/** The longest wait for owners that a listing can do without, and its largest fraction of the timeout. */
-const GRACE_MS_MAX = 500;
-const GRACE_TIME_DIVISOR = 8;
+/** How often a listing that could do without some owners checks whether they are still alive. */
+const LIVENESS_POLL_MS = 50;
 
 /**
  * Lists keys in byte order or its reverse, merged from `r` live owners of each partition. Keys on which they differ get
@@ -89,11 +88,9 @@ export async function listKeys(
 }
 
 /** Errors: bad-parameter. */
-function quorumOf(view: MembershipView, { bucket, r, timeoutMs }: ListKeysRequest, isEventual: boolean): ListingQuorum {
-  if (r === undefined && isEventual) {
-    const graceMs = Math.min(GRACE_MS_MAX, timeoutMs / GRACE_TIME_DIVISOR);
-    return { kind: 'preferred', level: requireQuorum(view, 'r', bucket, undefined).total, graceMs };
-  }
+function quorumOf(view: MembershipView, { bucket, r }: ListKeysRequest, isEventual: boolean): ListingQuorum {
+  if (r === undefined && isEventual)
+    return { kind: 'preferred', level: requireQuorum(view, 'r', bucket, undefined).total };
   const level = resolveLevel(r ?? 'quorum', view.state.n);
   if (level === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
   return { kind: 'required', level };
@@ -109,9 +106,8 @@ async function readAll(
   const { quorum, divergent } = search;
   const read = new Map<ObjectKey, ListedEntry['found']>();
   for (let at = 0; at < entries.length; at += READS_MAX) {
-    if (quorum.kind === 'preferred' && (read.size < at || search.leftMs < 2 * quorum.graceMs)) break;
-    // A read can take two round trips, since it writes back.
-    const timeoutMs = quorum.kind === 'preferred' ? 2 * quorum.graceMs : search.leftMs;
+    const timeoutMs = quorum.kind === 'preferred' ? search.leftMs / 2 : search.leftMs;
+    if (quorum.kind === 'preferred' && (read.size < at || timeoutMs < 1)) break;
     const reads = entries.slice(at, at + READS_MAX).map(async ({ key }) => {
       const found = await readFrom(keys, key, divergent.get(key) ?? quorum.level, timeoutMs, valueBytes);
       if (found !== undefined) read.set(key, found);
@@ -289,10 +285,21 @@ export class KeySearch {
     });
     await Promise.race([asking, complete]);
     if (this.quorum.kind === 'required') await asking;
-    else await endsWithin(this.deps.clock, this.quorum.graceMs, asking);
+    else await this.waitForLiveOwners(tallies, asking);
     // No further owner is asked, and later replies are ignored.
     for (const tally of tallies) tally.missing = 0;
     return pages;
+  }
+
+  /**
+   * Waits for at most half of the listing's time. A short, fixed wait would fail when it matters most: the owners are
+   * busiest just after this node has returned.
+   */
+  private async waitForLiveOwners(tallies: readonly PartitionTally[], asking: Promise<void>): Promise<void> {
+    const { self, clock, detector } = this.deps;
+    const isLive = (owner: NodeId): boolean => owner === self || detector.isUp(owner, clock.monotonicMs());
+    while (!(await endsWithin(clock, Math.min(LIVENESS_POLL_MS, this.leftMs / 2), asking)))
+      if (this.leftMs <= this.timeoutMs / 2 || !tallies.some(({ awaited }) => awaited.some(isLive))) return;
   }
 
   private async ownPage(
@@ -341,7 +348,7 @@ export class KeySearch {
       }));
     await ownerQueries.ask(CHANGES, {
       queries,
-      timeoutMs: this.quorum.kind === 'preferred' ? this.quorum.graceMs : this.leftMs / CLOCKS_TIME_DIVISOR,
+      timeoutMs: Math.min(CLOCKS_MS_MAX, this.leftMs / CLOCKS_TIME_DIVISOR),
       // Without a clock of this node, they only send theirs, and no keys.
       requestFor: (positions) => ({ epoch, range: ALL_KEYS, positions }),
       accept(owner, batch, changes) {
@@ -396,8 +403,9 @@ export class KeySearch {
 }
 
 const NO_CLOCKS: Clocks = new Map();
-/** Owners get this fraction of the remaining time to send their clocks. */
+/** Owners get this fraction of the remaining time to send their clocks, up to the maximum. */
 const CLOCKS_TIME_DIVISOR = 4;
+const CLOCKS_MS_MAX = 1000;
 
 function localClock(deps: ClusterDeps & StorageDeps, epoch: Epoch, partition: Partition): DotSet | undefined {
   try {
