@@ -2,7 +2,6 @@ import { unpack } from 'msgpackr';
 import type { CrdtType } from '../core/kinds/version.ts';
 import { packDocument } from '../encoding/message-pack.ts';
 import {
-  badOption,
   checkConditions,
   expiryIn,
   type FieldsOf as NamesOf,
@@ -10,7 +9,7 @@ import {
   RESULT_FIELDS,
   rejectUnknown,
 } from './call-options.ts';
-import { ClientError } from './client-error.ts';
+import { badOption, ClientError } from './client-error.ts';
 import { contextOf, sentConditions } from './conditions.ts';
 import { definedFields } from './defined-fields.ts';
 import { checkBucketAndKey } from './object-path.ts';

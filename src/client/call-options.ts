@@ -1,7 +1,7 @@
 import { isDate } from 'node:util/types';
 import { nearestWord } from '../core/nearest-word.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
-import { ClientError } from './client-error.ts';
+import { badOption, type ClientError } from './client-error.ts';
 import type { PostResult, ReadResult, Sibling } from './results.ts';
 
 export interface ClientOptions {
@@ -344,8 +344,4 @@ export function rejectUnknown(options: object, known: readonly string[], ignored
 function checkDuration(name: string, ms: number | undefined): void {
   if (ms === undefined || (Number.isInteger(ms) && ms >= 1 && ms <= MS_MAX)) return;
   throw badOption(`${name}: expected whole milliseconds from 1 to ${MS_MAX}, not ${String(ms)}`);
-}
-
-export function badOption(detail: string): ClientError {
-  return new ClientError({ code: 'bad-parameter', title: 'Bad option', detail, outcome: 'not_applied' });
 }

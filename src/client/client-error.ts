@@ -54,3 +54,7 @@ function describeProblem({ title, detail, code, outcome }: ProblemFields): strin
   const line = `${text} (${code})${outcome === undefined ? '' : `, outcome ${outcome}`}`;
   return line.replace(/\s+/g, ' ').trim();
 }
+
+export function badOption(detail: string): ClientError {
+  return new ClientError({ code: 'bad-parameter', title: 'Bad option', detail, outcome: 'not_applied' });
+}

@@ -3,7 +3,13 @@
  * `context` from its ETag, and sends it back as a precondition. In every bucket, a write with the context of a read
  * then replaces no value that this read did not see.
  */
-import { badOption, type PutOptions } from './call-options.ts';
+import { badOption } from './client-error.ts';
+
+interface Conditions {
+  readonly context?: string | undefined;
+  readonly ifMatch?: string | undefined;
+  readonly ifAbsent?: boolean | undefined;
+}
 
 /** No causal context begins like this, since those are base64url. */
 const PREFIX = 'etag:';
@@ -21,17 +27,15 @@ export function contextOf(causal: unknown, etag: unknown, hasValue = false): str
 export const isOfLinearizable = (context: unknown): boolean =>
   typeof context === 'string' && context.startsWith(PREFIX);
 
-export const isConditional = ({ context, ifMatch, ifAbsent }: PutOptions): boolean =>
+export const isConditional = ({ context, ifMatch, ifAbsent }: Conditions): boolean =>
   ifMatch !== undefined || ifAbsent === true || isOfLinearizable(context);
 
-interface SentConditions {
-  readonly context?: string | undefined;
-  readonly ifMatch?: string | undefined;
+interface SentConditions extends Omit<Conditions, 'ifAbsent'> {
   readonly ifNoneMatch?: string | undefined;
 }
 
 /** The conditions as a node takes them. Errors: `bad-parameter` if they contradict the context. */
-export function sentConditions({ context, ifMatch, ifAbsent }: PutOptions): SentConditions {
+export function sentConditions({ context, ifMatch, ifAbsent }: Conditions): SentConditions {
   if (!context || !isOfLinearizable(context))
     return { context: context || undefined, ifMatch, ifNoneMatch: ifAbsent === true ? '*' : undefined };
   if (context === UNKNOWN)

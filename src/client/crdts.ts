@@ -1,6 +1,6 @@
 import type { CrdtType } from '../core/kinds/version.ts';
-import { badOption, type PutOptions, type ReadOptions } from './call-options.ts';
-import { ClientError } from './client-error.ts';
+import type { PutOptions, ReadOptions } from './call-options.ts';
+import { badOption, ClientError } from './client-error.ts';
 import { fieldsOf } from './response.ts';
 import type { ReadResult } from './results.ts';
 import { encodeValue } from './stored-value.ts';
