@@ -136,7 +136,9 @@ export class RaftNode {
       if (!handleReadIndex(raft, { from: raft.id, token })) return rejected('dropped');
     } else {
       if (raft.leader === undefined) return rejected('no-leader');
-      if (raft.forwardedReads.size >= raft.config.pendingReadsMax) return rejected('dropped');
+      // Reads whose messages were lost get no reply. If they stayed, they would block all others under this leader.
+      const [oldest = ''] = raft.forwardedReads;
+      if (raft.forwardedReads.size >= raft.config.pendingReadsMax) raft.forwardedReads.delete(oldest);
       raft.forwardedReads.add(token);
       raft.send(raft.leader, { kind: 'read-index', token });
     }

@@ -123,13 +123,12 @@ describe('R13: limits', () => {
     expect(appends.map((line) => line.slice(line.indexOf('[')))).toEqual(['[2/12 2/13]', '[2/14]', '[2/15]', '[2/16]']);
   });
 
-  it('R13: reads beyond the limit are dropped, at the leader and at a follower', () => {
+  it('R13: a leader drops reads beyond the limit, and a follower the oldest, which may be lost', () => {
     const network = RaftNetwork.of(3, { pendingReadsMax: 2 });
     network.elect(1);
-    for (const id of [1, 2]) {
-      const results = ['a', 'b', 'c'].map((token) => network.node(id).readIndex(token).kind);
-      expect(results).toEqual(['pending', 'pending', 'refused']);
-    }
+    const read = (id: number) => ['a', 'b', 'c'].map((token) => network.node(id).readIndex(token).kind);
+    expect(read(1)).toEqual(['pending', 'pending', 'refused']);
+    expect(read(2)).toEqual(['pending', 'pending', 'pending']);
   });
 });
 
