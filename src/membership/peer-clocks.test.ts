@@ -29,11 +29,13 @@ it('of three, the one that differs from both others is wrong, and goes by their 
 });
 
 it('each can tell whose clock is wrong, once its heartbeats cannot all have been delayed', () => {
-  const { own } = clocks();
+  const { own, time } = clocks();
   for (let i = 0; i < 4; i++) {
     expect([own.skewOf(n2), own.skewOf(n3)]).toEqual([0, 0]);
-    own.heard(n2, 1_000_000 + 60_000);
-    own.heard(n3, 1_000_000 - 3);
+    time.wall += 300;
+    time.monotonic += 300;
+    own.heard(n2, time.wall + 60_000);
+    own.heard(n3, time.wall - 3);
   }
   expect([own.skewOf(n2), own.skewOf(n3)]).toEqual([60_000, -3]);
   own.disconnected(n2);

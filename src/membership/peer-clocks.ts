@@ -7,6 +7,11 @@ export const SKEW_MS_MAX = 500;
 const SAMPLES = 16;
 /** With fewer heartbeats, all may have been delayed. */
 const SAMPLES_MIN = 4;
+/**
+ * Heartbeats that arrive within this time count as one. After a pause of this process, hundreds of old ones arrive at
+ * once. They must not displace the earlier samples, or the time would lag by the length of the pause.
+ */
+const BURST_MS = 100;
 /** A wall clock that is corrected by more than this has jumped. */
 const JUMP_MS = 100;
 
@@ -23,7 +28,8 @@ const JUMP_MS = 100;
 export class PeerClocks {
   /** By peer: its wall clock minus this node's, and minus the latency of the heartbeat. */
   private readonly skews = new Map<NodeId, number[]>();
-  private readonly connected = new Set<NodeId>();
+  /** The connected peers, and when the latest sample of each began, on the monotonic clock. */
+  private readonly connected = new Map<NodeId, number>();
   /** The wall clock minus the monotonic one, at the last heartbeat. */
   private wallAheadMs: number;
   /** This node's clock minus that of most nodes. */
@@ -41,12 +47,20 @@ export class PeerClocks {
     const hasJumped = Math.abs(jumpMs) > JUMP_MS;
     if (hasJumped) this.jumped(jumpMs);
     const known = this.skews.get(peer);
-    const before = this.connected.has(peer) ? (known ?? []) : [];
-    this.connected.add(peer);
-    const skews = [...before, theirWallMs - wallMs].slice(-SAMPLES);
+    const skews = this.samplesWith(peer, theirWallMs - wallMs);
     this.skews.set(peer, skews);
     const isSettled = known !== undefined && !hasJumped && this.areOnOneSide(Math.max(...known), Math.max(...skews));
     if (!isSettled) this.compare();
+  }
+
+  private samplesWith(peer: NodeId, skewMs: number): number[] {
+    const nowMs = this.clock.monotonicMs();
+    const sampledMs = this.connected.get(peer);
+    const before = sampledMs === undefined ? [] : (this.skews.get(peer) ?? []);
+    if (sampledMs !== undefined && nowMs - sampledMs < BURST_MS)
+      return [...before.slice(0, -1), Math.max(skewMs, ...before.slice(-1))];
+    this.connected.set(peer, nowMs);
+    return [...before, skewMs].slice(-SAMPLES);
   }
 
   disconnected(peer: NodeId): void {
