@@ -4,8 +4,6 @@ import { PeerRanking } from '../core/quorum/peer-ranking.ts';
 /** Suspicion timeout of a connected peer. Heartbeats come every {@link HEARTBEAT_MS}. */
 export const SUSPECT_AFTER_MS = 1000;
 export const HEARTBEAT_MS = 300;
-/** After a pause of this process, messages that had waited in sockets are read within this time. */
-const BACKLOG_MS = 1000;
 /** A peer lost this often within the window is flapping, until it has been steady for {@link STEADY_MS}. */
 export const FLAPS = 3;
 export const FLAP_WINDOW_MS = 10_000;
@@ -53,10 +51,19 @@ interface Peer {
   steadySinceMs: number;
   /** Since when every heartbeat has reported that it has no hints, and none was missed. */
   hintlessSinceMs: number;
+  /** A round trip has shown that its latest heartbeat was sent after this time, on this node's monotonic clock. */
+  sentAfterMs: number;
 }
 
 const UNKNOWN: Condition = { mayCoordinate: false };
-const UNHEARD = { heardMs: undefined, condition: UNKNOWN, stalledUntilMs: 0, steadySinceMs: 0, hintlessSinceMs: 0 };
+const UNHEARD = {
+  heardMs: undefined,
+  condition: UNKNOWN,
+  stalledUntilMs: 0,
+  steadySinceMs: 0,
+  hintlessSinceMs: 0,
+  sentAfterMs: Number.NEGATIVE_INFINITY,
+};
 
 /**
  * Failure detector: the state of each peer as one node sees it, from connections, heartbeats and calls that have timed
@@ -99,12 +106,17 @@ export class FailureDetector {
     if (isGap || (condition.isStalled && !peer.condition.isStalled)) this.lost(peer, nowMs);
     if (isGap || condition.isStalled || peer.heardMs === undefined) peer.steadySinceMs = nowMs;
     if (isGap || condition.hasHints || peer.condition.hasHints || peer.heardMs === undefined)
-      peer.hintlessSinceMs = Math.max(peer.hintlessSinceMs, nowMs);
+      peer.hintlessSinceMs = nowMs;
     const isBack = peer.lostMs.length > 0 && (isGap || !peer.condition.mayCoordinate);
     if (isBack && condition.mayCoordinate) this.ranking.returned(id, nowMs);
     this.ranking.reported(id, condition.slowWritesMs ?? 0);
     peer.heardMs = nowMs;
     peer.condition = condition;
+  }
+
+  sentAfter(id: NodeId, ms: number): void {
+    const peer = this.peers.get(id);
+    if (peer !== undefined) peer.sentAfterMs = ms;
   }
 
   /**
@@ -121,18 +133,14 @@ export class FailureDetector {
     peer.stalledUntilMs = nowMs + STALLED_MS;
   }
 
-  /**
-   * This process was paused, so the silence meanwhile says nothing about the others (R11). Their heartbeats from that
-   * time arrive now. So a peer that has gone silent, with hints that it has not reported, would seem up and without
-   * hints for a while: only what arrives after that counts.
-   */
+  /** This process was paused, so the silence meanwhile says nothing about the others (R11). */
   resumed(beganMs: number, nowMs: number): void {
     this.ranking.resumed(nowMs);
     if (nowMs - beganMs <= SUSPECT_AFTER_MS) return;
     this.resumedMs = nowMs;
     for (const peer of this.peers.values()) {
       if (peer.heardMs !== undefined) peer.heardMs = nowMs;
-      peer.hintlessSinceMs = nowMs + BACKLOG_MS + SUSPECT_AFTER_MS;
+      peer.hintlessSinceMs = nowMs;
     }
   }
 
@@ -195,10 +203,15 @@ export class FailureDetector {
     return this.conditionOf(id).isFull === true;
   }
 
-  /** Since when the peer has been up without hints for other nodes. Undefined if it is down, or has some. */
-  hintlessSinceMs(id: NodeId, nowMs: number): number | undefined {
+  /**
+   * Since when the peer has been up without hints for other nodes. Undefined if it is down, or has some, or has not
+   * reported since `afterMs`: heartbeats that arrive now may have waited in the network, or in a paused process.
+   */
+  hintlessSinceMs(id: NodeId, nowMs: number, afterMs: number): number | undefined {
     const peer = this.isUp(id, nowMs) ? this.peers.get(id) : undefined;
-    return peer?.condition.hasHints === true ? undefined : peer?.hintlessSinceMs;
+    return peer === undefined || peer.condition.hasHints || peer.sentAfterMs <= afterMs
+      ? undefined
+      : peer.hintlessSinceMs;
   }
 
   private lost(peer: Peer, nowMs: number): void {

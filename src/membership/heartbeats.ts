@@ -121,7 +121,8 @@ export class Heartbeats {
       slowWritesMs,
       loopDelayMs,
     });
-    vitals?.read(body, from, sentMs, nowMs);
+    const roundTripMs = vitals?.read(body, from, sentMs, nowMs);
+    if (roundTripMs !== undefined) detector.sentAfter(from, nowMs - roundTripMs);
     if (from === leader() && this.timer !== undefined) this.follow(nowMs);
   }
 

@@ -48,8 +48,8 @@ class Peer {
 }
 
 /**
- * Measures this node's pauses, flushes and round trips, and exchanges reports of them in heartbeats. They serve only
- * operators: no request depends on them.
+ * Measures this node's pauses, flushes and round trips, and exchanges reports of them in heartbeats. The reports
+ * serve only operators: no request depends on them.
  *
  * ```
  * [u8 has transit][transit ms][report][count]([node][report])*
@@ -125,12 +125,15 @@ export class Vitals {
     for (const { id, report } of relayed) writeReport(out.string(id), report);
   }
 
-  /** Reads the rest of a heartbeat. `sentMs` is on the sender's clock. */
-  read(body: ByteReader, from: NodeId, sentMs: number, nowMs: number): void {
+  /**
+   * Reads the rest of a heartbeat. `sentMs` is on the sender's clock. Returns the round trip, if the sender hears this
+   * node: the heartbeat was sent at most that long ago.
+   */
+  read(body: ByteReader, from: NodeId, sentMs: number, nowMs: number): number | undefined {
     const peer = this.peer(from);
     peer.heardMs = nowMs;
     peer.transitMs = nowMs - sentMs;
-    if (body.remaining === 0) return;
+    if (body.remaining === 0) return undefined;
     const [hasTransit, transitMs] = [body.u8() === 1, body.signed()];
     if (hasTransit) peer.longestMs = Math.max(peer.longestMs ?? 0, peer.transitMs + transitMs);
     peer.report = readReport(body);
@@ -142,6 +145,7 @@ export class Vitals {
       other.report = report;
       other.reportedMs = nowMs;
     }
+    return hasTransit ? peer.transitMs + transitMs : undefined;
   }
 
   /** The members with a recent report, including this node. */

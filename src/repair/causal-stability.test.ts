@@ -37,6 +37,7 @@ const pass = (ms: number, hasHints = false): void => {
   for (let i = 0; i < ms; i += HEARTBEAT_MS) {
     clock.advance(HEARTBEAT_MS);
     for (const peer of others) detector.heard(peer, clock.monotonicMs(), { mayCoordinate: true, hasHints });
+    for (const peer of others) detector.sentAfter(peer, clock.monotonicMs());
   }
 };
 const syncWith = (peers: typeof others, causalClock = EMPTY_DOTS): void => {
@@ -76,7 +77,7 @@ describe('no older write can arrive any more', () => {
   it('unless this node stood still, and a member that has fallen silent may have taken a hint meanwhile', () => {
     pass(600);
     const timestamp = timestampAt(clock.wallMs());
-    pass(3000);
+    pass(600);
     const beganMs = clock.monotonicMs();
     clock.advance(60_000);
     detector.resumed(beganMs, clock.monotonicMs());
@@ -86,6 +87,7 @@ describe('no older write can arrive any more', () => {
     for (let ms = 0; ms < 5000; ms += 100) {
       clock.advance(100);
       for (const peer of current) detector.heard(peer, clock.monotonicMs(), { mayCoordinate: true });
+      for (const peer of current) detector.sentAfter(peer, clock.monotonicMs());
       syncWith(others);
       expect(stability.isStable(place, timestamp)).toBe(false);
     }

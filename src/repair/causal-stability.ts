@@ -29,7 +29,8 @@ const PAST_MS = 2000;
  *
  * A write that some owner lacks is in another owner's clock, or in a hint of any member. So a timestamp is stable if
  *
- * 1. no member has had a hint since a moment after which only later timestamps were given;
+ * 1. no member has had a hint since a moment after which only later timestamps were given, as each has
+ *    reported after that moment;
  * 2. since that moment, this node has completed a sync with each other owner.
  *
  * For a removal from a counter, that is not enough: an owner that did not know of it may have written later. If all
@@ -50,9 +51,9 @@ export class CausalStability {
     const view = currentView();
     const monotonicMs = clock.monotonicMs();
     this.awaitedMs = monotonicMs;
-    const quietSinceMs = view && this.quietSinceMs(view);
-    if (view === undefined || quietSinceMs === undefined) return false;
     const pastMs = monotonicMs - (nowMs() - timestampMs(timestamp)) + PAST_MS;
+    const quietSinceMs = view && this.quietSinceMs(view, pastMs);
+    if (view === undefined || quietSinceMs === undefined) return false;
     const sinceMs = Math.max(pastMs, quietSinceMs);
     const replica = replicas.of(partition);
     const isComplete = ({ completedSync: sync }: PeerReplica): boolean =>
@@ -63,14 +64,14 @@ export class CausalStability {
     );
   }
 
-  /** Since when no member has had a hint. Undefined: some have, or are unreachable. */
-  private quietSinceMs({ state }: MembershipView): number | undefined {
+  /** Since when no member has had a hint. Undefined: some have, or have not reported since `pastMs`. */
+  private quietSinceMs({ state }: MembershipView, pastMs: number): number | undefined {
     const { self, clock, detector, hints } = this.deps;
     const nowMs = clock.monotonicMs();
     let sinceMs = 0;
     for (const member of state.members) {
       if (member.state === 'down') continue;
-      const hintlessMs = member.id === self ? hints.emptySinceMs : detector.hintlessSinceMs(member.id, nowMs);
+      const hintlessMs = member.id === self ? hints.emptySinceMs : detector.hintlessSinceMs(member.id, nowMs, pastMs);
       if (hintlessMs === undefined) return undefined;
       sinceMs = Math.max(sinceMs, hintlessMs);
     }
