@@ -30,6 +30,7 @@ const ONLY_IN_ALL = [
   'src/client/attempt.test.ts',
   'src/client/round.test.ts',
   'src/coordinator/change-feed.test.ts',
+  'src/coordinator/long-outages.test.ts',
   'src/coordinator/missed-attempts.test.ts',
   'src/core/raft/raft-random.test.ts',
   'src/core/ring/planner.test.ts',

@@ -40,7 +40,7 @@ describe('a value that expires', () => {
     const kept = () => ['n1', 'n2'].map((id) => cluster.node(id).hints).filter(({ count }) => count > 0);
     await cluster.until(() => kept().length > 0, 'a hint');
     expect(kept()[0]?.bytes).toBeGreaterThan(5000);
-    await cluster.pass(4000);
+    await cluster.pass(5000);
     expect(kept()[0]?.bytes).toBeLessThan(1000);
     await cluster.start(['n3']);
     await cluster.until(() => kept().length === 0, 'the hint to be delivered');

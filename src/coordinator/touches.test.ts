@@ -91,14 +91,17 @@ describe('a touch in an eventual bucket (C16)', () => {
   });
 
   it.each(['a sync', 'a read', 'a full comparison'])(
-    'that finds the value gone at an owner without the latest cluster state, by %s, leaves the owners equal',
+    'that finds the value gone at an owner, by %s, leaves the owners equal',
     async (way) => {
       const { cluster, write, read, records } = await startWithBucket({});
       await cluster.pass(8000);
       await write(put('k', 'v', { ttlMs: 1100, w: 'all' }));
       cluster.loses = (_, to, message) => to === 'n3' && !isHeartbeat(message);
       await write(touch('k', UNLIMITED));
-      await cluster.until(() => records('k').includes(undefined), 'one owner to drop the value', 2000);
+      // A node of 0.6.0 does this if it has not heard that the bucket has touches.
+      const replica = cluster.node('n3').replicas.of(cluster.node('n3').api.ringOf('b', 'k').partition);
+      replica.dropExpired(objectKey('b', 'k'), END_MS, () => false);
+      expect(records('k')).toContain(undefined);
       if (way === 'a full comparison') for (const node of ['n1', 'n2']) await cluster.crash(node);
       cluster.loses = (_, to, message) => to === 'n3' && requestMethod(message) === METHOD.replicate;
       if (way === 'a full comparison') await cluster.start(['n1', 'n2']);
@@ -111,7 +114,7 @@ describe('a touch in an eventual bucket (C16)', () => {
   it('that comes just in time keeps the value, although one owner misses it', async () => {
     const { cluster, write, read } = await startWithBucket({});
     await write(put('first', 'v', { ttlMs: 500 }));
-    expect(await errorOf(write(touch('first', 5000)))).toMatchObject({ code: 'conflict' });
+    await write(touch('first', 5000));
     await cluster.pass(40_000);
     await write(put('k', 'v', { ttlMs: 1000, w: 'all' }));
     await cluster.pass(700);

@@ -13,12 +13,13 @@ import type { SiblingView } from './api.ts';
 import type { CoordinatorDeps, StorageDeps } from './coordinator-deps.ts';
 
 export function contextOfRead(
-  { hlc, tokenMac }: Pick<CoordinatorDeps, 'hlc' | 'tokenMac'>,
+  { hlc, tokenMac, replicas }: Pick<CoordinatorDeps, 'hlc' | 'tokenMac' | 'replicas'>,
   view: MembershipView,
   key: ObjectKey,
-  { siblings, context }: Container,
+  container: Container,
   returned: readonly SiblingView[],
 ): string {
+  const { siblings, context } = replicas.seenByRead(key, container);
   const sums = returned.some(isMerged) ? returned.flatMap(({ merged }) => merged?.sums ?? []) : NO_STATES;
   const facts = { receipts: visibleReceipts(siblings), sums };
   return sealContext(key, context, hlc.last, siblings, tokenMac(view), facts);

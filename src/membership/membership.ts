@@ -287,25 +287,6 @@ export class Membership {
     this.compactionTurns.start();
   }
 
-  /**
-   * The time, in ms since 1970, up to which this node knows the buckets' settings. If it has lost contact with the
-   * leader, or its disk delays the entries that it has received, others may already keep siblings in a bucket that used
-   * to be LWW, and this node must not drop them.
-   */
-  get settingsKnownMs(): number {
-    const { leader, options, peerClocks } = this;
-    if (leader === undefined || this.metadata?.isBehind) return 0;
-    const nowMs = options.clock.monotonicMs();
-    const heardMs = leader === options.self ? nowMs : (this.detector.heardMs(leader) ?? Number.NEGATIVE_INFINITY);
-    return Math.max(0, peerClocks.nowMs() - (nowMs - heardMs) + SKEW_MS_MAX);
-  }
-
-  /** Whether the bucket has touches, or may have got its first one unknown to this node (C16). */
-  mayHaveTouches(bucket: string): boolean {
-    const isUnsure = this.settingsKnownMs < this.peerClocks.nowMs();
-    return isUnsure || this.view?.state.buckets.get(bucket)?.touchedSince !== undefined;
-  }
-
   /** Updates this node's view from the metadata group. False if there is no leader in time. */
   refresh(timeoutMs: number): Promise<boolean> {
     return this.metadata?.refresh(timeoutMs) ?? Promise.resolve(false);
@@ -313,18 +294,18 @@ export class Membership {
 
   /** `stage`: set if the bucket is to become linearizable. */
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number, stage?: ConversionStage): Promise<void> {
-    const change = { bucket, properties, stamp: this.changeKnownAt(), ...(stage && { stage }) };
+    const change = { bucket, properties, stamp: this.effectiveAt(), ...(stage && { stage }) };
     return this.propose((origin) => ({ kind: 'bucket', origin, ...change }), timeoutMs);
   }
 
   /** Errors: as putSettings; conflict at the limit of buckets. */
   markTouched(bucket: string, timeoutMs: number): Promise<void> {
-    const since = this.changeKnownAt();
+    const since = this.effectiveAt();
     return this.propose((origin) => ({ kind: 'touched', origin, bucket, since }), timeoutMs, 'conflict');
   }
 
-  /** Later than anything that a node may drop before it learns of a change of now: see `settingsKnownMs`. */
-  private changeKnownAt(): Timestamp {
+  /** When a change of now takes effect: after the timestamps that other nodes have given, though their clocks differ. */
+  private effectiveAt(): Timestamp {
     return timestampAt(this.peerClocks.nowMs() + 2 * SKEW_MS_MAX);
   }
 

@@ -134,11 +134,6 @@ export class MetadataGroup {
     return this.raft.status().configuration.voters.map((id) => this.raftIds.nodeOf(id) ?? nodeId(`node ${id}`));
   }
 
-  /** Whether the log has entries that are not applied yet, as on a slow disk. */
-  get isBehind(): boolean {
-    return this.raft.unapplied().length > 0;
-  }
-
   get metrics() {
     const { term, commit, applied, role } = this.raft.status();
     return { term, commit, applied, isLeader: role === 'leader' };

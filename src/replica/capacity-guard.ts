@@ -86,7 +86,12 @@ export class CapacityGuard {
     throw new StoreError('disk-full', 'no space left on the disk', { outcome: 'not_applied', retryable: true });
   }
 
-  private checkSiblings(before: Siblings, siblings: Siblings): void {
+  isOverHalfFull(values: Siblings): boolean {
+    return 2 * valueCount(values) > this.limits.siblings || 2 * versionBytes(values) > this.limits.objectBytes;
+  }
+
+  /** Errors: sibling-limit. */
+  checkSiblings(before: Siblings, siblings: Siblings): void {
     const { siblings: siblingsMax, objectBytes } = this.limits;
     const bytes = versionBytes(siblings);
     const count = valueCount(siblings);
@@ -122,7 +127,8 @@ export class CapacityGuard {
 const NO_NEW_PAGES: readonly Page[] = [];
 
 /** No client sees tombstones, so none could merge them. */
-const valueCount = (siblings: Siblings): number => siblings.filter(({ version }) => !isTombstone(version)).length;
+export const valueCount = (siblings: Siblings): number =>
+  siblings.filter(({ version }) => !isTombstone(version)).length;
 
 export const isGrowth = (before: Siblings, after: Siblings): boolean => reducingClaim(before, after) === undefined;
 

@@ -11,6 +11,13 @@ import { Expiry } from './expiry.ts';
 import { ExpiryIndex } from './expiry-index.ts';
 import type { Dropped } from './partition-replica.ts';
 
+const IDLE_NODE = {
+  hasTouches: () => true,
+  confirmView: (done: (isConfirmed: boolean) => void) => done(true),
+  receiptLimits: { enforce: () => undefined },
+  hints: { hintsOf: () => [], reduce: () => {} },
+};
+
 it('looks ever more rarely at what has to stay, as deletes do while an owner is away', async () => {
   const { store, clock } = await openTestStore();
   const expiryIndex = new ExpiryIndex(store);
@@ -26,8 +33,7 @@ it('looks ever more rarely at what has to stay, as deletes do while an owner is 
       }),
     },
     ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => false, lwwUntil: () => NO_TIMESTAMP },
-    hasTouches: () => true,
-    hints: { hintsOf: () => [], reduce: () => {} },
+    ...IDLE_NODE,
   });
   expiryIndex.add(p1, key('k'), 0);
   expiry.start();
@@ -52,13 +58,12 @@ it('looks once at a key that is due many times, as a set is whose members were a
       }),
     },
     ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
-    hasTouches: () => true,
-    hints: { hintsOf: () => [], reduce: () => {} },
+    ...IDLE_NODE,
   });
-  for (let ms = 0; ms < 20; ms++) expiryIndex.add(p1, key('set'), ms);
+  for (let ms = 1; ms < 20; ms++) expiryIndex.add(p1, key('set'), ms);
   expiryIndex.add(p1, key('other'), 5);
   expiry.start();
-  clock.advance(1000);
+  clock.advance(2000);
   expiry.stop();
   expect(looks.toSorted()).toEqual([key('other'), key('set')]);
   expect(expiryIndex.next(expiryIndex.dueCursor, 1000, 100)).toEqual([]);
@@ -80,9 +85,8 @@ async function looksAtBacklog(blockedSinceMs: number | undefined): Promise<numbe
       }),
     },
     clock: { after: (ms, run) => clock.after(ms, run), monotonicMs: () => clock.monotonicMs() + 0.2 * looks },
-    ...{ nowMs: () => 0, isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
-    hasTouches: () => true,
-    hints: { hintsOf: () => [], reduce: () => {} },
+    ...{ nowMs: () => 1000, isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
+    ...IDLE_NODE,
   });
   for (let i = 0; i < 10_000; i++) expiryIndex.add(p1, key(`k${i}`), 0);
   expiry.start();
@@ -125,8 +129,7 @@ it('drops values on time during an outage, while tombstones pile up, and those s
     nowMs,
     isStable: () => !isOutage,
     lwwUntil: () => NO_TIMESTAMP,
-    hasTouches: () => true,
-    hints: { hintsOf: () => [], reduce: () => {} },
+    ...IDLE_NODE,
   });
   for (const [key, dueMs] of values) expiryIndex.add(p1, key, dueMs);
   expiry.start();

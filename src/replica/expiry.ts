@@ -1,14 +1,16 @@
 import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
-import type { IsStable } from '../core/kinds/kind.ts';
+import { type IsStable, LWW_FOREVER } from '../core/kinds/kind.ts';
 import { withoutExpired } from '../core/kinds/reduction.ts';
 import { StoreError } from '../errors.ts';
+import { SKEW_MS_MAX } from '../membership/peer-clocks.ts';
 import { PeriodicTask } from '../periodic-task.ts';
 import type { Clock } from '../ports.ts';
 import { rethrowIfBug } from './damaged-records.ts';
 import type { DueKey, ExpiryIndex } from './expiry-index.ts';
 import type { HintStore } from './hint-store.ts';
 import type { Dropped, PartitionReplica } from './partition-replica.ts';
+import type { ReceiptLimits } from './receipt-limits.ts';
 
 export interface ExpiryDeps {
   readonly replicas: {
@@ -17,8 +19,11 @@ export interface ExpiryDeps {
   };
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
-  /** Whether the key's bucket may have touches by now (rule C16). */
+  /** Whether the key's bucket has touches (rule C16). */
   readonly hasTouches: (key: ObjectKey) => boolean;
+  /** Updates the view, from which those two come, by a read of the metadata that a majority confirms. */
+  readonly confirmView: (done: (isConfirmed: boolean) => void) => void;
+  readonly receiptLimits: Pick<ReceiptLimits, 'enforce'>;
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
   /** The wall clock that most nodes agree on. Undefined while this node's disagrees: then nothing expires here. */
   readonly nowMs: () => number | undefined;
@@ -27,6 +32,26 @@ export interface ExpiryDeps {
   readonly isStable: (partition: Partition, ...write: Parameters<IsStable>) => boolean;
 }
 
+/** One pass over the keys that were due by `untilMs`. */
+interface Sweep {
+  readonly untilMs: number;
+  /** Whether a read of the metadata, begun after that time by every node's clock, has confirmed this node's view. */
+  readonly isConfirmed: boolean;
+}
+
+/** What decides whether the expired siblings of a key may go. */
+interface Conditions {
+  readonly lwwUntil: Timestamp;
+  readonly hasTouches: boolean;
+  readonly isStable: IsStable;
+}
+
+const NEVER_STABLE: IsStable = () => false;
+/** The worst that an unconfirmed view may lack. Expired values then become tombstones, and those stay. */
+const UNCONFIRMED: Conditions = { lwwUntil: LWW_FOREVER, hasTouches: true, isStable: NEVER_STABLE };
+
+/** The clocks of two nodes differ by at most this. */
+const CLOCKS_APART_MS = 2 * SKEW_MS_MAX;
 const POLL_MS = 500;
 const NEXT_BATCH_MS = 5;
 /** Batches grow with the time since the last one, as timers may fire late. This rate takes a fifth of a core. */
@@ -49,7 +74,13 @@ const RETRY_MS_MAX = 3_600_000;
 
 const pauseFor = (wastedMs: number): number => Math.min(PAUSE_MS_MAX, PAUSE_PER_WASTED_MS * wastedMs);
 
-/** Drops expired values, and tombstones that are no longer needed. Every replica does so by itself. */
+/**
+ * Drops expired values, and tombstones that are no longer needed. Every replica does so by itself.
+ *
+ * What one replica drops counts as deleted at all others. Whether it may go depends on the bucket's settings and on the
+ * partition's owners, and this node's view of both may be outdated. So each sweep begins with a read of the metadata
+ * (rule C18).
+ */
 export class Expiry {
   private readonly expiryIndex: ExpiryIndex;
   private readonly task: PeriodicTask;
@@ -58,6 +89,8 @@ export class Expiry {
   /** The time that this batch has spent on keys of which nothing could be dropped. */
   private wastedMs = 0;
   private scheduledAtMs = 0;
+  private sweep: Sweep | undefined;
+  private isConfirming = false;
   private tombstonesPausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: ExpiryDeps) {
@@ -99,21 +132,43 @@ export class Expiry {
   private poll(keysMax: number): boolean {
     const nowMs = this.deps.nowMs();
     if (nowMs === undefined) return false;
+    const untilMs = nowMs - CLOCKS_APART_MS;
+    // The time may have been set back.
+    if (this.sweep !== undefined && this.sweep.untilMs > nowMs) this.sweep = undefined;
+    if (this.sweep === undefined || untilMs - this.sweep.untilMs >= POLL_MS) this.beginSweep(untilMs);
+    if (this.sweep !== undefined && !this.continueSweep(this.sweep, keysMax)) this.sweep = undefined;
+    return this.sweep !== undefined || this.isConfirming;
+  }
+
+  /** An earlier sweep goes on until the read has ended, so a slow leader does not slow down the work on a backlog. */
+  private beginSweep(untilMs: number): void {
+    const { dueCursor, retryCursor, tombstoneCursor } = this.expiryIndex;
+    const dueMs = Math.min(dueCursor.nextMs, retryCursor.nextMs + RETRY_MS_MIN, tombstoneCursor.nextMs);
+    if (this.isConfirming || dueMs > untilMs) return;
+    this.isConfirming = true;
+    this.deps.confirmView((isConfirmed) => {
+      this.isConfirming = false;
+      this.sweep = { untilMs, isConfirmed };
+    });
+  }
+
+  /** As {@link Expiry.poll}. */
+  private continueSweep(sweep: Sweep, keysMax: number): boolean {
     const { expiryIndex } = this;
-    const first = expiryIndex.next(expiryIndex.dueCursor, nowMs, keysMax);
-    this.wastedMs += this.dropAll(first, nowMs, true);
-    const retries = expiryIndex.next(expiryIndex.retryCursor, nowMs - RETRY_MS_MIN, keysMax);
-    this.wastedMs += this.dropAll(retries, nowMs, false);
-    return this.pollTombstones(nowMs, keysMax) || Math.max(first.length, retries.length) === keysMax;
+    const first = expiryIndex.next(expiryIndex.dueCursor, sweep.untilMs, keysMax);
+    this.wastedMs += this.dropAll(first, sweep, true);
+    const retries = expiryIndex.next(expiryIndex.retryCursor, sweep.untilMs - RETRY_MS_MIN, keysMax);
+    this.wastedMs += this.dropAll(retries, sweep, false);
+    return this.pollTombstones(sweep, keysMax) || Math.max(first.length, retries.length) === keysMax;
   }
 
   /** As {@link Expiry.poll}. Tombstones that must stay pause only their own queue. */
-  private pollTombstones(nowMs: number, keysMax: number): boolean {
+  private pollTombstones(sweep: Sweep, keysMax: number): boolean {
     const { clock } = this.deps;
     const { expiryIndex } = this;
     if (clock.monotonicMs() < this.tombstonesPausedUntilMs) return true;
-    const keys = expiryIndex.next(expiryIndex.tombstoneCursor, nowMs, keysMax);
-    const wastedMs = this.dropAll(keys, nowMs, false);
+    const keys = expiryIndex.next(expiryIndex.tombstoneCursor, sweep.untilMs, keysMax);
+    const wastedMs = this.dropAll(keys, sweep, false);
     this.tombstonesPausedUntilMs = clock.monotonicMs() + pauseFor(wastedMs);
     return keys.length === keysMax;
   }
@@ -122,7 +177,8 @@ export class Expiry {
    * Returns the time spent on keys of which nothing could be dropped. `isFirstTry`: a blocked key that has only just
    * become due keeps its entry, for `retryCursor`.
    */
-  private dropAll(keys: readonly DueKey[], nowMs: number, isFirstTry: boolean): number {
+  private dropAll(keys: readonly DueKey[], sweep: Sweep, isFirstTry: boolean): number {
+    const { untilMs: nowMs } = sweep;
     const { clock } = this.deps;
     let wastedMs = 0;
     const left = new Set<ObjectKey>();
@@ -130,7 +186,11 @@ export class Expiry {
     for (const one of new Map(keys.map((one) => [one.key, one])).values()) {
       const begunMs = clock.monotonicMs();
       const { dropped } = this;
-      const { blockedSinceMs: sinceMs, hasValue } = this.drop(one, nowMs);
+      const { blockedSinceMs: sinceMs, hasValue } = this.drop(
+        one,
+        nowMs,
+        sweep.isConfirmed ? this.conditionsOf(one) : UNCONFIRMED,
+      );
       if (sinceMs === undefined) continue;
       const retryMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, (nowMs - sinceMs) / 2));
       if (isFirstTry && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
@@ -141,17 +201,27 @@ export class Expiry {
     return wastedMs;
   }
 
-  private drop({ partition, key }: DueKey, nowMs: number): Omit<Dropped, 'isChanged'> {
-    const { replicas, isStable, hasTouches } = this.deps;
+  private conditionsOf({ partition, key }: DueKey): Conditions {
+    const { lwwUntil, hasTouches, isStable } = this.deps;
+    return {
+      lwwUntil: lwwUntil(key),
+      hasTouches: hasTouches(key),
+      isStable: (...write) => isStable(partition, ...write),
+    };
+  }
+
+  private drop({ partition, key }: DueKey, nowMs: number, conditions: Conditions): Omit<Dropped, 'isChanged'> {
+    const { replicas, receiptLimits } = this.deps;
+    const { isStable, hasTouches, lwwUntil } = conditions;
     try {
-      const isStableHere: IsStable = (...write) => isStable(partition, ...write);
       const { isChanged, blockedSinceMs, hasValue } = replicas
         .of(partition)
-        .dropExpired(key, nowMs, isStableHere, hasTouches(key));
+        .dropExpired(key, nowMs, isStable, hasTouches, lwwUntil);
       if (isChanged) this.dropped++;
-      this.reduceHints(key, nowMs);
+      this.reduceHints(key, nowMs, conditions);
       if (blockedSinceMs !== undefined) this.deps.onBlocked?.(partition, key);
-      return { blockedSinceMs, hasValue };
+      const receiptsSinceMs = hasValue ? receiptLimits.enforce(partition, key, nowMs, isStable) : undefined;
+      return { blockedSinceMs: blockedSinceMs ?? receiptsSinceMs, hasValue };
     } catch (error) {
       // A damaged record: it is restored from the other owners, and checked again after that.
       rethrowIfBug(error);
@@ -160,11 +230,11 @@ export class Expiry {
   }
 
   /** Drops expired values from hints too: a hint may wait long for an unreachable owner. */
-  private reduceHints(key: ObjectKey, nowMs: number): void {
-    const { hints, lwwUntil, hasTouches } = this.deps;
+  private reduceHints(key: ObjectKey, nowMs: number, { lwwUntil, hasTouches }: Conditions): void {
+    const { hints } = this.deps;
     for (const hint of hints.hintsOf(key)) {
       const before = hint.container.siblings;
-      const { siblings } = withoutExpired(before, lwwUntil(key), nowMs, () => false, hasTouches(key));
+      const { siblings } = withoutExpired(before, lwwUntil, nowMs, NEVER_STABLE, hasTouches);
       if (siblings.length < before.length || siblings.some((one, i) => one !== before[i])) hints.reduce(hint, siblings);
     }
   }

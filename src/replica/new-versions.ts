@@ -71,7 +71,11 @@ export class NewVersions {
     const { nowMs, lwwUntil } = this.deps;
     const { key, change, ttlMs, rank, checkedIn } = write;
     const isLww = lwwUntil(key) === LWW_FOREVER;
-    const replaced = before.siblings.filter((sibling) => isLww || hasDot(covered, sibling.dot));
+    // LWW losers leave their receipts in tombstones, which go once a later write has those. The receipt of a value is
+    // not taken: that would make the value lose by rank (rule C14), even if the bucket keeps siblings by now.
+    const replaced = before.siblings.filter(
+      (one) => hasDot(covered, one.dot) || (isLww && headOf(one.version).isTombstone),
+    );
     const receipts = this.receipts(write, dot, replaced, covered, timestamp);
     const isTombstone = change.kind === 'delete';
     if (isTombstone && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;

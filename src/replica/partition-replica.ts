@@ -28,7 +28,7 @@ import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { moveIndex } from '../core/kinds/crdt/entry-index.ts';
 import { withoutSupersededSums } from '../core/kinds/crdt/sums.ts';
 import { isTombstone } from '../core/kinds/encoded-version.ts';
-import type { IsStable } from '../core/kinds/kind.ts';
+import { type IsStable, LWW_FOREVER } from '../core/kinds/kind.ts';
 import { tombstonesOfOrphans } from '../core/kinds/orphaned-receipts.ts';
 import { deleteOfLosers } from '../core/kinds/rank.ts';
 import { hasLosers, masksOlder, rankedValuesIn, reduce, withoutExpired } from '../core/kinds/reduction.ts';
@@ -43,6 +43,7 @@ import { DamagedKeys, type DamageTotals, decodeStored } from './damaged-records.
 import type { DotLog, DotLogs } from './dot-log.ts';
 import type { ExpiryIndex } from './expiry-index.ts';
 import { salvageContainer } from './legacy-damaged-records.ts';
+import type { LwwProof } from './lww-proof.ts';
 import { PeerReplica } from './peer-replica.ts';
 import type { StoredContainers } from './stored-containers.ts';
 import type { SweepBacklog } from './sweep-backlog.ts';
@@ -60,8 +61,7 @@ export interface PartitionReplicaDeps {
   readonly hashOf: SiblingHash;
   /** The timestamp up to which the key's bucket uses LWW. */
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
-  /** Later versions stay even if they lose under LWW: the bucket may keep siblings again, unknown to this node. */
-  readonly settingsKnownUntil: () => Timestamp;
+  readonly lwwProof: Pick<LwwProof, 'until' | 'request'>;
   readonly ownActor: () => Actor | undefined;
   /** The actor, if this node owns the partition and may write to it. */
   readonly writingActor: (partition: Partition) => Actor | undefined;
@@ -134,8 +134,8 @@ export class PartitionReplica {
   private pinnedUntilMs = Number.NEGATIVE_INFINITY;
   private shrunkContexts = 0;
   /**
-   * Keys with siblings that lose, but cannot go yet: under LWW they are newer than
-   * {@link PartitionReplicaDeps.settingsKnownUntil}, or they need a delete that this node may not write.
+   * Keys with siblings that lose, but cannot go yet: under LWW they wait for a {@link LwwProof}, or they need a
+   * delete that this node may not write. The key that has waited longest since its last change comes first.
    */
   private undecided: Set<ObjectKey> | undefined;
 
@@ -207,10 +207,13 @@ export class PartitionReplica {
 
   /** Drops siblings that lose under LWW or to a higher ballot. Their dots must be in the clock after this change. */
   reduced(key: ObjectKey, container: Container): Container {
-    if (container.siblings.length < 2) return container;
-    const { lwwUntil, settingsKnownUntil } = this.deps;
-    const siblings = reduce(container.siblings, Math.min(lwwUntil(key), settingsKnownUntil()) as Timestamp);
-    return siblings === container.siblings ? container : { ...container, siblings };
+    return container.siblings.length < 2 ? container : reducedUntil(container, this.deps.lwwProof.until(key));
+  }
+
+  /** What will be left of a reduced container once its LWW losers may go. Limits judge a change by that. */
+  withoutLosers(key: ObjectKey, container: Container): Container {
+    const isLww = container.siblings.length > 1 && this.deps.lwwUntil(key) === LWW_FOREVER;
+    return isLww ? reducedUntil(container, LWW_FOREVER) : container;
   }
 
   /**
@@ -315,7 +318,7 @@ export class PartitionReplica {
     if (change === undefined && ended === merged) return this.deps.store.unflushed(this.partition, key);
     const kept = this.withOrphanedReceipts(ended, current.siblings, arriving.siblings);
     const { stored, added } = this.settled(key, kept.stored, kept.added);
-    if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, stored, claim);
+    if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, this.withoutLosers(key, stored), claim);
     if (added !== merged.added) this.unsentDeletes.add(key, added.slice(merged.added.length));
     return this.apply(key, mine, stored, added);
   }
@@ -414,15 +417,29 @@ export class PartitionReplica {
     return !isSame;
   }
 
-  dropExpired(key: ObjectKey, nowMs: number, isStable: IsStable, hasTouches = false): Dropped {
+  dropExpired(
+    key: ObjectKey,
+    nowMs: number,
+    isStable: IsStable,
+    hasTouches = false,
+    lwwUntil = this.deps.lwwUntil(key),
+  ): Dropped {
     const mine = this.container(key);
     // Without its dot in the clock, a sibling that is missing here would come back.
     if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, blockedSinceMs: nowMs, hasValue: true };
     const reduced = this.reduced(key, mine).siblings;
-    const { siblings, blockedSinceMs } = withoutExpired(reduced, this.deps.lwwUntil(key), nowMs, isStable, hasTouches);
+    const { siblings, blockedSinceMs } = withoutExpired(reduced, lwwUntil, nowMs, isStable, hasTouches);
     const isChanged = !areSame(siblings, mine.siblings);
     if (isChanged) this.apply(key, mine, { ...mine, siblings }, []);
     return { isChanged, blockedSinceMs, hasValue: siblings.some(({ version }) => !isTombstone(version)) };
+  }
+
+  /** Replaces siblings by a write of this owner, which the others fetch with their next sync. False if it may not write. */
+  writeAsOwner(key: ObjectKey, covered: readonly Dot[], versions: readonly Uint8Array[]): boolean {
+    const before = this.container(key);
+    const { stored, added } = this.withOwnDelete({ stored: before, added: [] }, dotSetOf(covered), versions);
+    if (added.length > 0) this.apply(key, before, this.reduced(key, stored), added);
+    return added.length > 0;
   }
 
   /** Removes a key while the replica is being dropped. */
@@ -540,10 +557,15 @@ export class PartitionReplica {
   private noteUndecided(key: ObjectKey, { siblings }: Container): void {
     const until = siblings.length < 2 ? NO_TIMESTAMP : this.deps.lwwUntil(key);
     const isReduced = until === NO_TIMESTAMP || reduce(siblings, until) === siblings;
-    if (isReduced && !hasLosers(siblings)) this.undecided?.delete(key);
-    else {
-      this.undecided ??= new Set();
-      this.undecided.add(key);
-    }
+    this.undecided?.delete(key);
+    if (isReduced && !hasLosers(siblings)) return;
+    this.undecided ??= new Set();
+    this.undecided.add(key);
+    if (!isReduced) this.deps.lwwProof.request('normal');
   }
+}
+
+function reducedUntil(container: Container, lwwUntil: Timestamp): Container {
+  const siblings = reduce(container.siblings, lwwUntil);
+  return siblings === container.siblings ? container : { ...container, siblings };
 }

@@ -306,7 +306,7 @@ describe('where the last write wins', () => {
     replicas = new Replicas({
       clock: { monotonicMs: () => 0 },
       ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(LWW_FOREVER) },
-      settingsKnownUntil: () => known,
+      lwwProof: { until: () => known, request: () => {} },
       ownActor: () => undefined,
       onOwnWriteLost: () => {},
     });
@@ -325,7 +325,7 @@ describe('where the last write wins', () => {
     replicas = new Replicas({
       clock: { monotonicMs: () => 0 },
       ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(until) },
-      settingsKnownUntil: () => (looks++ === 0 ? NO_TIMESTAMP : until),
+      lwwProof: { until: () => (looks++ === 0 ? NO_TIMESTAMP : until), request: () => {} },
       ownActor: () => undefined,
       onOwnWriteLost: () => {},
     });

@@ -5,13 +5,17 @@ import { checkReplaced, restoreVersions } from '../core/causality/partial-contai
 import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
+import { contextWithout } from '../core/kinds/crdt/entries.ts';
 import { NO_STATES, type SumState } from '../core/kinds/crdt/sum-states.ts';
 import { mayContinue } from '../core/kinds/crdt/sums.ts';
-import { visible } from '../core/kinds/reduction.ts';
+import { isTombstone } from '../core/kinds/encoded-version.ts';
+import { LWW_FOREVER } from '../core/kinds/kind.ts';
+import { reduce, visible } from '../core/kinds/reduction.ts';
+import { valuesIn } from '../core/kinds/sibling-stats.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Sequence, Store } from '../ports.ts';
 import type { KeyAddress, ReplicateRequest } from '../protocol.ts';
-import { CapacityGuard, isGrowth, type ObjectLimits } from './capacity-guard.ts';
+import { CapacityGuard, isGrowth, type ObjectLimits, valueCount } from './capacity-guard.ts';
 import type { WriteToStore } from './client-write.ts';
 import { DamageTotals } from './damaged-records.ts';
 import { DotLogs, restoreDotLog, storeDotLogs } from './dot-log.ts';
@@ -57,7 +61,7 @@ export interface ReplicasDeps
     | 'store'
     | 'hashOf'
     | 'lwwUntil'
-    | 'settingsKnownUntil'
+    | 'lwwProof'
     | 'ownActor'
     | 'writingActor'
     | 'nowMs'
@@ -145,9 +149,18 @@ export class Replicas {
     const before = replica.container(key);
     const dot = nextDot(replica, actor);
     // No client has seen the losing siblings, so its context need not cover them.
-    const made = versions.make(write, dot, replica.reduced(key, before), replica.causalClock, mayContinue);
+    const current = replica.reduced(key, before);
+    const made = versions.make(write, dot, current, replica.causalClock, mayContinue);
     const { stored, added } = replica.settled(key, made.stored, made.dots);
-    if (write.change.kind !== 'delete') this.capacity.checkWrite(key, before, stored);
+    const effect = replica.withoutLosers(key, stored);
+    // Values that wait for an LWW proof pile up if many writes race. They are limited like the siblings that they may be.
+    const isPilingUp =
+      effect !== stored && valueCount(replica.withoutLosers(key, current).siblings) < valueCount(current.siblings);
+    if (isPilingUp) this.deps.lwwProof.request('urgent');
+    if (write.change.kind !== 'delete') {
+      if (isPilingUp) this.capacity.checkSiblings(valuesIn(current.siblings), valuesIn(stored.siblings));
+      this.capacity.checkWrite(key, before, effect);
+    }
     const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, added));
     if (write.change.kind === 'operate') replica.ownDots.lastOperationAsOwner = dot.counter;
     const filled = fill(stored, replica.causalClock);
@@ -169,7 +182,7 @@ export class Replicas {
     if (versions.dotsOfFirstAttempt(write, current) !== undefined) return false;
     const dot = nextDot(replica, actor);
     const { stored } = versions.make(write, dot, current, replica.causalClock, mayContinue);
-    return isGrowth(before.siblings, replica.settled(key, stored, [dot]).stored.siblings);
+    return isGrowth(before.siblings, replica.withoutLosers(key, replica.settled(key, stored, [dot]).stored).siblings);
   }
 
   /**
@@ -201,6 +214,25 @@ export class Replicas {
 
   visible(key: ObjectKey, siblings: Container['siblings']): Container['siblings'] {
     return visible(siblings, this.deps.lwwUntil(key), this.deps.nowMs());
+  }
+
+  /**
+   * What the context of a read may cover. That excludes the values that this node hides by LWW without a proof: if the
+   * bucket keeps siblings by now, the client's next write would replace values that it has never seen. Without a metadata
+   * leader no proof comes, so a key that is filling up is covered whole, or it would reject all such writes.
+   */
+  seenByRead(key: ObjectKey, container: Container): Container {
+    const { lwwUntil, lwwProof } = this.deps;
+    const { siblings, context } = container;
+    if (siblings.length < 2 || lwwUntil(key) !== LWW_FOREVER) return container;
+    const kept = reduce(valuesIn(siblings), lwwProof.until(key));
+    const winners = reduce(kept, LWW_FOREVER);
+    const hidden = kept.filter((one) => !winners.includes(one) && !isTombstone(one.version));
+    if (hidden.length === 0 || this.capacity.isOverHalfFull(kept)) return container;
+    return {
+      siblings: siblings.filter((one) => !hidden.includes(one)),
+      context: contextWithout(context, siblings, hidden),
+    };
   }
 
   /** The first step of dropping a replica: removes its clock, so that the remaining objects imply no deletes. */

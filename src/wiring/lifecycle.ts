@@ -39,7 +39,7 @@ const LEADER_TRANSFER_MS = 1000;
 export function createLifecycle({ config, ports, membership, common }: NodeBase, layers: Layers) {
   const { self, clock, store } = common;
   const { calls, backups } = layers;
-  const { replicas, hints, promises, recovery } = layers.replica;
+  const { replicas, hints, promises, recovery, lwwProof } = layers.replica;
   const { readRepairs, distances, promiseResolver, linearizableExpiry, pageSweeper, quotaPolls } = layers.coordinator;
   const { antiEntropy, handoff, expiry, purge } = layers.repair;
   const { antiEntropy: hasAntiEntropy = true } = ports;
@@ -73,6 +73,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       handoff.stop();
       distances.stop();
       expiry.stop();
+      lwwProof.stop();
       linearizableExpiry.stop();
       pageSweeper.stop();
       quotaPolls.stop();

@@ -11,6 +11,9 @@ type Hooks = Required<
   Pick<ConstructorParameters<typeof Membership>[0], 'examine' | 'hasHints' | 'seesQuorums' | 'onView'>
 >;
 
+/** How long background work waits for a read of the metadata. Then it goes on without that proof (rule C18). */
+const CONFIRM_MS = 2000;
+
 export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports: NodePorts, hooks: Hooks) {
   const { clock, random, transport, security, store, logger, onFatal, metadataLog } = ports;
   const membership = new Membership({
@@ -32,6 +35,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
   });
   const { permissions, detector, catchUp, peerClocks } = membership;
   const currentView = () => membership.view;
-  const common = { self, clock, random, store, logger, currentView, permissions, detector, catchUp };
+  const confirmView = () => membership.refresh(CONFIRM_MS);
+  const common = { self, clock, random, store, logger, currentView, confirmView, permissions, detector, catchUp };
   return { config, ports, membership, common, nowMs: () => peerClocks.nowMs() };
 }

@@ -14,6 +14,7 @@ import { InSyncPeers } from '../repair/in-sync-peers.ts';
 import { OwnershipSteps } from '../repair/ownership-steps.ts';
 import { SYNC_LIMITS } from '../repair/sync-messages.ts';
 import { Expiry } from '../replica/expiry.ts';
+import { ReceiptLimits } from '../replica/receipt-limits.ts';
 import type { CoordinatorLayer } from './coordinator-layer.ts';
 import type { NodeBase } from './membership-layer.ts';
 import type { NodePorts } from './node-ports.ts';
@@ -47,7 +48,9 @@ export function createRepairLayer(
     clock,
     hints,
     lwwUntil: lwwUntilOf,
-    hasTouches: (key) => membership.mayHaveTouches(bucketOf(key)),
+    hasTouches: (key) => membership.view?.state.buckets.get(bucketOf(key))?.touchedSince !== undefined,
+    confirmView: (done) => void common.confirmView().then(done),
+    receiptLimits: new ReceiptLimits({ ...common, replicas, objectBytes: config.limits.objectBytes }),
     nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
     onBlocked: (partition, key) => linearizableExpiry.onExpired(partition, key),

@@ -1,4 +1,4 @@
-import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import { lwwUntil } from '../core/cluster/bucket-properties.ts';
 import type { ObjectKey } from '../core/ids.ts';
 import { Recovery } from '../recovery/recovery.ts';
@@ -11,6 +11,7 @@ import { HintStore } from '../replica/hint-store.ts';
 import { HybridClock } from '../replica/hybrid-clock.ts';
 import { KeyHistories } from '../replica/key-histories.ts';
 import { KeySummaries } from '../replica/key-summaries.ts';
+import { LwwProof } from '../replica/lww-proof.ts';
 import { NewVersions } from '../replica/new-versions.ts';
 import { PageStore } from '../replica/page-store.ts';
 import { PromiseStore } from '../replica/promise-store.ts';
@@ -92,6 +93,7 @@ function createReplicas(
     const view = currentView();
     return view === undefined ? NO_TIMESTAMP : lwwUntil(view.state, key);
   };
+  const lwwProof = new LwwProof({ ...common, hlc, nowMs });
   const promises = new PromiseStore(store, hlc);
   const versions = new NewVersions({
     hlc,
@@ -108,7 +110,7 @@ function createReplicas(
     versions,
     nowMs,
     lwwUntil: lwwUntilOf,
-    settingsKnownUntil: () => timestampAt(membership.settingsKnownMs),
+    lwwProof,
     ownActor: () => permissions.actor,
     writingActor: (partition) => (currentView()?.owns(self, partition) ? permissions.actorOf(partition) : undefined),
     onOwnWriteLost: (partition) => membership.onLostWrite(partition),
@@ -116,5 +118,5 @@ function createReplicas(
     beforeTombstoneDrop: (partition, timestamp) => promises.raiseFloor(partition, timestamp),
     onKeyChanged,
   });
-  return { hlc, lwwUntilOf, promises, versions, replicas };
+  return { hlc, lwwUntilOf, lwwProof, promises, versions, replicas };
 }

@@ -1,12 +1,13 @@
 import { type Container, mergeRemote, replaceCovered, strip } from '../../src/core/causality/container.ts';
 import { type Actor, type Dot, sameDot } from '../../src/core/causality/dot.ts';
-import { addDots, type DotSet, union } from '../../src/core/causality/dot-set.ts';
+import { addDots, type DotSet, dotSetOf, union } from '../../src/core/causality/dot-set.ts';
 import { checkReplaced, MissingVersions } from '../../src/core/causality/partial-container.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/causality/timestamp.ts';
 import { applyOperation, type OperationContext } from '../../src/core/kinds/crdt/apply-operation.ts';
 import { withoutExpiredEntries } from '../../src/core/kinds/crdt/crdt-kind.ts';
 import { decodeEntries, receiptsVersion } from '../../src/core/kinds/crdt/entries.ts';
+import { foldDuplicates } from '../../src/core/kinds/crdt/fold-duplicates.ts';
 import { mergedValues } from '../../src/core/kinds/crdt/merged-value.ts';
 import type { Operation, Step } from '../../src/core/kinds/crdt/operation.ts';
 import { mayContinue } from '../../src/core/kinds/crdt/sums.ts';
@@ -122,6 +123,19 @@ export class TypedCopy {
     const { siblings, context } = this.copy.stored();
     const left = withoutExpiredEntries(siblings, this.nowMs, isStable);
     this.copy.keep({ siblings: left.siblings, context }, this.copy.causalClock);
+  }
+
+  /** Folds the duplicates on pages that had expired `lagMs` ago. False if there are none. */
+  fold(lagMs: number): boolean {
+    const fold = foldDuplicates(
+      this.siblings,
+      ({ expiresMs = 0 }) => expiresMs <= this.nowMs - lagMs,
+      this.lastTimestamp,
+    );
+    if (fold === undefined) return false;
+    const added = { dot: this.nextDot(), version: fold.version };
+    this.keep(replaceCovered(this.copy.stored(), this.copy.causalClock, dotSetOf(fold.covered), [added]), [added.dot]);
+    return true;
   }
 
   /** A full comparison. */

@@ -12,7 +12,7 @@ import { openTestStore } from './storage.ts';
 export function plainVersions(
   until: Timestamp = NO_TIMESTAMP,
   nowMs = () => 0,
-): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'settingsKnownUntil' | 'nowMs' | 'writingActor'> {
+): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'lwwProof' | 'nowMs' | 'writingActor'> {
   const lwwUntil = () => until;
   let last = NO_TIMESTAMP;
   const hlc = {
@@ -28,7 +28,7 @@ export function plainVersions(
       ...{ checksum32: () => 0, hash64: () => 0n },
     }),
     lwwUntil,
-    settingsKnownUntil: () => until,
+    lwwProof: { until: lwwUntil, request: () => {} },
     nowMs,
     writingActor: () => undefined,
   };

@@ -1,6 +1,6 @@
 /** A client's touch of a key in an eventual bucket (rule C16): a read, and then a write for the values that it found. */
 import { dotSetOf } from '../../core/causality/dot-set.ts';
-import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import { StoreError } from '../../errors.ts';
 import type { SiblingView, WriteRequest, WriteResult } from '../api.ts';
 import { readEventual } from './eventual-reads.ts';
@@ -20,7 +20,7 @@ export async function touchEventual(deps: EventualDeps, request: WriteRequest): 
   const leftMs = (): number => Math.floor(endMs - deps.clock.monotonicMs());
   for (let attempt = 1; ; attempt++) {
     const values = await valuesToTouch(deps, { ...request, timeoutMs: leftMs() });
-    requireExpected(values, await deps.touchedBuckets.since(request.bucket, Math.max(1, leftMs())));
+    await deps.touchedBuckets.ensureMarked(request.bucket, Math.max(1, leftMs()));
     if (leftMs() < 1)
       throw new StoreError('deadline-exceeded', 'the read took all of the time; nothing was stored', NOT_APPLIED);
     try {
@@ -29,13 +29,6 @@ export async function touchEventual(deps: EventualDeps, request: WriteRequest): 
       if (attempt === ATTEMPTS_MAX || leftMs() < 1 || !mayHaveLostValue(error)) throw error;
     }
   }
-}
-
-/** A replica that expects no touch yet would drop such a value, and so delete it everywhere. Errors: conflict. */
-function requireExpected(values: readonly SiblingView[], since: Timestamp): void {
-  if (values.every(({ expiresMs }) => expiresMs === undefined || expiresMs > timestampMs(since))) return;
-  const detail = 'the value expires within a second of the first touch in its bucket: write it again instead';
-  throw new StoreError('conflict', detail, { outcome: 'not_applied', retryable: false });
 }
 
 const NOT_APPLIED = { outcome: 'not_applied', retryable: true } as const;

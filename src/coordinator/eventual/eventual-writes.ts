@@ -11,7 +11,9 @@ import type { Receipt } from '../../core/kinds/receipt.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
+import { sleep } from '../../ports.ts';
 import type { WriteToStore } from '../../replica/client-write.ts';
+import { PROOF_DELAY_MS } from '../../replica/lww-proof.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
 import type { WriteRequest, WriteResult } from '../api.ts';
 import { localZone, requireView, ttlMsOf } from '../coordinator-deps.ts';
@@ -34,6 +36,7 @@ export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly unique: () => string;
   readonly counts: WriteCounts;
   readonly touchedBuckets: TouchedBuckets;
+  readonly hasLeader: () => boolean;
 }
 
 export interface WriteCounts {
@@ -45,10 +48,36 @@ export interface WriteCounts {
 
 export function writeEventual(deps: EventualDeps, request: WriteRequest, batchSize: number): Promise<WriteResult> {
   try {
-    return runWrite(deps, request, taskOf(deps, request, batchSize), batchSize);
+    const task = taskOf(deps, request, batchSize);
+    return (task.isLww ? runLwwWrite : runWrite)(deps, request, task, batchSize);
   } catch (error) {
     return Promise.reject(error);
   }
+}
+
+const LWW_RETRY_MS = 2 * PROOF_DELAY_MS.urgent;
+
+/**
+ * Under LWW, a key reaches the limit of siblings only with losers that wait for a proof (rule C18). Its owner has asked
+ * the metadata leader for one, so the write is tried again.
+ */
+function runLwwWrite(
+  deps: EventualDeps,
+  request: WriteRequest,
+  task: WriteTask,
+  batchSize: number,
+): Promise<WriteResult> {
+  const { clock } = deps;
+  const endMs = clock.monotonicMs() + request.timeoutMs;
+  return runWrite(deps, request, task, batchSize).catch(async (error: unknown) => {
+    const isFull =
+      error instanceof StoreError && error.code === 'sibling-limit' && error.details.outcome === 'not_applied';
+    if (!isFull || !deps.hasLeader()) throw error;
+    await sleep(clock, LWW_RETRY_MS);
+    const timeoutMs = Math.floor(endMs - clock.monotonicMs());
+    if (timeoutMs < LWW_RETRY_MS) throw error;
+    return runLwwWrite(deps, { ...request, timeoutMs }, { ...task, isBatched: false }, 0);
+  });
 }
 
 export function runWrite(

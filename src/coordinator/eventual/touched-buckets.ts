@@ -1,22 +1,23 @@
-import type { Timestamp } from '../../core/causality/timestamp.ts';
 import { StoreError } from '../../errors.ts';
 import type { Membership } from '../../membership/membership.ts';
 
 /**
  * Marks a bucket in the cluster state before its first touch (rule C16). Only in such buckets must replicas keep expired
  * values as tombstones, until they are sure to have missed no touch.
+ *
+ * A replica drops a value at once only if a read of the metadata, begun after the value's expiry, has shown no mark. A
+ * touch that follows the mark then comes after the expiry too, and fails.
  */
 export class TouchedBuckets {
   private readonly marking = new Map<string, Promise<void>>();
 
   constructor(private readonly membership: Pick<Membership, 'view' | 'markTouched'>) {}
 
-  /** Returns the time from which all replicas expect touches. Errors: no-leader, conflict; nothing was touched. */
-  async since(bucket: string, timeoutMs: number): Promise<Timestamp> {
-    const known = () => this.membership.view?.state.buckets.get(bucket)?.touchedSince;
-    if (known() === undefined) await (this.marking.get(bucket) ?? this.mark(bucket, timeoutMs));
-    const since = known();
-    if (since !== undefined) return since;
+  /** Errors: no-leader, conflict; nothing was touched. */
+  async ensureMarked(bucket: string, timeoutMs: number): Promise<void> {
+    const isMarked = () => this.membership.view?.state.buckets.get(bucket)?.touchedSince !== undefined;
+    if (!isMarked()) await (this.marking.get(bucket) ?? this.mark(bucket, timeoutMs));
+    if (isMarked()) return;
     throw new StoreError('conflict', `${bucket} has changed meanwhile`, { outcome: 'not_applied', retryable: true });
   }
 

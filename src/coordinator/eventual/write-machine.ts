@@ -225,7 +225,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     this.coordinators.asked(to);
     const message: StoreMessage = { kind: 'store', write: this.write, mode, view, zone, isBatched };
     const send = { kind: 'send', to, message } as const;
-    // The receipts of a duplicate increment stay for as long as its counter, so hiccups must not cause one.
+    // The receipts of a duplicate increment stay long after their expiry, so hiccups must not cause one.
     const isCostly = this.write.change.kind === 'operate' && this.write.change.operation.type === 'counter';
     return isForwarded ? [send, { kind: 'hedge', message, earlier: this.hedges, isCostly }] : [send];
   }

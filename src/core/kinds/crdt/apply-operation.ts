@@ -110,8 +110,8 @@ class DeltaBuilder {
       if (one.entry.kind === 'expiry') this.expiries.push(one);
       else this.field(one.entry.field).entries.push(one);
     }
-    // The value may have been prolonged elsewhere. Its last entry stays, to expire entries that only others have.
-    const expired = all.filter((value) => isValueExpired(value, nowMs - EXPIRY_GRACE_MS)).flat();
+    // The last of these entries stays, to expire entries that only other owners have.
+    const expired = beyondLimit(all.filter((value) => isValueExpired(value, nowMs - EXPIRY_GRACE_MS)));
     const last = latestOf(expired)?.sibling;
     for (const { sibling } of expired) if (sibling !== last) this.covered.push(sibling.dot);
     this.expiresMs = expiryOf(current);
@@ -157,10 +157,12 @@ class DeltaBuilder {
 
   /** Call it after all entries are added. An operation rewrites one page of receipts; each page expires as a whole. */
   noteReceipts(): void {
-    const { dot, timestamp, receipt } = this.ctx;
+    const { dot, timestamp, receipt, nowMs } = this.ctx;
     if (receipt === undefined) return;
+    // An expired page is not continued: another owner may be folding its duplicates.
     const open = this.before.receipts.find(
-      ({ sibling, list }) => sibling.dot.actor === dot.actor && !list.isFull && list.namesSums,
+      ({ sibling, list, expiresMs = 0 }) =>
+        sibling.dot.actor === dot.actor && expiresMs > nowMs && !list.isFull && list.namesSums,
     );
     if (open !== undefined) this.covered.push(open.sibling.dot);
     const list = (open?.list ?? ReceiptList.EMPTY).plus(this.newReceipts(receipt));
@@ -266,8 +268,26 @@ class DeltaBuilder {
   }
 }
 
-/** A value that has expired stays for this long, because another owner may have prolonged it. */
+/** Limits for the expired values of a key: all stay for this long, and older ones up to this size. */
 const EXPIRY_GRACE_MS = 60_000;
+const EXPIRED_BYTES_MAX = 16 * 1024;
+
+/**
+ * The entries of expired values for which there is no room, given those values in their order.
+ *
+ * An owner that has not been heard may have prolonged a value, so it is dropped only once its expiry is stable (rule
+ * C18). But during an outage, a key with a short TTL may begin thousands of values. The first always stays, since the
+ * absent owner knew it. So does the last, since this owner may be the one that was absent.
+ */
+function beyondLimit(expired: readonly (readonly DecodedEntry[])[]): readonly DecodedEntry[] {
+  const between = expired.slice(1, -1);
+  let bytes = 0;
+  const last = between.findLastIndex((value) => {
+    for (const { sibling } of value) bytes += sibling.version.length;
+    return bytes > EXPIRED_BYTES_MAX;
+  });
+  return between.slice(0, last + 1).flat();
+}
 
 const NAMES: Readonly<Record<CrdtEntry['kind'], string>> = {
   sum: 'counter',

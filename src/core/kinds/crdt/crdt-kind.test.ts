@@ -31,7 +31,7 @@ describe('receipts that have expired', () => {
     }
   });
 
-  it('are three times as many as usual at most, however long the owner is away', () => {
+  it('all stay, however long the owner is away', () => {
     const copy = new TypedCopy(actor(1));
     const everyMs = LIFE_MS / 200;
     for (let i = 0; i < 4000; i++) {
@@ -39,8 +39,7 @@ describe('receipts that have expired', () => {
       copy.operate(by(1), receiptFor(copy, i));
       if (i % 50 === 0) copy.dropExpired(() => false);
     }
-    expect(count(copy)).toBeGreaterThan(400);
-    expect(count(copy)).toBeLessThan(600 + 2 * 128 + 50);
+    expect(count(copy)).toBe(4000);
     copy.dropExpired();
     expect(count(copy)).toBeLessThan(200 + 128 + 50);
   });

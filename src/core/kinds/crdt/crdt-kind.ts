@@ -102,8 +102,8 @@ export function onlyReceiptsExpire(siblings: Siblings): boolean {
  * Drops
  * - a value that has expired, once no write can arrive that would have prolonged it;
  * - a removal, once nothing can arrive that it removes;
- * - receipts that have expired, once no duplicate of their operations can arrive from another owner. If one has
- *   arrived, they name an increment that is in the sums twice, and stay.
+ * - receipts that have expired, once no duplicate of their increments can arrive from another owner. If one has
+ *   arrived, they name an increment that is in the sums twice, and stay ({@link ./fold-duplicates.ts}).
  */
 export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStable: IsStable): ExpiryResult {
   const decoded = decodeEntries(siblings);
@@ -127,11 +127,8 @@ export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStabl
     const canDrop = isStable(timestampAt(expiresMs));
     for (const { sibling } of value) dropOrWait(sibling, expiresMs, canDrop);
   }
-  const expiredReceipts = expiredPages(decoded, nowMs);
-  const unstable = new Set(expiredReceipts.filter(({ expiredMs }) => !isStable(timestampAt(expiredMs))));
-  const untilMs = awaitedUntilMs([...unstable]);
-  for (const one of expiredReceipts)
-    dropOrWait(one.sibling, one.expiredMs, !unstable.has(one) || timestampMs(one.timestamp) > untilMs);
+  for (const { sibling, list, expiredMs } of expiredPages(decoded, nowMs))
+    dropOrWait(sibling, expiredMs, !list.hasIncrements || isStable(timestampAt(expiredMs)));
   return { siblings: siblings.filter((one) => !expired.has(one)), blockedSinceMs };
 }
 
@@ -145,15 +142,4 @@ function expiredPages(decoded: DecodedEntries, nowMs: number): readonly ExpiredP
   if (expiredReceipts.length === 0) return expiredReceipts;
   const duplicates = new Set(duplicateIncrements(decoded).map(({ receipt }) => receipt.fingerprint));
   return expiredReceipts.filter(({ list }) => !list.hasAny(duplicates));
-}
-
-/**
- * An owner may be unreachable for days, while a busy counter gets millions of receipts. Only operations from about the
- * time when it was last reachable can have begun there and been retried here. That time is not after the first of these
- * pages expired, or that page would be stable. So pages are kept that were written until then, and for as long after it
- * as a receipt lives. Together with those that have not expired, that is three times as much as usual.
- */
-function awaitedUntilMs(unstable: readonly ExpiredPage[]): number {
-  const [first] = unstable.toSorted((a, b) => a.expiredMs - b.expiredMs);
-  return first === undefined ? 0 : first.expiredMs + (first.expiredMs - timestampMs(first.timestamp));
 }

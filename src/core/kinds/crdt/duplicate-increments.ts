@@ -5,7 +5,9 @@
  *
  * The sums keep every attempt, because a removal names the totals that its client saw. Reads subtract the duplicates.
  */
+
 import type { Actor } from '../../causality/dot.ts';
+import type { Sibling } from '../../causality/sibling-list.ts';
 import type { DecodedEntries, DecodedEntry } from './entries.ts';
 import { fieldHash, type OperationReceipt, sharedFingerprints } from './receipt-list.ts';
 import { sumOf } from './sums.ts';
@@ -14,6 +16,13 @@ import { sumOf } from './sums.ts';
 export interface AppliedIncrement {
   readonly actor: Actor;
   readonly receipt: OperationReceipt;
+  /** The page that has the receipt. */
+  readonly page: Sibling;
+}
+
+export interface Duplicate extends AppliedIncrement {
+  /** The page of the attempt that counts instead, or that a removal has taken. */
+  readonly original: Sibling;
 }
 
 const NONE: readonly never[] = [];
@@ -33,18 +42,21 @@ export function totalOf(
 }
 
 /** The attempts that are in the sums, but must not count. */
-export function duplicateIncrements({ entries, receipts }: DecodedEntries): readonly AppliedIncrement[] {
+export function duplicateIncrements({ entries, receipts }: DecodedEntries): readonly Duplicate[] {
   if (receipts.length < 2 || !entries.some(({ entry }) => entry.kind === 'sum')) return NONE;
   const shared = sharedFingerprints(receipts.map(({ list }) => list));
   if (shared.size === 0) return NONE;
   const all: AppliedIncrement[] = [];
   for (const { sibling, list } of receipts)
     for (let index = 0; index < list.length; index++)
-      if (shared.has(list.fingerprintAt(index))) all.push({ actor: sibling.dot.actor, receipt: list.at(index) });
+      if (shared.has(list.fingerprintAt(index)))
+        all.push({ actor: sibling.dot.actor, receipt: list.at(index), page: sibling });
   const sums = groupedBy(entries, ({ state }) => state?.field);
   return attemptsByIncrement(all).flatMap((attempts) => {
     const counted = attempts.filter((one) => sums.get(one.receipt.field)?.some((sum) => isInSum(sum, one)));
-    return counted.length === attempts.length ? counted.slice(1) : counted;
+    const original = attempts.find((one) => !counted.includes(one)) ?? attempts[0];
+    if (original === undefined) return [];
+    return counted.filter((one) => one !== original).map((one) => ({ original: original.page, ...one }));
   });
 }
 
@@ -68,7 +80,7 @@ const isSame = (a: AppliedIncrement, b: AppliedIncrement): boolean =>
   isOneAttempt(a, b) && a.receipt.since === b.receipt.since;
 
 /** Whether the sum has the increment, and no removal has taken it. */
-function isInSum({ state, removed }: DecodedEntry, { actor, receipt }: AppliedIncrement): boolean {
+export function isInSum({ state, removed }: DecodedEntry, { actor, receipt }: AppliedIncrement): boolean {
   const { counter, field, since } = receipt;
   if (state?.actor !== actor || state.field !== field) return false;
   const isNamed = since === undefined ? state.since <= counter : state.since === since;

@@ -95,6 +95,12 @@ export class ReceiptList {
     return found;
   }
 
+  /** Only increments need their receipts after the expiry, since only their duplicates are corrected. */
+  get hasIncrements(): boolean {
+    for (let at = 0; at < this.length; at++) if (this.bytes.readDoubleLE(this.startOf(at) + BY) !== 0) return true;
+    return false;
+  }
+
   hasAny(fingerprints: ReadonlySet<number>): boolean {
     for (let at = 0; at < this.length; at++) if (fingerprints.has(this.fingerprintAt(at))) return true;
     return false;
