@@ -149,18 +149,9 @@ export class Replicas {
     const before = replica.container(key);
     const dot = nextDot(replica, actor);
     // No client has seen the losing siblings, so its context need not cover them.
-    const current = replica.reduced(key, before);
-    const made = versions.make(write, dot, current, replica.causalClock, mayContinue);
+    const made = versions.make(write, dot, replica.reduced(key, before), replica.causalClock, mayContinue);
     const { stored, added } = replica.settled(key, made.stored, made.dots);
-    const effect = replica.withoutLosers(key, stored);
-    // Values that wait for an LWW proof pile up if many writes race. They are limited like the siblings that they may be.
-    const isPilingUp =
-      effect !== stored && valueCount(replica.withoutLosers(key, current).siblings) < valueCount(current.siblings);
-    if (isPilingUp) this.deps.lwwProof.request('urgent');
-    if (write.change.kind !== 'delete') {
-      if (isPilingUp) this.capacity.checkSiblings(valuesIn(current.siblings), valuesIn(stored.siblings));
-      this.capacity.checkWrite(key, before, effect);
-    }
+    if (write.change.kind !== 'delete') this.checkLimits(replica, key, before, stored);
     const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, added));
     if (write.change.kind === 'operate') replica.ownDots.lastOperationAsOwner = dot.counter;
     const filled = fill(stored, replica.causalClock);
@@ -170,6 +161,20 @@ export class Replicas {
     const deletes = delta === undefined ? [...added.slice(made.dots.length), ...replica.unsentDeletes.take(key)] : [];
     const sentDots = deletes.length === 0 ? dots : [...dots, ...deletes];
     return { dot, dots, sentDots, sums, filled, delta, covered, timestamp, sequence };
+  }
+
+  /**
+   * A write is judged as if the values that lose to it under LWW were gone. But if many writes race, losers pile up while
+   * they wait for a proof. Then they are limited like the siblings that they may turn out to be.
+   */
+  private checkLimits(replica: PartitionReplica, key: ObjectKey, before: Container, after: Container): void {
+    const effect = replica.withoutLosers(key, after);
+    this.capacity.checkWrite(key, before, effect);
+    if (effect === after) return;
+    const current = replica.reduced(key, before);
+    if (valueCount(replica.withoutLosers(key, current).siblings) === valueCount(current.siblings)) return;
+    this.deps.lwwProof.request('urgent');
+    this.capacity.checkSiblings(valuesIn(current.siblings), valuesIn(after.siblings));
   }
 
   /** Whether the write would add data to this node's replica of the key. Stores nothing. Errors: as `coordinate`. */

@@ -189,11 +189,11 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'the sibling limit is looked at after the write was stored',
     rule: 'H10',
     file: 'replica/replicas.js',
-    find: `            this.capacity.checkWrite(key, before, stored);
+    find: `            this.checkLimits(copy, key, before, stored);
         const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, dots));`,
     replace: `{}
         const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, dots));
-        if (write.change.kind !== "delete") this.capacity.checkWrite(key, before, stored);`,
+        if (write.change.kind !== "delete") this.checkLimits(copy, key, before, stored);`,
     checkers: ['crash', 'refusals', 'convergence'],
     seedsMax: 5,
   },
