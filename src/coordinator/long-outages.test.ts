@@ -97,6 +97,8 @@ describe('receipts of increments (C18)', () => {
   it('of duplicates go once all owners agree, and a read from before that still removes what it saw', async () => {
     const world = await start({ idempotencyMs: 1000, objectBytes: 1 << 15 });
     const { cluster, api, write, read, value, wait, bytesOf } = world;
+    for (const id of cluster.ids) await write(operate(plusOneIn(16)), id);
+    const outdated = await read({ r: 'all' });
     for (let round = 1; round <= 3; round++) {
       for (let count = 0; count < 10; count++) {
         const request = operate(plusOneIn(16), { idempotencyKey: `${round} ${count}` });
@@ -106,7 +108,8 @@ describe('receipts of increments (C18)', () => {
       const { context } = await read({ r: 'all' });
       await wait(40_000);
       expect(bytesOf('b')).toBeLessThan(2500);
-      expect(new Set(Object.values(await value()))).toEqual(new Set([10 * round]));
+      expect(new Set(Object.values(await value()))).toEqual(new Set([3 + 10 * round]));
+      await expect(write(remove('k', { context: outdated.context }))).rejects.toMatchObject({ code: 'bad-context' });
       if (round < 3) continue;
       for (const id of cluster.ids) await write(operate(plusOneIn(16)), id);
       await write(remove('k', { context }));
@@ -151,6 +154,7 @@ it('heartbeats from before a delete do not prove that their sender has no hint o
 it.each([
   { without: 'one owner', bytesPerExpiredValue: 0, lwwValuesMax: 1 },
   { without: 'a metadata leader', bytesPerExpiredValue: 30, lwwValuesMax: 17 },
+  { without: 'both', bytesPerExpiredValue: 30, lwwValuesMax: 17 },
 ])(
   'a long time without $without fails no write, and retains little',
   async ({ without, bytesPerExpiredValue, lwwValuesMax }) => {
@@ -162,8 +166,8 @@ it.each([
     await cluster.settle(api(one).putBucket('cache', { quotaBytes: 20_000 }, 2000));
     await write(put('k', 'v', { bucket: 'sessions' }));
     await write(touch('k', 1000, { bucket: 'sessions' }));
-    if (without === 'one owner') await cluster.stop(three);
-    else cluster.loses = (_from, _to, message) => isRaft(message);
+    if (without !== 'a metadata leader') await cluster.stop(three);
+    if (without !== 'one owner') cluster.loses = (_from, _to, message) => isRaft(message);
     const text = 'v'.repeat(1000);
     const keys = Array.from({ length: outageMs / 10_000 }, (_, at) => `k${at}`);
     for (const key of keys) {
@@ -185,7 +189,7 @@ it.each([
     expect(stored().bytesPerExpiredSession).toBeLessThanOrEqual(37);
     expect(stored().bytesPerIncrement).toBeLessThanOrEqual(45);
     expect(stored().lwwValues).toBeLessThanOrEqual(lwwValuesMax);
-    if (without === 'one owner') await cluster.start([three]);
+    if (without !== 'a metadata leader') await cluster.launch(three);
     cluster.loses = () => false;
     await wait(outageMs / 2 + MINUTE_MS);
     expect(stored()).toEqual({

@@ -61,18 +61,18 @@ describe.each(['leader', 'follower'] as const)('a paused %s drops nothing by out
 });
 
 describe('a node that does not know that a bucket has left lww', () => {
-  it('gives no context for a sibling that it hides', async () => {
+  it('gives no context for the siblings that it hides', async () => {
     const world = await start({ conflict: 'lww' });
     const { cluster, write, read, stale, other } = world;
     const { context } = await read('k');
     world.withholdMetadata();
     await world.change('siblings');
     await cluster.pass(4000);
-    for (const value of ['hidden', 'seen']) await write(put('k', value, { context }), other);
+    for (const value of ['a', 'b', 'c', 'seen']) await write(put('k', value, { context }), other);
     const seen = await read('k', stale);
     expect(valuesOf(seen)).toEqual(['seen']);
     await write(put('k', 'new', { context: seen.context }), other);
-    expect(await world.valuesOnceHealed()).toEqual(['hidden', 'new']);
+    expect(await world.valuesOnceHealed()).toEqual(['a', 'b', 'c', 'new']);
   });
 
   it('does not make a concurrent write lose by taking over its receipt', async () => {
@@ -108,6 +108,15 @@ it('the first touch of a bucket succeeds just before the value expires, although
   expect(await valuesOnceHealed()).toEqual(['v']);
 });
 
+it('without a metadata leader, owners that reach each other still drop an expired counter', async () => {
+  const { cluster, write, records } = await start({});
+  cluster.loses = (_from, _to, message) => isRaft(message);
+  const operation = { type: 'counter', steps: [{ kind: 'increment', field: '', by: 1 }] } as const;
+  await write(put('k', '', { change: { kind: 'operate', operation }, ttlMs: 1000, w: 'all' }));
+  await cluster.pass(20_000);
+  expect(records('k')).toEqual([undefined, undefined, undefined]);
+});
+
 describe('values that lose under lww, and wait for a proof of the settings', () => {
   it('make no write fail, however many race, and are gone soon', async () => {
     const { cluster, api, read, records } = await start({ conflict: 'lww' });
@@ -117,6 +126,14 @@ describe('values that lose under lww, and wait for a proof of the settings', () 
     await cluster.settle(Promise.all(nodes.map((id) => api(id).keys.write(put('k', value, { context })))));
     await cluster.pass(5000);
     for (const record of records('k')) expect(record?.length).toBeLessThan(2000);
+  });
+
+  it('make no put without a context fail while no proof comes', async () => {
+    const { cluster, api, read } = await start({ conflict: 'lww' });
+    cluster.loses = (_from, _to, message) => isRaft(message);
+    const puts = Array.from({ length: 40 }, (_, at) => put('k', 'v', { idempotencyKey: `${at}` }));
+    await cluster.settle(Promise.all(puts.map((request) => api('n1').keys.write(request))));
+    expect(valuesOf(await read('k'))).toEqual(['v']);
   });
 
   it('do not count as growth in a bucket that is over its quota', async () => {

@@ -17,7 +17,9 @@ import {
   type ValueType,
 } from '../core/kinds/crdt/entries.ts';
 import { affectedBy } from '../core/kinds/crdt/entry-index.ts';
+import { predatesFold } from '../core/kinds/crdt/fold-duplicates.ts';
 import type { Operation } from '../core/kinds/crdt/operation.ts';
+import { fieldHash } from '../core/kinds/crdt/receipt-list.ts';
 import { LatestStates, NO_STATES, type SumState } from '../core/kinds/crdt/sum-states.ts';
 import { removedSums, statesRemoved } from '../core/kinds/crdt/sums.ts';
 import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
@@ -56,7 +58,7 @@ export class CrdtOperations {
     private readonly digest: (write: ClientWrite) => number,
   ) {}
 
-  /** Errors: wrong-type, value-too-large. */
+  /** Errors: wrong-type, value-too-large, bad-context. */
   make(
     write: ClientWrite,
     operation: Operation,
@@ -67,6 +69,7 @@ export class CrdtOperations {
     const { type } = operation;
     const { hlc, receiptMs } = this.deps;
     const nowMs = Math.floor(this.deps.nowMs());
+    if (seen.length > 0) checkRemovable(write, container, removedBy(operation, seen));
     const affected = affectedBy(container.siblings, operation, nowMs, ttlMs !== undefined);
     if (affected === undefined) this.checkType(key, container, type);
     const latest = affected?.lastTimestamp ?? lastTimestamp(container.siblings);
@@ -107,7 +110,9 @@ export class CrdtOperations {
   }
 
   /** Adds to a delete the counter sums that it removes: they may have grown at owners that have not seen it yet. */
-  withRemovedSums(deleted: NewWrite, { context, sums = NO_STATES }: ClientWrite, before: KeyBefore): NewWrite {
+  withRemovedSums(deleted: NewWrite, write: ClientWrite, before: KeyBefore): NewWrite {
+    const { context, sums = NO_STATES } = write;
+    checkRemovable(write, before.container, sums);
     if (sums.length === 0 && !hasCrdtEntries(before.container.siblings)) return deleted;
     const { hlc } = this.deps;
     const [dot] = deleted.dots;
@@ -169,6 +174,19 @@ export class CrdtOperations {
   private fingerprint(idempotencyKey: string): number {
     return Number(this.deps.hash64(idempotencyKey) >> FINGERPRINT_SHIFT);
   }
+}
+
+function removedBy({ steps }: Operation, seen: readonly SumState[]): readonly SumState[] {
+  const removals = steps.filter((step) => step.kind === 'remove' && step.member === undefined);
+  const fields = new Set(removals.map(({ field }) => fieldHash(field)));
+  return seen.filter(({ field }) => fields.has(field));
+}
+
+/** Errors: bad-context. */
+function checkRemovable({ isBlind }: ClientWrite, { siblings }: Container, seen: readonly SumState[]): void {
+  if (isBlind || seen.length === 0 || !predatesFold(siblings, seen)) return;
+  const detail = 'Causal-Context: expected a newer one, since duplicate increments were subtracted after its read';
+  throw new StoreError('bad-context', detail, { field: 'Causal-Context', retryable: false });
 }
 
 function withoutStates(states: readonly SumState[], others: readonly SumState[]): readonly SumState[] {

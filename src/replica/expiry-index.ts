@@ -20,7 +20,7 @@ export interface DueKey {
 
 /** `due/MS-IN-BASE-36/PARTITION/OBJECT-KEY`, without a value: ordered by time. */
 const DUE = 'due/';
-/** The same for postponed keys that have only tombstones. Release 0.5.0 ignores these, and adds entries of its own. */
+/** The same for postponed keys that have only tombstones. */
 const KEPT = 'kept/';
 const MS_DIGITS = 10;
 const READ_ENTRIES = 256;

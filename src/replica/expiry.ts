@@ -46,10 +46,6 @@ interface Conditions {
   readonly isStable: IsStable;
 }
 
-const NEVER_STABLE: IsStable = () => false;
-/** The worst that an unconfirmed view may lack. Expired values then become tombstones, and those stay. */
-const UNCONFIRMED: Conditions = { lwwUntil: LWW_FOREVER, hasTouches: true, isStable: NEVER_STABLE };
-
 /** The clocks of two nodes differ by at most this. */
 const CLOCKS_APART_MS = 2 * SKEW_MS_MAX;
 const POLL_MS = 500;
@@ -77,9 +73,8 @@ const pauseFor = (wastedMs: number): number => Math.min(PAUSE_MS_MAX, PAUSE_PER_
 /**
  * Drops expired values, and tombstones that are no longer needed. Every replica does so by itself.
  *
- * What one replica drops counts as deleted at all others. Whether it may go depends on the bucket's settings and on the
- * partition's owners, and this node's view of both may be outdated. So each sweep begins with a read of the metadata
- * (rule C18).
+ * What one replica drops counts as deleted at all others. Whether it may go depends on the bucket's settings, and this
+ * node's view of them may be outdated. So each sweep begins with a read of the metadata (rule C18).
  */
 export class Expiry {
   private readonly expiryIndex: ExpiryIndex;
@@ -186,11 +181,7 @@ export class Expiry {
     for (const one of new Map(keys.map((one) => [one.key, one])).values()) {
       const begunMs = clock.monotonicMs();
       const { dropped } = this;
-      const { blockedSinceMs: sinceMs, hasValue } = this.drop(
-        one,
-        nowMs,
-        sweep.isConfirmed ? this.conditionsOf(one) : UNCONFIRMED,
-      );
+      const { blockedSinceMs: sinceMs, hasValue } = this.drop(one, nowMs, this.conditionsOf(one, sweep));
       if (sinceMs === undefined) continue;
       const retryMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, (nowMs - sinceMs) / 2));
       if (isFirstTry && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
@@ -201,11 +192,12 @@ export class Expiry {
     return wastedMs;
   }
 
-  private conditionsOf({ partition, key }: DueKey): Conditions {
+  /** An unconfirmed view is taken to lack the worst. Expired values then leave tombstones until they are stable. */
+  private conditionsOf({ partition, key }: DueKey, { isConfirmed }: Sweep): Conditions {
     const { lwwUntil, hasTouches, isStable } = this.deps;
     return {
-      lwwUntil: lwwUntil(key),
-      hasTouches: hasTouches(key),
+      lwwUntil: isConfirmed ? lwwUntil(key) : LWW_FOREVER,
+      hasTouches: !isConfirmed || hasTouches(key),
       isStable: (...write) => isStable(partition, ...write),
     };
   }
@@ -234,7 +226,7 @@ export class Expiry {
     const { hints } = this.deps;
     for (const hint of hints.hintsOf(key)) {
       const before = hint.container.siblings;
-      const { siblings } = withoutExpired(before, lwwUntil, nowMs, NEVER_STABLE, hasTouches);
+      const { siblings } = withoutExpired(before, lwwUntil, nowMs, () => false, hasTouches);
       if (siblings.length < before.length || siblings.some((one, i) => one !== before[i])) hints.reduce(hint, siblings);
     }
   }

@@ -1,7 +1,7 @@
 import { ByteWriter } from '../core/bytes.ts';
 import { type Container, coordinateWrite, dotsOf } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
-import { type DotSet, hasDot } from '../core/causality/dot-set.ts';
+import { type DotSet, hasDot, union } from '../core/causality/dot-set.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
 import { expiryTimeMs, NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import { encodeOperation } from '../core/kinds/crdt/operation.ts';
@@ -51,7 +51,10 @@ export class NewVersions {
     const latest = Math.max(write.rank ?? NO_TIMESTAMP, lastTimestamp(container.siblings)) as Timestamp;
     const timestamp = write.timestamp ?? this.deps.hlc.next(latest);
     const isOvertaken = write.timestamp !== undefined && timestamp <= latest;
-    const seen = write.context ?? (isOvertaken ? earlierThan(timestamp, container) : undefined);
+    let seen = write.context ?? (isOvertaken ? earlierThan(timestamp, container) : undefined);
+    // A blind put may replace the writes that race it under any setting. So these need not wait for an LWW proof.
+    if (seen !== undefined && write.isBlind && change.kind === 'put' && this.deps.lwwUntil(write.key) === LWW_FOREVER)
+      seen = union(seen, earlierThan(timestamp, container));
     const context = hasCrdtEntries(container.siblings) ? this.operations.coveredByValue(write, seen, container) : seen;
     const version = this.encode(write, dot, container, context ?? dotsOf(container), timestamp);
     const { stored, covered } = coordinateWrite(container, causalClock, dot, version, context);
@@ -151,6 +154,6 @@ export class NewVersions {
   }
 }
 
-/** What a forwarded LWW put without a context replaces, if later writes have overtaken it. */
+/** What an LWW put without a context replaces. Later writes may have overtaken it. */
 const earlierThan = (timestamp: Timestamp, { siblings }: Container): DotSet =>
   dotsOf({ siblings: siblings.filter(({ version }) => headOf(version).timestamp < timestamp) });

@@ -27,6 +27,8 @@ export interface ReceiptLimitsDeps {
 /** Shares of `objectBytes`: for the receipts of duplicates, and for a whole key whose receipts wait for a node. */
 const DUPLICATES_SHARE = 1 / 64;
 const OUTAGE_SHARE = 1 / 4;
+/** Above this share, a key keeps the receipts around the first loss only. */
+const NEARLY_FULL_SHARE = 3 / 4;
 /** Nodes of earlier protocol versions append to pages that have expired, which would bring a folded page back. */
 const FIRST_WITH_FOLDS = 18;
 const WARNING_INTERVAL_MS = 60_000;
@@ -35,7 +37,7 @@ const WARNING_INTERVAL_MS = 60_000;
  * Keeps expired receipts of increments from filling their key. They outlive their expiry in two cases:
  *
  * - They reveal a duplicate. Once there are many, the first owner folds the duplicates into the sums. A few stay as they
- *   are, because removals with very old contexts are exact only with them.
+ *   are, because removals with very old contexts are possible only with them.
  * - A node has not been heard since, and may hold another attempt. An outage can last for days, so at some size either
  *   the key must reject operations, or receipts must go without proof. Those go that are least likely to be needed.
  */
@@ -86,7 +88,8 @@ export class ReceiptLimits {
     const [oldest] = waiting;
     let excessBytes = statsOf(siblings).bytes - OUTAGE_SHARE * this.deps.objectBytes;
     if (oldest === undefined || excessBytes <= 0) return;
-    const lossesMs = [expiryOf(oldest), ...this.lastSyncsMs(replica)];
+    const isNearlyFull = statsOf(siblings).bytes > NEARLY_FULL_SHARE * this.deps.objectBytes;
+    const lossesMs = [expiryOf(oldest), ...(isNearlyFull ? [] : this.lastSyncsMs(replica))];
     const duplicates = duplicateIncrements(decodeEntries(siblings));
     const needed = new Set(duplicates.map(({ receipt }) => receipt.fingerprint));
     const evicted: Dot[] = [];

@@ -74,6 +74,7 @@ export interface ReplicasDeps
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly limits: ObjectLimits;
   readonly currentView: () => MembershipView | undefined;
+  readonly isViewOutdated?: () => boolean;
   readonly versions: NewVersions;
   /** The number of recent writes whose keys the node remembers, for the other owners. */
   readonly dotLogMax?: number | undefined;
@@ -224,16 +225,17 @@ export class Replicas {
   /**
    * What the context of a read may cover. That excludes the values that this node hides by LWW without a proof: if the
    * bucket keeps siblings by now, the client's next write would replace values that it has never seen. Without a metadata
-   * leader no proof comes, so a key that is filling up is covered whole, or it would reject all such writes.
+   * leader no proof comes, and the key would soon reject all such writes. So one that is filling up is covered whole,
+   * unless a request of another node has shown that the cluster state has changed.
    */
   seenByRead(key: ObjectKey, container: Container): Container {
-    const { lwwUntil, lwwProof } = this.deps;
+    const { lwwUntil, lwwProof, isViewOutdated } = this.deps;
     const { siblings, context } = container;
     if (siblings.length < 2 || lwwUntil(key) !== LWW_FOREVER) return container;
     const kept = reduce(valuesIn(siblings), lwwProof.until(key));
     const winners = reduce(kept, LWW_FOREVER);
     const hidden = kept.filter((one) => !winners.includes(one) && !isTombstone(one.version));
-    if (hidden.length === 0 || this.capacity.isOverHalfFull(kept)) return container;
+    if (hidden.length === 0 || (this.capacity.isOverHalfFull(kept) && !isViewOutdated?.())) return container;
     return {
       siblings: siblings.filter((one) => !hidden.includes(one)),
       context: contextWithout(context, siblings, hidden),

@@ -41,7 +41,6 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
     writeChannels: writeChannels(storing),
     unique: idempotencyKeyGenerator(() => random.bytes(6)),
     touchedBuckets: new TouchedBuckets(base.membership),
-    hasLeader: () => base.membership.leader !== undefined,
     counts: { unchecked: 0, hedged: 0 },
   };
   const ownerQueries = new OwnerQueries(deps);

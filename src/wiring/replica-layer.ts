@@ -111,6 +111,7 @@ function createReplicas(
     nowMs,
     lwwUntil: lwwUntilOf,
     lwwProof,
+    isViewOutdated: () => membership.isViewOutdated,
     ownActor: () => permissions.actor,
     writingActor: (partition) => (currentView()?.owns(self, partition) ? permissions.actorOf(partition) : undefined),
     onOwnWriteLost: (partition) => membership.onLostWrite(partition),

@@ -36,7 +36,6 @@ export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly unique: () => string;
   readonly counts: WriteCounts;
   readonly touchedBuckets: TouchedBuckets;
-  readonly hasLeader: () => boolean;
 }
 
 export interface WriteCounts {
@@ -55,7 +54,7 @@ export function writeEventual(deps: EventualDeps, request: WriteRequest, batchSi
   }
 }
 
-const LWW_RETRY_MS = 2 * PROOF_DELAY_MS.urgent;
+const LWW_RETRY_MS_MIN = 2 * PROOF_DELAY_MS.urgent;
 
 /**
  * Under LWW, a key reaches the limit of siblings only with losers that wait for a proof (rule C18). Its owner has asked
@@ -72,10 +71,12 @@ function runLwwWrite(
   return runWrite(deps, request, task, batchSize).catch(async (error: unknown) => {
     const isFull =
       error instanceof StoreError && error.code === 'sibling-limit' && error.details.outcome === 'not_applied';
-    if (!isFull || !deps.hasLeader()) throw error;
-    await sleep(clock, LWW_RETRY_MS);
+    if (!isFull) throw error;
+    // The pauses grow with the time waited, since there may be no leader.
+    const leftMs = endMs - clock.monotonicMs();
+    await sleep(clock, Math.max(0, Math.min(leftMs, Math.max(LWW_RETRY_MS_MIN, (task.timeoutMs - leftMs) / 4))));
     const timeoutMs = Math.floor(endMs - clock.monotonicMs());
-    if (timeoutMs < LWW_RETRY_MS) throw error;
+    if (timeoutMs < LWW_RETRY_MS_MIN) throw error;
     return runLwwWrite(deps, { ...request, timeoutMs }, { ...task, isBatched: false }, 0);
   });
 }

@@ -8,15 +8,20 @@
  * 1. A fold leaves the value of every counter as it is.
  * 2. Folds are cumulative, and all owners pick the same attempts as duplicates. So concurrent folds subtract each once.
  * 3. A removal whose client has seen the last folded duplicate supersedes the fold, and is exact. One whose client read
- *    earlier takes nothing from that sum: it is no longer known how many duplicates it had then.
+ *    earlier would take nothing from that sum, so it is rejected ({@link predatesFold}).
  */
+
 import { compareDots, type Dot } from '../../causality/dot.ts';
 import type { Sibling, Siblings } from '../../causality/sibling-list.ts';
 import type { Timestamp } from '../../causality/timestamp.ts';
+import { statsOf } from '../sibling-stats.ts';
 import { type Duplicate, duplicateIncrements, isInSum, totalOf } from './duplicate-increments.ts';
 import { type DecodedEntry, decodeEntries, encodeEntry, type ReceiptPage } from './entries.ts';
-import type { SumState } from './sum-states.ts';
+import { LatestStates, type SumState } from './sum-states.ts';
 import { removedSums } from './sums.ts';
+
+/** Tells a fold from a client's removal. It is stored as `sinceMs`, which only the entries of values use otherwise. */
+const FOLD_MARK = 1;
 
 /** A write that replaces the `covered` siblings by one version. */
 export interface Fold {
@@ -38,11 +43,25 @@ export function foldDuplicates(
   if (first === undefined) return undefined;
   const states = decoded.entries.flatMap((sum) => stateWithout(sum, folded) ?? []);
   const { entry, replaced } = removedSums(decoded.entries, states);
-  const version = encodeEntry('counter', entry, { timestamp, expiresMs: undefined, sinceMs: undefined });
+  const version = encodeEntry('counter', entry, { timestamp, expiresMs: undefined, sinceMs: FOLD_MARK });
   // Receipts of 0.5.0 do not say which of two fields with one hash they belong to. A fold could then break law 1.
   const after = [...siblings.filter((one) => !pages.has(one)), { dot: first.page.dot, version }];
   if (totalsOf(after).join() !== totalsOf(siblings).join()) return undefined;
   return { covered: [...replaced, ...Array.from(pages, ({ dot }) => dot)], version };
+}
+
+/** Whether a client saw a sum before a folded duplicate. How many duplicates it had then is not known any more. */
+export function predatesFold(siblings: Siblings, seen: readonly SumState[]): boolean {
+  const { entries } = decodeEntries(statsOf(siblings).bookkeeping);
+  const folds = new LatestStates(
+    entries.flatMap(({ entry, sinceMs }) =>
+      entry.kind === 'removed sums' && sinceMs === FOLD_MARK ? entry.states : [],
+    ),
+  );
+  return seen.some((state) => {
+    const fold = folds.of(state);
+    return fold !== undefined && (fold.upTo > state.upTo || (fold.upTo === state.upTo && fold.total !== state.total));
+  });
 }
 
 /**
