@@ -11,6 +11,7 @@
  */
 import { addDots, type DotSet } from '../core/causality/dot-set.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
+import { olderMember } from '../core/cluster/member-status.ts';
 import { keyOf, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { keyRange } from '../core/key-range.ts';
 import { acceptedIn } from '../core/kinds/linearizable.ts';
@@ -29,7 +30,7 @@ import {
   type SnapshotSource,
 } from './change-queries.ts';
 import { requireView } from './coordinator-deps.ts';
-import { openFeedCursor, sealFeedCursor } from './cursors.ts';
+import { FIRST_WITH_COMPRESSED_CURSORS, openFeedCursor, sealFeedCursor } from './cursors.ts';
 import { type LinearizableDeps, readLinearizable } from './linearizable/requests.ts';
 import { listedEntry } from './listing.ts';
 import type { OwnerQueries } from './owner-queries.ts';
@@ -179,7 +180,8 @@ export class ChangeFeeds {
   private stepOf(bucket: string, events: readonly FeedEvent[], positions: readonly FeedPosition[]): FeedStep {
     const view = requireView(this.deps);
     const clocks = positions.map((position) => (position.kind === 'at' ? position.clock : undefined));
-    return { events, positions, cursor: sealFeedCursor(bucket, clocks, this.deps.tokenMac(view)) };
+    const mayCompress = olderMember(view.state, FIRST_WITH_COMPRESSED_CURSORS) === undefined;
+    return { events, positions, cursor: sealFeedCursor(bucket, clocks, this.deps.tokenMac(view), mayCompress) };
   }
 
   private async poll(request: FeedRequest, positions: readonly FeedPosition[]): Promise<PollResult> {

@@ -4,12 +4,13 @@
  * foreign cursor would silently skip keys or changes.
  */
 import { ByteReader, ByteWriter, tryDecode } from '../core/bytes.ts';
-import { type Actor, readActor, writeActor } from '../core/causality/dot.ts';
-import { type ActorDots, type DotSet, readDotSet } from '../core/causality/dot-set.ts';
+import { readActor, writeActor } from '../core/causality/dot.ts';
+import { type ActorDots, readDotSet } from '../core/causality/dot-set.ts';
 import { ALL_COUNTERS, isAll, type Runs, readRuns, writeRuns } from '../core/causality/runs.ts';
 import { decodedObjectKey, type ObjectKey, objectKey } from '../core/ids.ts';
 import type { KeyOrder } from '../core/key-order.ts';
 import { TOKEN_MAC_BYTES, type TokenMac } from '../core/kinds/context-token.ts';
+import { type Clocks, readCompressed, runsByActor, writeCompressed } from './compressed-clocks.ts';
 
 /** `body` starts with the kind. */
 function seal(bucket: string, body: Uint8Array, macOf: TokenMac): string {
@@ -50,7 +51,7 @@ export function openListCursor(
 /** Legacy: the kind of feed cursors of release 0.3.0. It can go once stored cursors of that release may be rejected. */
 const FEED_BY_PARTITION = 0x46;
 /**
- * The kind of current feed cursors. Most partitions have the same actors, so each actor is stored once, with its
+ * The kind of short feed cursors. Most partitions have the same actors, so each actor is stored once, with its
  * counters in all partitions. This takes a third of the length. Browsers send the cursor in a header, and proxies limit
  * all of it to 8 KiB.
  *
@@ -64,21 +65,39 @@ const FEED_BY_ACTOR = 0x53;
 /** Encodings of an actor's runs. */
 const FORM = { all: 0, upTo: 1, runs: 2 } as const;
 
-/** What the reader has seen of each partition. Undefined: the partition needs a snapshot. */
-type Clocks = readonly (DotSet | undefined)[];
+/** The kind of long feed cursors: see `compressed-clocks.ts`. */
+const FEED_COMPRESSED = 0x5a;
+/** The first protocol version whose nodes read {@link FEED_COMPRESSED}. */
+export const FIRST_WITH_COMPRESSED_CURSORS = 18;
+/** About 4,000 characters. Shorter cursors fit any header, take less time to write, and stay valid after a downgrade. */
+const UNCOMPRESSED_BYTES_MAX = 3000;
 
-export function sealFeedCursor(bucket: string, clocks: Clocks, macOf: TokenMac): string {
-  const out = new ByteWriter();
-  writeByActor(out.u8(FEED_BY_ACTOR), clocks);
-  return seal(bucket, out.view(), macOf);
+const FEED_READERS = [
+  [FEED_BY_ACTOR, readByActor],
+  [FEED_COMPRESSED, readCompressed],
+  [FEED_BY_PARTITION, readByPartition],
+] as const;
+
+/** `mayCompress`: all members read compressed cursors. The reader may resume at any of them. */
+export function sealFeedCursor(bucket: string, clocks: Clocks, macOf: TokenMac, mayCompress: boolean): string {
+  const encode = (kind: number, write: typeof writeByActor): Uint8Array => {
+    const out = new ByteWriter().u8(kind);
+    write(out, clocks);
+    return out.view();
+  };
+  const plain = encode(FEED_BY_ACTOR, writeByActor);
+  if (!mayCompress || plain.length <= UNCOMPRESSED_BYTES_MAX) return seal(bucket, plain, macOf);
+  const compressed = encode(FEED_COMPRESSED, writeCompressed);
+  return seal(bucket, compressed.length < plain.length ? compressed : plain, macOf);
 }
 
 /** Undefined if the cursor was not issued by this bucket. */
 export function openFeedCursor(bucket: string, cursor: string, macOf: TokenMac): Clocks | undefined {
-  const body = unseal(bucket, cursor, FEED_BY_ACTOR, macOf);
-  if (body !== undefined) return tryDecode(() => readByActor(new ByteReader(body.subarray(1))));
-  const legacy = unseal(bucket, cursor, FEED_BY_PARTITION, macOf);
-  return legacy && tryDecode(() => readByPartition(new ByteReader(legacy.subarray(1))));
+  for (const [kind, read] of FEED_READERS) {
+    const body = unseal(bucket, cursor, kind, macOf);
+    if (body !== undefined) return tryDecode(() => read(new ByteReader(body.subarray(1))));
+  }
+  return undefined;
 }
 
 function readByPartition(source: ByteReader): Clocks {
@@ -86,16 +105,10 @@ function readByPartition(source: ByteReader): Clocks {
 }
 
 function writeByActor(out: ByteWriter, clocks: Clocks): void {
-  const byActor = new Map<Actor, (Runs | undefined)[]>();
-  for (const [partition, clock] of clocks.entries())
-    for (const { actor, runs } of clock ?? []) {
-      const byPartition = byActor.get(actor) ?? clocks.map(() => undefined);
-      byPartition[partition] = runs;
-      byActor.set(actor, byPartition);
-    }
+  const actors = runsByActor(clocks);
   writeBitmap(out.varint(clocks.length), clocks);
-  out.varint(byActor.size);
-  for (const [actor, byPartition] of [...byActor].sort(([a], [b]) => a - b)) {
+  out.varint(actors.length);
+  for (const [actor, byPartition] of actors) {
     const all = byPartition.filter((runs) => runs !== undefined);
     const isUpTo = all.every((runs) => runs.length === 2 && runs[0] === 1 && !isAll(runs));
     const form = all.every(isAll) ? FORM.all : isUpTo ? FORM.upTo : FORM.runs;
