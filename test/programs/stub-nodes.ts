@@ -10,12 +10,13 @@ import { nodeOf } from '../../src/config/load-config.ts';
 import { invariant } from '../../src/core/invariant.ts';
 import { FatalError } from '../../src/errors.ts';
 import type { ProcessMessage } from '../../src/serving/machine-process.ts';
+import { lockFolder } from '../../src/storage/folder-lock.ts';
 
 /**
  * `fatal`, `fails`, `broken`, `rejects` fail at once; `stuck` never finishes stopping; `serves` has its supervisor open
- * the address of the machine; the default drains when told to.
+ * the address of the machine; `locks` holds its data folder; the default drains when told to.
  */
-export type StubBehaviour = 'drains' | 'fatal' | 'fails' | 'broken' | 'rejects' | 'stuck' | 'serves';
+export type StubBehaviour = 'drains' | 'fatal' | 'fails' | 'broken' | 'rejects' | 'stuck' | 'serves' | 'locks';
 
 const behaviours: Readonly<Record<string, StubBehaviour>> = JSON.parse(process.env.STUB_NODES ?? '{}');
 
@@ -23,6 +24,7 @@ async function runNode(config: ClusterConfig, id: string, logLevel: string): Pro
   const behaviour = behaviours[id] ?? 'drains';
   if (behaviour === 'fatal') throw new FatalError(`${id}: the data folder is of another cluster`, 2);
   if (behaviour === 'fails') throw new FatalError(`${id}: the port is taken`);
+  if (behaviour === 'locks') await lockFolder(nodeOf(config, id).data);
   const alive = setInterval(() => undefined, 1000);
   if (behaviour === 'broken') setImmediate(() => invariant(false, `${id} has a broken invariant`));
   if (behaviour === 'rejects') void Promise.reject(new FatalError(`${id}: the disk failed`, 3));

@@ -1,20 +1,23 @@
 /** Locks out a second `quorate start`, which would otherwise retry until the first one stops, and then take over. */
 import { createHash } from 'node:crypto';
+import { setTimeout as wait } from 'node:timers/promises';
 import type { NodeConfig } from '../../config/cluster-config.ts';
 import { FatalError } from '../../errors.ts';
 import { listenLocally } from '../../rpc/local-socket.ts';
 import { lockFolder } from '../../storage/folder-lock.ts';
+import { sayNonBlocking } from '../terminal.ts';
+
+const RETRY_MS = 100;
 
 /**
- * Claims the entries with several processes until this process ends. Errors: {@link FatalError} if another supervisor
- * has one of them, or another process one of their data folders.
+ * Claims the entries with several processes until this process ends, and waits until their data folders are free:
+ * the processes of a supervisor that was killed keep theirs while they drain. Errors: {@link FatalError} if another
+ * supervisor has one of these entries, or another process still has one of their data folders after `waitMs`.
  */
-export async function lockMachines(nodes: readonly NodeConfig[]): Promise<void> {
-  for (const { id, data, group } of nodes) {
-    if (group === undefined) continue;
-    if (id === group.id) await claim(id, data, group.http);
-    await requireUnused(data);
-  }
+export async function lockMachines(nodes: readonly NodeConfig[], waitMs: number): Promise<void> {
+  for (const { id, data, group } of nodes) if (id === group?.id) await claim(id, data, group.http);
+  const endMs = performance.now() + waitMs;
+  for (const { data, group } of nodes) if (group !== undefined) await untilUnused(data, endMs);
 }
 
 /** Folder locks are free while a process restarts. A socket's name is held until the supervisor ends. */
@@ -26,12 +29,18 @@ async function claim(id: string, data: string, port: number): Promise<void> {
   lock?.unref();
 }
 
-/** Ignores other errors, such as a missing folder or a full disk: the node handles those. */
-async function requireUnused(data: string): Promise<void> {
-  try {
-    const release = await lockFolder(data);
-    await release();
-  } catch (error) {
-    if (error instanceof FatalError) throw error;
+async function untilUnused(data: string, endMs: number): Promise<void> {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      const release = await lockFolder(data);
+      return await release();
+    } catch (error) {
+      // The node handles other errors, such as a missing folder or a full disk.
+      if (!(error instanceof FatalError)) return;
+      const leftMs = endMs - performance.now();
+      if (leftMs <= 0) throw error;
+      if (attempt === 0) sayNonBlocking(`${error.message}: waiting up to ${Math.ceil(leftMs / 1000)} s for it to stop`);
+      await wait(RETRY_MS);
+    }
   }
 }

@@ -309,14 +309,36 @@ describe('an entry with several processes', () => {
     expect(await both.find(({ isRunning }) => isRunning)?.until(/ready a\.2 /)).toBeDefined();
   });
 
+  it('waits for the processes of a supervisor that was killed', async () => {
+    for (const id of ['a', 'a.2']) mkdirSync(join(folder, id), { recursive: true });
+    const old = await machine({ a: 'locks', 'a.2': 'locks' });
+    const pid = await pidOf(old, 'a\\.2');
+    process.kill(pid, 'SIGSTOP');
+    old.child.kill('SIGKILL');
+    await once(old.child, 'exit');
+    const next = start(['--config', machineFile(), '--node', 'a']);
+    try {
+      await next.until(new RegExp(`process ${pid} is using it: waiting up to \\d+ s`));
+      expect(next.stdout).toBe('');
+    } finally {
+      process.kill(pid, 'SIGCONT');
+    }
+    await next.until(/ready a\.2 /);
+  });
+
   it('starts nothing while another process uses one of its folders', async () => {
     const data = join(folder, 'a.2');
-    mkdirSync(data);
+    mkdirSync(data, { recursive: true });
     const release = await lockFolder(data);
-    const { code, stderr } = await start(['--config', machineFile(), '--node', 'a']).ended();
+    const { code, stderr } = await start([
+      '--config',
+      machineFile({ timeouts: { drain: '0s', drainNotice: '0s' } }),
+      '--node',
+      'a',
+    ]).ended();
     await release();
     expect(code).toBe(1);
-    expect(stderr).toBe(`quorate: data folder ${data}: process ${process.pid} is using it\n`);
+    expect(stderr).toContain(`quorate: data folder ${data}: process ${process.pid} is using it\n`);
   });
 
   it('ends with 1 if no process can start, but keeps trying if one can', async () => {

@@ -46,7 +46,8 @@ const PROCESS_DESCRIPTORS = 4;
  * all fail before any has started, it ends with 1, as a single node does. Errors: those of {@link lockMachines}.
  */
 export async function supervise(config: ClusterConfig, options: SuperviseOptions): Promise<number> {
-  await lockMachines(config.nodes);
+  const stopMs = config.timeouts.drainMs + KILL_MARGIN_MS;
+  await lockMachines(config.nodes, stopMs);
   sayNonBlocking(`stop with Ctrl-C or \`kill ${process.pid}\``);
   const [first] = config.nodes;
   if (first !== undefined)
@@ -55,7 +56,7 @@ export async function supervise(config: ClusterConfig, options: SuperviseOptions
   void stopRequest(() => supervisor.signalAll('SIGKILL')).then((reason) => {
     sayNonBlocking(`stopping all nodes (${reason})`);
     supervisor.stop();
-    setTimeout(() => supervisor.signalAll('SIGKILL'), config.timeouts.drainMs + KILL_MARGIN_MS).unref();
+    setTimeout(() => supervisor.signalAll('SIGKILL'), stopMs).unref();
   });
   const codes = await Promise.all(config.nodes.map((node) => supervisor.run(node)));
   const isDone = !supervisor.isStopping && config.nodes.every(({ group }) => group !== undefined);
