@@ -2,7 +2,7 @@ import { collectDefaultMetrics, type Registry } from 'prom-client';
 import type { Node } from './node.ts';
 import type { Store } from './ports.ts';
 import { METHOD } from './protocol.ts';
-import { liveCounter, liveGauge, liveGauges } from './system/live-metrics.ts';
+import { liveCounter, liveDurations, liveGauge } from './system/live-metrics.ts';
 import { EventLoopDelay } from './system/process-usage.ts';
 import { systemClock } from './system/system-clock.ts';
 
@@ -19,6 +19,8 @@ export function registerNodeMetrics(
     liveGauge(registry, `quorate_${name}`, help, read);
   const total = (name: string, what: string, read: () => number): void =>
     gauge(name, `${what}, since the start.`, read);
+  const duration = (name: string, help: string, readMs: () => number): void =>
+    liveDurations(registry, `quorate_${name}`, help, [], () => [[{}, readMs()]]);
   const { api, membership, calls, antiEntropy, contents, replicas, readRepairs } = node;
 
   gauge(
@@ -91,9 +93,9 @@ export function registerNodeMetrics(
     'Times that another node fell silent, lost its connection or stalled',
     () => membership.detector.losses,
   );
-  gauge(
-    'clock_lead_ms',
-    'The clock of this node minus that of most nodes. Beyond 500 in either direction it is not used.',
+  duration(
+    'clock_lead',
+    'The clock of this node minus that of most nodes. Beyond 0.5 in either direction it is not used.',
     () => membership.peerClocks.skewMs,
   );
   gauge('disk_stalled', '1 while one write or flush of the log has taken over a second.', () => Number(store.stalled));
@@ -140,8 +142,8 @@ export function registerNodeMetrics(
     'Partitions compared key by key, because the other owner did not know which keys were missing',
     () => antiEntropy.pulled.comparisons,
   );
-  gauge(
-    'sync_diverged_ms',
+  duration(
+    'sync_diverged',
     'Age of the oldest difference from another owner, 0 if there is none.',
     () => api.sync().oldestMs ?? 0,
   );
@@ -201,8 +203,8 @@ export function registerNodeMetrics(
     'Times that a write was forwarded to one more owner, because the others were slow',
     () => node.writes.hedged,
   );
-  gauge(
-    'read_hedge_delay_ms',
+  duration(
+    'read_hedge_delay',
     'Time that a read waits for its replicas before it asks one more.',
     () => node.hedge.delayMs,
   );
@@ -269,9 +271,9 @@ export function registerNodeMetrics(
 
 function registerSlownessMetrics(registry: Registry, { membership, api }: Node): void {
   const { vitals, detector } = membership;
-  liveGauges(
+  liveDurations(
     registry,
-    'quorate_peer_avoided_ms',
+    'quorate_peer_avoided',
     'For how long requests have avoided a peer. The sign is what was slow, reads or writes, or that it has returned.',
     ['peer', 'sign'],
     () =>
@@ -289,15 +291,16 @@ function registerSlownessMetrics(registry: Registry, { membership, api }: Node):
     'Share of the last seconds in which this process could not react: it was stopped, had no processor, or was blocked.',
     () => vitals.symptoms.pausedPercent / 100,
   );
-  liveGauge(
+  liveDurations(
     registry,
-    'quorate_flush_ms',
+    'quorate_flush',
     'The longest flush of each second, averaged over five seconds. Pauses of the process do not count.',
-    () => vitals.symptoms.flushMs,
+    [],
+    () => [[{}, vitals.symptoms.flushMs]],
   );
-  liveGauges(
+  liveDurations(
     registry,
-    'quorate_peer_round_trip_ms',
+    'quorate_peer_round_trip',
     'The longest round trip of heartbeats to a peer in each second, averaged over five seconds.',
     ['peer'],
     () => vitals.links().map(({ peer, roundTripMs }) => [{ peer }, roundTripMs.recent]),

@@ -15,7 +15,7 @@ export function liveGauge(registry: Registry, name: string, help: string, read: 
 type Labels = Readonly<Record<string, string | number>>;
 
 /** A gauge whose set of labels may change from one collection to the next. */
-export function liveGauges(
+function liveGauges(
   registry: Registry,
   name: string,
   help: string,
@@ -51,4 +51,16 @@ export function liveCounter(
       for (const [labels, count] of read()) this.inc(labels, count);
     },
   });
+}
+
+/** A duration as the gauge `NAME_seconds`, and as the deprecated `NAME_ms` that releases up to 0.6.0 had instead. */
+export function liveDurations(
+  registry: Registry,
+  name: string,
+  help: string,
+  labelNames: readonly string[],
+  readMs: () => readonly (readonly [labels: Labels, ms: number])[],
+): void {
+  liveGauges(registry, `${name}_seconds`, help, labelNames, () => readMs().map(([labels, ms]) => [labels, ms / 1000]));
+  liveGauges(registry, `${name}_ms`, `Deprecated: ${name}_seconds, in milliseconds.`, labelNames, readMs);
 }
