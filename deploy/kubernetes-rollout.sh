@@ -1,5 +1,6 @@
 #!/bin/sh
 # Replaces the outdated pods of kubernetes.yaml, one at a time. Run it after `kubectl apply` or `kubectl rollout restart`.
+# `kubectl rollout status` does not work with the strategy OnDelete: wait for this script instead.
 # It evicts pods instead of deleting them, so Kubernetes refuses any step that would exceed the disruption budget.
 # Arguments are passed to kubectl, such as `--namespace NAME`. Exits with 1 if it cannot replace a pod for PATIENCE seconds.
 set -eu

@@ -158,6 +158,13 @@ describe('kubernetes.yaml', () => {
     expect(ofKind('PodDisruptionBudget')).toMatchObject([{ spec: { maxUnavailable: 1 } }]);
   });
 
+  it.each(['deploy/README.md', 'deploy/kubernetes-rollout.sh', 'docs/upgrade.md'])(
+    'has its limit stated in %s',
+    (path) => {
+      expect(projectFile(path).text).toContain('`kubectl rollout status` does not work');
+    },
+  );
+
   it('announces a name that other namespaces resolve, also for a node that joins', () => {
     for (const number of [0, 3]) {
       const { announce } = nodeOf(configOf(environmentOf(number)), `quorate-${number}`);
