@@ -59,19 +59,34 @@ describe('three nodes', () => {
     await cluster.crash('n2');
     await cluster.crash('n3');
     await says(
-      'n2 is unreachable: all reads and writes with the default quorums fail. Start n2 again, even if its data is lost.',
+      'n2 and n3 are unreachable: all reads and writes with the default quorums fail. Start them again, or repair the link to them. No node can be replaced',
     );
-    await says('There are 2 more problems.');
+    await says('There is 1 more problem.');
+    expect(JSON.stringify(health())).not.toContain('quorate replace');
     expect(health()).toMatchObject({
       status: 'failing',
       problems: [
-        { problem: 'n2 is unreachable' },
-        { problem: 'n3 is unreachable' },
+        { problem: 'n2 and n3 are unreachable', action: expect.stringContaining('`quorate recover`') },
         { effect: 'members, settings and tokens cannot be changed' },
       ],
     });
     const { reads, writes, all } = await failures();
     expect([reads, writes]).toEqual([all, all]);
+  });
+
+  it('advise no replacement while one is down and another one hangs', async () => {
+    await cluster.crash('n2');
+    cluster.pause('n3');
+    await says('No node can be replaced');
+    expect(JSON.stringify(health())).not.toContain('quorate replace');
+  });
+
+  it('do not take an election for a lost majority', async () => {
+    const leader = cluster.node('n1').membership.leader ?? '';
+    const other = cluster.ids.find((id) => id !== leader);
+    await cluster.crash(leader);
+    await says(`${leader} is unreachable`, other);
+    expect(health(other).summary).toContain('quorate replace');
   });
 
   it('tell of a bucket whose own quorum is lost', async () => {
@@ -149,11 +164,18 @@ it('a fourth node stands in for writes, but not for all reads', async () => {
   await cluster.crash('n4');
   await says('n4 is unreachable: reads and writes continue, but the loss of one more node would stop some reads');
   await cluster.crash('n3');
-  await says('is unreachable: some reads with the default quorums fail, and writes continue');
+  await says('n3 and n4 are unreachable: some reads with the default quorums fail, and writes continue');
   const { reads, writes, all } = await failures();
   expect(writes).toBe(0);
   expect(reads).toBeGreaterThan(0);
   expect(reads).toBeLessThan(all);
+});
+
+it('two of five nodes can be replaced', async () => {
+  await started({ nodes: 5, n: 3 });
+  for (const id of ['n4', 'n5']) await cluster.crash(id);
+  await says('n4 and n5 are unreachable');
+  expect(health().summary).toContain('quorate replace');
 });
 
 it('a whole zone that cannot be reached is one problem, seen from both sides', async () => {
@@ -167,6 +189,8 @@ it('a whole zone that cannot be reached is one problem, seen from both sides', a
   expect(health().problems).toHaveLength(1);
   expect(health().summary).toMatch(/Waiting loses no data/);
   await says('The zones z0 and z1 cannot be reached (n1, n2, n4, n5): all reads', 'n3');
+  await says('No node can be replaced', 'n3');
+  await says('Replace the nodes only if');
   for (const a of context) for (const b of there) cluster.mend(a, b);
   for (const id of cluster.ids) await says('All is well.', id);
   await cluster.crash('n6');

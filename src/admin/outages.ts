@@ -2,6 +2,7 @@
 import { locationOf } from '../core/cluster/member-location.ts';
 import { describeNodes } from '../core/cluster/processes.ts';
 import type { NodeId } from '../core/ids.ts';
+import { formatList } from './problem-text.ts';
 import type { SeenMember } from './seen-members.ts';
 
 export interface Outage {
@@ -38,8 +39,7 @@ function lostGroups(
 }
 
 function outage(kind: string, names: readonly string[], nodes: readonly SeenMember[]): Outage {
-  const name =
-    names.length === 1 ? `${kind} ${names[0]}` : `${kind}s ${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
+  const name = `${kind}${names.length === 1 ? '' : 's'} ${formatList(names)}`;
   const members = nodes.map(({ member }) => member);
   return { name: `the ${name}`, nodes: members.map(({ id }) => id), members: describeNodes(members) };
 }

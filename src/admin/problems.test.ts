@@ -61,7 +61,7 @@ it('a lost majority is named to whoever looks, to the one whose change is refuse
   await cluster.crash('n3');
   const leaderless = 'the metadata group has no leader: a majority of n1, n2, n3 must be up and reach each other';
   await shows(leaderless);
-  expect(problems()).toEqual([leaderless, 'n2 is unreachable', 'n3 is unreachable']);
+  expect(problems()).toEqual([leaderless, 'n2 and n3 are unreachable']);
   const rejected = await cluster.settle(errorOf(cluster.node('n1').api.putSettings({ r: 1 }, 1000)));
   expect(rejected).toMatchObject({ code: 'no-leader', message: leaderless });
 

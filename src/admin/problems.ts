@@ -12,7 +12,7 @@ import { SKEW_MS_MAX } from '../membership/peer-clocks.ts';
 import { CATCHING_UP } from '../membership/permissions.ts';
 import { Findings, findingProblem } from './findings.ts';
 import { type Outage, outagesOf } from './outages.ts';
-import { formatDuration, type Problem } from './problem-text.ts';
+import { formatDuration, formatList, type Problem } from './problem-text.ts';
 import type { RequestHistory } from './request-history.ts';
 import type { SeenMember, SeenMembers } from './seen-members.ts';
 import { hasCorruptReplicas, ownersAhead } from './sync-view.ts';
@@ -57,8 +57,21 @@ const GROUP: ProblemKinds<HealthContext> = {
   },
 };
 
-/** `isExplained`: a finding tells why it seems down, silent or stalled. */
-type JudgedMember = SeenMember & { readonly isExplained: boolean };
+type JudgedMember = SeenMember & {
+  /** A finding tells why it seems down, silent or stalled. */
+  readonly isExplained: boolean;
+  /** The metadata group has the majority that a replacement needs. */
+  readonly canReplace: boolean;
+};
+
+const WITHOUT_MAJORITY =
+  'No node can be replaced without a majority of the metadata group. Only if that is lost for good, use `quorate recover`';
+
+const ifLost = (id: NodeId, { canReplace }: JudgedMember): string =>
+  canReplace ? `If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\`` : WITHOUT_MAJORITY;
+
+const isUnreachable = ({ seen, member, neededRelease, isExplained }: JudgedMember): boolean =>
+  seen === 'down' && !isExplained && member.grant !== 0 && !isRestored(member) && neededRelease === undefined;
 
 const MEMBERS: ProblemKinds<JudgedMember> = {
   'too-old': {
@@ -71,23 +84,25 @@ const MEMBERS: ProblemKinds<JudgedMember> = {
   'not-started': {
     applies: ({ seen, member, neededRelease }) => seen === 'down' && member.grant === 0 && neededRelease === undefined,
     problem: (id) => `${id} was admitted, but has not started yet`,
-    action: (id) => `Start ${id}, or put another node in its place: \`quorate replace --dead ${id} --with ID\``,
+    action: (id, { canReplace }) =>
+      canReplace
+        ? `Start ${id}, or put another node in its place: \`quorate replace --dead ${id} --with ID\``
+        : `Start ${id}`,
   },
   'not-restored': {
     applies: ({ seen, member }) => seen === 'down' && isRestored(member),
     problem: (id) => `${id} has not started since the cluster was restored`,
-    action: (id) =>
-      `Start ${id}, with the folder that \`quorate restore\` has made for it, or an empty one. If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\``,
+    action: (id, one) =>
+      `Start ${id}, with the folder that \`quorate restore\` has made for it, or an empty one. ${ifLost(id, one)}`,
   },
   down: {
-    applies: ({ seen, member, neededRelease, isExplained }) =>
-      seen === 'down' && !isExplained && member.grant !== 0 && !isRestored(member) && neededRelease === undefined,
+    applies: isUnreachable,
     problem: (id) => `${id} is unreachable`,
-    effect: (requests, id, view) => (isMoving(id, view) ? `${requests}; pending transfers wait for ${id}` : requests),
-    action: (id, _, view) =>
+    effect: (requests, id, view) => withTransfers(requests, [id], view),
+    action: (id, one, view) =>
       isOneOfSeveral(id, view)
         ? `See the log of its machine, which restarts ${id} after a crash. If ${id} was drained and stopped, restart \`quorate start\` there. If \`processes\` was lowered, raise it again until \`quorate leave ${id}\` has finished`
-        : `Start ${id} again, even if its data is lost. If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\``,
+        : `Start ${id} again, even if its data is lost. ${ifLost(id, one)}`,
   },
   'lost-folder': {
     applies: ({ hasLostFolder }) => hasLostFolder,
@@ -210,15 +225,33 @@ export function findingsOf({ node, membership, members }: HealthContext): Findin
 
 export function memberProblems(context: HealthContext, view: MembershipView): readonly Problem[] {
   const findings = findingsOf(context);
-  const judged = remainingOf(context.members).map((one) => ({ ...one, isExplained: findings.explains(one) }));
+  const canReplace = hasMajority(context);
+  const judged = remainingOf(context.members).map((one) => ({
+    ...one,
+    isExplained: findings.explains(one),
+    canReplace,
+  }));
   // A member that is known to run shows that its zone and its machine are not lost.
   const outages = outagesOf(judged.filter(hasServed).map((one) => ({ ...one, isUp: one.isUp || one.isExplained })));
   const others = judged.filter(({ member }) => !outages.some(({ nodes }) => nodes.includes(member.id)));
+  const down = others.filter((one) => isUnreachable(one) && hasServed(one) && !isOneOfSeveral(one.member.id, view));
+  const together = down.length > 1 ? down : [];
   return [
-    ...outages.map(outageProblem),
-    ...others.flatMap((one) => findProblems(MEMBERS, one.member.id, one, view)),
+    ...outages.map((outage) => outageProblem(outage, canReplace)),
+    ...(together.length > 0 ? [unreachableProblem(together, canReplace, view)] : []),
+    ...others
+      .filter((one) => !together.includes(one))
+      .flatMap((one) => findProblems(MEMBERS, one.member.id, one, view)),
     ...findings.all.map(findingProblem),
   ];
+}
+
+/** Whether this node reaches a leader, or enough voters to elect one. A leader notices only later that it has lost them. */
+function hasMajority({ node, membership, members }: HealthContext): boolean {
+  const up = members.all().flatMap(({ member, isUp }) => (isUp ? [member.id] : []));
+  if (up.some((id) => id === membership.leader && id !== node.self)) return true;
+  const voters = membership.metadata?.voters ?? [];
+  return voters.filter((id) => up.includes(id)).length > voters.length / 2;
 }
 
 const remainingOf = (members: SeenMembers): readonly SeenMember[] =>
@@ -228,13 +261,25 @@ const remainingOf = (members: SeenMembers): readonly SeenMember[] =>
 const hasServed = ({ member, neededRelease, hasLostFolder }: SeenMember): boolean =>
   member.grant !== 0 && !isRestored(member) && neededRelease === undefined && !hasLostFolder;
 
-function outageProblem({ name, nodes, members }: Outage): Problem {
+/** Several unreachable nodes are one problem, because requests fail for their joint absence. */
+function unreachableProblem(down: readonly SeenMember[], canReplace: boolean, view: MembershipView): Problem {
+  const ids = down.map(({ member }) => member.id);
+  const replace = 'Replace each one that is lost for good: `quorate replace --dead ID --with ID`';
+  return {
+    ids,
+    problem: `${formatList(ids)} are unreachable`,
+    effect: (requests) => withTransfers(requests, ids, view),
+    action: `Start them again, or repair the link to them. ${canReplace ? replace : WITHOUT_MAJORITY}`,
+  };
+}
+
+function outageProblem({ name, nodes, members }: Outage, canReplace: boolean): Problem {
+  const replace = 'Replace the nodes only if they are lost for good';
   return {
     ids: nodes,
     problem: `${name} cannot be reached (${members})`,
     effect: (requests) => requests,
-    action:
-      'Repair the link, or start the nodes there. Waiting loses no data: both sides catch up afterwards. Replace the nodes only if they are lost for good',
+    action: `Repair the link, or start the nodes there. Waiting loses no data: both sides catch up afterwards. ${canReplace ? replace : WITHOUT_MAJORITY}`,
   };
 }
 
@@ -268,6 +313,11 @@ const isOneOfSeveral = (id: NodeId, { state }: MembershipView): boolean =>
 
 /** Whether the member comes from a backup of the cluster, and has not started with a data folder yet. */
 const isRestored = ({ grant: incarnation, store }: Member): boolean => incarnation !== 0 && store === '';
+
+function withTransfers(requests: string, ids: readonly NodeId[], view: MembershipView): string {
+  const awaited = ids.filter((id) => isMoving(id, view));
+  return awaited.length === 0 ? requests : `${requests}; pending transfers wait for ${formatList(awaited)}`;
+}
 
 function isMoving(id: NodeId, view: MembershipView): boolean {
   const { ownership, target } = view.state;

@@ -130,7 +130,7 @@ export class MetadataGroup {
     return voters.length - lost.length > voters.length / 2 ? [] : lost;
   }
 
-  private get voters(): readonly NodeId[] {
+  get voters(): readonly NodeId[] {
     return this.raft.status().configuration.voters.map((id) => this.raftIds.nodeOf(id) ?? nodeId(`node ${id}`));
   }
 

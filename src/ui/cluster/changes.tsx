@@ -192,7 +192,10 @@ type Kind = (typeof KINDS)[number][0];
 
 const UNCHOSEN = ['', 'Choose …'] as const;
 
-/** A form that stages one change. It suggests one only if a node waits to be admitted, and never a node to remove. */
+/**
+ * A form that stages one change. It suggests one only if a node waits to be admitted and a leader can admit it, and
+ * never a node to remove.
+ */
 function StageForm({ cluster, isBusy, stage }: StageFormProps): VNode {
   const { members, n, staged } = cluster;
   const isStaged = (id: string): boolean => staged.some((change) => change.kind === 'join' && change.id === id);
@@ -200,7 +203,8 @@ function StageForm({ cluster, isBusy, stage }: StageFormProps): VNode {
   const own = members.filter(({ state }) => state !== 'waiting').map(({ id }) => id);
   const lost = members.find(({ seenAs, state }) => seenAs === 'down' && state !== 'waiting')?.id;
   const [chosen, setKind] = useState<Kind | '' | undefined>(undefined);
-  const kind = chosen ?? (waiting.length === 0 ? '' : lost === undefined ? 'join' : 'replace');
+  const kind =
+    chosen ?? (waiting.length === 0 || cluster.leader === null ? '' : lost === undefined ? 'join' : 'replace');
   const [given, setGiven] = useState<Readonly<Record<string, string>>>({});
   const give = (name: string) => (value: string) => setGiven({ ...given, [name]: value });
   const leaving = members.filter(({ state }) => state === 'leaving').map(({ id }) => id);
