@@ -325,6 +325,18 @@ describe('wrong usage', () => {
     expect(stderr).toMatch(/^quorate: /);
   });
 
+  it('lists the commands in groups, and those for keys near the top', async () => {
+    const help = (await quorate(['--help'])).stdout.toString();
+    const groups = help
+      .split('\n\n')
+      .slice(3)
+      .map((group) => group.match(/^\S.*:$|(?<=^ {2})[a-z-]+/gm) ?? []);
+    expect(groups[0]).toEqual(['Getting started:', 'start', 'init', 'status', 'help']);
+    expect(groups[1]?.slice(0, 3)).toEqual(['Keys and buckets:', 'get', 'put']);
+    for (const group of groups) expect(group.length).toBeLessThan(13);
+    expect(help).not.toContain('Commands:');
+  });
+
   it('asks for help without being an error', async () => {
     const { code, stdout } = await quorate(['--help']);
     expect(code).toBe(0);

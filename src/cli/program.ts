@@ -56,21 +56,36 @@ export function allCommands({ runNode, version }: CliDeps, exitWith: ExitWith): 
     .version(version)
     .exitOverride()
     .configureOutput({ outputError: (text, write) => write(`quorate: ${oneLine(text)}\n`) });
+  program.commandsGroup('Getting started:').helpCommand(true);
   addStart(program, runNode, exitWith);
   addStatus(program, exitWith);
-  addClusterCommands(program, exitWith);
-  addCatchUp(program, exitWith);
-  addQuorums(program, exitWith);
-  addMembershipCommands(program, exitWith);
-  addDrain(program, exitWith);
-  addClose(program, exitWith);
-  addRecover(program, exitWith);
-  addBackup(program, exitWith);
+
+  program.commandsGroup('Keys and buckets:');
   addDataCommands(program, exitWith);
-  addCrdtCommands(program, exitWith);
   addBuckets(program, exitWith);
   addBucket(program, exitWith);
+
+  program.commandsGroup('Data types:');
+  addCrdtCommands(program, exitWith);
+
+  program.commandsGroup('Cluster changes:');
+  addMembershipCommands(program, exitWith);
+  addDrain(program, exitWith);
+
+  program.commandsGroup('Backup and recovery:');
+  addBackup(program, exitWith);
+  addCatchUp(program, exitWith);
+  addRecover(program, exitWith);
+
+  program.commandsGroup('Security:');
   addToken(program, exitWith);
+  addCa(program, exitWith);
+  addClose(program, exitWith);
+
+  program.commandsGroup('Diagnostics:');
+  addConfig(program, exitWith);
+  addClusterCommands(program, exitWith);
+  addQuorums(program, exitWith);
   addApi(program, exitWith);
   addBench(program, exitWith);
   return program;
@@ -121,6 +136,9 @@ function addStart(program: Command, runNode: RunNode, exitWith: ExitWith): void 
         (await import('./start/init-command.ts')).init(file, options),
       ),
     );
+}
+
+function addConfig(program: Command, exitWith: ExitWith): void {
   program
     .command('config')
     .description('work with the configuration on this machine')
@@ -129,6 +147,9 @@ function addStart(program: Command, runNode: RunNode, exitWith: ExitWith): void 
     .option('--config <file>', 'the cluster file; default: cluster.yaml here, otherwise the packaged one')
     .option('--node <id>', 'the node that is to run here')
     .action(exitWith(async (options: StartOptions) => (await import('./start/check-command.ts')).checkConfig(options)));
+}
+
+function addCa(program: Command, exitWith: ExitWith): void {
   program
     .command('ca')
     .description('print the certificates that clients must trust, for `curl --cacert` and applications')
