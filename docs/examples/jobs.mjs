@@ -2,7 +2,7 @@
 import { QuorateClient } from 'quorate';
 
 const client = new QuorateClient(['127.0.0.1:8081', '127.0.0.1:8082', '127.0.0.1:8083']);
-await client.bucket('jobs').configure({ conflict: 'refuse' });
+await client.bucket('jobs').configure({ conflict: 'linearizable' });
 for (let i = 0; i < 20; i++) await client.create('jobs', `job-${i}`, { json: { state: 'new' } });
 
 async function work(worker) {

@@ -1,13 +1,19 @@
 import type { DeletionView, EffectiveProperties, StoreApi } from '../admin/api.ts';
 import type { UsageOfBucket } from '../coordinator/api.ts';
-import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
+import { type BucketProperties, canonicalConflict } from '../core/cluster/bucket-properties.ts';
 import { rejectUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
 import { definedFields } from './defined-fields.ts';
 import { documentOf } from './response.ts';
 
 /** Null resets a property to the cluster's. Missing properties stay as they are. */
-export type BucketChanges = { readonly [Name in keyof BucketProperties]?: BucketProperties[Name] | null | undefined };
+export type BucketChanges = {
+  readonly [Name in keyof BucketProperties]?:
+    | BucketProperties[Name]
+    | (Name extends 'conflict' ? 'linearizable' : never)
+    | null
+    | undefined;
+};
 
 const PROPERTIES = Object.keys({
   r: true,
@@ -45,6 +51,8 @@ export class Bucket {
     const own = buckets.find(({ bucket }) => bucket === this.name)?.properties;
     const named = Object.entries(changes).filter(([, value]) => value !== undefined);
     const properties = definedFields({ ...own, ...Object.fromEntries(named) });
+    // Nodes before 0.7.0 do not know the alias.
+    if (changes.conflict) properties.conflict = canonicalConflict(changes.conflict);
     // Without `conflict`, a linearizable bucket would stay so, and the node would report success.
     if (changes.conflict === null && own?.conflict === 'refuse') properties.conflict = 'siblings';
     await this.calls.change('PUT', `/v1/buckets/${this.name}`, options, properties);

@@ -65,7 +65,7 @@ describe('a condition over HTTP', () => {
   it('is refused in other buckets, with the way to have it', async () => {
     const answer = await ask('/v1/kv/plain/k', { method: 'PUT', body: 'v', headers: { 'If-None-Match': '*' } });
     expect(answer.status).toBe(409);
-    expect(jsonOf(answer).detail).toContain('"conflict":"refuse"');
+    expect(jsonOf(answer).detail).toContain('"conflict":"linearizable"');
   });
 });
 

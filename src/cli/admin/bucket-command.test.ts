@@ -54,6 +54,12 @@ describe('quorate bucket', () => {
     expect(JSON.parse(text)).toEqual({ r: 'quorum', w: 'quorum', ttl: '12h', conflict: 'lww', valueBytes: 65_536 });
   });
 
+  it.each(['linearizable', 'refuse'])('stores and shows --conflict %s as refuse', async (name) => {
+    const { text, own } = await bucket(`--conflict ${name}`);
+    expect(own).toEqual([{ bucket: 'sessions', properties: { conflict: 'refuse' } }]);
+    expect(text).toContain('conflict     refuse\n');
+  });
+
   it('sets and removes a quota', async () => {
     expect((await bucket('--quota-bytes 10GiB')).text).toContain('quota-bytes  10GiB\n');
     await http?.server.close();
@@ -64,7 +70,7 @@ describe('quorate bucket', () => {
 
   it.each([
     ['--ttl forever', /Expected a time from 1s to 3650d/],
-    ['--conflict last', /Expected siblings, lww or refuse/],
+    ['--conflict last', /Expected siblings, lww or linearizable/],
     ['--value-bytes 0', /Expected a size such as/],
     ['--r 0', /Expected a number from 1/],
   ])('%s is refused', async (options, message) => {

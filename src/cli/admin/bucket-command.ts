@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import type { EffectiveProperties } from '../../admin/api.ts';
 import type { BucketChanges } from '../../client/bucket.ts';
 import { formatBytes, parseBytes } from '../../config/units.ts';
+import { CONFLICT_NAMES } from '../../core/cluster/bucket-properties.ts';
 import { FatalError } from '../../errors.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { expecting, levelFrom, ttl } from '../option-values.ts';
@@ -9,8 +10,7 @@ import { clientOf, remote, show } from '../remote-command.ts';
 import { table } from '../terminal.ts';
 import { type DeleteBucketOptions, deleteBucket } from './delete-bucket.ts';
 
-const RULES = ['siblings', 'lww', 'refuse'] as const;
-const rule = expecting('siblings, lww or refuse', (text) => RULES.find((known) => known === text));
+const rule = expecting('siblings, lww or linearizable', (text) => CONFLICT_NAMES.find((known) => known === text));
 const size = expecting('a size such as 65536 or 64KiB', (text) => parseBytes(text) || undefined);
 
 const DEFAULT = 'default';
@@ -27,7 +27,7 @@ export function addBucket(program: Command, exitWith: ExitWith): void {
     .option('--ttl <duration>', 'default time after which values expire, such as 30m or 7d', orDefault(ttl))
     .option(
       '--conflict <rule>',
-      'of concurrent writes, keep all (siblings) or the last one (lww); or make the bucket linearizable (refuse)',
+      'of concurrent writes, keep all (siblings) or the last one (lww), or apply one after another (linearizable, shown as refuse)',
       orDefault(rule),
     )
     .option('--value-bytes <size>', 'the largest value, such as 64KiB', orDefault(size))

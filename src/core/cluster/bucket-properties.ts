@@ -16,6 +16,13 @@ export interface BucketProperties {
   readonly quotaBytes?: number;
 }
 
+/** The values of `conflict` in input. */
+export const CONFLICT_NAMES = ['siblings', 'lww', 'linearizable', 'refuse'] as const;
+
+/** `linearizable` is an alias: stored state and responses have `refuse`. */
+export const canonicalConflict = (name: (typeof CONFLICT_NAMES)[number]): Required<BucketProperties>['conflict'] =>
+  name === 'linearizable' ? 'refuse' : name;
+
 export interface BucketRecord extends BucketProperties {
   /**
    * When the bucket stopped being LWW. Versions up to then still resolve by LWW, or replicas that have dropped the

@@ -148,3 +148,10 @@ test('names, parameters and methods are checked', async () => {
   expect(await ask('POST', '/v1/buckets/a')).toEqual([405, 'method-not-allowed']);
   expect(await ask('POST', '/v1/buckets')).toEqual([405, 'method-not-allowed']);
 });
+
+test('`linearizable` is stored and returned as `refuse`', async () => {
+  const response = await http.request('PUT', '/v1/buckets/alias', [JSON_TYPE], '{"conflict":"linearizable"}');
+  expect(response.status).toBe(204);
+  expect(http.store.buckets()).toContainEqual({ bucket: 'alias', properties: { conflict: 'refuse' } });
+  expect((await http.request('GET', '/v1/buckets/alias')).json()).toMatchObject({ conflict: 'refuse' });
+});

@@ -2,7 +2,7 @@ import { Hono } from 'hono';
 import { validator } from 'hono/validator';
 import { z } from 'zod';
 import type { BucketsView, DeletionView, StoreApi } from '../../admin/api.ts';
-import { parseTtl, TTL_FORMS } from '../../core/cluster/bucket-properties.ts';
+import { CONFLICT_NAMES, canonicalConflict, parseTtl, TTL_FORMS } from '../../core/cluster/bucket-properties.ts';
 import { StoreError } from '../../errors.ts';
 import { isBucket } from '../../serving/names.ts';
 import { fieldsOnly } from '../request/request-body.ts';
@@ -16,7 +16,10 @@ function propertiesSchema(n: number, valueBytesMax: number) {
   return fieldsOnly({
     r: quorumLevel(n).exactOptional(),
     w: quorumLevel(n).exactOptional(),
-    conflict: z.enum(['siblings', 'lww', 'refuse'], { error: 'expected siblings, lww or refuse' }).exactOptional(),
+    conflict: z
+      .enum(CONFLICT_NAMES, { error: 'expected siblings, lww or linearizable' })
+      .transform(canonicalConflict)
+      .exactOptional(),
     ttl: z
       .string()
       .refine((text) => parseTtl(text) !== undefined, { error: `expected a time ${TTL_FORMS}` })

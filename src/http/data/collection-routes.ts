@@ -141,6 +141,6 @@ const FORMS: Readonly<Record<string, string>> = {
 
 function requireLinearizable({ api }: HttpContext, bucket: string): void {
   if (api.bucket(bucket).conflict === 'refuse') return;
-  const detail = `${bucket} is not linearizable: collections need a bucket with {"conflict":"refuse"}`;
+  const detail = `${bucket} is not linearizable: collections need a bucket with {"conflict":"linearizable"}`;
   throw new StoreError('conflict', detail, { retryable: false });
 }

@@ -37,7 +37,7 @@ export function rejectConditionalWrite({ ifMatch, ifNoneMatch, ifUnmodifiedSince
     (ifNoneMatch !== undefined && 'If-None-Match') ||
     (ifUnmodifiedSince !== undefined && 'If-Unmodified-Since');
   if (field === false) return;
-  const advice = field === 'If-Unmodified-Since' ? '' : ', except in buckets with {"conflict":"refuse"}';
+  const advice = field === 'If-Unmodified-Since' ? '' : ', except in buckets with {"conflict":"linearizable"}';
   throw new StoreError('conditional-unsupported', `${field} on a write is not supported${advice}`, { field });
 }
 
