@@ -2,11 +2,10 @@ import { shortLived } from '../core/short-lived.ts';
 import { messageOf } from '../errors.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
 import type { Deadline } from './deadline.ts';
-import { HttpRequest, type RequestHandler } from './http/http-request.ts';
-import { joined } from './http/http-response.ts';
+import type { HttpMessage } from './http/connection-pool.ts';
+import { canExpectContinue, HttpRequest, type RequestHandler } from './http/http-request.ts';
+import { joined, type ResponseHead } from './http/http-response.ts';
 import { reasonOf } from './http/reason-of.ts';
-import type { HttpMessage } from './http/request-head.ts';
-import type { ResponseHead } from './http/response-head.ts';
 import type { Alarms, HttpNode } from './http-node.ts';
 import type { NodeResponse } from './response.ts';
 
@@ -52,7 +51,7 @@ const DRAIN_BYTES_MAX = 64 * 1024;
  * One request to one node. Its result is the response, whatever its status, or an error: `unreachable` if the node
  * cannot have the request, otherwise `no-answer`, and `aborted` if the program has aborted the call.
  *
- * If there are other nodes, a write begins with a handshake: `Expect: 100-continue`, or a probe if it has no body. Until
+ * If there are other nodes, a write begins with a handshake: `Expect: 100-continue`, or else a probe. Until
  * the node responds it cannot apply the write, which another node may therefore take.
  */
 export class Attempt implements RequestHandler {
@@ -99,7 +98,7 @@ export class Attempt implements RequestHandler {
     });
     const needsHandshake = this.hasOthers && !isRead && !probe.isTrusted;
     if (needsHandshake || isRead) this.alarms.waits(isRead ? 'response' : 'handshake');
-    if (needsHandshake && bytes === 0) void this.sendAfterProbe();
+    if (needsHandshake && !canExpectContinue(this.request)) void this.sendAfterProbe();
     else this.send(needsHandshake);
   }
 
@@ -177,7 +176,8 @@ export class Attempt implements RequestHandler {
     const { permits } = this.node;
     permits.waiting.delete(this);
     // Deferred, so that all calls with one signal are aborted before the first of them passes its permit on.
-    queueMicrotask(() => {
+    // Not `queueMicrotask`, which the fake timers of a program's tests stop.
+    void Promise.resolve().then(() => {
       if (this.startedMs !== undefined) permits.release();
       this.alarms.ended(result);
     });

@@ -1,3 +1,5 @@
+// The fake timers of a program's tests stop the global `setImmediate`.
+import { setImmediate } from 'node:timers';
 import { setTimeout } from 'node:timers/promises';
 import type { FailedResult, SentItem, WrittenResult } from './batch.ts';
 import type { BatchOptions } from './call-options.ts';

@@ -1,91 +1,71 @@
-import { connect, isIP, type Socket } from 'node:net';
-import { connect as connectSecurely } from 'node:tls';
+import http, { type ClientRequest, type RequestOptions } from 'node:http';
+import https from 'node:https';
+import type { Socket } from 'node:net';
 import { urlToHttpOptions } from 'node:url';
 import type { Credentials } from '../credentials.ts';
-import { Connection, type ConnectionUser } from './connection.ts';
-import { headerLines } from './request-head.ts';
-import type { ResponseHead } from './response-head.ts';
+
+export interface HttpMessage {
+  readonly method: string;
+  readonly target: string;
+  /** Names in lower case. Values have one character for each byte. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array | undefined;
+}
 
 /** Shorter than the server's idle timeout, so that no request races with the server closing the connection. */
 const IDLE_MS = 4000;
-/** Subtracted from a timeout that the server announces, for the same reason. */
-const MARGIN_MS = 1000;
-const SWEEP_EVERY_MS = 1000;
+/** The limit for the head of a response, which has a value's metadata and context. */
+const HEAD_BYTES_MAX = 256 * 1024;
 
 /** The connections to one node. Idle ones do not keep the process alive. */
 export class ConnectionPool {
-  /** The headers of all requests to the node. */
-  readonly commonLines: string;
-  private readonly url: URL;
-  /** A stack, so that connections that are no longer needed expire. */
-  private idle: Connection[] = [];
-  private sweepTimer: NodeJS.Timeout | undefined;
-  /** Shortens the TLS handshakes after the first. */
-  private tlsSession: Buffer | undefined;
+  /** Its `request` is looked up for each call, since tracing, mocks and proxy agents replace that function. */
+  private readonly module: typeof http | typeof https;
+  private readonly agent: http.Agent;
+  private readonly address: RequestOptions;
+  private readonly commonHeaders: HttpMessage['headers'];
+  /** When each connection may no longer be reused, by `performance.now()`. */
+  private readonly expiresMs = new WeakMap<Socket, number>();
 
-  constructor(
-    url: string,
-    private readonly credentials: Credentials = { headers: {} },
-  ) {
-    this.url = new URL(url);
-    const { auth } = urlToHttpOptions(this.url);
-    const basic = auth ? { authorization: `Basic ${Buffer.from(auth).toString('base64')}` } : {};
-    this.commonLines = headerLines({ host: this.url.host, ...basic, ...credentials.headers });
+  constructor(url: string, { headers, ...trust }: Credentials = { headers: {} }) {
+    this.address = urlToHttpOptions(new URL(url));
+    const { protocol, auth } = this.address;
+    this.module = protocol === 'https:' ? https : http;
+    this.agent = new this.module.Agent({ keepAlive: true, timeout: IDLE_MS, ...trust });
+    this.commonHeaders = auth
+      ? { authorization: `Basic ${Buffer.from(auth).toString('base64')}`, ...headers }
+      : headers;
   }
 
-  /** An idle connection, or a new one. The user must {@link release} or close it. */
-  acquire(user: ConnectionUser): Connection {
-    const connection = this.takeIdle() ?? new Connection(this.connect());
-    connection.user = user;
-    connection.socket.ref();
-    return connection;
+  /** Begins a request, which the caller must end or destroy. Throws for characters that HTTP forbids. */
+  request(message: HttpMessage): ClientRequest {
+    this.closeExpired();
+    const { method, target: path, body } = message;
+    const headers: Record<string, string> = Object.assign({}, this.commonHeaders, message.headers);
+    if (body !== undefined) headers['content-length'] = String(body.length);
+    const { agent } = this;
+    const { hostname: host, port } = this.address;
+    // Node copies the options three times, so they are few.
+    const request = this.module.request({ host, port, agent, method, path, headers, maxHeaderSize: HEAD_BYTES_MAX });
+    // By default, Node silently drops headers beyond a certain number.
+    request.maxHeadersCount = 0;
+    return request;
   }
 
-  /** `head`: of the last response on it. */
-  release(connection: Connection, head: ResponseHead): void {
-    connection.user = undefined;
-    connection.expiresMs = performance.now() + idleMsAfter(head);
-    connection.socket.unref().resume();
-    this.idle.push(connection);
-    this.sweepTimer ??= setInterval(() => this.sweep(), SWEEP_EVERY_MS).unref();
+  markIdle(socket: Socket): void {
+    this.expiresMs.set(socket, performance.now() + (socket.timeout || IDLE_MS));
   }
 
-  /** Does not rely on the sweep: timers are late in a process that was busy or suspended. */
-  private takeIdle(): Connection | undefined {
-    for (;;) {
-      const connection = this.idle.pop();
-      if (connection === undefined || isUsable(connection)) return connection;
-      connection.close();
+  /**
+   * The agent's timers are late in a process that was busy or suspended. A write on a connection that the server has
+   * closed meanwhile would have an unknown outcome.
+   */
+  private closeExpired(): void {
+    const nowMs = performance.now();
+    const [oldestFirst = []] = Object.values(this.agent.freeSockets);
+    for (const socket of oldestFirst) {
+      if (nowMs < (this.expiresMs.get(socket) ?? 0)) return;
+      socket.destroy();
     }
   }
-
-  private sweep(): void {
-    for (const connection of this.idle) if (!isUsable(connection)) connection.close();
-    this.idle = this.idle.filter(({ socket }) => !socket.destroyed);
-    if (this.idle.length > 0) return;
-    clearInterval(this.sweepTimer);
-    this.sweepTimer = undefined;
-  }
-
-  private connect(): Socket {
-    const { protocol, hostname, port } = this.url;
-    const host = hostname.replace(/^\[|\]$/g, '');
-    if (protocol === 'http:') return connect({ host, port: Number(port || 80) });
-    const { headers: _, ...trust } = this.credentials;
-    const servername = isIP(host) === 0 ? host : '';
-    return connectSecurely({ host, port: Number(port || 443), servername, session: this.tlsSession, ...trust })
-      .on('session', (session) => {
-        this.tlsSession = session;
-      })
-      .on('error', () => {
-        this.tlsSession = undefined;
-      });
-  }
-}
-
-const isUsable = ({ socket, expiresMs }: Connection): boolean => socket.readable && performance.now() < expiresMs;
-
-function idleMsAfter({ headers }: ResponseHead): number {
-  const seconds = headers.get('keep-alive')?.match(/\btimeout=(\d+)/)?.[1];
-  return seconds === undefined ? IDLE_MS : Math.min(IDLE_MS, Number(seconds) * 1000 - MARGIN_MS);
 }

@@ -1,9 +1,10 @@
 /** The client's connections, to servers that close them, respond early, or send too much. */
 import { createHook } from 'node:async_hooks';
+import http from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { createServer as createSecureServer } from 'node:tls';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { closedAddress, listenAlone } from '../../../test/support/canned-server.ts';
 import { certificateAuthority } from '../../system/certificate-authority.ts';
 import { openStream } from '../open-stream.ts';
@@ -65,19 +66,26 @@ describe('a connection', () => {
     expect(new Set(sockets).size).toBe(connections);
   });
 
-  it.each<readonly [string, (socket: Socket) => void]>([
-    ['closes it', (socket) => socket.end()],
-    ['sends something', (socket) => socket.write('HTTP/1.1 408 Request Timeout\r\n\r\n')],
-  ])('is replaced if the server %s while it is idle', async (_what, act) => {
+  it('is replaced if the server closes it while it is idle', async () => {
     const { client, sockets, closed } = await aNode((socket) => socket.write(ok()));
     await client.put('b', 'k', 'v');
-    sockets.forEach(act);
+    for (const socket of sockets) socket.end();
     await closed();
     await expect(client.put('b', 'k', 'v')).resolves.toMatchObject({ context: 'c' });
   });
 
+  it('is not reused after the process was suspended, although no timer has fired yet', async () => {
+    const { client, sockets } = await aNode((socket) => socket.write(ok()));
+    vi.useFakeTimers({ toFake: ['performance'] });
+    onTestFinished(() => void vi.useRealTimers());
+    await client.put('b', 'k', 'v');
+    vi.advanceTimersByTime(60_000);
+    await client.put('b', 'k', 'v');
+    expect(new Set(sockets).size).toBe(2);
+  });
+
   it('does not keep the process alive while it is idle, and is closed in the end', async () => {
-    const { client, closed } = await aNode((socket) => socket.write(ok('Keep-Alive: timeout=1\r\n')));
+    const { client, closed } = await aNode((socket) => socket.write(ok('Keep-Alive: timeout=2\r\n')));
     const handles = newSocketHandles();
     await client.get('b', 'k');
     expect(handles).not.toHaveLength(0);
@@ -104,6 +112,31 @@ describe('a connection', () => {
   });
 });
 
+it('a tool that wraps http.request sees each request, and may change its agent and head', async () => {
+  const { url } = await aNode((socket) => socket.write(ok()));
+  const client = new QuorateClient([url, await closedAddress()]);
+  const { request } = http;
+  const seen: unknown[] = [];
+  const wrapped = (options: http.RequestOptions) => {
+    if (options.path === '/v1/kv/b/traced') seen.push(options.method);
+    return request({ ...options, agent: new http.Agent() }).setHeader('via', 'proxy');
+  };
+  Object.assign(http, { request: wrapped });
+  onTestFinished(() => void Object.assign(http, { request }));
+  await client.put('b', 'traced', 'v');
+  await client.get('b', 'traced');
+  expect(seen).toEqual(['PUT', 'GET']);
+});
+
+it.each([false, true])('calls end while the global timers are stopped (batch: %s)', async (batch) => {
+  const { url } = await aNode((socket) => socket.write(ok()));
+  const client = new QuorateClient([url], { batch });
+  for (const name of ['queueMicrotask', 'setImmediate']) vi.stubGlobal(name, () => {});
+  onTestFinished(() => void vi.unstubAllGlobals());
+  await client.put('b', 'k', 'v');
+  expect(await client.get('b', 'k')).toMatchObject({ kind: 'value' });
+});
+
 it('a stream sends the user and password of its URL', async () => {
   const { url } = await aNode((socket, text) => socket.end(`${OK}\r\n${text}`));
   const { body } = await openStream(url.replace('//', '//a:b@'), '/', new AbortController().signal);
@@ -124,14 +157,14 @@ describe('a write', () => {
   });
 
   it('is not sent if it is aborted in the same tick', async () => {
-    const { client, sockets, closed } = await aNode((socket) => socket.write(ok()));
+    const { client, sockets } = await aNode((socket) => socket.write(ok()));
     await client.get('b', 'k');
     const aborting = new AbortController();
     const deleted = client.delete('b', 'k', { signal: aborting.signal });
     aborting.abort();
     await expect(deleted).rejects.toMatchObject({ code: 'aborted', outcome: 'not_applied' });
-    await closed();
-    expect(sockets).toHaveLength(1);
+    await client.get('b', 'k');
+    expect(sockets).toHaveLength(2);
   });
 
   it.each(['handshake', 'body'])('gives up its connection if it is rejected during its %s', async (step) => {
@@ -177,6 +210,14 @@ describe('a response', () => {
       await expect(client.put('b', 'k', 'v')).rejects.toMatchObject({ code: 'no-answer', outcome: 'unknown' });
       const { body } = await openStream(url, '/', new AbortController().signal);
       await expect(buffer(body)).rejects.toMatchObject({ code: 'ECONNRESET' });
+    },
+  );
+
+  it.each(['SSH-2.0\r\n', 'HTTP/1.1 101 X\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n'])(
+    'fails if it is of another protocol: %j',
+    async (text) => {
+      const { client } = await aNode((socket) => socket.write(text));
+      await expect(client.put('b', 'k', 'v')).rejects.toMatchObject({ code: 'no-answer', outcome: 'unknown' });
     },
   );
 

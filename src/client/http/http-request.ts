@@ -1,8 +1,9 @@
-import type { Connection, ConnectionUser } from './connection.ts';
-import type { ConnectionPool } from './connection-pool.ts';
-import { type HttpMessage, requestHead } from './request-head.ts';
-import type { ResponseHead } from './response-head.ts';
-import { type ParserListener, ResponseParser } from './response-parser.ts';
+import type { ClientRequest, IncomingMessage } from 'node:http';
+import { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import { bufferOf } from '../../core/bytes.ts';
+import type { ConnectionPool, HttpMessage } from './connection-pool.ts';
+import { headOf, type ResponseHead } from './http-response.ts';
 
 export interface NodeListener {
   heard(): void;
@@ -23,23 +24,27 @@ export interface RequestHandler {
 }
 
 /**
- * After an early response, the next request would have to wait for the rest of the body. Not 0: TLS may report a write
+ * After an early response, the connection is closed if more than this is left of the body. Not 0: TLS may report a write
  * as done only after the response to it.
  */
 const UNSENT_BYTES_MAX = 64 * 1024;
+/** TCP keep-alive: after this silence the operating system checks that the node's machine is still there. */
+const KEEP_ALIVE_MS = 1000;
 
-/**
- * One HTTP/1.1 request, on a plain socket. `node:http` takes more processor time than all the rest of a call, and undici
- * does not support `Expect: 100-continue`.
- */
-export class HttpRequest implements ConnectionUser, ParserListener {
+/** `Expect` needs a body. And with it, `node:http` writes the head as UTF-8, which would encode other bytes twice. */
+export const canExpectContinue = ({ body, headers }: HttpMessage): boolean =>
+  body !== undefined && body.length > 0 && !Object.values(headers).some((value) => /[\x80-\xff]/.test(value));
+
+/** The socket of a mock such as nock may neither connect nor respond until it has the whole request. */
+const isSimulated = (socket: Socket): boolean => socket.constructor !== Socket && socket.constructor !== TLSSocket;
+
+/** One HTTP request. It uses `node:http`, since `fetch` and undici do not support `Expect: 100-continue`. */
+export class HttpRequest {
   /** Whether the node may have the whole request, and apply it. */
   isSent = false;
-  /** Undefined once the request has ended: the connection may then be serving another one. */
-  private connection: Connection | undefined;
-  private response: ResponseHead | undefined;
-  private readonly head: string;
-  private readonly parser: ResponseParser;
+  /** Undefined once it has ended: its connection may then be serving another one. */
+  private request: ClientRequest | undefined;
+  private response: IncomingMessage | undefined;
   private readonly beganMs = performance.now();
 
   /** Throws for characters that HTTP forbids. */
@@ -49,94 +54,96 @@ export class HttpRequest implements ConnectionUser, ParserListener {
     private readonly listener: NodeListener,
     private readonly handler: RequestHandler,
   ) {
-    this.head = requestHead(message, pool.commonLines, handler.expectsContinue === true);
-    this.connection = pool.acquire(this);
-    this.parser = new ResponseParser(this);
-    // Deferred, so that a call that is aborted in the same tick is not sent.
-    if (this.connection.isConnected) process.nextTick(() => this.begin());
+    const request = pool.request(message);
+    this.request = request;
+    request.on('socket', (socket) => this.onSocket(socket));
+    request.on('response', (response) => this.onResponse(response));
+    request.on('error', (error) => this.cancel(error));
+    // After a status 101, Node closes the connection without an error.
+    request.on('close', () => {
+      if (this.response === undefined) this.cancel(new Error('the connection was closed'));
+    });
+    if (!handler.expectsContinue) return;
+    request.on('continue', () => this.onContinue());
+    // Among the options, `Expect` would make Node write the head before a proxy agent can change it.
+    request.setHeader('expect', '100-continue');
+    request.flushHeaders();
   }
 
   /** Closes the connection, and reports `reason` as the error. No effect once the request has ended. */
   cancel(reason: unknown): void {
-    if (this.connection === undefined) return;
-    this.connection.close();
-    this.connection = undefined;
-    this.parser.free();
+    const { request } = this;
+    if (request === undefined) return;
+    this.request = undefined;
+    request.destroy();
     this.handler.onError(reason);
   }
 
   unref(): void {
-    this.connection?.socket.unref();
+    this.request?.socket?.unref();
+    this.request?.on('socket', (socket) => socket.unref());
   }
 
   pause(): void {
-    this.connection?.socket.pause();
+    this.response?.pause();
   }
 
   resume(): void {
-    this.connection?.socket.resume();
+    this.response?.resume();
   }
 
-  onConnect(): void {
-    this.reportRoundTrip();
-    this.begin();
+  /** Waits for the connection, and the check of its certificate: if those fail, a write is known not to be applied. */
+  private onSocket(socket: Socket): void {
+    if (isSimulated(socket)) return this.send();
+    if (!socket.connecting) return this.onConnected();
+    socket.once(socket instanceof TLSSocket ? 'secureConnect' : 'connect', () => {
+      socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS);
+      this.reportRoundTrip();
+      this.onConnected();
+    });
   }
 
-  onData(bytes: Buffer): void {
+  private onConnected(): void {
+    if (!this.handler.expectsContinue) this.send();
+  }
+
+  private onContinue(): void {
     this.listener.heard();
-    let excessBytes: number;
-    try {
-      excessBytes = this.parser.parse(bytes);
-    } catch (error) {
-      return this.cancel(error);
-    }
-    if (this.parser.isComplete) this.end(excessBytes === 0);
-  }
-
-  onClose(error?: Error): void {
-    if (error === undefined && this.parser.endsAtClose) this.end(false);
-    else this.cancel(error ?? Object.assign(new Error('the connection was closed'), { code: 'ECONNRESET' }));
-  }
-
-  onContinue(): void {
     this.reportRoundTrip();
-    if (!this.isSent && this.commit()) this.connection?.socket.write(this.message.body ?? '');
+    this.send();
   }
 
-  onHead(head: ResponseHead): void {
+  private send(): void {
+    if (this.request === undefined || this.isSent) return;
+    if (this.handler.maySend?.() === false) return this.cancel(new Error('another node has the request'));
+    this.isSent = true;
+    const { body } = this.message;
+    // nock takes a Buffer, but no other Uint8Array.
+    this.request.end(body && bufferOf(body));
+  }
+
+  private onResponse(response: IncomingMessage): void {
+    this.response = response;
+    this.listener.heard();
     this.reportRoundTrip();
-    this.response = head;
-    if (this.connection !== undefined) this.handler.onHead?.(head);
+    const head = headOf(response);
+    const { socket } = response;
+    response.on('data', (bytes: Buffer) => {
+      this.listener.heard();
+      if (this.request !== undefined) this.handler.onBody(bytes);
+    });
+    response.on('end', () => this.onEnd(head, socket));
+    response.on('error', (error) => this.cancel(error));
+    if (this.request !== undefined) this.handler.onHead?.(head);
   }
 
-  onBody(bytes: Buffer): void {
-    if (this.connection !== undefined) this.handler.onBody(bytes);
-  }
-
-  private begin(): void {
-    if (this.handler.expectsContinue) this.connection?.write(this.head, undefined);
-    else if (this.commit()) this.connection?.write(this.head, this.message.body);
-  }
-
-  /** Whether the rest of the request is to be written. If so, it counts as sent from now on. */
-  private commit(): boolean {
-    if (this.connection === undefined) return false;
-    if (this.handler.maySend?.() === false) this.cancel(new Error('another node has the request'));
-    else this.isSent = true;
-    return this.isSent;
-  }
-
-  /** `isClean`: the connection is open, and nothing has followed the response. */
-  private end(isClean: boolean): void {
-    const { connection, response } = this;
-    if (connection === undefined || response === undefined) return;
-    this.connection = undefined;
-    this.parser.free();
-    const isWritten = this.isSent && connection.socket.writableLength <= UNSENT_BYTES_MAX;
-    const keepsAlive = response.keepsAlive && this.message.headers.connection !== 'close';
-    if (isClean && isWritten && keepsAlive) this.pool.release(connection, response);
-    else connection.close();
-    this.handler.onEnd(response);
+  private onEnd(head: ResponseHead, socket: Socket): void {
+    const { request } = this;
+    if (request === undefined) return;
+    this.request = undefined;
+    if (!this.isSent || socket.writableLength > UNSENT_BYTES_MAX) request.destroy();
+    else this.pool.markIdle(socket);
+    this.handler.onEnd(head);
   }
 
   private reportRoundTrip(): void {

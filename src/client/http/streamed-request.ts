@@ -1,8 +1,7 @@
 import { Readable } from 'node:stream';
-import type { ConnectionPool } from './connection-pool.ts';
+import type { ConnectionPool, HttpMessage } from './connection-pool.ts';
 import { HttpRequest, type NodeListener } from './http-request.ts';
-import type { HttpMessage } from './request-head.ts';
-import type { ResponseHead } from './response-head.ts';
+import type { ResponseHead } from './http-response.ts';
 
 /** A request whose response is received no faster than it is read. */
 export class StreamedRequest {
