@@ -68,7 +68,7 @@ export class Membership {
   /** The session of this node's proposals: its latest start that got an incarnation. */
   private start: string | undefined;
   private proposals = 0;
-  private awaitedEpoch = 0;
+  private shownEpoch = 0;
   private isStopped = false;
   private hasSeenQuorums = false;
   private isReporting = false;
@@ -364,14 +364,17 @@ export class Membership {
     return this.propose((origin) => ({ kind: 'step', origin, partitions, hasLeft }), STEP_MS);
   }
 
+  onLaterEpoch(epoch: Epoch): void {
+    this.shownEpoch = Math.max(this.shownEpoch, epoch);
+  }
+
   /** Whether another node has shown a later epoch. False proves nothing. */
   get isViewOutdated(): boolean {
-    return this.awaitedEpoch > (this.current?.epoch ?? 0);
+    return this.shownEpoch > (this.current?.epoch ?? 0);
   }
 
   /** Resolves when this node has the view of that epoch, or a later one, or after `withinMs`. */
   waitForEpoch(epoch: Epoch, withinMs: number): Promise<void> {
-    this.awaitedEpoch = Math.max(this.awaitedEpoch, epoch);
     return new Promise((resolve) => {
       const timer = this.options.clock.after(withinMs, () => waiting());
       const waiting = (): void => {

@@ -103,6 +103,7 @@ function handlerFailed(error: unknown, request: IncomingRequest, logger: Logger)
 }
 
 export interface ViewDeps {
+  readonly onLaterEpoch?: (epoch: Epoch) => void;
   /** 0 while there is none. */
   readonly currentEpoch: () => Epoch;
   /** Resolves when this node has the view of that epoch, or a later one, or after `withinMs`. */
@@ -116,11 +117,15 @@ const VIEW_WAIT_MS = 1000;
  * Serves requests about a partition, which begin with the sender's epoch. If the sender has a later view, this node may
  * not know yet that it owns the partition: instead of rejecting the request, it waits for the view.
  */
-export function awaitingEpoch({ currentEpoch, waitForEpoch }: ViewDeps, handler: RequestHandler): RequestHandler {
+export function awaitingEpoch(
+  { currentEpoch, onLaterEpoch, waitForEpoch }: ViewDeps,
+  handler: RequestHandler,
+): RequestHandler {
   return (body, request) => {
     const known = currentEpoch();
     const epoch = epochOf(body.peekVarint());
     if (epoch <= known || known === 0) return handler(body, request);
+    onLaterEpoch?.(epoch);
     // The message's buffer is reused after this call.
     const message = Uint8Array.from(body.rest());
     return serve();

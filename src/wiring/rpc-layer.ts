@@ -47,6 +47,7 @@ export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncSta
   const { hlc, replicas, recovery, changeWatch, followed } = replica;
   const epochs = {
     currentEpoch: () => membership.view?.epoch ?? NO_EPOCH,
+    onLaterEpoch: (epoch: Epoch) => membership.onLaterEpoch(epoch),
     waitForEpoch: (epoch: Epoch, withinMs: number) => membership.waitForEpoch(epoch, withinMs),
   };
   return new Calls({
