@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
-import { put, valuesOf } from '../../test/support/requests.ts';
+import { inReadOrder, put, valuesOf } from '../../test/support/requests.ts';
 import { SICKNESSES } from '../../test/support/sick-nodes.ts';
 import { METHOD } from '../protocol.ts';
 import type { FeedRequest, FeedStep } from './change-feed.ts';
@@ -50,8 +50,8 @@ beforeEach(async () => {
   await cluster.start();
   const ringOf = (key: string) => api('n1').ringOf('b', key);
   const { partition, owners } = ringOf('k');
-  [first = '', ...others] = owners;
   reader = cluster.ids.find((id) => !owners.includes(id)) ?? '';
+  [first = '', ...others] = inReadOrder(reader, owners);
   const names = Array.from({ length: 2400 }, (_, i) => `k${1000 + i}`);
   keys = names.filter((key) => ringOf(key).partition === partition);
   elsewhere = names.find((key) => ringOf(key).owners.some((id) => id === reader)) ?? '';

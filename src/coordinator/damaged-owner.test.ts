@@ -4,7 +4,7 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { InProcessCluster, type InProcessOptions } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
+import { errorOf, get, inReadOrder, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { objectKey } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { METHOD } from '../protocol.ts';
@@ -163,7 +163,7 @@ describe('a write of a key that no owner can read', () => {
         details: { outcome: 'not_applied', retryable: true, acked: [], pending: [] },
       });
       expect(error.details.failed).toEqual(
-        [node, ...owners.filter((id) => id !== node)].map((id) => ({
+        inReadOrder(node, owners).map((id) => ({
           node: id,
           reason: expect.stringContaining('damaged'),
         })),

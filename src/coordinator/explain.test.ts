@@ -41,7 +41,7 @@ describe('an explanation', () => {
     const siblings = [explanation?.dot];
     expect(await read(owner(1))).toEqual({
       ...{ kind: 'read', coordinator: owner(1), epoch: 1, required: 2 },
-      replicas: [1, 0].map((place) => {
+      replicas: [1, 2].map((place) => {
         return { node: owner(place), askedAs: 'owner', askedMs: 0, answeredMs: atMs, siblings };
       }),
       ...{ quorumMs: atMs, merged: siblings, writtenBack: [], repaired: [] },

@@ -42,7 +42,7 @@ export interface DistanceDeps {
 /**
  * Estimates the network distance of other nodes from read latencies, so that reads prefer near ones.
  *
- * Distances are coarse, and nodes at the same distance keep the order of the ring, which spreads the load: a node that
+ * Distances are coarse, and of those at the same distance each node prefers another, which spreads the load: one that
  * is 0.1 ms faster must not get all reads. An unknown node counts as near.
  */
 export class NodeDistances {

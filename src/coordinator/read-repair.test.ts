@@ -80,13 +80,13 @@ describe('a read that finds replicas differing', () => {
     keepWritesFrom('n2', 'n3');
     await write('n1', put(key, 'v', { w: 1 }));
     mend();
-    cluster.disk('n2').hold();
-    keepWritesFrom('n3');
-    const open = api('n2').keys.get(get(key, { timeoutMs: 300 }));
+    cluster.disk('n3').hold();
+    keepWritesFrom('n2');
+    const open = api('n3').keys.get(get(key, { timeoutMs: 300 }));
     expect(await errorOf(cluster.settle(open))).toMatchObject({ code: 'deadline-exceeded' });
-    cluster.disk('n2').release();
-    expect(valuesOf(await read('n2'))).toEqual(['v']);
-    expect(stored('n2')).toEqual(stored('n1'));
+    cluster.disk('n3').release();
+    expect(valuesOf(await read('n3'))).toEqual(['v']);
+    expect(stored('n3')).toEqual(stored('n1'));
   });
 
   it('fails at its deadline when nobody else can be given what it found', async () => {

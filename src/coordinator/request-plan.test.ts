@@ -83,14 +83,15 @@ describe('the plan of a request', () => {
     expect(status(new MembershipView({ ...view.state, members: joining }))).toBe('stalled');
   });
 
-  it('names this node first', () => {
-    expect([plan(), plan(withContext)].map(({ contacts }) => named(contacts))).toEqual(['n2, n1, n3', 'n2, n1, n3']);
+  it('names this node first, then the next by member number, but coordinators in the order of the ring', () => {
+    expect([plan(), plan(withContext)].map(({ contacts }) => named(contacts))).toEqual(['n2, n3, n1', 'n2, n3, n1']);
+    expect(named(plan(withContext).coordinators)).toBe('n2, n1, n3');
   });
 
   it('names near nodes before far ones', () => {
-    distances.set('n1', 2);
+    distances.set('n3', 2);
     plans.invalidate();
-    expect([plan(), plan(withContext)].map(({ contacts }) => named(contacts))).toEqual(['n2, n3, n1', 'n2, n3, n1']);
+    expect([plan(), plan(withContext)].map(({ contacts }) => named(contacts))).toEqual(['n2, n1, n3', 'n2, n1, n3']);
   });
 
   it('has a read of several owners ask those first that stay while the partition changes its owners', () => {
@@ -99,10 +100,10 @@ describe('the plan of a request', () => {
     const ownership = state.ownership.map((each) => ({ ...each, change }));
     const ofChange = () => plans.plan(new MembershipView({ ...state, ownership }), slot, true);
     expect([ofChange(), plan()].map(({ quorumContacts }) => named(quorumContacts))).toEqual([
-      'n1, n3, n2',
-      'n2, n1, n3',
+      'n3, n1, n2',
+      'n2, n3, n1',
     ]);
-    expect(named(ofChange().contacts)).toBe('n2, n1, n3');
+    expect(named(ofChange().contacts)).toBe('n2, n3, n1');
     hear('n1', { mayCoordinate: false });
     expect(named(ofChange().quorumContacts)).toBe('n3, n2, n1');
   });
@@ -139,13 +140,13 @@ describe('the plan of a request', () => {
   it('asks a full disk for no value, but for removals and reads', () => {
     hear('n1', { isFull: true });
     expect([named(plan(blind).contacts), named(plan(blind).skipped)]).toEqual(['n2, n3, n4 for n1', 'n1']);
-    expect([removal, undefined].map((write) => named(plan(write).contacts))).toEqual(['n2, n1, n3', 'n2, n1, n3']);
+    expect([removal, undefined].map((write) => named(plan(write).contacts))).toEqual(['n2, n3, n1', 'n2, n3, n1']);
   });
 
   it('leaves writes to others while the disk of this node hangs, and goes on reading here', () => {
     store.stalled = true;
     expect(named(plan(withContext).coordinators)).toBe('n1, n3, n2');
-    expect(named(plan().contacts)).toBe('n2, n1, n3');
+    expect(named(plan().contacts)).toBe('n2, n3, n1');
   });
 
   it('asks an owner without a grant last, and never to coordinate', () => {
@@ -158,6 +159,6 @@ describe('the plan of a request', () => {
     const tally = new ReplyTally(owners, [{ of: owners, total: 2, owners: 0 }], 'unqueried');
     const replaced = [];
     for (let next = contacts[1]; next !== undefined; next = plan().replacement(next, tally)) replaced.push(next);
-    expect(named(replaced)).toBe('n1, n4 for n1, n5 for n1');
+    expect(named(replaced)).toBe('n3, n4 for n3, n5 for n3');
   });
 });

@@ -135,18 +135,23 @@ export class RequestPlan {
       ({ owner, status }) => status !== 'suspect' && this.mayServe(owner, write, nowMs),
     );
     const steady = eligible.filter(({ owner }) => this.isSteady(owner, write, nowMs));
-    const zone = view.member(deps.self)?.zone;
+    const { zone, number = 0 } = view.member(deps.self) ?? {};
     const prefersLocal = isLocalFirst(deps, write);
     const inOrder = (contacts: readonly Contact[]): readonly Contact[] => {
       const local = prefersLocal ? contacts.filter(({ node }) => node.id === deps.self) : [];
       return [...local, ...without(contacts, local)];
     };
     const distanceOf = ({ node }: Contact): number => (node.zone === zone ? -1 : deps.distances.of(node.id));
-    const nearest = prefersLocal ? steady.toSorted((a, b) => distanceOf(a) - distanceOf(b)) : steady;
+    // Of equally near peers, reads go to the next by member number, whatever the partition. So the requests of one tick
+    // share their frames and flushes in all later steps. Forwarded writes of a key still meet at its first owner.
+    const turnOf = ({ node }: Contact): number => node.number + (node.number < number ? view.state.lastNumber : 0);
+    const inTurn = steady.toSorted((a, b) => turnOf(a) - turnOf(b));
+    const nearestFirst = (contacts: readonly Contact[]): readonly Contact[] =>
+      prefersLocal ? inOrder(contacts.toSorted((a, b) => distanceOf(a) - distanceOf(b))) : steady;
     const rankOf = ({ node, status }: Contact): number =>
       status === 'up' ? deps.detector.ranking.slownessOf(node.id, nowMs) : 2;
     const unsteady = without(eligible, steady).toSorted((a, b) => rankOf(a) - rankOf(b));
-    const eligibleInOrder = [...inOrder(nearest), ...unsteady];
+    const eligibleInOrder = [...nearestFirst(inTurn), ...unsteady];
     const fallbacks = inOrder(this.assignFallbacks(all.filter(({ status }) => status !== 'up')));
     this.contacts = [...eligibleInOrder, ...fallbacks, ...without(reachable, eligible)];
     this.local = this.contacts.find(({ node }) => node.id === deps.self);
@@ -154,7 +159,7 @@ export class RequestPlan {
     const onBothSides = eligibleInOrder.filter((contact) => steady.includes(contact) && others.includes(contact.owner));
     this.quorumContacts =
       onBothSides.length === 0 ? this.contacts : [...onBothSides, ...without(this.contacts, onBothSides)];
-    this.coordinators = [...eligibleInOrder, ...fallbacks.filter(isUnreachable)].filter(({ owner }) =>
+    this.coordinators = [...nearestFirst(steady), ...unsteady, ...fallbacks.filter(isUnreachable)].filter(({ owner }) =>
       readers.includes(owner),
     );
     this.skipped = without(all, reachable);

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { requestMethod } from '../../test/support/messages.ts';
-import { errorOf, get, put } from '../../test/support/requests.ts';
+import { errorOf, get, inReadOrder, put } from '../../test/support/requests.ts';
 import { METHOD } from '../protocol.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 import { SlowestRequests, SlowLog } from './slow-log.ts';
@@ -81,7 +81,10 @@ describe('the log of slow requests', () => {
     cluster.loses = (_, to, message) => to !== owners[0] && requestMethod(message) === METHOD.replicate;
     await cluster.settle(api(owners[0]).keys.write(put(key, 'new', { w: 1 })));
     const explanation = await read(owners[0], { timeoutMs: 100 });
-    expect(explanation).toMatchObject({ quorumMs: expect.any(Number), writtenBack: [{ node: owners[1] }, {}] });
+    expect(explanation).toMatchObject({
+      quorumMs: expect.any(Number),
+      writtenBack: [{ node: inReadOrder(owners[0] ?? '', owners)[1] }, {}],
+    });
   });
 
   it('says so of a read that failed, with its code', async () => {

@@ -36,3 +36,9 @@ export async function errorOf(request: Promise<unknown>): Promise<StoreError> {
   if (outcome instanceof StoreError) return outcome;
   throw new Error(`expected a StoreError, got ${JSON.stringify(outcome)}`);
 }
+
+/** The order in which a node reads from equally near owners. The nodes are called n1 to n9. */
+export function inReadOrder(reader: string, owners: readonly string[]): readonly string[] {
+  const sorted = owners.toSorted();
+  return [...sorted.filter((id) => id >= reader), ...sorted.filter((id) => id < reader)];
+}

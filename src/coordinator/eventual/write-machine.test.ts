@@ -103,9 +103,9 @@ const KEYED = { idempotencyKey: 'a' };
 describe('at an owner, a blind put', () => {
   it('takes the merged context and the latest timestamp of a majority (C13)', () => {
     const put = new Put('n2');
-    expect(put.on('start')).toEqual(['summary n2', 'summary n1']);
-    expect([put.summary('n2', 9), put.summary('n1', 7)]).toEqual([[], ['final n2']]);
-    expect(put.stored).toMatchObject([{ context: dots('1.1.1', '2.1.1'), timestamp: 9, checkedIn: ALL_ZONES }]);
+    expect(put.on('start')).toEqual(['summary n2', 'summary n3']);
+    expect([put.summary('n2', 9), put.summary('n3', 7)]).toEqual([[], ['final n2']]);
+    expect(put.stored).toMatchObject([{ context: dots('2.1.1', '3.1.1'), timestamp: 9, checkedIn: ALL_ZONES }]);
   });
 
   it('asks the third owner when the second is slow, lost, or has lost data', () => {
