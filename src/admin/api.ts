@@ -30,8 +30,6 @@ export interface StoreApi {
   cluster(): ClusterView;
   /** The members that clients may connect to, by number. Errors: not-ready. */
   clientNodes(): readonly ClientNode[];
-  /** A member that does not support this protocol version, or undefined. Errors: not-ready. */
-  olderMember(protocol: number): NodeId | undefined;
   /** The health of the cluster. Also available before the node has the cluster state. */
   health(): HealthView;
   nodes(): Promise<NodesView>;

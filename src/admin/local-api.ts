@@ -11,7 +11,6 @@ import {
 } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
-import { olderMember } from '../core/cluster/member-status.ts';
 import type { Finding } from '../core/health/diagnosis.ts';
 import {
   type Epoch,
@@ -164,10 +163,6 @@ export class LocalApi implements StoreApi {
         this.members.mayCoordinate(id) && !isStopping && !isCutOff && !this.deps.detector.conditionOf(id).isCutOff;
       return { id, number, ...machineAddresses(member), rpc, incarnation, isReady };
     });
-  }
-
-  olderMember(protocol: number): NodeId | undefined {
-    return olderMember(requireView(this.deps).state, protocol)?.id;
   }
 
   health(): HealthView {

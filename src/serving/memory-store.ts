@@ -201,10 +201,6 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     return 'memory';
   }
 
-  olderMember(): NodeId | undefined {
-    return undefined;
-  }
-
   cluster(): admin.ClusterView {
     const member = { id: this.node, number: 1, zone: 'a', weight: 1, host: '127.0.0.1', http: 8081, rpc: 9081 };
     return {

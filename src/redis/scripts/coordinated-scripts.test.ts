@@ -2,7 +2,6 @@ import { expect, it } from 'vitest';
 import { InProcessCluster } from '../../../test/support/in-process-cluster.ts';
 import { isReply } from '../../../test/support/messages.ts';
 import { get } from '../../../test/support/requests.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../protocol.ts';
 import { encodeReply } from '../reply.ts';
 import { decodeReplies, repliesFromSummary, updateOf } from '../update.ts';
 import { EVAL } from './lua-command.ts';
@@ -35,12 +34,4 @@ it('a script is not run twice if its answer is lost with a node, and still has i
   cluster.loses = () => false;
   const { siblings } = await cluster.settle(cluster.node('n2').api.keys.get(get('k', { bucket: 'redis' })));
   expect(JSON.parse(Buffer.from(siblings[0]?.value ?? []).toString())).toHaveLength(2);
-});
-
-it('a node names the member that runs the previous release', async () => {
-  const cluster = new InProcessCluster({ partitions: 1 });
-  cluster.versions.set('n3', { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION - 1, release: RELEASE_MIN });
-  await startedWith(cluster);
-  expect(cluster.node('n1').api.olderMember(PROTOCOL_VERSION)).toBe('n3');
-  expect(cluster.node('n1').api.olderMember(PROTOCOL_VERSION_MIN)).toBeUndefined();
 });
