@@ -1,5 +1,4 @@
 /** Text diffs, based on the longest common subsequence of two lists. */
-/*! Includes jsdiff, Copyright (c) Kevin Decker, under the BSD 3-Clause License: see diff.LICENSE beside this file. */
 import { diffArrays } from 'diff';
 
 /** Beyond this, everything between the common prefix and suffix counts as different: the cost is quadratic. */

@@ -5,7 +5,6 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
-  readdirSync,
   readFileSync,
   rmSync,
   symlinkSync,
@@ -85,6 +84,13 @@ it.runIf(existsSync(join(root, '.git')))(
     writeFileSync(join(project, 'package.json'), '{}');
     await promisify(execFile)('npm', ['install', '--prefer-offline', '--no-audit', ...packages], { cwd: project });
     await passesTheManualsTests(project);
+    const program = `import { execFileSync } from 'node:child_process';
+      import { startCluster } from 'quorate/testing';
+      const cluster = await startCluster({ nodes: 1 });
+      execFileSync('redis-cli', ['-p', new URL(cluster.urls[0]).port, 'EVAL', 'return 6 * 7', '0'], { stdio: 'inherit' });
+      await cluster.stop();`;
+    const lua = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd: project });
+    expect(lua.stdout.trim()).toBe('42');
   },
 );
 
@@ -134,9 +140,16 @@ it("has types with which the README's program and the manual's tests compile as 
   }
 });
 
-it.each(['src/redis/scripts/lua/vendor', 'src/system/llhttp/vendor'])('has the licences in %s', (path) => {
-  const assets = readdirSync(join(root, path)).filter((name) => !name.endsWith('.ts'));
-  expect(readdirSync(join(folder, 'node_modules/quorate/dist', path))).toEqual(expect.arrayContaining(assets));
+it.each([
+  ['lua-redis-wasm/LICENSE', 'redis/scripts/lua/vendor/LICENSE'],
+  ['lua-redis-wasm/THIRD_PARTY_NOTICES.md', 'redis/scripts/lua/vendor/THIRD_PARTY_NOTICES.md'],
+  ['diff/LICENSE', 'ui/page.js'],
+  ['preact/LICENSE', 'ui/page.js'],
+  ['uplot/LICENSE', 'ui/page.js'],
+  ['uplot/LICENSE', 'ui/page.css'],
+])('has %s in %s', (licence, path) => {
+  const text = readFileSync(join(root, 'node_modules', licence), 'utf8').trim();
+  expect(readFileSync(join(folder, 'node_modules/quorate/dist/src', path), 'utf8')).toContain(text);
 });
 
 it('starts calmly with npx, and all nodes end with it', async () => {

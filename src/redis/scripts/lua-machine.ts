@@ -4,7 +4,7 @@
  */
 
 import { Instance, Module, type WasmModule } from '../../system/web-assembly.ts';
-import { LOAD, luaFile, PROTECTED, preludeChunks } from './lua-prelude.ts';
+import { interpreterModule, LOAD, PROTECTED, preludeChunks } from './lua-prelude.ts';
 import { encodeArgs } from './lua-values.ts';
 import { metered, STEPS } from './metered-module.ts';
 import { withRedisRandom } from './redis-random.ts';
@@ -216,5 +216,5 @@ const isEmpty = (memory: Uint8Array, at: number): boolean =>
 
 /** Takes some milliseconds, so it is called for the first script. */
 export function loadLua(): LuaMachine {
-  return new LuaMachine(new Module(metered(luaFile('vendor/redis_lua.wasm'), withRedisRandom)));
+  return new LuaMachine(new Module(metered(interpreterModule(), withRedisRandom)));
 }

@@ -1,10 +1,15 @@
 /** The Lua code that runs once, before all scripts, and replaces what the interpreter does differently from Redis. */
+
 import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { assetUrl } from '../../asset-url.ts';
 import { REDIS_VERSION } from '../redis-version.ts';
 import { DEPTH_MAX } from './lua-values.ts';
 
-export const luaFile = (name: string): Buffer => readFileSync(assetUrl(`redis/scripts/lua/${name}`));
+const luaFile = (name: string): Buffer => readFileSync(assetUrl(`redis/scripts/lua/${name}`));
+
+/** Only the build has this file. `imports` in package.json finds it there, also for tests that run the sources. */
+export const interpreterModule = (): Buffer => readFileSync(createRequire(import.meta.url).resolve('#lua-interpreter'));
 
 /** Returns the `ARGV` of {@link LOAD} for each file, in order. */
 export function preludeChunks(): readonly (readonly string[])[] {
