@@ -1,7 +1,7 @@
 /** A job queue: a worker claims a job only if no other worker has claimed it since the read. */
 import { QuorateClient } from 'quorate';
 
-const client = new QuorateClient(['127.0.0.1:8081', '127.0.0.1:8082', '127.0.0.1:8083']);
+const client = new QuorateClient(['127.0.0.1:8081', '127.0.0.1:8082', '127.0.0.1:8083'], { retryWrites: true });
 await client.bucket('jobs').configure({ conflict: 'linearizable' });
 for (let i = 0; i < 20; i++) await client.create('jobs', `job-${i}`, { json: { state: 'new' } });
 

@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { QuorateClient } from 'quorate';
 
-const client = new QuorateClient(['127.0.0.1:8081', '127.0.0.1:8082', '127.0.0.1:8083']);
+const client = new QuorateClient(['127.0.0.1:8081', '127.0.0.1:8082', '127.0.0.1:8083'], { retryWrites: true });
 await client.bucket('locks').configure({ conflict: 'linearizable' });
 
 async function withLock(name, job, work) {

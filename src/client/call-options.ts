@@ -28,6 +28,12 @@ export interface ClientOptions {
    * leaves a node only if it fails or hangs.
    */
   readonly hedge?: boolean | undefined;
+  /**
+   * Retries a `put`, `delete` or `touch` whose outcome is unknown, at another node if its own has failed. Each put and
+   * delete gets an idempotency key, which is stored, and costs a read in `lww` buckets. Default false: only those with a
+   * condition or an `idempotencyKey` are retried.
+   */
+  readonly retryWrites?: boolean | undefined;
   /** Authenticates this program in a closed cluster. `quorate token add` prints it. */
   readonly token?: string | undefined;
   /** The trusted certificate authorities, as PEM: what `quorate ca` prints. Default: those that Node trusts. */
@@ -119,7 +125,13 @@ export interface TouchOptions extends Omit<DeleteOptions, 'context' | 'idempoten
 /** The options of the read and the write of an update. */
 export interface UpdateOptions
   extends Omit<ReadOptions, 'dot'>,
-    Omit<PutOptions, 'context' | 'idempotencyKey' | 'ifMatch' | 'ifAbsent'> {}
+    Omit<PutOptions, 'context' | 'idempotencyKey' | 'ifMatch' | 'ifAbsent'> {
+  /**
+   * Keeps the expiry and `meta` of the value: of siblings, the latest expiry and all metadata. `ttl`, `expires` and the
+   * entries of `meta` take precedence. Default false: like a put, the update replaces both.
+   */
+  readonly keep?: boolean | undefined;
+}
 
 /** The options of all items of a batch. */
 export interface BatchOptions extends CallOptions {
@@ -182,6 +194,7 @@ const OPTIONS = {
     ringAware: true,
     batch: true,
     hedge: true,
+    retryWrites: true,
     token: true,
     ca: true,
   } satisfies Record<keyof ClientOptions, true>),
@@ -199,10 +212,11 @@ const OPTIONS = {
     expires: true,
     ifMatch: true,
     ifAbsent: true,
+    keep: true,
     timeoutMs: true,
     sloppy: true,
     signal: true,
-  } satisfies Record<keyof ReadOptions | keyof PutOptions, true>),
+  } satisfies Record<keyof ReadOptions | keyof PutOptions | keyof UpdateOptions, true>),
   touch: Object.keys({
     ttl: true,
     expires: true,
@@ -282,11 +296,12 @@ const MS_MAX = 2_000_000_000;
 /** Errors: {@link ClientError} `bad-parameter` for an unknown option, and for an invalid time or signal. */
 export function checkOptions(options: object, kind: keyof typeof OPTIONS = 'call'): void {
   rejectUnknown(options, OPTIONS[kind], kind === 'call' ? RESULT_FIELDS : []);
-  const { deadlineMs, timeoutMs, signal, hedge }: ClientOptions & CallOptions = options;
+  const { deadlineMs, timeoutMs, signal, hedge, retryWrites, keep }: ClientOptions & UpdateOptions = options;
   checkDuration('deadlineMs', deadlineMs);
   checkDuration('timeoutMs', timeoutMs);
-  if (hedge !== undefined && typeof hedge !== 'boolean')
-    throw badOption(`hedge: expected true or false, not ${String(hedge)}`);
+  checkBoolean('hedge', hedge);
+  checkBoolean('retryWrites', retryWrites);
+  checkBoolean('keep', keep);
   if (signal !== undefined && !(signal instanceof AbortSignal))
     throw badOption(`signal: expected an AbortSignal, not ${String(signal)}`);
 }
@@ -313,7 +328,7 @@ export function checkCall(options: object, kind: keyof typeof UNSUPPORTED): void
 
 /** Errors: {@link ClientError} `bad-parameter` for a condition that would otherwise have no effect. */
 export function checkConditions(options: object, kind: keyof typeof UNSUPPORTED): void {
-  const given: PutOptions & ReadOptions & Pick<PostResult, 'etag'> = options;
+  const given: PutOptions & ReadOptions & UpdateOptions & Pick<PostResult, 'etag'> = options;
   const { ifMatch, ifAbsent, etag, context } = given;
   // The program has not chosen the fields of a result that it passes for its content type and metadata.
   const isResult = 'facts' in options || 'lastModified' in options;
@@ -322,6 +337,7 @@ export function checkConditions(options: object, kind: keyof typeof UNSUPPORTED)
     if (given[name] && !(isResult && RESULT_FIELDS.includes(name)))
       throw badOption(`${name}: expected none, since ${reason}`);
   if (kind === 'read') return;
+  if (given.keep && kind !== 'update') throw badOption('keep: expected none, since only update reads what it replaces');
   // This is usually the `etag` of a missing value. Without its precondition the write would replace anything.
   if ('ifMatch' in options && typeof ifMatch !== 'string')
     throw badOption(`ifMatch: expected an ETag, not ${String(ifMatch)}`);
@@ -339,6 +355,11 @@ export function rejectUnknown(options: object, known: readonly string[], ignored
     const advice = guess === undefined ? `expected ${known.join(', ')}` : `did you mean "${guess}"?`;
     throw badOption(`there is no option "${name}": ${advice}`);
   }
+}
+
+function checkBoolean(name: string, value: unknown): void {
+  if (value !== undefined && typeof value !== 'boolean')
+    throw badOption(`${name}: expected true or false, not ${String(value)}`);
 }
 
 function checkDuration(name: string, ms: number | undefined): void {

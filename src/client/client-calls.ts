@@ -6,7 +6,7 @@ import { checkOptions, expiryIn, type PutOptions, type SignalOption, type TouchO
 import { ClientError } from './client-error.ts';
 import { isOfLinearizable, sentConditions } from './conditions.ts';
 import { definedEntries } from './defined-fields.ts';
-import { badResponse, type NodeResponse, problemOf } from './response.ts';
+import { badResponse, type NodeResponse, problemOf, writeProblemOf } from './response.ts';
 import { bytesOf, type EncodedValue } from './stored-value.ts';
 import type { Transport, TransportRequest } from './transport.ts';
 
@@ -98,7 +98,7 @@ export class ClientCalls {
       hasIdempotencyKey: idempotencyKey !== undefined && idempotencyKey !== null,
       firstSentMs,
     });
-    if (response.status > 300) throw problemOf(response);
+    if (response.status > 300) throw writeProblemOf(response);
     return response;
   }
 

@@ -55,6 +55,11 @@ function describeProblem({ title, detail, code, outcome }: ProblemFields): strin
   return line.replace(/\s+/g, ' ').trim();
 }
 
+export function withOutcome(error: ClientError, outcome: WriteOutcome): ClientError {
+  if (error.outcome === outcome) return error;
+  return new ClientError({ ...error.problem, outcome }, 'cause' in error ? { cause: error.cause } : {});
+}
+
 export function badOption(detail: string): ClientError {
   return new ClientError({ code: 'bad-parameter', title: 'Bad option', detail, outcome: 'not_applied' });
 }

@@ -39,6 +39,7 @@ import { Counter, FieldMap, handleName, type MergedKey, TextSet } from './crdts.
 import { type Credentials, credentialsOf } from './credentials.ts';
 import { readyCheck } from './failed-nodes.ts';
 import { Hedging } from './hedging.ts';
+import { keptOptions } from './kept-options.ts';
 import { isLegacyNode } from './legacy-nodes.ts';
 import { allPages, type ListedEntry, type ListedLines, type ListPage, listedLines, listPage } from './listing.ts';
 import { FixedOrder, type KeyUse, type NodeOrder, nodeUrls } from './node-order.ts';
@@ -52,7 +53,7 @@ import {
   objectPath,
   typePath,
 } from './object-path.ts';
-import { badResponse, type NodeResponse, problemOf } from './response.ts';
+import { badResponse, type NodeResponse, problemOf, writeProblemOf } from './response.ts';
 import {
   type Content,
   type PostResult,
@@ -67,7 +68,7 @@ import { NODE_FAILED } from './round.ts';
 import { linesInOrder, scan } from './scan.ts';
 import { encodeValue, hasBytes, type StoredValue } from './stored-value.ts';
 import { Transport } from './transport.ts';
-import { type NextValue, updateKey } from './update-key.ts';
+import { type NextValue, updateKey, valuesOf } from './update-key.ts';
 import { GivenZones, zoneFetcher } from './zones.ts';
 
 const LINES_TYPE = 'application/x-ndjson';
@@ -78,7 +79,8 @@ const LINES_TYPE = 'application/x-ndjson';
  * one is avoided: see {@link ClientOptions.hedge}.
  *
  * Every method throws {@link ClientError}. A write that may have been applied is never retried automatically, unless
- * the nodes would recognise the retry: its error then has the outcome `unknown`, and the program decides.
+ * the nodes would recognise the retry: its error then has the outcome `unknown`, and the program decides. See
+ * {@link ClientOptions.retryWrites}.
  */
 export class QuorateClient extends ClusterAdmin {
   private readonly transport: Transport;
@@ -87,6 +89,7 @@ export class QuorateClient extends ClusterAdmin {
   private readonly router: RingRouter | undefined;
   private readonly order: NodeOrder;
   private readonly credentials: Credentials;
+  private readonly retryWrites: boolean;
 
   /** `urls` as `https://host:port`. The default scheme is `https` with a token or `ca`, otherwise `http`. */
   constructor(urls: readonly string[], options: ClientOptions = {}) {
@@ -95,6 +98,7 @@ export class QuorateClient extends ClusterAdmin {
     const { deadlineMs = 65_000, ringAware = false, batch = false, hedge = true } = options;
     const credentials = credentialsOf(options);
     this.credentials = credentials;
+    this.retryWrites = options.retryWrites ?? false;
     const nodes = nodeUrls(urls, (options.token ?? options.ca) === undefined ? 'http' : 'https');
     const isChecked = ringAware === 'checked';
     const isReady = readyCheck(credentials);
@@ -181,10 +185,15 @@ export class QuorateClient extends ClusterAdmin {
   async touch(bucket: string, key: string, options: TouchOptions = {}): Promise<WriteResult | undefined> {
     checkOptions(options, 'touch');
     checkConditions(options, 'write');
+    const send = (call: SentOptions) => this.sendTouch(targetOf(bucket, key), call);
+    // Only linearizable buckets accept an idempotency key here. Without a condition, a touch can be repeated as it is.
+    if (this.retryWrites && !isConditional(options)) return writeOnce(() => send(options));
+    return this.withRetries(options, send);
+  }
+
+  private async sendTouch(target: KeyTarget, options: SentOptions): Promise<WriteResult | undefined> {
     try {
-      const touched = await this.withRetries(options, async (call) =>
-        writeResult(await this.calls.write('PATCH', targetOf(bucket, key), call)),
-      );
+      const touched = writeResult(await this.calls.write('PATCH', target, options));
       // Outside linearizable buckets, the response to a touch says nothing about the key's values.
       return touched.etag === undefined ? { ...touched, context: '' } : touched;
     } catch (error) {
@@ -211,12 +220,16 @@ export class QuorateClient extends ClusterAdmin {
     checkCall(options, 'update');
     return updateKey(next, {
       read: () => this.get(bucket, key, { ...options, dot: undefined }),
-      write: async (value, conditions) => {
+      write: async (value, replaced, name) => {
         const [method, encoded] = value === undefined ? (['DELETE'] as const) : (['PUT', encodeValue(value)] as const);
         const response = await this.calls.write(
           method,
           { ...targetOf(bucket, key), prefersFirstOwner: true },
-          { ...options, ...conditions },
+          {
+            ...(options.keep ? keptOptions(options, valuesOf(replaced)) : options),
+            context: replaced.context,
+            ...name,
+          },
           encoded,
           method === 'PUT',
         );
@@ -285,9 +298,10 @@ export class QuorateClient extends ClusterAdmin {
     return new Collection({ path: collectionPath(bucket, key), bucket, key }, this.calls, this.order, this.credentials);
   }
 
-  /** Retries a write with an idempotency key or a precondition while its outcome is unknown. It is applied once. */
+  /** Retries a write while its outcome is unknown, if its options or the client's call for that. It is applied once. */
   private withRetries<Result>(options: PutOptions, send: (options: SentOptions) => Promise<Result>): Promise<Result> {
-    if (!isConditional(options) && (options.idempotencyKey ?? undefined) === undefined) return send(options);
+    const isRetried = this.retryWrites || isConditional(options) || (options.idempotencyKey ?? undefined) !== undefined;
+    if (!isRetried) return send(options);
     return writeOnce((name) => send({ ...options, ...name }), options.idempotencyKey);
   }
 
@@ -347,7 +361,7 @@ export class QuorateClient extends ClusterAdmin {
       hedgeAs: isRead ? 'batch-read' : undefined,
       hasIdempotencyKey: items.every(({ op, idempotencyKey }) => op === 'get' || idempotencyKey !== undefined),
     });
-    if (response.status !== 200) throw problemOf(response);
+    if (response.status !== 200) throw isRead ? problemOf(response) : writeProblemOf(response);
     const results = batchResults(response, bucket, items);
     // Other nodes may be able to serve these items. But an overloaded owner would get its keys back from them.
     const isNodeFailure = ({ code }: ClientError): boolean =>

@@ -1,6 +1,6 @@
 import { bufferOf } from '../core/bytes.ts';
 import type { WriteOutcome } from '../errors.ts';
-import { ClientError, type ProblemFields } from './client-error.ts';
+import { ClientError, type ProblemFields, withOutcome } from './client-error.ts';
 import { definedFields } from './defined-fields.ts';
 import type { HttpResponse } from './http/http-response.ts';
 
@@ -23,6 +23,12 @@ export function documentOf<View>(response: NodeResponse, ...required: readonly (
 export function problemOf(response: NodeResponse): ClientError {
   const isProblem = response.headers.get('content-type')?.toLowerCase().startsWith('application/problem+json');
   return describedProblem(isProblem ? fieldsOf(jsonOf(response)) : {}, response);
+}
+
+/** A node states no outcome if it rejects a request before it knows that it is a write, as for a head that is too large. */
+export function writeProblemOf(response: NodeResponse): ClientError {
+  const error = problemOf(response);
+  return withOutcome(error, error.outcome ?? (response.status < 500 ? 'not_applied' : 'unknown'));
 }
 
 export function describedProblem(fields: Fields, response: NodeResponse): ClientError {

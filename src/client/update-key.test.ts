@@ -141,7 +141,11 @@ describe('update', () => {
       await client.put('b', 'busy', 'other');
       return 'mine';
     });
-    await expect(busy).rejects.toMatchObject({ code: 'conflict', message: /during each of 10 attempts/ });
+    await expect(busy).rejects.toMatchObject({
+      code: 'conflict',
+      outcome: 'unknown',
+      message: /during each of 10 attempts/,
+    });
   });
 
   it('ends with the error of the function, and writes nothing', async () => {

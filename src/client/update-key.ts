@@ -1,11 +1,10 @@
 import { setTimeout } from 'node:timers/promises';
 import { bufferOf } from '../core/bytes.ts';
 import { backoffMs } from './backoff.ts';
-import type { PutOptions } from './call-options.ts';
 import { type WriteId, writeOnce } from './client-calls.ts';
-import { ClientError } from './client-error.ts';
+import { ClientError, withOutcome } from './client-error.ts';
 import { isOfLinearizable } from './conditions.ts';
-import type { Content, ReadResult } from './results.ts';
+import type { Content, ReadResult, Sibling, ValueResult } from './results.ts';
 import { encodeValue, type StoredValue } from './stored-value.ts';
 
 /** Undefined deletes the key. */
@@ -14,17 +13,32 @@ export type NextValue = StoredValue | undefined;
 export interface UpdateCalls {
   read(): Promise<ReadResult>;
   /** Returns what the coordinator holds after a put; `missing` after a delete. */
-  write(value: NextValue, options: Pick<PutOptions, 'context'> & WriteId): Promise<ReadResult>;
+  write(value: NextValue, replaced: ReadResult, name: WriteId): Promise<ReadResult>;
   readonly signal?: AbortSignal | undefined;
 }
 
 const ROUNDS_MAX = 10;
 const ROUND_PAUSE_MS_MAX = 5000;
 
-export async function updateKey(
-  next: (values: readonly Content[]) => NextValue | Promise<NextValue>,
-  calls: UpdateCalls,
-): Promise<ReadResult> {
+type Next = (values: readonly Content[]) => NextValue | Promise<NextValue>;
+
+/** The outcome of an error is that of the whole update, whichever of its reads and writes has failed. */
+export async function updateKey(next: Next, calls: UpdateCalls): Promise<ReadResult> {
+  let hasWritten = false;
+  const write: UpdateCalls['write'] = async (...args) => {
+    const written = await calls.write(...args);
+    hasWritten = true;
+    return written;
+  };
+  try {
+    return await runRounds(next, { ...calls, write });
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    throw withOutcome(error, hasWritten ? 'unknown' : (error.outcome ?? 'not_applied'));
+  }
+}
+
+async function runRounds(next: Next, calls: UpdateCalls): Promise<ReadResult> {
   let read = await calls.read();
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const beganMs = performance.now();
@@ -39,8 +53,7 @@ export async function updateKey(
     }
     // Another client has merged what this call wrote before. Writing it again would only disturb others that merge.
     if (round > 0 && isStored(value, read)) return read;
-    const { context } = read;
-    const written = await writeOnce((name) => calls.write(value, { context, ...name }));
+    const written = await writeOnce((name) => calls.write(value, read, name));
     // This response lacks concurrent writes through another owner. The client that reads last sees both.
     const stored = written.kind === 'siblings' ? written : await calls.read();
     if (stored.kind !== 'siblings' && written.kind === 'value') return written;
@@ -60,14 +73,14 @@ async function writeIfUnchanged(
   calls: UpdateCalls,
 ): Promise<ReadResult | undefined> {
   try {
-    return await writeOnce((name) => calls.write(value, { context: read.context, ...name }));
+    return await writeOnce((name) => calls.write(value, read, name));
   } catch (error) {
     if (error instanceof ClientError && error.code === 'precondition-failed') return undefined;
     throw error;
   }
 }
 
-function valuesOf(read: ReadResult): readonly Content[] {
+export function valuesOf(read: ReadResult): readonly (Sibling | ValueResult)[] {
   if (read.kind === 'siblings') return read.siblings;
   return read.kind === 'value' ? [read] : [];
 }
