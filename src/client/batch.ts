@@ -10,7 +10,7 @@ import {
   rejectUnknown,
 } from './call-options.ts';
 import { badOption, ClientError } from './client-error.ts';
-import { contextOf, sentConditions } from './conditions.ts';
+import { contextOf, optionsFor, sentConditions, valueContext } from './conditions.ts';
 import { definedFields } from './defined-fields.ts';
 import { checkBucketAndKey } from './object-path.ts';
 import { badResponse, type Fields, fieldsOf, type NodeResponse, outcomeOf } from './response.ts';
@@ -104,7 +104,8 @@ export function sentItem(bucket: string, item: BatchItem): SentItem | Promise<Se
   if (op === 'delete') return deleteItem(key, item);
   if (op === 'update') return updateItem(key, item, item);
   const encoded = encodeValue(item.value);
-  return hasBytes(encoded) ? putItem(key, encoded, item) : bytesOf(encoded).then((bytes) => putItem(key, bytes, item));
+  const put = (bytes: EncodedBytes): SentItem => putItem(key, bytes, optionsFor(`${bucket}/${key}`, item));
+  return hasBytes(encoded) ? put(encoded) : bytesOf(encoded).then(put);
 }
 
 export function deleteItem(key: string, options: VersionOptions): SentItem {
@@ -154,7 +155,10 @@ function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeRes
   if (status === 200) {
     const content = contentOf(fields, response);
     const dates = definedFields({ lastModified: httpDateOf(lastModified), expires: httpDateOf(expires) });
-    return withContent({ kind: 'value' as const, ...content, ...dates, ...common }, path);
+    return withContent(
+      { kind: 'value' as const, ...content, ...dates, ...common, context: valueContext(context, path) },
+      path,
+    );
   }
   if (status === 300 && Array.isArray(siblings)) {
     const read = siblings.map((one) => siblingOf(one, response, path));

@@ -3,6 +3,7 @@
  * `context` from its ETag, and sends it back as a precondition. In every bucket, a write with the context of a read
  * then replaces no value that this read did not see.
  */
+import { createHash } from 'node:crypto';
 import { badOption } from './client-error.ts';
 
 interface Conditions {
@@ -22,6 +23,26 @@ export function contextOf(causal: unknown, etag: unknown, hasValue = false): str
   if (typeof causal === 'string' && causal !== '') return causal;
   if (typeof etag === 'string') return `${PREFIX}${etag.replaceAll('"', '~')}`;
   return hasValue ? UNKNOWN : ABSENT;
+}
+
+/** Ends the context of a value that was read. `path`: its bucket and key. */
+const keyTag = (path: string): string => `@${createHash('sha256').update(path).digest('hex').slice(0, 8)}`;
+const KEY_TAG = /@[0-9a-f]{8}$/;
+
+/** The `context` of a result with a value, which {@link optionsFor} can tell from those of other keys. */
+export const valueContext = (context: string, path: string): string =>
+  isOfLinearizable(context) ? context + keyTag(path) : context;
+
+/**
+ * The options of a put to `path`. A program passes the whole result of another key to copy its content type and
+ * metadata, and that result's context says nothing about this key. A context that the program has chosen always stays.
+ */
+export function optionsFor<Options extends Conditions>(path: string, options: Options): Options {
+  const { context } = options;
+  if (typeof context !== 'string' || !('contentType' in options && 'facts' in options && 'etag' in options))
+    return options;
+  const isOfResult = context.startsWith(`${contextOf(undefined, options.etag)}@`);
+  return isOfResult && !context.endsWith(keyTag(path)) ? { ...options, context: undefined } : options;
 }
 
 export const isOfLinearizable = (context: unknown): boolean =>
@@ -46,7 +67,7 @@ export function sentConditions({ context, ifMatch, ifAbsent }: Conditions): Sent
     if (ifMatch !== undefined) throw badOption('ifMatch: expected none beside the context of a missing key');
     return { ifNoneMatch: '*' };
   }
-  const etag = context.slice(PREFIX.length).replaceAll('~', '"');
+  const etag = context.slice(PREFIX.length).replace(KEY_TAG, '').replaceAll('~', '"');
   if (ifAbsent === true) throw badOption('ifAbsent: expected none beside the context of a value');
   if (ifMatch !== undefined && ifMatch !== '*' && ifMatch !== etag)
     throw badOption(`ifMatch: expected ${etag}, to which the context belongs, not ${ifMatch}`);

@@ -34,7 +34,7 @@ import { ClientCalls, type KeyTarget, queryString, type SentOptions, type WriteI
 import { ClientError } from './client-error.ts';
 import { ClusterAdmin } from './cluster-admin.ts';
 import { Collection } from './collection.ts';
-import { isConditional } from './conditions.ts';
+import { isConditional, optionsFor } from './conditions.ts';
 import { Counter, FieldMap, handleName, type MergedKey, TextSet } from './crdts.ts';
 import { type Credentials, credentialsOf } from './credentials.ts';
 import { readyCheck } from './failed-nodes.ts';
@@ -141,7 +141,7 @@ export class QuorateClient extends ClusterAdmin {
   async put(bucket: string, key: string, value: StoredValue, options: PutOptions = {}): Promise<WriteResult> {
     checkCall(options, 'write');
     const encoded = encodeValue(value);
-    return this.withRetries(options, (call) => {
+    return this.withRetries(optionsFor(`${bucket}/${key}`, options), (call) => {
       const alone = async (): Promise<WriteResult> =>
         writeResult(await this.calls.write('PUT', targetOf(bucket, key), call, encoded));
       if (this.batcher === undefined || isAlone(call)) return alone();
@@ -381,7 +381,8 @@ export class QuorateClient extends ClusterAdmin {
   /** Writes a value like `put`, under a key that the server generates. */
   async post(bucket: string, value: StoredValue, options: PutOptions = {}): Promise<PostResult> {
     checkCall(options, 'write');
-    const response = await this.calls.write('POST', { path: bucketPath(bucket), bucket }, options, encodeValue(value));
+    const target = { path: bucketPath(bucket), bucket };
+    const response = await this.calls.write('POST', target, optionsFor(`${bucket}/`, options), encodeValue(value));
     const key = keyOfPath(bucket, response.headers.get('location') ?? '');
     if (key === undefined) throw badResponse(response, 'a new key without its Location');
     return { ...writeResult(response), key };

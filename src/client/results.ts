@@ -2,7 +2,7 @@ import { CRDT_TYPES, type CrdtType } from '../core/kinds/version.ts';
 import { headerText } from '../encoding/header-text.ts';
 import { messageOf } from '../errors.ts';
 import { ClientError } from './client-error.ts';
-import { contextOf } from './conditions.ts';
+import { contextOf, valueContext } from './conditions.ts';
 import { definedFields } from './defined-fields.ts';
 import { badResponse, type Fields, fieldsOf, jsonOf, type NodeResponse, problemOf } from './response.ts';
 
@@ -132,13 +132,15 @@ export function readResult(response: NodeResponse, path: string): ReadResult {
 function valueResult(response: NodeResponse, path: string): ValueResult {
   const { headers, body } = response;
   const meta = [...headers].filter(([name]) => name.startsWith(META_PREFIX));
+  const common = writeResult(response);
   const fields = {
     kind: 'value',
     value: body,
     contentType: headerText(headers.get('content-type') ?? 'application/octet-stream'),
     meta: Object.fromEntries(meta.map(([name, value]) => [name.slice(META_PREFIX.length), headerText(value)])),
     ...definedFields({ lastModified: headers.get('last-modified'), expires: headers.get('expires') }),
-    ...writeResult(response),
+    ...common,
+    context: valueContext(common.context, path),
   } as const;
   return withContent(fields, path);
 }

@@ -76,6 +76,25 @@ describe.each([false, true])('with batch: %s', (batch) => {
     }
   });
 
+  it('the result of another key gives a put its content type and metadata, but no condition', async () => {
+    const [from, to, created] = [newKey(), newKey(), newKey()];
+    const content = { contentType: 'text/csv', meta: { by: 'ann' } };
+    await client.put('strict', from, 'v', content);
+    const [read] = await Promise.all([client.get('strict', from), client.get('strict', to)]);
+    await accompanied(client.put('strict', to, 'v', read));
+    const stale = await client.get('strict', to);
+    expect(stale).toMatchObject(content);
+    await inBatch({ ...read, op: 'put', key: to });
+    await client.put('plain', from, 'v', { ...read, ttl: '1h' });
+    await client.post('strict', 'v', read);
+    const whole: object = read;
+    expect(await client.create('strict', created, 'v', whole)).toBeDefined();
+    expect(await client.create('strict', created, 'v', whole)).toBeUndefined();
+    const chosen = [{ context: read.context }, { ...read, context: stale.context }, { ...read, ifMatch: stale.etag }];
+    for (const options of [stale, { ...stale }, ...chosen])
+      await expect(client.put('strict', to, 'v', options)).rejects.toMatchObject(UNMET);
+  });
+
   it('a condition holds, or is rejected by its name', async () => {
     const key = newKey();
     const { etag: old } = await client.put('strict', key, 'old');
