@@ -120,7 +120,9 @@ function declare(name: string, file: string, found: Map<string, string>): void {
     return;
   }
   if (found.has(name)) return;
-  const end = lines.findIndex((line, i) => i >= at && /^\S.*;$|^\}(?!.*\{$)/.test(line));
+  // A closing brace ends a class or an interface, but only one variant of a union.
+  const lastLine = /^export (declare )?type /.test(lines[at] ?? '') ? /^ ?[^\s*/].*;$/ : /^\}$/;
+  const end = lines.findIndex((line, i) => i >= at && lastLine.test(line));
   const begin = lines[at - 1]?.endsWith('*/') ? lines.findLastIndex((line, i) => i < at && line.startsWith('/**')) : at;
   const text = readable(lines.slice(begin, end + 1).join('\n'));
   found.set(name, text);
