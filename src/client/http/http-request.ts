@@ -31,9 +31,15 @@ const UNSENT_BYTES_MAX = 64 * 1024;
 /** TCP keep-alive: after this silence the operating system checks that the node's machine is still there. */
 const KEEP_ALIVE_MS = 1000;
 
+/** Over TLS, Deno 2.9 sometimes stalls a request whose head and body are written separately. */
+const IS_DENO = 'Deno' in globalThis;
+
 /** `Expect` needs a body. And with it, `node:http` writes the head as UTF-8, which would encode other bytes twice. */
 export const canExpectContinue = ({ body, headers }: HttpMessage): boolean =>
-  body !== undefined && body.length > 0 && !Object.values(headers).some((value) => /[\x80-\xff]/.test(value));
+  !IS_DENO &&
+  body !== undefined &&
+  body.length > 0 &&
+  !Object.values(headers).some((value) => /[\x80-\xff]/.test(value));
 
 /** The socket of a mock such as nock may neither connect nor respond until it has the whole request. */
 const isSimulated = (socket: Socket): boolean => socket.constructor !== Socket && socket.constructor !== TLSSocket;
