@@ -78,7 +78,7 @@ export interface DeleteOptions extends CallOptions {
   readonly context?: string | undefined;
   /**
    * The `etag` of an earlier result, for compare-and-set: the write fails with `precondition-failed` if that value has
-   * been replaced. Only in linearizable buckets (`conflict: refuse`).
+   * been replaced. Only in linearizable buckets (`conflict: linearizable`).
    */
   readonly ifMatch?: string | undefined;
   /** An idempotency key for this write, at most 64 bytes: a retry with the same key is not applied twice. */
@@ -87,7 +87,7 @@ export interface DeleteOptions extends CallOptions {
 
 export interface PutOptions extends DeleteOptions {
   /**
-   * Fails with `precondition-failed` if there is a value. Only in linearizable buckets (`conflict: refuse`); see
+   * Fails with `precondition-failed` if there is a value. Only in linearizable buckets (`conflict: linearizable`); see
    * `create`.
    */
   readonly ifAbsent?: boolean | undefined;

@@ -152,7 +152,7 @@ export class QuorateClient extends ClusterAdmin {
 
   /**
    * Writes a value if the key has none; returns undefined if it has one. Of several concurrent calls, one succeeds.
-   * Only in linearizable buckets (`conflict: refuse`).
+   * Only in linearizable buckets (`conflict: linearizable`).
    */
   async create(
     bucket: string,
