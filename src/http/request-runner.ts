@@ -17,9 +17,8 @@ import {
   namesKey,
   TYPES_PREFIX,
 } from './request/request-target.ts';
-import type { FlatHeaders } from './response/outgoing-response.ts';
 import { versionFields } from './response/representations.ts';
-import { sendEmpty, sendErrorEvent, sendProblem } from './response/response.ts';
+import { type FlatHeaders, sendEmpty, sendErrorEvent, sendProblem } from './response/response.ts';
 
 export type Handler = (ctx: RequestContext) => Promise<void>;
 
@@ -43,14 +42,13 @@ export function run(http: HttpContext, ctx: RequestContext, handler: Handler): v
     // Browsers send no token with a CORS preflight. If one is rejected, no page learns the reason.
     const served = isPreflight(ctx) ? servePreflight(http, ctx) : handler(ctx);
     served.then(
-      () => finish(http, ctx, ctx.outgoing.status),
+      () => finish(http, ctx, ctx.outgoing.statusCode),
       (error: unknown) => fail(http, ctx, error),
     );
   } catch (error) {
     // The error may be in the head, but an allowed web page must still be able to read the response.
     ctx.allowedOrigin ??= allowedOriginOf(http, ctx);
-    // Avoids deep recursion: the end of one request begins the next, and many may be rejected in a row.
-    queueMicrotask(() => fail(http, ctx, error));
+    fail(http, ctx, error);
   }
 }
 
@@ -78,6 +76,7 @@ async function serveWhenAdmitted(
 ): Promise<void> {
   const failed = new Promise<never>((_, reject) => {
     ctx.failBody = reject;
+    if (ctx.bodyFailure !== undefined) reject(ctx.bodyFailure);
   });
   await Promise.race([admission, failed]);
   ctx.failBody = undefined;
@@ -89,12 +88,14 @@ async function serveWhenAdmitted(
 /** Errors: those of an invalid head. */
 function checkHead(http: HttpContext, ctx: RequestContext): void {
   const { incoming, method } = ctx;
-  ctx.headers = readHeaders(incoming.rawHeaders, method.length + incoming.target.length + LINE_EXTRA_BYTES);
+  ctx.headers = readHeaders(incoming.rawHeaders, method.length + (incoming.url ?? '').length + LINE_EXTRA_BYTES);
+  // RFC 9110 allows omitting it if there is no body, but Java's clients then hang or throw.
+  if (!ctx.hasBody) ctx.sendContinue();
   const { host, contentRange, transferEncoding } = ctx.headers;
   // A proxy may disagree on where such a request ends (RFC 9112 6.1).
-  if (transferEncoding !== undefined && !(incoming.isHttp11 && transferEncoding.toLowerCase() === 'chunked'))
-    ctx.outgoing.keepsAlive = false;
-  if (host === undefined && incoming.isHttp11) {
+  if (transferEncoding !== undefined && !(ctx.isHttp11 && transferEncoding.toLowerCase() === 'chunked'))
+    ctx.outgoing.shouldKeepAlive = false;
+  if (host === undefined && ctx.isHttp11) {
     throw new StoreError('bad-header', 'Host is missing', { field: 'Host' });
   }
   ctx.allowedOrigin = http.originPolicy.check(ctx, http.isSecured);
@@ -108,7 +109,7 @@ function fail(http: HttpContext, ctx: RequestContext, error: unknown): void {
   if (error instanceof ClientGone) return finish(http, ctx, 0);
   const { method } = ctx;
   respondWithError(http, ctx, asStoreError(http, ctx, error, method === 'GET' || method === 'HEAD'));
-  finish(http, ctx, ctx.outgoing.status);
+  finish(http, ctx, ctx.outgoing.statusCode);
 }
 
 interface FailedRequest extends Pick<RequestContext, 'method' | 'path'> {
@@ -226,20 +227,20 @@ function isPreflight({ method, allowedOrigin, incoming }: RequestContext): boole
   return (
     method === 'OPTIONS' &&
     allowedOrigin !== undefined &&
-    incoming.header('access-control-request-method') !== undefined
+    incoming.headers['access-control-request-method'] !== undefined
   );
 }
 
 /** The page's origin, if it is allowed, of a request whose head is invalid. */
 function allowedOriginOf({ originPolicy }: HttpContext, { incoming }: RequestContext): string | undefined {
-  const origin = incoming.header('origin');
+  const { origin } = incoming.headers;
   return origin !== undefined && originPolicy.origins.has(origin) ? origin : undefined;
 }
 
 async function servePreflight(http: HttpContext, ctx: RequestContext): Promise<void> {
   const headers: FlatHeaders = http.newHeaders();
   headers.push('Access-Control-Allow-Methods', METHODS, 'Access-Control-Max-Age', String(MAX_AGE_S));
-  const requested = (ctx.incoming.header('access-control-request-headers') ?? '').split(/[\s,]+/);
+  const requested = (ctx.incoming.headers['access-control-request-headers'] ?? '').split(/[\s,]+/);
   const allowed = requested.filter((name) => mayBeSent(name.toLowerCase()));
   if (allowed.length > 0) headers.push('Access-Control-Allow-Headers', allowed.join(', '));
   sendEmpty(ctx, 204, headers);

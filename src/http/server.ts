@@ -3,15 +3,16 @@ import { httpUrl } from '../core/http-url.ts';
 import { cannotListen, StoreError } from '../errors.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
 import { createAdminApp } from './admin/admin-app.ts';
+import { adminHandler } from './admin/admin-handler.ts';
 import { batchRoute } from './batch/batch-route.ts';
 import { bucketRouter } from './bucket-router.ts';
 import { Connection, STOPPING } from './connections/connection.ts';
+import { createNodeServer } from './connections/node-server.ts';
 import { type TlsOptions, TlsPort } from './connections/tls-port.ts';
 import { changesRoutes } from './data/changes-route.ts';
 import { collectionRoutes } from './data/collection-routes.ts';
 import { crdtRoutes } from './data/crdt-routes.ts';
 import { kvRoutes } from './data/kv-routes.ts';
-import { fetchAdapter } from './fetch-adapter.ts';
 import { HttpContext, type HttpOptions } from './http-context.ts';
 import { REJECTED_MAX } from './http-limits.ts';
 import type { RequestContext } from './request/request-context.ts';
@@ -37,6 +38,7 @@ export class HttpServer {
   /** Accepts connections for the server, and passes on the decrypted ones. */
   private readonly tlsPort: TlsPort | undefined;
   private readonly port: Server;
+  private readonly nodeServer: Server;
   private readonly connections = new Map<Socket, Connection>();
   /** Connections that were accepted elsewhere for this server. */
   private readonly adopted = new Set<Socket>();
@@ -62,7 +64,8 @@ export class HttpServer {
       { prefix: COLLECTIONS_PREFIX, router: collectionRoutes(http) },
       { prefix: FEED_PREFIX, router: bucketRouter(FEED_PREFIX, changesRoutes(http)) },
     ].map(({ prefix, router }) => ({ prefix, handler: guarded(http, router) }));
-    this.admin = fetchAdapter(http, createAdminApp());
+    this.admin = adminHandler(http, createAdminApp());
+    this.nodeServer = createNodeServer(this.connections, http.parsedHeadBytesMax);
     const { limits, logger } = http.options;
     const connect = (socket: Socket): void => this.connect(socket);
     this.tlsPort = tls && new TlsPort(tls, limits, logger, connect, other);
@@ -170,7 +173,7 @@ export class HttpServer {
   /** Serves HTTP on the socket, unless its first bytes are of the other protocol. */
   private connect(socket: Socket): void {
     const connection = new Connection(socket, this.http, (ctx) => this.serve(ctx));
-    const onEnd = (): void => connection.inputEnded();
+    const onEnd = (): void => void socket.end();
     const onClose = (): void => {
       this.connections.delete(socket);
       connection.closed();
@@ -179,13 +182,15 @@ export class HttpServer {
     socket.on('error', () => socket.destroy());
     socket.once('end', onEnd).once('close', onClose);
     socket.once('data', (first: Buffer) => {
-      if (socket.writable && this.other?.matches(first)) {
-        socket.off('end', onEnd).off('close', onClose);
+      socket.off('end', onEnd);
+      if (this.other?.matches(first)) {
+        socket.off('close', onClose);
         onClose();
         return this.other.take(socket, first);
       }
-      socket.on('data', (bytes: Buffer) => connection.read(bytes));
-      connection.read(first);
+      this.nodeServer.emit('connection', socket);
+      connection.attach();
+      socket.unshift(first);
     });
     if (this.connections.size <= this.http.options.limits.connections) return;
     this.countRejected();
@@ -220,7 +225,6 @@ export class HttpServer {
     this.forEachConnection((connection) => {
       connection.tick(everyMs);
       if (haveChanged) connection.checkPermission();
-      connection.countOverhead();
     });
     budget.enforceLimit();
   }

@@ -192,8 +192,6 @@ const LARGE_SHARE = 15 / 16;
  */
 export class BodyBudget {
   rejected = 0;
-  /** Other bytes that connections hold, as last measured: tails of earlier responses, bodies of waiting requests. */
-  overheadBytes = 0;
   /** Aborts the response that has been stalled for longest. False if all clients are reading. */
   evictSlowest: () => boolean = () => false;
   private bodyBytes = 0;
@@ -201,12 +199,12 @@ export class BodyBudget {
   constructor(private readonly bytesMax: number) {}
 
   get heldBytes(): number {
-    return this.bodyBytes + this.overheadBytes;
+    return this.bodyBytes;
   }
 
   /** `share`: the part of the budget that may be used, this body included. Errors: `overloaded`. */
   take(holder: Holder, bytes: number, share = bytes > SMALL_BYTES ? LARGE_SHARE : 1): void {
-    while (this.bodyBytes > 0 && this.heldBytes + bytes > share * this.bytesMax) {
+    while (this.bodyBytes > 0 && this.bodyBytes + bytes > share * this.bytesMax) {
       if (this.evictSlowest()) continue;
       this.rejected++;
       throw new StoreError(
@@ -230,6 +228,6 @@ export class BodyBudget {
 
   /** Evicts clients until the bytes that could not be rejected fit into the budget. */
   enforceLimit(): void {
-    while (this.heldBytes > this.bytesMax && this.evictSlowest());
+    while (this.bodyBytes > this.bytesMax && this.evictSlowest());
   }
 }

@@ -9,6 +9,8 @@ export interface Environment {
   Bindings: {
     readonly http: HttpContext;
     readonly exchange: Exchange;
+    /** Reads the body within the node's limits, which the methods of `Request` would bypass. */
+    readonly readBody: () => Promise<Buffer>;
     /** The IP address of the client. */
     readonly clientAddress: string | undefined;
     /** The machine, if the request was sent to its shared address: then it concerns all processes there. */

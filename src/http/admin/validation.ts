@@ -71,9 +71,9 @@ function validQuery(schema: z.ZodObject, given: ReadonlyMap<string, string>): ob
   throw badParameter(String(issue?.path[0]), issue?.message ?? 'is not as expected');
 }
 
-async function jsonOf({ req }: Pick<Context, 'req'>): Promise<unknown> {
+async function jsonOf({ req, env }: Pick<Context<Environment>, 'req' | 'env'>): Promise<unknown> {
   checkJsonHeaders({ contentType: req.header('Content-Type'), contentEncoding: req.header('Content-Encoding') });
-  return parseJson(Buffer.from(await req.arrayBuffer()));
+  return parseJson(await env.readBody());
 }
 
 function rejectConditions({ method, headers }: Request): void {

@@ -63,29 +63,43 @@ class LineStream {
   start(): void {
     const { http, ctx } = this.runner;
     const { incoming, outgoing } = ctx;
-    outgoing.sendContinue();
+    ctx.sendContinue();
     // A node that stops can end the stream only by closing its connection.
-    outgoing.keepsAlive = false;
+    outgoing.shouldKeepAlive = false;
     // The last header makes nginx forward each line immediately.
     const headers = ['Content-Type', LINES_TYPE, 'X-Accel-Buffering', 'no'];
     sendHead(ctx, 200, [...http.newHeaders(), ...headers]);
-    ctx.failBody = this.fail;
+    ctx.failBody = this.failInput;
     ctx.abortStream = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.fail(reason));
     ctx.onDisconnect = this.onDisconnect;
     if (ctx.socket.destroyed) return this.onDisconnect();
-    incoming.read({ onPiece: this.read, onEnd: () => this.inputEnded() });
-    if (ctx.bodyFailure !== undefined) this.fail(ctx.bodyFailure);
+    incoming.on('readable', this.readAvailable);
+    this.readAvailable();
   }
 
-  private inputEnded(): void {
-    if (this.isInputDone) return;
-    this.splitter.end();
-    this.endReading();
-  }
+  /** Takes what has arrived, unless reading pauses, and then the end or the failure of the input. */
+  private readonly readAvailable = (): void => {
+    const { incoming, bodyFailure } = this.runner.ctx;
+    while (!this.isPaused && !this.isInputDone) {
+      const chunk: Buffer | null = incoming.read();
+      if (chunk !== null) this.read(chunk);
+      else if (bodyFailure !== undefined) this.fail(bodyFailure);
+      else if (!incoming.complete) return;
+      else {
+        this.splitter.end();
+        this.endReading();
+      }
+    }
+  };
 
-  private readonly read = (chunk: Buffer): void => {
+  private readonly failInput = (error: StoreError): void => {
+    // Lines that have arrived before the failure are served.
+    this.readAvailable();
+    this.fail(error);
+  };
+
+  private read(chunk: Buffer): void {
     const { http, ctx } = this.runner;
-    if (this.isInputDone) return;
     if (http.draining) return this.endReading();
     ctx.noteArrival();
     try {
@@ -98,25 +112,25 @@ class LineStream {
     this.splitter.push(chunk);
     this.throttleWrites();
     this.applyBackpressure();
-  };
+  }
 
   private throttleWrites(): void {
     if (this.writtenBytes === 0) return;
     const delay = this.runner.http.writeThrottle.take(this.writtenBytes, { isAbandoned: () => this.isInputDone });
     this.writtenBytes = 0;
     const { incoming } = this.runner.ctx;
-    this.isThrottled = delay !== undefined && (!incoming.isComplete || incoming.hasUnreadPieces);
+    this.isThrottled = delay !== undefined && (!incoming.complete || incoming.readableLength > 0);
     void delay?.then(() => {
       this.isThrottled = false;
       this.applyBackpressure();
     });
   }
 
-  private readonly fail = (error: StoreError): void => {
+  private fail(error: StoreError): void {
     if (this.isInputDone) return;
     this.add(0).outcome = { kind: 'failed', error };
     this.endReading();
-  };
+  }
 
   private readonly onDisconnect = (): void => {
     if (this.isInputDone) return;
@@ -129,7 +143,7 @@ class LineStream {
     if (this.isInputDone) return;
     this.isInputDone = true;
     ctx.failBody = undefined;
-    ctx.incoming.discard();
+    ctx.incoming.off('readable', this.readAvailable).resume();
     this.flushSoon();
   }
 
@@ -200,7 +214,7 @@ class LineStream {
       responded++;
     }
     this.slots = this.slots.slice(responded);
-    const isTaken = outgoing.write(text);
+    const isTaken = text === '' || outgoing.write(text);
     http.budget.hold(ctx, this.slotBytes + this.splitter.bufferedBytes + (isTaken ? 0 : text.length));
     if (!isTaken) {
       this.isDraining = true;
@@ -225,11 +239,8 @@ class LineStream {
     const mustWait = this.isDraining || this.isThrottled || isFull;
     if (mustWait === this.isPaused) return;
     this.isPaused = mustWait;
-    ctx.failBody = mustWait ? undefined : this.fail;
-    if (mustWait) ctx.incoming.pause();
-    else ctx.incoming.resume();
-    // The input may have failed while it was paused.
-    if (!this.isPaused && ctx.bodyFailure !== undefined) this.fail(ctx.bodyFailure);
+    ctx.failBody = mustWait ? undefined : this.failInput;
+    this.readAvailable();
   }
 
   private end(error?: ClientGone): void {

@@ -157,7 +157,7 @@ describe('answers that are not read', () => {
     store.takesTurns = true;
     const socket = deaf(http, ...times(1700, get(15_000)));
     expect(await settled(http, () => store.gets)).toBeLessThan(1200);
-    // One response is partly written to the socket, and the next may begin.
+    // One response is partly written to the socket, and the requests behind it wait.
     expect(await heldBytes(http)).toBeGreaterThan(30_000);
     socket.destroy();
     await expect.poll(() => heldBytes(http)).toBe(0);

@@ -1,20 +1,20 @@
-import type { Socket } from 'node:net';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { invariant } from '../../core/invariant.ts';
 import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
-import { HEAD_BYTES_MAX } from '../http-limits.ts';
-import type { IncomingRequest } from '../request/incoming-request.ts';
 import { RequestContext } from '../request/request-context.ts';
-import { invalid, RequestParser } from '../request/request-parser.ts';
+import { headTooLarge } from '../request/request-headers.ts';
 import { rawProblemResponse } from '../response/response.ts';
 import { type Phase, ProgressMonitor } from './progress-monitor.ts';
-import { type Read, UnparsedInput } from './unparsed-input.ts';
 
-/** Backpressure: unsent response bytes above which no new request begins. */
-const UNSENT_BYTES_MAX = 16 * 1024;
-/** A larger read is parsed at once, so that it counts against the node's memory before the next one. */
+/** After a larger read, a request begins at once, so that it counts against the node's memory before the next read. */
 const DEFERRED_BYTES_MAX = 32 * 1024;
+/** Backpressure: reading stops while pipelined requests take more memory. One read (64 KiB) may overshoot. */
+const PIPELINED_BYTES_MAX = 64 * 1024;
+/** The approximate memory of a request's objects. Node parses all requests of a read at once: there may be thousands. */
+const REQUEST_OVERHEAD_BYTES = 1024;
 /** The fraction of the node's memory for bodies that pipelined requests may take. */
 const PIPELINED_SHARE = 0.5;
 /** During a drain, a client that reads nothing for this fraction of `progressMs` is disconnected: 5 s by default. */
@@ -23,34 +23,41 @@ const DRAIN_STALL_SHARE = 0.5;
 export const STOPPING = new StoreError('not-ready', 'the node is about to stop', { retryable: true });
 
 /**
- * One client's connection. A request is parsed only once the one before it has its response, so that a read cannot
- * overtake a write (RFC 9112 9.3.2). Backpressure: it also waits until that response has been sent, and while too much
- * input waits, reading stops. Every request that is begun gets a response, and none is begun after the last response.
+ * One client's connection. `node:http` reports pipelined requests as soon as it has parsed them. Here each begins only
+ * once the response before it has been sent, so that a read cannot overtake a write (RFC 9112 9.3.2). While too many
+ * wait, reading stops. Every request that is begun gets a response, and none is begun after the last response.
  */
 export class Connection {
   private readonly progress: ProgressMonitor;
-  private readonly parser: RequestParser;
-  private readonly input = new UnparsedInput();
-  private overheadBytes = 0;
+  /** Requests that have not begun, oldest first. */
+  private readonly waiting: RequestContext[] = [];
+  /** The sum of their `heldBytes`. */
+  private waitingBytes = 0;
   /** The request that is being served, or whose response is still being sent. */
   private current: RequestContext | undefined;
   private isSending = false;
   /** The newest request that was begun. */
   private last: RequestContext | undefined;
+  /** The newest request whose head has arrived. */
+  private newest: RequestContext | undefined;
+  /**
+   * The bytes that were read since the end of `newest`. Node does not tell where in a read a request ends, so a partial
+   * head in the same read is missed: until more arrives, the connection counts as idle.
+   */
+  private headBytes = 0;
   private failure: StoreError | undefined;
   /** Whether no further request will be begun. */
   private isDone = false;
   /** Whether requests have arrived before the responses to earlier ones: more may be in flight. */
   private isPipelined = false;
-  private isParsing = false;
   private isPaused = false;
-  /** Whether the client has closed its side. It may still read. */
-  private hasInputEnded = false;
   /** Whether only the rest of a request is read: the node is closing its connections. */
   private isClosing = false;
-  /** Whether that rest has begun to arrive. Whatever follows it is not served. */
-  private hasLastRequest = false;
-  /** How long the input that was parsed last may have waited in the socket, while this process was paused. */
+  /** The time of the latest read. */
+  private readMs = 0;
+  /** The earliest time at which the client may have sent it. */
+  private readSentMs = 0;
+  /** How long input that is not consumed yet may have waited in the socket, while this process was paused. */
   private bufferedMs = 0;
 
   constructor(
@@ -59,9 +66,6 @@ export class Connection {
     private readonly begin: (ctx: RequestContext) => void,
   ) {
     this.progress = new ProgressMonitor(socket, http.options.limits);
-    // `readHeaders` checks the exact limit. If the parser rejects a head, a web page's origin is unknown, and the page
-    // could not read the response.
-    this.parser = new RequestParser(http.originPolicy.origins.size === 0 ? HEAD_BYTES_MAX : 4 * HEAD_BYTES_MAX);
     http.backlog.opened(this);
   }
 
@@ -75,13 +79,13 @@ export class Connection {
 
   /** Whether data is processed as it arrives. */
   get isReading(): boolean {
-    const isInputWaiting = this.input.bytes > 0 && !this.wantsInput;
-    return !this.isPaused && !isInputWaiting && this.last?.incoming.hasUnreadPieces !== true;
+    const isAboutToBegin = this.current === undefined && this.waiting.length === 1;
+    return !this.socket.isPaused() && (isAboutToBegin || !this.hasUnreadBody);
   }
 
   /** A node that is about to stop closes the connection with the response to the last request that it has read. */
   get mayStayOpen(): boolean {
-    return !this.http.draining || (this.pipelinedBytes > 0 && !this.hasLastRequest);
+    return !this.http.draining || this.waiting.length > 0 || this.headBytes > 0;
   }
 
   wallMs(): number {
@@ -99,45 +103,53 @@ export class Connection {
     return this.http.backlog.sentMs(this, this.http.options.clock.monotonicMs());
   }
 
-  read(bytes: Buffer): void {
-    if (this.isDone || this.failure !== undefined) return;
-    const readMs = this.http.options.clock.monotonicMs();
-    const isIdle = this.current === undefined && this.input.bytes === 0;
-    this.input.add({ bytes, readMs, sentMs: this.http.backlog.sentMs(this, readMs) });
-    this.hasLastRequest = this.isClosing;
-    // Requests that begin together share their messages to other nodes, and find their code in the processor's cache.
-    if (isIdle && bytes.length <= DEFERRED_BYTES_MAX) this.http.afterReads.add(this.parseInput);
-    else this.parseInput();
+  /** Call it once `node:http` has the socket, and before it gets any input. */
+  attach(): void {
+    const { socket } = this;
+    socket.prependListener('data', (bytes: Buffer) => this.beforeParsing(bytes.length));
+    socket.on('data', (bytes: Buffer) => this.afterParsing(bytes.length));
+    // Node resumes reading at the end of each request, and whenever a body is read.
+    socket.on('resume', () => {
+      if (this.isPaused) socket.pause();
+    });
+    // Node calls this once the last response is sent, and would close fully while the client is still sending.
+    socket.destroySoon = () => this.end();
   }
 
-  /** Call it when the client has closed its side. */
-  inputEnded(): void {
-    this.hasInputEnded = true;
-    this.parseInput();
+  /** Call it when the head of a request has been parsed. */
+  add(incoming: IncomingMessage, outgoing: ServerResponse, awaitsContinue: boolean): void {
+    const isFirst = this.current === undefined && this.waiting.length === 0;
+    this.isPipelined ||= !isFirst;
+    if (this.isDone || (this.isClosing && this.headBytes === 0)) return;
+    const ctx = new RequestContext(this, incoming, outgoing, awaitsContinue, this.readMs, this.readSentMs);
+    this.headBytes = 0;
+    this.newest = ctx;
+    this.waiting.push(ctx);
+    // Requests that begin together share their messages to other nodes, and find their code in the processor's cache.
+    if (isFirst) this.http.afterReads.add(this.beginNext);
+    else this.chargePipelined(ctx, REQUEST_OVERHEAD_BYTES);
   }
 
   /** Call it when the socket is closed, or another protocol has taken it. */
   closed(): void {
     this.stopServing();
-    this.parser.free();
     this.http.backlog.closed(this);
-    this.countOverhead();
     if (this.isSending) this.sent();
     else this.current?.onDisconnect?.();
   }
 
-  /** Call it once the current request has its response, which counts as held memory until nearly all of it is sent. */
+  /** Call it once the current request has its response, which counts as held memory until it is sent. */
   next(): void {
     const { current, socket } = this;
     invariant(current !== undefined, 'an exchange ends after it was begun, once');
-    if (!current.outgoing.isEnded) socket.destroy();
-    if (!current.outgoing.keepsAlive || socket.destroyed) this.stopServing();
+    if (!current.outgoing.writableEnded) socket.destroy();
+    if (!current.outgoing.shouldKeepAlive || socket.destroyed) this.stopServing();
     const unsentBytes = socket.writableLength;
-    if (unsentBytes <= UNSENT_BYTES_MAX || !socket.writable) return this.advance(current);
+    if (unsentBytes === 0 || !socket.writable) return this.advance(current);
     // TLS makes an encrypted copy of the whole response immediately.
     this.http.budget.hold(current, this.isEncrypted ? 2 * unsentBytes : unsentBytes);
     this.isSending = true;
-    socket.write('', () => this.sent());
+    current.outgoing.once('finish', () => this.sent());
     this.http.budget.enforceLimit();
   }
 
@@ -148,13 +160,9 @@ export class Connection {
   fail(problem: StoreError): void {
     if (this.failure !== undefined || this.isDone) return;
     this.failure = problem;
-    this.dropInput();
-    const { current } = this;
-    if (current === undefined) return this.endWith(problem);
-    if (this.isSending || current.incoming.isComplete) return;
-    if (!current.outgoing.isBegun) current.outgoing.keepsAlive = false;
-    current.bodyFailure = problem;
-    current.failBody?.(problem);
+    this.ignoreInput();
+    if (this.current !== undefined) this.current.failIfIncomplete(problem);
+    else if (this.waiting.length === 0) this.end();
   }
 
   /** Closes the connection of a client that is too slow, or silent for too long. Call it every `everyMs`. */
@@ -168,15 +176,6 @@ export class Connection {
     }
   }
 
-  /** Counts other memory held for the client: tails of earlier responses. */
-  countOverhead(): void {
-    const { socket } = this;
-    const isCounted = this.isSending || this.current?.abortStream !== undefined;
-    const bytes = socket.destroyed || isCounted ? 0 : socket.writableLength;
-    this.http.budget.overheadBytes += bytes - this.overheadBytes;
-    this.overheadBytes = bytes;
-  }
-
   /** For how long the client has read nothing of its pending responses; 0 if that is short. */
   get stalledMs(): number {
     const { socket, progress } = this;
@@ -186,7 +185,6 @@ export class Connection {
   disconnect(): void {
     this.socket.destroy();
     this.stopServing();
-    this.countOverhead();
     if (this.current !== undefined) this.http.budget.release(this.current);
   }
 
@@ -196,7 +194,7 @@ export class Connection {
     const rejection = current && this.http.guard?.rejection(current);
     if (current === undefined || rejection === undefined) return;
     if (current.failBody !== undefined) current.failBody(rejection);
-    else if (current.outgoing.isBegun && this.socket.writableLength > 0) this.socket.destroy();
+    else if (current.outgoing.headersSent && this.socket.writableLength > 0) this.socket.destroy();
     else current.abortStream?.(rejection);
   }
 
@@ -205,8 +203,6 @@ export class Connection {
    * connection is closed. A client that stalls within a request gets an error, and can retry elsewhere.
    */
   close(): void {
-    // A request may have been read in this very tick.
-    this.parseInput();
     // Until now silence was allowed.
     if (!this.isClosing) this.progress.resetSilence();
     this.isClosing = true;
@@ -225,95 +221,84 @@ export class Connection {
     const isBegun =
       current === undefined
         ? this.phase() === 'head'
-        : this.phase() === 'body' && !current.incoming.isComplete && current.abortStream === undefined;
+        : this.phase() === 'body' && !current.incoming.complete && current.abortStream === undefined;
     return isBegun && progress.silentMs > 0;
   }
 
-  private get pipelinedBytes(): number {
-    return this.last?.incoming.isComplete ? this.input.bytes : 0;
+  private get isWithinRequest(): boolean {
+    return this.headBytes > 0 || this.newest?.incoming.complete === false;
+  }
+
+  private get hasUnreadBody(): boolean {
+    return this.newest !== undefined && this.newest.incoming.readableLength > 0;
   }
 
   private phase(): Phase {
     if (this.isSending) return 'sending';
     if (this.isDone) return this.socket.writableFinished ? 'end' : 'sending';
     if (this.current !== undefined) return this.current.failBody === undefined ? 'handling' : 'body';
-    return this.parser.isWithinRequest ? 'head' : 'next request';
+    if (this.waiting.length > 0) return 'handling';
+    return this.isWithinRequest ? 'head' : 'next request';
   }
 
-  /** Parses as much as is wanted: the body that is being read, or the next request. */
-  private readonly parseInput = (): void => {
-    // A request that was begun here may ask for its body at once.
-    if (this.isParsing) return;
-    this.isParsing = true;
-    const { input } = this;
-    while (input.first !== undefined && this.wantsInput) this.parse(input.first);
-    this.isParsing = false;
-    if (input.bytes > 0 || input.heldBytes > 0) this.countPipelined();
-    if (this.hasInputEnded && input.bytes === 0 && !this.isDone) {
-      if (this.parser.isWithinRequest) this.fail(invalid('HPE_INVALID_EOF_STATE'));
-      else if (this.current === undefined) this.end();
-    }
+  private beforeParsing(bytes: number): void {
+    const { http, newest } = this;
+    this.readMs = http.options.clock.monotonicMs();
+    this.readSentMs = http.backlog.sentMs(this, this.readMs);
+    this.bufferedMs = Math.max(this.readMs - this.readSentMs, this.hasUnreadBody ? this.bufferedMs : 0);
+    if (newest === undefined || newest.incoming.complete) this.headBytes += bytes;
+    else newest.sentMs = this.readSentMs;
+  }
+
+  private afterParsing(bytes: number): void {
+    const { waiting, newest } = this;
+    if (bytes > DEFERRED_BYTES_MAX) this.beginNext();
+    const isBehindAnother = waiting.length > (this.current === undefined ? 1 : 0);
+    if (isBehindAnother && newest !== undefined) this.chargePipelined(newest, bytes);
+    // Node's limit does not count blank lines and spaces. The line that ends a head is not a part of it.
+    if (this.headBytes > this.http.parsedHeadBytesMax + '\r\n'.length) this.fail(headTooLarge());
     this.adjustReading();
-  };
-
-  private get wantsInput(): boolean {
-    const incoming = this.last?.incoming;
-    if (this.socket.destroyed) return false;
-    return incoming === undefined || incoming.isComplete ? this.current === undefined : incoming.wantsBody;
   }
 
-  private parse(read: Read): void {
-    const { parser, last } = this;
-    this.bufferedMs = read.readMs - read.sentMs;
-    let problem: StoreError | undefined;
-    try {
-      this.input.consume(parser.parse(read.bytes));
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      problem = error;
-    }
-    const { request } = parser;
-    if (request !== undefined && request !== last?.incoming) this.start(request, read);
-    else if (last !== undefined) {
-      last.sentMs = read.sentMs;
-      last.incoming.deliver();
-    }
-    if (problem !== undefined) this.fail(problem);
-  }
-
-  private start(incoming: IncomingRequest, { readMs, sentMs }: Read): void {
-    if (incoming.method === 'CONNECT')
-      return this.fail(new StoreError('method-not-allowed', 'this server does not support CONNECT'));
-    const ctx = new RequestContext(this, incoming, readMs, sentMs);
-    incoming.onDemand = this.parseInput;
+  private readonly beginNext = (): void => {
+    const ctx = this.waiting[0];
+    // Node gives a response the socket once the response before it has finished.
+    if (ctx === undefined || ctx.outgoing.socket === null || this.current !== undefined || this.socket.destroyed)
+      return;
+    this.waiting.shift();
+    this.waitingBytes -= ctx.heldBytes;
+    this.http.budget.release(ctx);
     this.current = ctx;
     this.last = ctx;
+    this.adjustReading();
+    if (this.failure !== undefined) ctx.failIfIncomplete(this.failure);
     this.begin(ctx);
-  }
+  };
 
-  private countPipelined(): void {
-    const { input, http, pipelinedBytes } = this;
-    this.isPipelined ||= pipelinedBytes > 0;
-    if (pipelinedBytes <= input.heldBytes) return http.budget.hold(input, pipelinedBytes);
+  private chargePipelined(ctx: RequestContext, bytes: number): void {
+    const { http } = this;
     try {
-      http.budget.take(input, pipelinedBytes - input.heldBytes, PIPELINED_SHARE);
+      http.budget.take(ctx, bytes, PIPELINED_SHARE);
+      this.waitingBytes += bytes;
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       http.evict(this);
     }
     // The memory may have been freed by disconnecting this very client.
-    if (this.socket.destroyed) this.dropInput();
+    if (this.isDone) http.budget.release(ctx);
   }
 
-  /** After the last request, input is read only to be dropped: see {@link end}. */
   private adjustReading(): void {
-    const { input } = this;
-    const mayRead = this.isClosing ? input.bytes === 0 && this.parser.isWithinRequest : !input.isFull;
-    const mustPause = !mayRead && !this.isDone;
-    if (mustPause === this.isPaused) return;
-    this.isPaused = mustPause;
-    if (mustPause) this.socket.pause();
-    else this.socket.resume();
+    if (this.isDone || this.failure !== undefined) return;
+    const { socket } = this;
+    if (this.waitingBytes > PIPELINED_BYTES_MAX || (this.isClosing && !this.isWithinRequest)) {
+      this.isPaused = true;
+      socket.pause();
+    } else if (this.isPaused && !socket.writableNeedDrain) {
+      // Node pauses a socket that needs to drain, too, and asserts that it gets no input until then.
+      this.isPaused = false;
+      socket.resume();
+    }
   }
 
   /** The current response has left, or never will. */
@@ -327,28 +312,22 @@ export class Connection {
   private advance(ended: RequestContext): void {
     this.http.budget.release(ended);
     this.current = undefined;
-    if (this.isDone) return this.end();
-    if (this.failure !== undefined) return this.endWith(this.failure);
-    ended.incoming.discard();
-    this.parseInput();
+    if (this.waiting.length > 0) this.http.afterReads.add(this.beginNext);
+    else if (this.isDone || this.failure !== undefined) this.end();
   }
 
   private stopServing(): void {
-    this.isPipelined ||= this.input.bytes > 0;
+    if (this.isDone) return;
     this.isDone = true;
-    this.dropInput();
+    for (const ctx of this.waiting.splice(0)) this.http.budget.release(ctx);
+    this.ignoreInput();
   }
 
-  private dropInput(): void {
-    this.input.clear();
-    this.http.budget.release(this.input);
-  }
-
-  private endWith(problem: StoreError): void {
-    const { last, socket } = this;
-    // If the last response came before its whole request did, the client expects no other.
-    if (socket.writable && (last === undefined || last.incoming.isComplete)) socket.write(rawProblemResponse(problem));
-    this.end();
+  /** Takes the input away from Node's parser. It is read only to be dropped: see {@link end}. */
+  private ignoreInput(): void {
+    this.isPipelined ||= this.socket.readableLength > 0;
+    this.isPaused = false;
+    this.socket.removeAllListeners('data').resume();
   }
 
   /**
@@ -356,12 +335,14 @@ export class Connection {
    * ignores input: a full close would make the client's system discard the response (RFC 9112 9.6).
    */
   private end(): void {
-    const { socket, last } = this;
+    const { socket, last, failure } = this;
     this.stopServing();
     if (!socket.writable) return;
-    const isUnexpected = this.failure !== undefined || last?.outgoing.keepsAlive !== last?.incoming.keepsAlive;
-    if (isUnexpected || this.parser.isWithinRequest || this.isPipelined || socket.readableLength > 0) socket.end();
-    else socket.destroySoon();
-    this.adjustReading();
+    // If the last response came before its whole request did, the client expects no other.
+    const expectsResponse = last === undefined || (last.incoming.complete && last.outgoing.shouldKeepAlive);
+    if (failure !== undefined && expectsResponse) socket.write(rawProblemResponse(failure));
+    const isUnexpected = failure !== undefined || last?.outgoing.shouldKeepAlive !== last?.wantsKeepAlive;
+    if (isUnexpected || this.isWithinRequest || this.isPipelined) socket.end();
+    else Socket.prototype.destroySoon.call(socket);
   }
 }

@@ -267,7 +267,9 @@ test('a client whose writes always end within a request cannot prolong a drain',
   const socket = connectTo(http.port);
   const request = alive('PUT', '/v1/kv/b/k', 'v');
   const [begin, rest] = [request.subarray(0, 20), request.subarray(20)];
-  await ctx(socket, Buffer.concat([request, begin]));
+  await ctx(socket, Buffer.concat([request, begin.subarray(0, 10)]));
+  socket.setNoDelay().write(begin.subarray(10));
+  expect(await http.stillServes()).toBe(true);
   const drained = http.server.drain(LONG_MS);
   expect(shown((await ctx(socket, Buffer.concat([rest, begin]))) as TestResponse)).toEqual([204, 'close']);
   socket.destroy();

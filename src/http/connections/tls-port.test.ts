@@ -51,6 +51,20 @@ describe('a port with a certificate', () => {
     expect((await readResponses(secured(port), get))[0]?.text).toBe('x');
   });
 
+  it('serves a long pipeline of large requests and responses in order', async () => {
+    const alive = ['Connection: keep-alive'];
+    const values = Array.from({ length: 60 }, (_, i) => String(i % 10).repeat(1 + (i % 7) * 30_000));
+    const requests = values.flatMap((value, i) => [
+      requestBytes('PUT', `/v1/kv/b/${i}`, alive, value),
+      requestBytes('GET', `/v1/kv/b/${i}`, alive),
+    ]);
+    for (const connected of [secured, connectTo]) {
+      const { port } = await start();
+      const responses = await readResponses(connected(port), Buffer.concat([...requests, get]));
+      expect(responses.map(({ text }) => text)).toEqual([...values.flatMap((value) => ['', value]), 'x']);
+    }
+  });
+
   it('is not trusted by the clients of another cluster', async () => {
     const { port } = await start();
     const other = certificateAuthority(Buffer.alloc(32, 2));

@@ -149,7 +149,7 @@ class Feed implements ResponseStream {
   }
 
   private get isDisconnected(): boolean {
-    return this.ctx.socket.destroyed || this.ctx.outgoing.isEnded;
+    return this.ctx.socket.destroyed || this.ctx.outgoing.writableEnded;
   }
 
   private async nextChunk(): Promise<ResponseChunk> {

@@ -2,7 +2,6 @@ import type { GetResult, QuorumReport, SiblingView, WriteResult } from '../../co
 import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import type { FlatHeaders } from '../response/outgoing-response.ts';
 import {
   DEFAULT_CONTENT_TYPE,
   etagOf,
@@ -14,7 +13,15 @@ import {
   siblingsJson,
   siblingsMultipart,
 } from '../response/representations.ts';
-import { PROBLEM_TYPE, type ProblemFacts, problemText, sendBytes, sendEmpty, sendJson } from '../response/response.ts';
+import {
+  type FlatHeaders,
+  PROBLEM_TYPE,
+  type ProblemFacts,
+  problemText,
+  sendBytes,
+  sendEmpty,
+  sendJson,
+} from '../response/response.ts';
 
 const MULTIPART_TYPE = 'multipart/mixed';
 const SIBLING_TYPES = [JSON_TYPE, MULTIPART_TYPE];

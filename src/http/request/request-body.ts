@@ -4,7 +4,6 @@ import { shortLived } from '../../core/short-lived.ts';
 import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import { JSON_BYTES_MAX } from '../http-limits.ts';
-import type { BodyReader } from './incoming-request.ts';
 import type { RequestContext } from './request-context.ts';
 import type { RequestHeaders } from './request-headers.ts';
 
@@ -28,15 +27,16 @@ export function collectBody(http: HttpContext, ctx: RequestContext, bytesMax: nu
   if (ctx.socket.destroyed) throw new ClientGone();
   if (declared !== undefined) http.budget.take(ctx, declared);
   if (declared === 0) return Promise.resolve(EMPTY);
-  ctx.outgoing.sendContinue();
+  ctx.sendContinue();
   return new Promise((resolve, reject) => new BodyCollector(http, ctx, declared, bytesMax, resolve, reject).start());
 }
 
 /** Copies the pieces of a body into one buffer, at once if its length is declared. A single piece is not copied. */
-class BodyCollector implements BodyReader {
+class BodyCollector {
   private readonly pieces: Buffer[] = [];
   private length = 0;
   private target: Buffer | undefined;
+  private onReadable: (() => void) | undefined;
 
   constructor(
     private readonly http: HttpContext,
@@ -49,22 +49,24 @@ class BodyCollector implements BodyReader {
 
   start(): void {
     const { ctx } = this;
-    if (!ctx.incoming.isComplete) {
+    if (!ctx.incoming.complete) {
       ctx.failBody = shortLived((error) => this.fail(error));
       ctx.onDisconnect = shortLived(() => this.fail(new ClientGone()));
+      this.onReadable = shortLived(() => this.read());
+      ctx.incoming.on('readable', this.onReadable);
     }
-    ctx.incoming.read(this);
+    this.read();
   }
 
-  onPiece(piece: Buffer): void {
+  /** Takes what has arrived. Most bodies arrive with their head, and need no events. */
+  private read(): void {
+    const { incoming } = this.ctx;
     try {
-      this.add(piece);
+      for (let piece = incoming.read(); piece !== null; piece = incoming.read()) this.add(piece);
     } catch (error) {
-      this.fail(error);
+      return this.fail(error);
     }
-  }
-
-  onEnd(): void {
+    if (!incoming.complete) return;
     this.stopWatching();
     const rejection = this.http.guard?.rejection(this.ctx);
     if (rejection === undefined) this.resolve(this.target ?? Buffer.concat(this.pieces, this.length));
@@ -74,12 +76,13 @@ class BodyCollector implements BodyReader {
   private fail(error: unknown): void {
     this.stopWatching();
     this.reject(error);
-    this.ctx.incoming.discard();
+    this.ctx.incoming.resume();
   }
 
   private stopWatching(): void {
     this.ctx.failBody = undefined;
     this.ctx.onDisconnect = undefined;
+    if (this.onReadable !== undefined) this.ctx.incoming.off('readable', this.onReadable);
   }
 
   private add(piece: Buffer): void {

@@ -1,13 +1,15 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Permission } from '../../core/access/access-rules.ts';
 import type { StoreError } from '../../errors.ts';
 import type { AuthState } from '../../serving/guard.ts';
-import { OutgoingResponse, type ResponseChannel } from '../response/outgoing-response.ts';
-import type { IncomingRequest } from './incoming-request.ts';
 import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
 import { splitTarget } from './request-target.ts';
 
-interface RequestSource extends ResponseChannel {
+interface RequestSource {
+  /** Whether the server would serve another request after the current one. */
+  readonly mayStayOpen: boolean;
+  wallMs(): number;
   next(): void;
   /** The earliest time at which the client may have sent what is consumed now. */
   sentMs(): number;
@@ -21,7 +23,8 @@ export class RequestContext {
   readonly path: string;
   readonly query: string | undefined;
   readonly socket: Socket;
-  readonly outgoing: OutgoingResponse;
+  /** Whether the client wants the connection to stay open. */
+  readonly wantsKeepAlive: boolean;
   allow: string | undefined;
   headers: RequestHeaders = NO_HEADERS;
   /** The origin of the web page that has sent the request, if that is allowed. */
@@ -43,21 +46,41 @@ export class RequestContext {
 
   constructor(
     readonly connection: RequestSource,
-    readonly incoming: IncomingRequest,
+    readonly incoming: IncomingMessage,
+    readonly outgoing: ServerResponse,
+    private awaitsContinue: boolean,
     public startedMs: number,
     /** The earliest time at which the client may have sent the latest part of the request. */
     public sentMs: number,
   ) {
-    const target = splitTarget(incoming.target);
-    this.method = incoming.method;
+    const target = splitTarget(incoming.url ?? '');
+    this.method = incoming.method ?? '';
     this.path = target.path;
     this.query = target.query;
-    this.socket = connection.socket;
-    this.outgoing = new OutgoingResponse(connection, incoming);
+    this.socket = incoming.socket;
+    this.wantsKeepAlive = outgoing.shouldKeepAlive;
   }
 
   get token(): string | undefined {
     return credentialsIn(this.headers.authorization);
+  }
+
+  get isHttp11(): boolean {
+    return this.incoming.httpVersionMajor === 1 && this.incoming.httpVersionMinor === 1;
+  }
+
+  /** Invites the body, if the client waits for that. */
+  sendContinue(): void {
+    if (this.awaitsContinue) this.outgoing.writeContinue();
+    this.awaitsContinue = false;
+  }
+
+  /** No more input will arrive: if some of the body is missing, its reader gets the error. */
+  failIfIncomplete(error: StoreError): void {
+    if (this.incoming.complete) return;
+    this.outgoing.shouldKeepAlive = false;
+    this.bodyFailure = error;
+    this.failBody?.(error);
   }
 
   /** More of a streamed body is consumed: the time for which it was held back does not count as waiting. */

@@ -100,10 +100,12 @@ export function readHeaders(raw: readonly string[], requestLineBytes: number): R
       throw new StoreError('bad-header', `${name} is given twice`, { field: name });
     }
   }
-  if (bytes > HEAD_BYTES_MAX) {
-    throw new StoreError('headers-too-large', `request line and headers are over ${HEAD_BYTES_MAX} bytes`);
-  }
+  if (bytes > HEAD_BYTES_MAX) throw headTooLarge();
   return headers;
+}
+
+export function headTooLarge(): StoreError {
+  return new StoreError('headers-too-large', `request line and headers are over ${HEAD_BYTES_MAX} bytes`);
 }
 
 /** Adds metadata. `name` is in lower case, with its prefix; others are ignored. Errors: `bad-header`. */

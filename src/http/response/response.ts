@@ -1,8 +1,12 @@
+import { STATUS_CODES } from 'node:http';
+import { bufferOf } from '../../core/bytes.ts';
 import type { ErrorCode, StoreError } from '../../errors.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { FEED_PREFIX } from '../request/request-target.ts';
-import type { FlatHeaders } from './outgoing-response.ts';
-import { EVENTS_TYPE, feedType, JSON_TYPE } from './representations.ts';
+import { EVENTS_TYPE, feedType, httpDate, JSON_TYPE } from './representations.ts';
+
+/** Alternating names and values. Each character is one byte. */
+export type FlatHeaders = string[];
 
 export function headerPairs(flat: readonly string[]): [name: string, value: string][] {
   return Array.from({ length: flat.length / 2 }, (_, index) => [flat[2 * index] ?? '', flat[2 * index + 1] ?? '']);
@@ -10,30 +14,45 @@ export function headerPairs(flat: readonly string[]): [name: string, value: stri
 
 /** After an error, a request body larger than this is not read to its end: the connection is closed instead. */
 const UNREAD_BYTES_MAX = 64 * 1024;
+/** Up to this size, head and body are written as one string rather than as two buffers. */
+const ONE_WRITE_BYTES = 2048;
 
 /** Sends a whole response, or only its head for HEAD. Adds `Content-Length` to `headers`. */
 export function sendBytes(ctx: RequestContext, status: number, headers: FlatHeaders, body: Uint8Array): void {
   headers.push('Content-Length', String(body.length));
-  ctx.outgoing.send(status, withCors(ctx, headers), body);
+  writeHead(ctx, status, headers);
+  if (body.length <= ONE_WRITE_BYTES) ctx.outgoing.end(bufferOf(body).toString('latin1'), 'latin1');
+  else ctx.outgoing.end(body);
 }
 
 export function sendEmpty(ctx: RequestContext, status: number, headers: FlatHeaders): void {
-  ctx.outgoing.send(status, withCors(ctx, headers));
+  // Otherwise Node would send an empty chunked body.
+  if (status !== 204 && status !== 304 && ctx.method !== 'HEAD') headers.push('Content-Length', '0');
+  writeHead(ctx, status, headers);
+  ctx.outgoing.end();
 }
 
-/** Begins a streamed response. */
+/** Begins a streamed response. For HTTP/1.0, it ends with the connection. */
 export function sendHead(ctx: RequestContext, status: number, headers: FlatHeaders): void {
-  ctx.outgoing.begin(status, withCors(ctx, headers));
+  ctx.outgoing.shouldKeepAlive &&= ctx.isHttp11;
+  writeHead(ctx, status, headers);
+  ctx.outgoing.flushHeaders();
 }
 
-/** Adds CORS headers that expose the response and all its headers to an allowed web page. */
-function withCors({ allowedOrigin }: RequestContext, headers: FlatHeaders): FlatHeaders {
+/** Decides whether the connection stays open, and exposes the response with all its headers to an allowed web page. */
+function writeHead(ctx: RequestContext, status: number, headers: FlatHeaders): void {
+  const { outgoing, connection, allowedOrigin } = ctx;
+  // Node's own `Date` is cached, and could be earlier than `Last-Modified`.
+  headers.push('Date', httpDate(connection.wallMs()));
   if (allowedOrigin !== undefined) {
-    const names = headers.filter((_, index) => index % 2 === 0);
-    const exposed = [...new Set(names), 'Date'].join(', ');
+    const exposed = [...new Set(headers.filter((_, index) => index % 2 === 0))].join(', ');
     headers.push('Access-Control-Allow-Origin', allowedOrigin, 'Access-Control-Expose-Headers', exposed);
   }
-  return headers;
+  outgoing.shouldKeepAlive &&= connection.mayStayOpen;
+  // In HTTP/1.0, Node would close the connection after any response without a length, even a 204.
+  if (outgoing.shouldKeepAlive && !ctx.isHttp11) headers.push('Connection', 'keep-alive');
+  // By default, Node would keep the reason phrase of a head that it has rejected.
+  outgoing.writeHead(status, STATUS_CODES[status], headers);
 }
 
 export function sendJson(ctx: RequestContext, headers: FlatHeaders, value: unknown): void {
@@ -43,7 +62,7 @@ export function sendJson(ctx: RequestContext, headers: FlatHeaders, value: unkno
 
 /** Responds with the problem document. Closes the connection if much of the request's body is unread. */
 export function sendProblem(ctx: RequestContext, error: StoreError, headers: FlatHeaders): void {
-  if (ctx.outgoing.isBegun) return void ctx.socket.destroy();
+  if (ctx.outgoing.headersSent) return void ctx.socket.destroy();
   const { status } = PROBLEMS[error.code];
   closeIfUnread(ctx, status);
   sendBytes(ctx, status, [...headers, ...problemHeaders(error)], Buffer.from(problemText(error, ctx.path)));
@@ -69,11 +88,11 @@ export function problemHeaders(error: StoreError): FlatHeaders {
 /** Call it before the response to an error: closes the connection after a request that is too large, or mostly unread. */
 export function closeIfUnread(ctx: RequestContext, status: number): void {
   const isTooLarge = status === PROBLEMS['value-too-large'].status || status === PROBLEMS['headers-too-large'].status;
-  if (isTooLarge || hasUnreadBody(ctx)) ctx.outgoing.keepsAlive = false;
+  if (isTooLarge || hasUnreadBody(ctx)) ctx.outgoing.shouldKeepAlive = false;
 }
 
 function hasUnreadBody(ctx: RequestContext): boolean {
-  if (ctx.incoming.isComplete || !ctx.hasBody) return false;
+  if (ctx.incoming.complete || !ctx.hasBody) return false;
   const { contentLength, transferEncoding } = ctx.headers;
   return transferEncoding !== undefined || Number(contentLength) > UNREAD_BYTES_MAX;
 }
@@ -202,7 +221,7 @@ export function sendErrorEvent(ctx: RequestContext, error: StoreError, headers: 
   const { method, path, outgoing } = ctx;
   const { status } = PROBLEMS[error.code];
   const isTransient = status >= 500 || status === PROBLEMS.overloaded.status;
-  if (!isTransient || method !== 'GET' || !path.startsWith(FEED_PREFIX) || outgoing.isBegun) return false;
+  if (!isTransient || method !== 'GET' || !path.startsWith(FEED_PREFIX) || outgoing.headersSent) return false;
   if (feedType(ctx.headers.accept) !== EVENTS_TYPE) return false;
   const retryMs = 1000 * (retryAfterS(error) ?? 1);
   const body = `retry: ${retryMs}\n${errorEvent(problemText(error, path))}`;

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { afterEach, describe, expect, test } from 'vitest';
-import { connectTo, readUntil, requestBytes, startHttp, type TestServer } from '../../test/support/http-server.ts';
-import type { HttpOptions } from './http-context.ts';
+import { connectTo, readUntil, requestBytes, startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import type { HttpOptions } from '../http-context.ts';
 
 let http: TestServer;
 afterEach(() => http.server.close());
