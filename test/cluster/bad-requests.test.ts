@@ -159,9 +159,8 @@ describe('bad-context', () => {
 });
 
 describe('bad-header', () => {
-  it.each(['Causal-Context', 'Content-Type', 'If-None-Match', 'Idempotency-Key', 'Quorate-Meta-A', 'Content-Encoding'])(
-    '%s given twice',
-    (name) => expect400('/v1/kv/b/twice', { method: 'PUT', headers: { [name]: ['a', 'a'] } }, 'bad-header'),
+  it.each(['Causal-Context', 'Content-Type', 'Idempotency-Key', 'Quorate-Meta-A'])('%s given twice', (name) =>
+    expect400('/v1/kv/b/twice', { method: 'PUT', headers: { [name]: ['a', 'a'] } }, 'bad-header'),
   );
 
   it('metadata without a name, or more than 2 KiB of it', async () => {

@@ -73,7 +73,7 @@ describe('a page of an origin that is listed', () => {
   test.each([
     ['a header that is too long', 431, [`Causal-Context: ${'x'.repeat(20_000)}`]],
     ['metadata that is too long', 400, [`Quorate-Meta-A: ${'x'.repeat(3000)}`]],
-    ['a header that is given twice', 400, ['If-Match: "a"', 'If-Match: "b"']],
+    ['a header that is given twice', 400, ['Idempotency-Key: a', 'Idempotency-Key: b']],
     ['a part of a value', 400, ['Content-Range: bytes 0-0/2']],
   ])('can read that it sends %s', async (_, expected, sent) => {
     // The origin may come before or after the invalid header.
@@ -114,7 +114,7 @@ describe('a page of an origin that is listed', () => {
 });
 
 test('no other page can read what is wrong with its headers', async () => {
-  const headers = ['Origin: https://other.example', 'If-Match: "a"', 'If-Match: "b"'];
+  const headers = ['Origin: https://other.example', 'Idempotency-Key: a', 'Idempotency-Key: b'];
   const response = await http.request('PUT', '/v1/kv/b/k', headers, 'x');
   expect(response.status).toBe(400);
   expect(response.headers).not.toHaveProperty('access-control-allow-origin');

@@ -11,7 +11,6 @@ describe('a header of the contract given twice', () => {
   const repeated = [
     'Causal-Context: 0',
     'Content-Type: text/plain',
-    'If-None-Match: "x"',
     'Idempotency-Key: 1',
     'Quorate-Meta-A: 1',
     'Host: other',
@@ -27,6 +26,23 @@ describe('a header of the contract given twice', () => {
 
   test('is fine when it is a list', async () => {
     expect((await http.request('GET', '/healthz', ['Accept: a/b', 'Accept: c/d'])).status).toBe(200);
+  });
+
+  test('lists the ETags of all its lines', async () => {
+    await http.request('PUT', '/v1/kv/b/tagged', [], 'x');
+    const { etag } = (await http.request('GET', '/v1/kv/b/tagged')).headers;
+    const lines = ['If-None-Match: "other"', `If-None-Match: ${etag}`];
+    for (const headers of [lines, lines.toReversed()])
+      expect((await http.request('GET', '/v1/kv/b/tagged', headers)).status).toBe(304);
+  });
+
+  test.each([
+    ['If-Match', '"a"', '"b"', 'conditional-unsupported'],
+    ['Content-Encoding', 'gzip', 'br', 'unsupported-encoding'],
+    ['Transfer-Encoding', 'gzip', 'chunked', 'unsupported-transfer-coding'],
+  ])('%s means the same as on one line', async (name, first, second, code) => {
+    for (const headers of [[`${name}: ${first}, ${second}`], [`${name}: ${first}`, `${name}: ${second}`]])
+      expect((await http.request('PUT', '/v1/kv/b/k', headers)).json()).toMatchObject({ code });
   });
 });
 

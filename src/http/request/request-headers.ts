@@ -59,9 +59,16 @@ export function noHeaders(): RequestHeaders {
   };
 }
 
-/** Headers that may be repeated. Any other repeated header makes a request ambiguous. */
+/**
+ * Headers whose lines are joined: all lists (RFC 9110 5.3), and those where a joined value does no harm. Any other
+ * repeated header makes a request ambiguous.
+ */
 const REPEATABLE: ReadonlySet<Field> = new Set([
   'accept',
+  'ifMatch',
+  'ifNoneMatch',
+  'contentEncoding',
+  'transferEncoding',
   'traceparent',
   'authorization',
   'userAgent',
