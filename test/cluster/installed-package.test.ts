@@ -104,8 +104,6 @@ const CLIENT = [
   '/src/admin/quorums-view.js',
   '/src/system/system-clock.js',
   '/src/system/hash.js',
-  '/src/system/llhttp/',
-  '/src/system/web-assembly.js',
   '/node_modules/msgpackr/',
   '/node_modules/xxhash-wasm/',
 ];
