@@ -16,7 +16,7 @@ import { WriteThrottle } from './batch/write-throttle.ts';
 import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
 import type { UiFiles } from './browser/ui-files.ts';
 import { TickQueue } from './connections/tick-queue.ts';
-import { HEAD_BYTES_MAX, type HttpLimits } from './http-limits.ts';
+import type { HttpLimits } from './http-limits.ts';
 import { HttpMetrics } from './http-metrics.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { creationTag } from './response/representations.ts';
@@ -122,14 +122,6 @@ export class HttpContext implements Service {
   recheckPermission(bearer: Bearer): void {
     const rejection = this.guard?.rejection(bearer);
     if (rejection !== undefined) throw rejection;
-  }
-
-  /**
-   * The size at which the parsing of a head is given up; `readHeaders` checks the exact limit. It is higher with CORS:
-   * without the head, a web page's origin is unknown, and the page could not read the response.
-   */
-  get parsedHeadBytesMax(): number {
-    return this.originPolicy.origins.size === 0 ? HEAD_BYTES_MAX : 4 * HEAD_BYTES_MAX;
   }
 
   get isSecured(): boolean {

@@ -32,6 +32,13 @@ export const PROGRESS_BYTES = 10 * 1024;
 /** How many connections over the limit get an error response at a time. Further ones are closed without one. */
 export const REJECTED_MAX = 64;
 export const HEAD_BYTES_MAX = 16 * 1024;
+/** An `EventSource` can send its cursor only in the head. A cursor has a counter for each of a partition's three owners. */
+export const FEED_HEAD_BYTES_MAX = 3 * HEAD_BYTES_MAX;
+/**
+ * The size at which the parsing of a head is given up; `readHeaders` checks the exact limit. It is higher because
+ * without the head, a web page's origin is unknown, and the page could not read the response.
+ */
+export const PARSED_HEAD_BYTES_MAX = 4 * HEAD_BYTES_MAX;
 export const IDEMPOTENCY_KEY_BYTES_MAX = 64;
 export const JSON_BYTES_MAX = 64 * 1024;
 /** Items in memory: all of a JSON or MessagePack batch, or the pending lines of a streamed one. */

@@ -6,12 +6,14 @@ import { jsonValue } from '../encoding/json-value.ts';
 import { StoreError } from '../errors.ts';
 import { fencingHeaders } from './data/kv-response.ts';
 import type { HttpContext } from './http-context.ts';
+import { FEED_HEAD_BYTES_MAX, HEAD_BYTES_MAX } from './http-limits.ts';
 import { ClientGone } from './request/request-body.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { isKnownHeader, type RequestHeaders, readHeaders, traceparentOf } from './request/request-headers.ts';
 import {
   BATCH_PREFIX,
   COLLECTIONS_PREFIX,
+  FEED_PREFIX,
   isDataPath,
   KV_PREFIX,
   namesKey,
@@ -88,7 +90,12 @@ async function serveWhenAdmitted(
 /** Errors: those of an invalid head. */
 function checkHead(http: HttpContext, ctx: RequestContext): void {
   const { incoming, method } = ctx;
-  ctx.headers = readHeaders(incoming.rawHeaders, method.length + (incoming.url ?? '').length + LINE_EXTRA_BYTES);
+  const bytesMax = ctx.path.startsWith(FEED_PREFIX) ? FEED_HEAD_BYTES_MAX : HEAD_BYTES_MAX;
+  ctx.headers = readHeaders(
+    incoming.rawHeaders,
+    method.length + (incoming.url ?? '').length + LINE_EXTRA_BYTES,
+    bytesMax,
+  );
   // RFC 9110 allows omitting it if there is no body, but Java's clients then hang or throw.
   if (!ctx.hasBody) ctx.sendContinue();
   const { host, contentRange, transferEncoding } = ctx.headers;

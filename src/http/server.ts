@@ -14,7 +14,7 @@ import { collectionRoutes } from './data/collection-routes.ts';
 import { crdtRoutes } from './data/crdt-routes.ts';
 import { kvRoutes } from './data/kv-routes.ts';
 import { HttpContext, type HttpOptions } from './http-context.ts';
-import { REJECTED_MAX } from './http-limits.ts';
+import { PARSED_HEAD_BYTES_MAX, REJECTED_MAX } from './http-limits.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
 import { guarded, type Handler, run } from './request-runner.ts';
@@ -65,7 +65,7 @@ export class HttpServer {
       { prefix: FEED_PREFIX, router: bucketRouter(FEED_PREFIX, changesRoutes(http)) },
     ].map(({ prefix, router }) => ({ prefix, handler: guarded(http, router) }));
     this.admin = adminHandler(http, createAdminApp());
-    this.nodeServer = createNodeServer(this.connections, http.parsedHeadBytesMax);
+    this.nodeServer = createNodeServer(this.connections, PARSED_HEAD_BYTES_MAX);
     const { limits, logger } = http.options;
     const connect = (socket: Socket): void => this.connect(socket);
     this.tlsPort = tls && new TlsPort(tls, limits, logger, connect, other);

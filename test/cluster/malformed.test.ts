@@ -100,7 +100,7 @@ describe('garbage on the HTTP port', () => {
     ['raw bytes that are no UTF-8', lines('GET /v1/kv/b/\u00ff HTTP/1.1', 'Host: a', 'Connection: close'), 400],
     ['a request line over 16 KiB', lines(`GET /v1/kv/b/${'k'.repeat(17_000)} HTTP/1.1`, 'Host: a'), 431],
     ['headers over 16 KiB', lines('GET /v1/kv/b/k HTTP/1.1', 'Host: a', `X: ${'x'.repeat(17_000)}`), 431],
-    ['headers without end', `GET / HTTP/1.1\r\n${'X-Y: z\r\n'.repeat(5000)}`, 431],
+    ['headers without end', `GET / HTTP/1.1\r\n${'X-Y: z\r\n'.repeat(10_000)}`, 431],
   ])('%s is answered with a problem document, then the connection ends', async (_what, bytes, status) => {
     const text = await open()
       .write(typeof bytes === 'string' ? Buffer.from(bytes, 'latin1') : bytes)

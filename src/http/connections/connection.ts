@@ -4,6 +4,7 @@ import { TLSSocket } from 'node:tls';
 import { invariant } from '../../core/invariant.ts';
 import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
+import { PARSED_HEAD_BYTES_MAX } from '../http-limits.ts';
 import { RequestContext } from '../request/request-context.ts';
 import { headTooLarge } from '../request/request-headers.ts';
 import { rawProblemResponse } from '../response/response.ts';
@@ -256,7 +257,7 @@ export class Connection {
     const isBehindAnother = waiting.length > (this.current === undefined ? 1 : 0);
     if (isBehindAnother && newest !== undefined) this.chargePipelined(newest, bytes);
     // Node's limit does not count blank lines and spaces. The line that ends a head is not a part of it.
-    if (this.headBytes > this.http.parsedHeadBytesMax + '\r\n'.length) this.fail(headTooLarge());
+    if (this.headBytes > PARSED_HEAD_BYTES_MAX + '\r\n'.length) this.fail(headTooLarge());
     this.adjustReading();
   }
 

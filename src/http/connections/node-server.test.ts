@@ -56,7 +56,7 @@ test.each([
   ['extensions of a chunk', `${PUT}${CHUNKED}1;`, 'a', 400],
   ['trailers', `${PUT}${CHUNKED}0\r\n`, 'A: b\r\n', 431],
 ])('%s have a limit', async (_, start, repeated, status) => {
-  expect((await http.raw(start + repeated.repeat(20_000)))[0]?.status).toBe(status);
+  expect((await http.raw(start + repeated.repeat(70_000)))[0]?.status).toBe(status);
 });
 
 test('a client that has half-closed learns of a syntax error after the responses that are due', async () => {

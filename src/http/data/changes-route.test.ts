@@ -46,6 +46,27 @@ describe('an EventSource', () => {
     expect(sent.text).toMatch(/^retry: 1000\nevent: error\n/);
   });
 
+  it.each([
+    [48_000, 200],
+    [50_000, 431],
+    [70_000, 431],
+  ])('that resumes with a cursor of %i characters gets %i, and POST takes any of them', async (length, status) => {
+    const since = 'c'.repeat(length);
+    const node = await start((request) => {
+      throw new StoreError('not-ready', `got ${request.since.length}`);
+    });
+    const sent = await node.request('GET', '/v1/changes/b', [...asBrowser, `Last-Event-ID: ${since}`]);
+    expect(sent.status).toBe(status);
+    expect(sent.text).toContain(status === 200 ? `got ${length}` : 'with POST');
+    const posted = await node.request(
+      'POST',
+      '/v1/changes/b',
+      ['Content-Type: application/json'],
+      JSON.stringify({ since }),
+    );
+    expect(posted.text).toContain(`got ${length}`);
+  });
+
   it('gives up if the request itself is at fault', async () => {
     const node = await refusing(new StoreError('bad-parameter', 'since: no cursor'));
     expect((await node.request('GET', '/v1/changes/b', asBrowser)).status).toBe(400);

@@ -1,5 +1,5 @@
 import { StoreError } from '../../errors.ts';
-import { HEAD_BYTES_MAX, META_BYTES_MAX } from '../http-limits.ts';
+import { FEED_HEAD_BYTES_MAX, HEAD_BYTES_MAX, META_BYTES_MAX } from '../http-limits.ts';
 
 const FIELD_OF = {
   Host: 'host',
@@ -88,7 +88,7 @@ export function isKnownHeader(name: string): boolean {
 }
 
 /** Parses alternating names and values in one pass. Errors: `bad-header`, `headers-too-large`. */
-export function readHeaders(raw: readonly string[], requestLineBytes: number): RequestHeaders {
+export function readHeaders(raw: readonly string[], requestLineBytes: number, bytesMax: number): RequestHeaders {
   const headers = noHeaders();
   let bytes = requestLineBytes;
   for (let i = 0; i + 1 < raw.length; i += 2) {
@@ -107,12 +107,14 @@ export function readHeaders(raw: readonly string[], requestLineBytes: number): R
       throw new StoreError('bad-header', `${name} is given twice`, { field: name });
     }
   }
-  if (bytes > HEAD_BYTES_MAX) throw headTooLarge();
+  if (bytes > bytesMax) throw headTooLarge();
   return headers;
 }
 
+/** Names both limits, because the path of a head that was not parsed is unknown. */
 export function headTooLarge(): StoreError {
-  return new StoreError('headers-too-large', `request line and headers are over ${HEAD_BYTES_MAX} bytes`);
+  const feeds = `A feed may have ${FEED_HEAD_BYTES_MAX}: send a longer cursor with POST, as {"since":"..."}`;
+  return new StoreError('headers-too-large', `request line and headers are over ${HEAD_BYTES_MAX} bytes. ${feeds}`);
 }
 
 /** Adds metadata. `name` is in lower case, with its prefix; others are ignored. Errors: `bad-header`. */
