@@ -8,7 +8,7 @@ import { type DotSet, dotSetOf, union } from '../core/causality/dot-set.ts';
 import { ALL_COUNTERS } from '../core/causality/runs.ts';
 import { tokenMacs } from '../system/token-mac.ts';
 import { type Clocks, readCompressed, writeCompressed } from './compressed-clocks.ts';
-import { FIRST_WITH_COMPRESSED_CURSORS, openFeedCursor, sealFeedCursor } from './cursors.ts';
+import { openFeedCursor, sealFeedCursor } from './cursors.ts';
 
 const macOf = tokenMacs('cluster', Buffer.alloc(32, 1));
 /** The space for `Last-Event-ID` in nginx's buffer for one header, which is limited to 8 KiB. */
@@ -143,6 +143,6 @@ it('a node compresses cursors only while all members can read them', async () =>
   await cluster.stop('n3');
   cluster.versions.set('n3', { least: 17, latest: 17, release: '0.6.0' });
   await cluster.start(['n3']);
-  await cluster.until(() => api.olderMember(FIRST_WITH_COMPRESSED_CURSORS) === 'n3', 'the downgrade to be known');
+  await cluster.until(() => api.health().summary.includes('n3 has yet to be upgraded'), 'the downgrade to be known');
   expect(resumed(short)).toBe(plain);
 });
