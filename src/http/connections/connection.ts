@@ -9,6 +9,7 @@ import { RequestContext } from '../request/request-context.ts';
 import { headTooLarge } from '../request/request-headers.ts';
 import { rawProblemResponse } from '../response/response.ts';
 import { type Phase, ProgressMonitor } from './progress-monitor.ts';
+import { bytesOfUpgradeOffer } from './upgrade-offer.ts';
 
 /** After a larger read, a request begins at once, so that it counts against the node's memory before the next read. */
 const DEFERRED_BYTES_MAX = 32 * 1024;
@@ -46,6 +47,10 @@ export class Connection {
    * head in the same read is missed: until more arrives, the connection counts as idle.
    */
   private headBytes = 0;
+  /** Some clients send an empty line after a request (RFC 9112 2.2). One of these does not begin a head. */
+  private allowsEmptyLine = false;
+  /** How much of `newest` is still to be read, if it offers an upgrade: see {@link bytesOfUpgradeOffer}. */
+  private offerBytesLeft: number | undefined;
   private failure: StoreError | undefined;
   /** Whether no further request will be begun. */
   private isDone = false;
@@ -107,7 +112,7 @@ export class Connection {
   /** Call it once `node:http` has the socket, and before it gets any input. */
   attach(): void {
     const { socket } = this;
-    socket.prependListener('data', (bytes: Buffer) => this.beforeParsing(bytes.length));
+    socket.prependListener('data', (bytes: Buffer) => this.beforeParsing(bytes));
     socket.on('data', (bytes: Buffer) => this.afterParsing(bytes.length));
     // Node resumes reading at the end of each request, and whenever a body is read.
     socket.on('resume', () => {
@@ -123,7 +128,10 @@ export class Connection {
     this.isPipelined ||= !isFirst;
     if (this.isDone || (this.isClosing && this.headBytes === 0)) return;
     const ctx = new RequestContext(this, incoming, outgoing, awaitsContinue, this.readMs, this.readSentMs);
+    const offerBytes = bytesOfUpgradeOffer(incoming);
+    this.offerBytesLeft = offerBytes === undefined ? undefined : offerBytes - this.headBytes;
     this.headBytes = 0;
+    this.allowsEmptyLine = true;
     this.newest = ctx;
     this.waiting.push(ctx);
     // Requests that begin together share their messages to other nodes, and find their code in the processor's cache.
@@ -242,17 +250,23 @@ export class Connection {
     return this.isWithinRequest ? 'head' : 'next request';
   }
 
-  private beforeParsing(bytes: number): void {
+  private beforeParsing(bytes: Buffer): void {
     const { http, newest } = this;
     this.readMs = http.options.clock.monotonicMs();
     this.readSentMs = http.backlog.sentMs(this, this.readMs);
     this.bufferedMs = Math.max(this.readMs - this.readSentMs, this.hasUnreadBody ? this.bufferedMs : 0);
-    if (newest === undefined || newest.incoming.complete) this.headBytes += bytes;
-    else newest.sentMs = this.readSentMs;
+    if (this.offerBytesLeft !== undefined) this.offerBytesLeft -= bytes.length;
+    if (newest?.incoming.complete === false) newest.sentMs = this.readSentMs;
+    else if (this.allowsEmptyLine && bytes.length === 2 && bytes.toString() === '\r\n') this.allowsEmptyLine = false;
+    else this.headBytes += bytes.length;
   }
 
   private afterParsing(bytes: number): void {
     const { waiting, newest } = this;
+    if (this.offerBytesLeft !== undefined && newest?.incoming.complete) {
+      if (this.offerBytesLeft !== 0) newest.outgoing.shouldKeepAlive = false;
+      this.offerBytesLeft = undefined;
+    }
     if (bytes > DEFERRED_BYTES_MAX) this.beginNext();
     const isBehindAnother = waiting.length > (this.current === undefined ? 1 : 0);
     if (isBehindAnother && newest !== undefined) this.chargePipelined(newest, bytes);

@@ -88,3 +88,17 @@ test('a request that offers an upgrade is served with its body, and so is the ne
   await readUntil(socket, (received) => received.includes('204'));
   expect(await readResponses(socket, requestBytes('GET', '/v1/kv/b/h2c'))).toMatchObject([{ text: 'value' }]);
 });
+
+test('a request right behind an offer of an upgrade is served, or its client is told that it was not', async () => {
+  const responses = await exchange(`${PUT}Connection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 1\r\n\r\nv${NEXT}`);
+  expect(responses).toMatch(/^HTTP\/1\.1 204 .*(Connection: close|HTTP\/1\.1 200)/s);
+});
+
+test('an empty line after a request leaves the connection idle', async ({ onTestFinished }) => {
+  const { server, port } = await startHttp(undefined, { idleMs: 1000, progressMs: 200 });
+  onTestFinished(() => server.close());
+  const socket = connectTo(port);
+  socket.write(`${PUT}Content-Length: 1\r\n\r\nv`);
+  await readUntil(socket, (received) => received.includes('204'));
+  expect(await readResponses(socket, '\r\n')).toEqual([]);
+});
