@@ -298,7 +298,7 @@ export class QuorateClient extends ClusterAdmin {
     return new Collection({ path: collectionPath(bucket, key), bucket, key }, this.calls, this.order, this.credentials);
   }
 
-  /** Retries a write while its outcome is unknown, if its options or the client's call for that. It is applied once. */
+  /** Retries a write while its outcome is unknown, if its options or the client's call for that. */
   private withRetries<Result>(options: PutOptions, send: (options: SentOptions) => Promise<Result>): Promise<Result> {
     const isRetried = this.retryWrites || isConditional(options) || (options.idempotencyKey ?? undefined) !== undefined;
     if (!isRetried) return send(options);

@@ -64,7 +64,11 @@ export class HttpRequest {
     this.request = request;
     request.on('socket', (socket) => this.onSocket(socket));
     request.on('response', (response) => this.onResponse(response));
-    request.on('error', (error) => this.cancel(error));
+    request.on('error', (error: NodeJS.ErrnoException) => {
+      // A library that mocks requests takes the body first, and only then connects to a host that it does not mock.
+      if (error.syscall === 'connect' || error.syscall === 'getaddrinfo') this.isSent = false;
+      this.cancel(error);
+    });
     // After a status 101, Node closes the connection without an error.
     request.on('close', () => {
       if (this.response === undefined) this.cancel(new Error('the connection was closed'));
