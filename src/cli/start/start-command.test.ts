@@ -326,6 +326,14 @@ describe('an entry with several processes', () => {
     await next.until(/ready a\.2 /);
   });
 
+  it('is not taken over by a process whose supervisor was killed while it was loading', async () => {
+    const program = start(['--config', machineFile(), '--node', 'a']);
+    await program.until(/a runs as process/);
+    program.child.kill('SIGKILL');
+    const { stderr } = await program.ended();
+    expect(stderr.match(/stop with Ctrl-C/g)).toHaveLength(1);
+  });
+
   it('starts nothing while another process uses one of its folders', async () => {
     const data = join(folder, 'a.2');
     mkdirSync(data, { recursive: true });

@@ -4,9 +4,10 @@ import { nodeOf } from '../../config/load-config.ts';
 import { shareOfLimits } from '../../config/processes.ts';
 import type { LogLevel } from '../../system/pino-logger.ts';
 import { localConfig } from '../cluster-file.ts';
+import { EXIT } from '../exit-codes.ts';
 import { type RunNode, runNodeProcess } from './node-process.ts';
 import { planStart } from './start-plan.ts';
-import { isSupervised } from './stop-signals.ts';
+import { hasLostSupervisor, isSupervised } from './stop-signals.ts';
 import { supervise } from './supervisor.ts';
 
 export interface StartOptions {
@@ -28,6 +29,8 @@ export async function start(
     const { config } = localConfig(file);
     return runOne(config, nodeOf(config, node ?? ''), logLevel, runNode);
   }
+  // An orphan would otherwise become the supervisor of its machine, and lock out the next `quorate start`.
+  if (await hasLostSupervisor()) return EXIT.ok;
   const { config, nodes, isService } = await planStart(file, node);
   const [only, ...others] = nodes;
   if (isService && only !== undefined && others.length === 0) return runOne(config, only, logLevel, runNode);

@@ -1,4 +1,5 @@
 import { basename } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { SIGNALS } from '../process-signals.ts';
 
@@ -25,6 +26,15 @@ export const STOPPED_BY_SIGNAL = 143;
  */
 export function isSupervised(): boolean {
   return process.connected === true && process.env.QUORATE_SUPERVISOR === String(process.ppid);
+}
+
+/** Whether a supervisor of ours started this process, and has ended since. */
+export async function hasLostSupervisor(): Promise<boolean> {
+  if (process.env.QUORATE_SUPERVISOR === undefined) return false;
+  // Node notices a closed channel when it polls, which it surely does between two turns of the event loop.
+  await nextTurn();
+  await nextTurn();
+  return process.connected === false;
 }
 
 /**
