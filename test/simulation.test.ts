@@ -29,24 +29,27 @@ describe('simulated', () => {
   afterAll(() => pool.close());
 
   it.each(drawn)('$name (seed $seed)', { timeout: 600_000 }, async ({ seed, twice }) => {
-    expect(await pool.run({ seed, twice }), replayCommand(seed)).toMatchObject({ violations: [], wasRepeated: twice });
+    expect(await pool.run({ seed, twice }), replayCommand({ seed })).toMatchObject({
+      violations: [],
+      wasRepeated: twice,
+    });
   });
 
   it('racing writes keep their promises', { timeout: 600_000 }, async () => {
     for (const seed of dense) {
       const report = await pool.run({ seed, kind: 'dense', twice: seed % 10 === 0 });
-      expect(report, replayCommand(seed, 'dense')).toMatchObject({ violations: [] });
+      expect(report, replayCommand(report)).toMatchObject({ violations: [] });
     }
   });
 
   it.each(withBadNode)('one bad node delays no other (seed %d)', { timeout: 600_000 }, async (seed) => {
     const report = await pool.run({ seed, kind: 'bad-node', twice: seed % 10 === 0 });
-    expect(report, replayCommand(seed, 'bad-node')).toMatchObject({ violations: [] });
+    expect(report, replayCommand(report)).toMatchObject({ violations: [] });
   });
 
   it.each(withCollections)('large collections stay whole (seed %d)', { timeout: 600_000 }, async (seed) => {
-    const report = await pool.run({ seed, kind: 'collections', twice: seed % 10 === 0 });
-    expect(report, replayCommand(seed, 'collections')).toMatchObject({ violations: [] });
+    const report = await pool.run({ seed, features: ['collections'], twice: seed % 10 === 0 });
+    expect(report, replayCommand(report)).toMatchObject({ violations: [] });
   });
 
   it.each([...RACE_SCENARIOS])('%s', { timeout: 600_000 }, async (_, plan) => {

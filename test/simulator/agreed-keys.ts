@@ -7,12 +7,12 @@ import { encodeReply } from '../../src/redis/reply.ts';
 import { decodeReplies, repliesFromSummary } from '../../src/redis/update.ts';
 import { redisUpdate } from '../support/redis-updates.ts';
 import { changeTo } from '../support/requests.ts';
-import { Dice, mix } from './chance.ts';
+import { Dice } from './chance.ts';
 import type { WriteEvent } from './history.ts';
 import type { Held, RegisterInput, RegisterOutput } from './linearizability/agreed-register.ts';
 import { type Operation, partitionBy } from './linearizability/model.ts';
 import type { Minted, MintedChange } from './observed-store.ts';
-import type { ClusterShape } from './plan.ts';
+import type { Plan } from './plan.ts';
 import {
   type Asks,
   drawAsks,
@@ -24,6 +24,8 @@ import {
 } from './request-parameters.ts';
 import { batchesOf, type Send, sendAlone, sendTogether } from './sending.ts';
 import type { Simulation } from './simulation.ts';
+import { seedOf } from './swarm.ts';
+import type { Workload } from './workload.ts';
 import { LABEL } from './world.ts';
 
 const BUCKET = 'agreed';
@@ -33,8 +35,6 @@ const SWAPS = 4;
 const SETUP_MS = 2000;
 /** A client that has heard nothing for so long repeats its write elsewhere. */
 const PATIENCE_MS = 2500;
-/** Mixed into the seed. */
-const LINEARIZABLE = 771_203;
 const UNNAMED = 'some value';
 
 export interface LinearizableOperation extends Asks {
@@ -48,14 +48,14 @@ export interface LinearizableOperation extends Asks {
 }
 
 /** In most runs: of these buckets clients expect most. */
-export function drawLinearizableOperations(
-  seed: number,
-  { nodes, n, durability }: ClusterShape,
-  healMs: number,
-): readonly LinearizableOperation[] {
-  const dice = new Dice(mix(seed, LINEARIZABLE));
+export function drawLinearizableOperations({
+  seed,
+  shape: { nodes, n, durability },
+  healMs,
+}: Pick<Plan, 'seed' | 'shape' | 'healMs'>): readonly LinearizableOperation[] {
+  const dice = new Dice(seedOf(seed, 'linearizable'));
   // A power cut may take what was promised, where the disk is not waited for.
-  if (!dice.chance(0.6) || durability === 'os') return [];
+  if (durability === 'os') return [];
   const manners = drawManners(dice);
   const [reads, deletes] = [0.3 + 0.3 * dice.next(), dice.chance(0.6) ? 0 : 0.3];
   const drawn: LinearizableOperation[] = [];
@@ -113,7 +113,8 @@ interface Seen {
 }
 
 /** The clients of a bucket that refuses conflicts. The end of a run is judged by `checkLinearizableKeys`. */
-export class LinearizableKeys {
+export class LinearizableKeys implements Workload {
+  readonly owns = isOfLinearizableBucket;
   /** Versions that were proposed. */
   readonly events: WriteEvent[] = [];
   /** The same, each by the last write of its round: only that one is stored. */

@@ -4,13 +4,15 @@ import { bucketOf, type ObjectKey, objectKey } from '../../src/core/ids.ts';
 import type { Condition } from '../../src/core/paxos/linearizable-write.ts';
 import { StoreError } from '../../src/errors.ts';
 import { changeTo } from '../support/requests.ts';
-import { Dice, mix } from './chance.ts';
+import { Dice } from './chance.ts';
 import type { WriteEvent } from './history.ts';
 import type { Minted } from './observed-store.ts';
-import type { ClusterShape } from './plan.ts';
+import type { ClusterShape, Plan } from './plan.ts';
 import { type Asks, drawAsks, drawManners, lifeMsOf, parametersOfWrite } from './request-parameters.ts';
 import { sendTogether } from './sending.ts';
 import type { Simulation } from './simulation.ts';
+import { seedOf } from './swarm.ts';
+import type { Workload } from './workload.ts';
 import { LABEL } from './world.ts';
 
 /** The buckets, and what they do about conflicts. */
@@ -20,8 +22,6 @@ const NAMES: readonly ChurnedBucket[] = ['churned-siblings', 'churned-last', 'ch
 const SETUP_MS = 2000;
 /** A client that has heard nothing for so long repeats its writes elsewhere. */
 const PATIENCE_MS = 2500;
-/** Mixed into the seed. Leaves out the first 36, by which most mutations are found. */
-const CHURN = 441_169;
 /** With more, a run of so many keys would take minutes. */
 const PARTITIONS_MAX = 64;
 const DAY_MS = 86_400_000;
@@ -40,9 +40,9 @@ export interface Wave extends Asks {
 }
 
 /** In one run of ten: caches, sessions, locks and queues are made of keys that come and go. */
-export function drawWaves(seed: number, { nodes, n, partitions }: ClusterShape, healMs: number): readonly Wave[] {
-  const dice = new Dice(mix(seed, CHURN));
-  if (!dice.chance(0.1) || partitions > PARTITIONS_MAX) return [];
+export function drawWaves({ seed, shape: { nodes, n, partitions }, healMs }: Plan): readonly Wave[] {
+  const dice = new Dice(seedOf(seed, 'churn'));
+  if (partitions > PARTITIONS_MAX) return [];
   const manners = { ...drawManners(dice), nonsense: 0 };
   const buckets = dice.chance(0.5) ? [dice.pick(NAMES)] : NAMES;
   const haste = dice.next();
@@ -86,8 +86,9 @@ export interface ChurnedWrite {
 }
 
 /** The clients that write and delete keys by the thousand. */
-export class Churn {
-  private readonly events = new Map<ObjectKey, readonly WriteEvent[]>();
+export class Churn implements Workload {
+  readonly owns = isChurned;
+  private readonly eventsByKey = new Map<ObjectKey, readonly WriteEvent[]>();
   /** In the order in which they were sent. */
   readonly writes = new Map<ObjectKey, ChurnedWrite[]>();
   /** The context of the latest response for a key. That may be the late response to an older write. */
@@ -112,11 +113,11 @@ export class Churn {
   minted(event: Minted): void {
     const atMs = this.simulation.world.nowMs;
     const known = this.eventsOf(event.key);
-    this.events.set(event.key, [...known, { ...event, atMs, name: formatDot(event.dot), operation: undefined }]);
+    this.eventsByKey.set(event.key, [...known, { ...event, atMs, name: formatDot(event.dot), operation: undefined }]);
   }
 
   eventsOf(key: ObjectKey): readonly WriteEvent[] {
-    return this.events.get(key) ?? [];
+    return this.eventsByKey.get(key) ?? [];
   }
 
   private prepare(bucket: ChurnedBucket, properties: { readonly conflict: 'lww' | 'refuse' }): void {

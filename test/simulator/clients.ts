@@ -40,8 +40,6 @@ export interface RegisterCall {
 }
 
 const REGISTER = 'register';
-/** The limit of configOf: what the register shows before it is first written. */
-export const REGISTER_INITIAL = 4096;
 /** Probes ask for the ordinary quorum, with time enough. */
 const PROBE_TIMEOUT_MS = 5000;
 const NO_OWNERS: CountLevel = 0;

@@ -1,7 +1,7 @@
-/** Plans in which clients grow and shrink large Redis collections, among all the faults of an ordinary plan. */
 import { VALUE_BYTES_MAX } from '../support/redis-updates.ts';
-import { Dice, mix } from './chance.ts';
-import { drawPlan, type Operation, type Plan } from './plan.ts';
+import { Dice } from './chance.ts';
+import type { Plan } from './plan.ts';
+import { seedOf } from './swarm.ts';
 
 export const COLLECTION_TYPES = ['list', 'hash', 'set', 'zset'] as const;
 export type CollectionType = (typeof COLLECTION_TYPES)[number];
@@ -19,21 +19,17 @@ export interface CollectionOperation {
   readonly timeoutMs: number;
 }
 
-/** Mixed into the seed. */
-const COLLECTIONS = 640_211;
-/** Of so many ordinary requests one is kept: some faults wait for a response to one. */
-const ORDINARY_SHARE = 10;
 /** Longer than the sweeper's grace period, so that pages are deleted among the faults. */
 const STRETCH = 2;
 const OFFSET_MS_MAX = 200;
 
-export function drawCollectionPlan(seed: number): Plan {
-  const { shape, faults, operations, healMs } = drawPlan(seed);
-  const dice = new Dice(mix(seed, COLLECTIONS));
-  const stretched = <T extends { readonly atMs: number }>(one: T): T => ({ ...one, atMs: STRETCH * one.atMs });
+/** Clients grow and shrink large Redis collections. */
+export function withCollections(plan: Plan): Plan {
+  const { seed, shape, healMs } = plan;
+  const dice = new Dice(seedOf(seed, 'collections'));
   const { exchange } = shape;
   return {
-    seed,
+    ...plan,
     shape: {
       ...shape,
       // Clocks that differ by a minute may keep linearizable keys from being written.
@@ -45,16 +41,9 @@ export function drawCollectionPlan(seed: number): Plan {
       ...(exchange && { exchange: { keys: 8 * exchange.keys, bytes: 100 * exchange.bytes, dots: 8 * exchange.dots } }),
     },
     healMs: STRETCH * healMs,
-    operations: operations.filter(isKept).map(stretched),
-    faults: faults.map(stretched),
     collectionOperations: drawOperations(dice, shape.nodes, STRETCH * healMs),
-    hasLastingLinks: true,
   };
 }
-
-/** Requests for settings expect the usual size limit. */
-const isKept = ({ id, kind, batch }: Operation): boolean =>
-  id % ORDINARY_SHARE === 0 && batch === undefined && kind !== 'configure' && kind !== 'inspect';
 
 /** A member of a few kB fills half a page, so that a tree has three levels after a few writes. */
 function drawOperations(dice: Dice, nodes: number, healMs: number): readonly CollectionOperation[] {

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { readLongRuns } from '../../bench/report/long-runs.ts';
 import { Program } from '../support/child-process.ts';
+import { drawPlan } from './draw-plan.ts';
 import { parseOptions, type SimulateOptions } from './options.ts';
-import { drawPlan } from './plan.ts';
 import { planText } from './plan-file.ts';
 import { replayCommand } from './report.ts';
 import { missingStates, REQUIRED_FROM_RUNS, REQUIRED_STATES, Tally } from './totals.ts';
@@ -91,7 +91,7 @@ describe('the command', () => {
   });
 
   it('tells which command runs a seed again, and that command is understood', () => {
-    const [, args = ''] = replayCommand(5).split(' -- ');
+    const [, args = ''] = replayCommand({ seed: 5 }).split(' -- ');
     expect(options(...args.split(' '))).toMatchObject({ seed: 5, runs: 1, trace: true });
   });
 });
@@ -101,7 +101,7 @@ describe('a long run', () => {
     const [first = '', ...others] = REQUIRED_STATES;
     const tally = new Tally();
     for (const state of others) tally.note(state);
-    expect(missingStates({ runs: REQUIRED_FROM_RUNS, tally, kind: 'ordinary' })).toEqual([first]);
-    expect(missingStates({ runs: REQUIRED_FROM_RUNS - 1, tally, kind: 'ordinary' })).toEqual([]);
+    expect(missingStates({ runs: REQUIRED_FROM_RUNS, tally, kind: 'ordinary', features: [] })).toEqual([first]);
+    expect(missingStates({ runs: REQUIRED_FROM_RUNS - 1, tally, kind: 'ordinary', features: [] })).toEqual([]);
   });
 });

@@ -18,6 +18,7 @@ import { parametersOfRead, parametersOfWrite } from './request-parameters.ts';
 import { batchesOf, type Send, sendAlone, sendTogether } from './sending.ts';
 import type { Simulation } from './simulation.ts';
 import { BRIEF_KEY, digitOf, digitsOf, MAP_FIELDS, markedBy, type TypedOperation } from './typed-operations.ts';
+import type { Workload } from './workload.ts';
 import { LABEL } from './world.ts';
 
 const BUCKET = 'types';
@@ -56,7 +57,8 @@ export interface Seen {
 }
 
 /** The clients of counters, sets and maps, and what they were told. The end of a run is judged by `checkDataTypes`. */
-export class DataTypes {
+export class DataTypes implements Workload {
+  readonly owns = isTyped;
   readonly events: TypedEvent[] = [];
   /** The reads whose contexts requests have sent, by the request's number. */
   readonly sent = new Map<number, Seen | undefined>();

@@ -22,8 +22,8 @@ export function drawDensePlan(seed: number): Plan {
   const dice = new Dice(mix(seed, DENSE));
   const shape = drawShape(dice);
   const healMs = dice.pick([600, 1000, 2000]);
-  const agreedOperations = dice.chance(0.3)
-    ? drawLinearizableOperations(seed, shape, healMs).slice(-LINEARIZABLE_MAX)
+  const agreedOperations = dice.chance(0.2)
+    ? drawLinearizableOperations({ seed, shape, healMs }).slice(-LINEARIZABLE_MAX)
     : [];
   const outages = drawOutages(dice, shape, healMs);
   const habits = drawHabits(

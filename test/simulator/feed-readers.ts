@@ -17,8 +17,8 @@ export class FeedReaders {
   readonly readers: readonly FeedReader[];
 
   constructor(simulation: Simulation) {
-    const { seed } = simulation.plan;
-    const count = roll(seed, FOLLOWED) < 0.2 ? 2 : 0;
+    const { seed, feedReaders } = simulation.plan;
+    const count = feedReaders ?? (roll(seed, FOLLOWED) < 0.2 ? 2 : 0);
     this.readers = Array.from({ length: count }, (_, index) => new FeedReader(simulation, index));
   }
 

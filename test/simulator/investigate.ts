@@ -1,8 +1,9 @@
-import type { Fault, Plan } from './plan.ts';
+import { type Fault, operationsOf, type Plan, type Scheduled, schedulesOf } from './plan.ts';
 import { planText } from './plan-file.ts';
+import { planOf } from './plan-kinds.ts';
 import type { Pool } from './pool.ts';
 import { replayCommand } from './report.ts';
-import { planOf, type Report, type RunResult, runPlan } from './run-seed.ts';
+import { type Report, type RunResult, runPlan } from './run-seed.ts';
 import { CALM } from './simulated-network.ts';
 import { Trace } from './trace.ts';
 
@@ -12,14 +13,14 @@ const SHRINK_MS_MAX = 90_000;
 const TRACE_LINES_MAX = 250;
 
 /** What the first failure of a run comes down to: a smaller schedule, and what happens in it. */
-export async function investigate({ seed, kind, violations }: Report, pool: Pool): Promise<string> {
+export async function investigate(failure: Report, pool: Pool): Promise<string> {
+  const { seed, violations } = failure;
   const checker = violations[0]?.checker ?? '';
-  const plan = planOf({ seed, kind });
+  const plan = planOf(failure);
   // Nothing to be smaller about: a run that differs from itself or never ends cannot be judged by running it once.
-  if (checker === 'determinism' || checker === 'process') return `replay: ${replayCommand(seed, kind)}`;
+  if (checker === 'determinism' || checker === 'process') return `replay: ${replayCommand(failure)}`;
   // Fewer requests would mean a colder cluster, which is slow for other reasons.
-  if (checker === 'latency')
-    return [...violationLines({ violations }), `replay: ${replayCommand(seed, kind)}`].join('\n');
+  if (checker === 'latency') return [...violationLines({ violations }), `replay: ${replayCommand(failure)}`].join('\n');
   const endsMs = performance.now() + SHRINK_MS_MAX;
   const fails = async (smaller: Plan): Promise<boolean> => {
     const report = await pool.run({ seed, plan: smaller, twice: false });
@@ -41,7 +42,7 @@ export async function investigate({ seed, kind, violations }: Report, pool: Pool
     'the shrunk schedule, for npm run simulate -- --plan FILE --trace:',
     planText(shrunk.plan),
     '',
-    `replay: ${replayCommand(seed, kind)}`,
+    `replay: ${replayCommand(failure)}`,
   ].join('\n');
 }
 
@@ -49,8 +50,8 @@ export function violationLines({ violations }: Pick<RunResult, 'violations'>): r
   return violations.map(({ checker, what }) => `VIOLATION ${checker}: ${what}`);
 }
 
-function sizeOf({ faults, operations, racingOperations = [] }: Plan): string {
-  return `faults: ${faults.length}, operations: ${operations.length + racingOperations.length}`;
+function sizeOf(plan: Plan): string {
+  return `faults: ${plan.faults.length}, operations: ${operationsOf(plan).length}`;
 }
 
 export interface ShrinkLimits {
@@ -67,17 +68,6 @@ export interface Shrunk {
 }
 
 type Fails = (plan: Plan) => Promise<boolean>;
-const LISTS = [
-  'faults',
-  'operations',
-  'bucketOperations',
-  'typedOperations',
-  'agreedOperations',
-  'collectionOperations',
-  'racingOperations',
-  'waves',
-] as const;
-type List = (typeof LISTS)[number];
 
 /**
  * Makes a failing plan smaller by delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing
@@ -91,7 +81,7 @@ export async function shrink(plan: Plan, fails: Fails, limits: ShrinkLimits): Pr
   const search = new Search(plan, fails, limits);
   for (let before = -1; before !== search.improvements && !search.isOver; ) {
     before = search.improvements;
-    for (const what of LISTS) await search.shorten(what);
+    for (const [what] of schedulesOf(plan)) await search.shorten(what);
     await search.simplify();
   }
   return { plan: search.plan, runs: search.runs };
@@ -111,10 +101,10 @@ class Search {
     return this.runs >= this.limits.runsMax || this.limits.isOver();
   }
 
-  /** Stretches of half the list, then of a quarter, down to single members. */
-  async shorten(what: List): Promise<void> {
-    const length = (): number => this.plan[what]?.length ?? 0;
-    for (let size = Math.ceil(length() / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
+  /** The whole list, then halves, then quarters, down to single members. */
+  async shorten(what: string): Promise<void> {
+    const length = (): number => scheduleOf(this.plan, what).length;
+    for (let size = length(); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
       for (let at = 0; at < length() && !this.isOver; ) {
         const starts = Array.from({ length: this.limits.atOnce }, (_, i) => at + i * size);
         const inside = starts.filter((start) => start < length());
@@ -148,8 +138,10 @@ class Search {
   }
 }
 
-function without(plan: Plan, what: List, at: number, size: number): Plan {
-  return { ...plan, [what]: plan[what]?.toSpliced(at, size) };
+const scheduleOf = (plan: Plan, name: string): readonly Scheduled[] => new Map(schedulesOf(plan)).get(name) ?? [];
+
+function without(plan: Plan, what: string, at: number, size: number): Plan {
+  return { ...plan, [what]: scheduleOf(plan, what).toSpliced(at, size) };
 }
 
 /** The plan with one thing less. Each differs from the plan, so that this comes to an end. */
@@ -161,10 +153,7 @@ function simpler(plan: Plan): readonly Plan[] {
 }
 
 function earlierEnd(plan: Plan): readonly Plan[] {
-  const last = Math.max(
-    0,
-    ...[...plan.operations, ...(plan.racingOperations ?? []), ...plan.faults].map(({ atMs }) => atMs),
-  );
+  const last = Math.max(0, ...[...operationsOf(plan), ...plan.faults].map(({ atMs }) => atMs));
   const ends = [last + 1, (last + plan.healMs) / 2].map(Math.ceil);
   return ends.filter((healMs) => healMs < plan.healMs).map((healMs) => ({ ...plan, healMs }));
 }

@@ -15,6 +15,7 @@ import type { Minted } from './observed-store.ts';
 import { RECOVERED } from './recoveries.ts';
 import { sendAlone } from './sending.ts';
 import type { Simulation } from './simulation.ts';
+import type { Workload } from './workload.ts';
 import { LABEL } from './world.ts';
 
 export const COLLECTIONS_BUCKET = 'collections';
@@ -91,7 +92,8 @@ function commandsOf({ operation, targets }: CollectionWrite): readonly RedisComm
 }
 
 /** The clients of large Redis collections. `checkers/collections.ts` judges what they see. */
-export class LargeCollections {
+export class LargeCollections implements Workload {
+  readonly owns = isOfCollection;
   /** Heads and pages. */
   readonly events: WriteEvent[] = [];
   readonly writes: CollectionWrite[] = [];
@@ -271,4 +273,4 @@ export class LargeCollections {
 }
 
 /** A head or a page. */
-export const isOfCollection = (key: ObjectKey): boolean => isPageKey(key) || bucketOf(key) === COLLECTIONS_BUCKET;
+const isOfCollection = (key: ObjectKey): boolean => isPageKey(key) || bucketOf(key) === COLLECTIONS_BUCKET;

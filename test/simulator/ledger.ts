@@ -96,8 +96,9 @@ export class Ledger {
   }
 
   private events(): readonly { readonly key: ObjectKey; readonly event: WriteEvent }[] {
-    const { history, dataTypes, linearizable, collections, racing } = this.simulation;
-    const typed = [...dataTypes.events, ...linearizable.events, ...collections.events, ...racing.events]
+    const { history, workloads } = this.simulation;
+    const typed = workloads
+      .flatMap(({ events = [] }) => events)
       .filter((event) => this.isSomewhere(event))
       .map((event) => ({ key: event.key, event }));
     return [

@@ -10,9 +10,10 @@ import { investigate, violationLines } from './investigate.ts';
 import { parseOptions, type SimulateOptions, USAGE } from './options.ts';
 import type { Plan } from './plan.ts';
 import { readPlan } from './plan-file.ts';
+import { planOf } from './plan-kinds.ts';
 import { Pool } from './pool.ts';
 import { commandOf, failureText, missing, Progress, progressText, summary } from './report.ts';
-import { planOf, runPlan } from './run-seed.ts';
+import { runPlan } from './run-seed.ts';
 import { Totals } from './totals.ts';
 import { Trace } from './trace.ts';
 
@@ -30,8 +31,8 @@ async function simulate(options: SimulateOptions): Promise<boolean> {
   const seed = options.seed ?? randomInt(2 ** 31);
   if (options.plan !== undefined) return runOne(planIn(options.plan), options.trace);
   say(`seed ${seed}`);
-  if (options.trace) return runOne(planOf({ seed, kind: options.kind }), true);
-  const { failures } = await recorded(options.report, commandOf(options.kind), () => runMany(seed, options));
+  if (options.trace) return runOne(planOf({ ...options, seed }), true);
+  const { failures } = await recorded(options.report, commandOf(options), () => runMany(seed, options));
   return failures.length === 0;
 }
 
@@ -49,8 +50,9 @@ async function runOne(plan: Plan, isTraced: boolean): Promise<boolean> {
 }
 
 async function runMany(first: number, options: SimulateOptions): Promise<Outcome> {
+  const { kind, features } = options;
   const pool = new Pool(Math.min(options.jobs, options.runs ?? options.jobs));
-  const totals = new Totals(options.kind);
+  const totals = new Totals(kind, features);
   const startedMs = performance.now();
   const elapsedMs = (): number => performance.now() - startedMs;
   const progress = new Progress(() => progressText(totals, options.runs, elapsedMs()));
@@ -60,7 +62,7 @@ async function runMany(first: number, options: SimulateOptions): Promise<Outcome
     while (!isOver() && begun < (options.runs ?? Number.POSITIVE_INFINITY)) {
       const number = begun++;
       const twice = options.repeat > 0 && number % options.repeat === 0;
-      const report = await pool.run({ seed: (first + number) % 2 ** 32, kind: options.kind, twice });
+      const report = await pool.run({ seed: (first + number) % 2 ** 32, kind, features, twice });
       totals.add(report);
       if (report.violations.length > 0) say(`FAILED ${failureText(report)}`);
     }
@@ -70,7 +72,7 @@ async function runMany(first: number, options: SimulateOptions): Promise<Outcome
   progress.end();
   try {
     const lowest = totals.failed.toSorted((a, b) => a.seed - b.seed)[0];
-    if (lowest !== undefined) say(await investigate(lowest, pool));
+    if (lowest !== undefined && options.shrinks) say(await investigate(lowest, pool));
   } finally {
     pool.close();
   }

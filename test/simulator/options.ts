@@ -1,12 +1,17 @@
 import { parseArgs } from 'node:util';
 import { messageOf } from '../../src/errors.ts';
 import type { PlanKind } from './plan-kinds.ts';
+import { FEATURES, type Feature } from './swarm.ts';
 
 export interface SimulateOptions {
   /** The first seed; the others follow it. */
   readonly seed: number | undefined;
   /** The kind of plan that seeds draw. */
   readonly kind: PlanKind;
+  /** What every ordinary plan has. */
+  readonly features: readonly Feature[];
+  /** Search for a smaller schedule of the first seed that fails. */
+  readonly shrinks: boolean;
   /** So many seeds; undefined: as many as fit in the time. */
   readonly runs: number | undefined;
   readonly minutes: number | undefined;
@@ -26,11 +31,13 @@ export const USAGE = `usage: npm run simulate -- [options]
   --seed N      the first seed, 0 to 4294967295 (default: drawn at random, and printed)
   --dense       draw short runs of racing writes and retries, in place of long ones with every kind of fault
   --bad-node    draw runs with one bad node, in which the clients of the others must not wait for it
-  --collections draw runs with large Redis collections, among every kind of fault
+  --with A,B    switch these workloads and faults on; if a workload is named, the other workloads are off
+  --collections the same as --with collections
   --runs K      how many seeds to run (default: 1000, or no limit with --minutes)
   --minutes M   stop after so many minutes
   --repeat R    run one seed in R twice, and fail when the two differ; 0 for none (default: 100; 1 where CI is set)
   --jobs J      how many processes to use (default: one per core)
+  --no-shrink   do not search for a smaller schedule of a seed that fails
   --trace       print what happened in one run (--runs 1, which is then the default, or --plan)
   --plan FILE   run the plan in FILE (JSON, as printed for a failing seed, or compressed: .gz)
   --report FILE append to FILE what came of the seeds, for docs/inside/evidence.md
@@ -50,6 +57,8 @@ export function parseOptions(args: readonly string[], cores: number, isCi: boole
     const number = (name: keyof typeof NUMBERS): number | undefined => numberOf(name, values[name]);
     const options: SimulateOptions = {
       ...{ trace, kind, plan, report, seed: number('seed'), minutes: number('minutes') },
+      features: [...(values.with?.split(',') ?? []), ...(values.collections ? ['collections'] : [])].map(featureOf),
+      shrinks: !values['no-shrink'],
       runs: number('runs') ?? defaultRuns(trace, values.minutes !== undefined),
       repeat: number('repeat') ?? (isCi ? 1 : REPEAT_DEFAULT),
       jobs: number('jobs') ?? cores,
@@ -60,7 +69,7 @@ export function parseOptions(args: readonly string[], cores: number, isCi: boole
   }
 }
 
-const KINDS = ['dense', 'bad-node', 'collections'] as const satisfies readonly PlanKind[];
+const KINDS = ['dense', 'bad-node'] as const satisfies readonly PlanKind[];
 const text = { type: 'string' } as const;
 const NUMBERS = {
   seed: { least: 0, most: SEED_MAX, isWhole: true },
@@ -70,7 +79,8 @@ const NUMBERS = {
   jobs: { least: 1, most: 256, isWhole: true },
 } as const;
 const OPTIONS = {
-  ...{ seed: text, runs: text, minutes: text, repeat: text, jobs: text, plan: text, report: text },
+  ...{ seed: text, runs: text, minutes: text, repeat: text, jobs: text, plan: text, report: text, with: text },
+  'no-shrink': { type: 'boolean' },
   trace: { type: 'boolean' },
   dense: { type: 'boolean' },
   'bad-node': { type: 'boolean' },
@@ -85,12 +95,20 @@ function numberOf(name: keyof typeof NUMBERS, value: string | undefined): number
   throw new Error(`--${name} must be a ${isWhole ? 'whole ' : ''}number from ${least} to ${most}, not "${value}"`);
 }
 
+function featureOf(name: string): Feature {
+  const feature = FEATURES.find((one) => one === name);
+  if (feature === undefined) throw new Error(`--with takes some of ${FEATURES.join(', ')}, not "${name}"`);
+  return feature;
+}
+
 function defaultRuns(trace: boolean, isTimed: boolean): number | undefined {
   if (trace) return 1;
   return isTimed ? undefined : RUNS_DEFAULT;
 }
 
-function conflict({ trace, kind, plan, runs, seed, report }: SimulateOptions): string | undefined {
+function conflict({ trace, kind, plan, runs, seed, report, features }: SimulateOptions): string | undefined {
+  if (features.length > 0 && (plan !== undefined || kind !== 'ordinary'))
+    return '--with is about ordinary seeds: it goes without --plan, --dense and --bad-node';
   if (plan !== undefined && seed !== undefined) return '--plan and --seed exclude each other: a plan has its seed';
   if (plan !== undefined && kind !== 'ordinary') return `--plan and --${kind} exclude each other: a plan is not drawn`;
   if (trace && plan === undefined && runs !== 1) return '--trace prints one run: it goes with --runs 1';

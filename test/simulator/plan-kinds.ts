@@ -1,14 +1,25 @@
 import { drawBadNodePlan } from './bad-node-plan.ts';
-import { drawCollectionPlan } from './collection-plan.ts';
 import { drawDensePlan } from './dense-plan.ts';
-import { drawPlan } from './plan.ts';
+import { drawPlan } from './draw-plan.ts';
+import type { Plan } from './plan.ts';
+import type { Feature } from './swarm.ts';
 
 /** What a seed can draw. Each kind but the first has an option of its name. */
-export const PLAN_KINDS = {
+const PLAN_KINDS = {
   ordinary: drawPlan,
   dense: drawDensePlan,
   'bad-node': drawBadNodePlan,
-  collections: drawCollectionPlan,
 } as const;
 
 export type PlanKind = keyof typeof PLAN_KINDS;
+
+/** Everything that decides a plan. */
+export interface Draw {
+  readonly seed: number;
+  /** Default: `ordinary`. */
+  readonly kind?: PlanKind;
+  /** What an ordinary plan has in any case. */
+  readonly features?: readonly Feature[];
+}
+
+export const planOf = ({ seed, kind = 'ordinary', features }: Draw): Plan => PLAN_KINDS[kind](seed, features);

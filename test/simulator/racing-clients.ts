@@ -13,6 +13,7 @@ import { type Minted, putIn } from './observed-store.ts';
 import { type Attempt, NEVER, type Race, type RacingWrite, type Token } from './race.ts';
 import { sendAlone } from './sending.ts';
 import { type Simulation, textOf } from './simulation.ts';
+import type { Workload } from './workload.ts';
 import { LABEL } from './world.ts';
 
 const SIBLINGS = 'racing';
@@ -45,7 +46,8 @@ export interface RacingOperation {
 }
 
 /** Clients whose writes and retries race each other. `checkRaces` judges what they record. */
-export class RacingClients {
+export class RacingClients implements Workload {
+  readonly owns = isRacing;
   readonly races = new Map<ObjectKey, Race>();
   readonly events: WriteEvent[] = [];
   readonly majorities: MajorityWatch;

@@ -1,26 +1,31 @@
-import type { PlanKind } from './plan-kinds.ts';
+import type { Draw } from './plan-kinds.ts';
 import type { Report } from './run-seed.ts';
-import { missingStates, type Totals } from './totals.ts';
+import { isJudgement, missingStates, type Totals } from './totals.ts';
 
 const FAILURES_MAX = 10;
 
-export const commandOf = (kind: PlanKind): string =>
-  kind === 'ordinary' ? 'npm run simulate' : `npm run simulate -- --${kind}`;
-
-/** The command that runs one seed again, and tells what happens in it. */
-export function replayCommand(seed: number, kind: PlanKind = 'ordinary'): string {
-  return `npm run simulate -- ${kind === 'ordinary' ? '' : `--${kind} `}--seed ${seed} --runs 1 --trace`;
+/** The command that draws such plans. */
+export function commandOf({ kind = 'ordinary', features = [] }: Omit<Draw, 'seed'>, ...more: string[]): string {
+  const options = [
+    kind === 'ordinary' ? [] : `--${kind}`,
+    features.length === 0 ? [] : `--with ${features}`,
+    more,
+  ].flat();
+  return options.length === 0 ? 'npm run simulate' : `npm run simulate -- ${options.join(' ')}`;
 }
 
+/** The command that runs one seed again, and tells what happens in it. */
+export const replayCommand = (draw: Draw): string => commandOf(draw, `--seed ${draw.seed} --runs 1 --trace`);
+
 /** In one line. */
-export function failureText({ seed, kind, violations }: Report): string {
-  return `seed ${seed}: ${violations[0]?.checker}; ${replayCommand(seed, kind)}`;
+export function failureText(report: Report): string {
+  return `seed ${report.seed}: ${report.violations[0]?.checker}; ${replayCommand(report)}`;
 }
 
 /** Everything that is to be said at the end of a run of many seeds. */
 export function summary(totals: Totals, elapsedMs: number, jobs: number): string {
   return [
-    ...(totals.runs > 1 ? sometimes(totals) : []),
+    ...(totals.runs > 1 ? [...sometimes(totals), ...judgements(totals)] : []),
     '',
     ...throughput(totals, elapsedMs, jobs),
     ...missing(totals),
@@ -35,13 +40,19 @@ export function verdict({ runs, failed, repeated }: Totals): string {
 }
 
 function sometimes({ tally, runs }: Totals): readonly string[] {
-  const entries = tally.entries();
+  const entries = tally.entries().filter(([what]) => !isJudgement(what));
   const width = Math.max(0, ...entries.map(([, times]) => grouped(times).length));
   return [
     '',
     `reached in ${runs} runs:`,
     ...entries.map(([what, times]) => `  ${grouped(times).padStart(width)}  ${what}`),
   ];
+}
+
+/** A check that was skipped is not a pass, so each checker says what it has judged and what it has excused. */
+function judgements({ tally }: Totals): readonly string[] {
+  const entries = tally.entries().filter(([what]) => isJudgement(what));
+  return ['', 'judged and excused:', ...entries.map(([what, times]) => `  ${grouped(times).padStart(11)}  ${what}`)];
 }
 
 function throughput(totals: Totals, elapsedMs: number, jobs: number): readonly string[] {

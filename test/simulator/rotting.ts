@@ -4,13 +4,8 @@ import { type ObjectKey, type Partition, partition as partitionOf } from '../../
 import { isPageKey } from '../../src/core/pages/page.ts';
 import type { StateEntry } from '../../src/storage/devices.ts';
 import { objectKeyText } from '../../src/storage/state-format.ts';
-import { isOfLinearizableBucket } from './agreed-keys.ts';
-import { isChurned } from './churn.ts';
-import { isTyped } from './data-types.ts';
-import { isOfCollection } from './large-collections.ts';
 import { hintsOf, type Machine } from './machine.ts';
 import type { Simulation } from './simulation.ts';
-import { isSpecial } from './special-buckets.ts';
 
 interface Rotten {
   readonly machine: Machine;
@@ -85,8 +80,7 @@ export class Rotting {
     const { history, collections, machines, plan } = this.simulation;
     const causalClock = machine.store?.causalClock(partition);
     // Of these nobody knows who else has the writes.
-    if (isSpecial(key) || isTyped(key) || isOfLinearizableBucket(key) || isChurned(key)) return false;
-    if (isOfCollection(key) && !isPageKey(key)) return false;
+    if (this.simulation.workloadOf(key) !== undefined && !isPageKey(key)) return false;
     if (causalClock === undefined || machine.isLost || plan.shape.durability === 'os') return false;
     const isOwner = ({ id }: Machine): boolean => this.simulation.owns(id, partition);
     if (!isOwner(machine) || this.left().some((one) => one.partition === partition && one.key === key)) return false;

@@ -31,8 +31,8 @@ import {
   checkRefusals,
   checkReplacements,
 } from './checkers/writes.ts';
-import type { Plan } from './plan.ts';
-import { PLAN_KINDS, type PlanKind } from './plan-kinds.ts';
+import { operationsOf, type Plan } from './plan.ts';
+import { type Draw, planOf } from './plan-kinds.ts';
 import { Simulation, textOf, type Violation } from './simulation.ts';
 import { Tally } from './totals.ts';
 import type { Trace } from './trace.ts';
@@ -92,6 +92,7 @@ let hashes: Promise<Hashes> | undefined;
 export async function runPlan(plan: Plan, trace?: Trace): Promise<RunResult> {
   hashes ??= loadHashes();
   const tally = new Tally();
+  for (const feature of plan.features ?? []) tally.note(`feature: ${feature}`);
   const simulation = new Simulation(plan, await hashes, tally, trace);
   const removeTraps = setTraps();
   const stray = (error: unknown): void => {
@@ -119,10 +120,8 @@ export async function runPlan(plan: Plan, trace?: Trace): Promise<RunResult> {
   };
 }
 
-function requestsIn({ plan, history, stopwatch }: Simulation): number {
-  const { isDense, spells, racingOperations = [], agreedOperations = [], collectionOperations = [] } = plan;
-  if (isDense) return racingOperations.length + agreedOperations.length;
-  return (spells === undefined ? history : stopwatch).requests.length + collectionOperations.length;
+function requestsIn({ plan, stopwatch }: Simulation): number {
+  return plan.spells === undefined ? operationsOf(plan).length : stopwatch.requests.length;
 }
 
 function runCheckers(checkers: readonly ((simulation: Simulation) => void)[], simulation: Simulation): void {
@@ -136,10 +135,7 @@ function runCheckers(checkers: readonly ((simulation: Simulation) => void)[], si
 }
 
 /** A run to make: of a seed, or of a plan that differs from its seed's. */
-export interface Job {
-  readonly seed: number;
-  /** The kind of plan that the seed draws. Default: `ordinary`. */
-  readonly kind?: PlanKind;
+export interface Job extends Draw {
   readonly plan?: Plan;
   /** Twice, to see whether both runs are the same. */
   readonly twice: boolean;
@@ -149,12 +145,8 @@ export interface Job {
   readonly among?: 'raft schedules' | 'paxos schedules';
 }
 
-export const planOf = ({ seed, kind = 'ordinary' }: Pick<Job, 'seed' | 'kind'>): Plan => PLAN_KINDS[kind](seed);
-
 /** What came of it, fit to be sent between processes. */
-export interface Report {
-  readonly seed: number;
-  readonly kind: PlanKind;
+export interface Report extends Required<Draw> {
   readonly violations: readonly Violation[];
   readonly hash: string;
   /** Of all runs of the job together. */
@@ -172,7 +164,8 @@ export interface Report {
 const VIOLATIONS_MAX = 20;
 
 /** Runs the job. The same plan must give the same events: if not, something in it asks the real world. */
-export async function runJob({ seed, kind = 'ordinary', plan = planOf({ seed, kind }), twice }: Job): Promise<Report> {
+export async function runJob(job: Job): Promise<Report> {
+  const { seed, kind = 'ordinary', features = [], plan = planOf(job), twice } = job;
   const before = process.cpuUsage();
   const first = await runPlan(plan);
   const runs = twice ? [first, await runPlan(plan)] : [first];
@@ -181,6 +174,7 @@ export async function runJob({ seed, kind = 'ordinary', plan = planOf({ seed, ki
   return {
     seed,
     kind,
+    features,
     violations: [...first.violations, ...runs.slice(1).flatMap((second) => difference(first, second))].slice(
       0,
       VIOLATIONS_MAX,
@@ -197,9 +191,12 @@ export async function runJob({ seed, kind = 'ordinary', plan = planOf({ seed, ki
 }
 
 /** Violations that no run of a cluster tells more of. */
-export function reportOf({ seed, kind = 'ordinary', twice }: Job, violations: readonly Violation[]): Report {
+export function reportOf(
+  { seed, kind = 'ordinary', features = [], twice }: Job,
+  violations: readonly Violation[],
+): Report {
   return {
-    ...{ seed, kind, violations, hash: '', tally: [], wasRepeated: twice },
+    ...{ seed, kind, features, violations, hash: '', tally: [], wasRepeated: twice },
     ...{ events: 0, virtualMs: 0, operations: 0, faults: 0, processorMs: 0 },
   };
 }

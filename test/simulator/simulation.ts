@@ -11,7 +11,7 @@ import { HEDGE_MS_MAX } from '../../src/core/quorum/hedge-delay.ts';
 import { partitioner } from '../../src/core/ring/partitioner.ts';
 import { FatalError, messageOf } from '../../src/errors.ts';
 import type { Hashes } from '../../src/system/hash.ts';
-import { isOfLinearizableBucket, LinearizableKeys } from './agreed-keys.ts';
+import { LinearizableKeys } from './agreed-keys.ts';
 import { RaftWatch } from './checkers/agreement.ts';
 import {
   CheckpointsAtRest,
@@ -27,29 +27,30 @@ import { arePartsForgotten } from './checkers/data-types.ts';
 import { unlikeReader, unlisted } from './checkers/listings.ts';
 import { remains, remembered } from './checkers/remains.ts';
 import { divergence, watchContents } from './checkers/stored-data.ts';
-import { Churn, isChurned } from './churn.ts';
+import { Churn } from './churn.ts';
 import { Clients } from './clients.ts';
 import { configOf, idOf, spareConfig } from './cluster-shape.ts';
-import { DataTypes, isTyped } from './data-types.ts';
+import { DataTypes } from './data-types.ts';
 import { Faults } from './faults.ts';
 import { FeedReaders } from './feed-readers.ts';
 import { GONE_MS } from './guests.ts';
 import { History } from './history.ts';
-import { isOfCollection, LargeCollections } from './large-collections.ts';
+import { LargeCollections } from './large-collections.ts';
 import { Machine } from './machine.ts';
 import { Moments } from './moments.ts';
 import { type Minted, type MintedChange, putIn } from './observed-store.ts';
 import type { Plan } from './plan.ts';
-import { isRacing, RacingClients } from './racing-clients.ts';
+import { RacingClients } from './racing-clients.ts';
 import { RetirementWatch } from './retirement-watch.ts';
 import { batchesOf } from './sending.ts';
 import { type Fate, type NetworkObserver, SimulatedNetwork } from './simulated-network.ts';
-import { isSpecial, SpecialBuckets } from './special-buckets.ts';
+import { SpecialBuckets } from './special-buckets.ts';
 import { describeMoves, describeUnready } from './stalls.ts';
 import { Stopwatch } from './stopwatch.ts';
 import type { Tally } from './totals.ts';
 import { messageKind, type Trace } from './trace.ts';
 import { whenStored } from './when-stored.ts';
+import type { Workload } from './workload.ts';
 import { LABEL, World, wallMsOf } from './world.ts';
 
 /** Something that must not be. `checker` names who found it. */
@@ -110,6 +111,7 @@ export class Simulation {
   readonly collections: LargeCollections;
   readonly racing: RacingClients;
   readonly churn: Churn;
+  readonly workloads: readonly Workload[];
   readonly feeds: FeedReaders;
   readonly moments: Moments;
   private readonly trace: Trace | undefined;
@@ -185,6 +187,7 @@ export class Simulation {
     this.collections = new LargeCollections(this, plan.collectionOperations ?? []);
     this.racing = new RacingClients(this, plan.racingOperations ?? []);
     this.churn = new Churn(this, plan.waves ?? []);
+    this.workloads = [this.buckets, this.dataTypes, this.linearizable, this.collections, this.racing, this.churn];
     this.feeds = new FeedReaders(this);
     this.world.afterEvent = () => {
       this.watchRaft();
@@ -200,6 +203,11 @@ export class Simulation {
     const machine = this.machines[index];
     if (machine === undefined) throw new Error(`no machine ${index}`);
     return machine;
+  }
+
+  /** Undefined for the keys of the default bucket, whose writes are in `history`. */
+  workloadOf(key: ObjectKey): Workload | undefined {
+    return this.workloads.find((workload) => workload.owns(key));
   }
 
   /** Those that create the cluster. */
@@ -313,12 +321,7 @@ export class Simulation {
     this.readyMs = this.world.nowMs;
     for (const [first, ...others] of batchesOf(this.plan.operations))
       this.world.schedule(first.atMs, LABEL.operation, () => this.clients.run(first, others));
-    this.buckets.begin();
-    this.dataTypes.begin();
-    this.linearizable.begin();
-    this.collections.begin();
-    this.racing.begin();
-    this.churn.begin();
+    for (const workload of this.workloads) workload.begin();
     if (!this.plan.isDense) this.feeds.begin();
     for (const fault of this.plan.faults) this.world.schedule(fault.atMs, LABEL.fault, () => this.faults.strike(fault));
     await this.until(this.plan.healMs, () => false);
@@ -346,6 +349,7 @@ export class Simulation {
     await this.until(REQUEST_MS_MAX, () => false);
     await this.converge();
     if (this.violations.length === 0) atRest();
+    for (const workload of this.workloads) if (this.violations.length === 0) await workload.finish?.();
     await endCollections(this);
     this.clients.probe();
     await this.until(this.clients.longestMs + SETTLE_MS, () => false);
@@ -538,12 +542,8 @@ export class Simulation {
   }
 
   private minted(event: Minted, change: MintedChange): void {
-    if (isTyped(event.key)) return this.dataTypes.minted(event, change);
-    if (isSpecial(event.key)) return this.buckets.minted(event);
-    if (isOfLinearizableBucket(event.key)) return this.linearizable.minted(event, change);
-    if (isOfCollection(event.key)) return this.collections.minted(event);
-    if (isRacing(event.key)) return this.racing.minted(event);
-    if (isChurned(event.key)) return this.churn.minted(event);
+    const workload = this.workloadOf(event.key);
+    if (workload !== undefined) return workload.minted(event, change);
     if (event.asFallback) this.tally.note('a fallback coordinated a write');
     if (event.replaced.length > 1) this.tally.note('a write replaced several siblings');
     if (event.write === undefined) this.tally.note('an owner deleted losers in a merge');

@@ -9,10 +9,10 @@ import type { Receipt } from '../../src/core/kinds/receipt.ts';
 import { visible } from '../../src/core/kinds/reduction.ts';
 import { decodeVersion, ownReceipt } from '../../src/core/kinds/version.ts';
 import { changeTo } from '../support/requests.ts';
-import { Dice, mix } from './chance.ts';
+import { Dice } from './chance.ts';
 import type { Machine } from './machine.ts';
 import { type Minted, putIn } from './observed-store.ts';
-import type { ClusterShape } from './plan.ts';
+import type { Plan } from './plan.ts';
 import {
   type Asks,
   drawAsks,
@@ -24,6 +24,8 @@ import {
 } from './request-parameters.ts';
 import { batchesOf, type Send, sendAlone, sendTogether } from './sending.ts';
 import type { Simulation } from './simulation.ts';
+import { seedOf } from './swarm.ts';
+import type { Workload } from './workload.ts';
 import { LABEL } from './world.ts';
 
 /**
@@ -37,8 +39,6 @@ const TIMEOUT_MS = 2000;
 const PATIENCE_MS = 2500;
 /** Only clocks that jump see it end. */
 const LONG_TTL_MS = 1_000_000;
-/** Mixed into the seed. */
-const SPECIAL = 60;
 
 /** Without parameters: a quorum of owners, and time enough. */
 export interface BucketOperation extends Partial<Asks> {
@@ -52,14 +52,8 @@ export interface BucketOperation extends Partial<Asks> {
   readonly batch?: number;
 }
 
-/** In some runs, of a chance of its own. */
-export function drawBucketOperations(
-  seed: number,
-  { nodes, n }: ClusterShape,
-  healMs: number,
-): readonly BucketOperation[] {
-  const dice = new Dice(mix(seed, SPECIAL));
-  if (!dice.chance(0.4)) return [];
+export function drawBucketOperations({ seed, shape: { nodes, n }, healMs }: Plan): readonly BucketOperation[] {
+  const dice = new Dice(seedOf(seed, 'special-buckets'));
   const manners = drawManners(dice);
   const drawn: BucketOperation[] = [];
   const count = dice.whole(40, 200);
@@ -93,8 +87,9 @@ interface Copy extends Container {
 }
 
 /** The clients of buckets that are not like others, and what must hold of these. */
-export class SpecialBuckets {
-  private readonly events: Event[] = [];
+export class SpecialBuckets implements Workload {
+  readonly owns = isSpecial;
+  private readonly writes: Event[] = [];
   /** Puts whose timestamp was fixed before they reached an owner. Later writes may have overtaken them. */
   private readonly fixed = new Set<string | undefined>();
   /** Of keys in `last`, from before the first write: a write with it has seen no other one. */
@@ -135,14 +130,14 @@ export class SpecialBuckets {
     const { value, timestamp, isTombstone: isDeletion, receipts } = decodeVersion(event.version);
     const minted = { ...event, value: Buffer.from(value).toString(), timestamp, isDeletion, receipts };
     const own = ownReceipt(minted, event.dot)?.idempotencyKey;
-    const hasSeen = this.events.some(
+    const hasSeen = this.writes.some(
       ({ key, dot, receipts: known }) =>
         key === event.key &&
         event.replaced.some((replaced) => sameDot(replaced, dot)) &&
         known.some(({ idempotencyKey }) => idempotencyKey === own),
     );
     if (hasSeen) this.report('repeated writes', event.key, `#${own} was carried out again where it was known`);
-    this.events.push(minted);
+    this.writes.push(minted);
   }
 
   private run(operation: BucketOperation, index: number, send = sendAlone): void {
@@ -183,7 +178,7 @@ export class SpecialBuckets {
     if (isAgainAtOnce) repeat();
     send(machine, request, timeoutMs).then(() => {
       // Whatever its coordinator had was older.
-      const isStored = this.fixed.has(text) || this.events.some(({ value }) => value === text);
+      const isStored = this.fixed.has(text) || this.writes.some(({ value }) => value === text);
       if (bucket === 'last' && kind === 'put' && !isStored)
         this.report('last write', objectKey(bucket, key), `${text} was acknowledged, and lost to an earlier write`);
       repeat();
@@ -214,7 +209,7 @@ export class SpecialBuckets {
    * rarely.
    */
   get areDeletesForgotten(): boolean {
-    const events = new Map(this.events.map((event) => [event.key, event]));
+    const events = new Map(this.writes.map((event) => [event.key, event]));
     return ![...events.values()].some(
       ({ key, partition }) => bucketOf(key) === 'last' && this.copiesOf(key, partition).some(remembersDelete),
     );
@@ -223,9 +218,9 @@ export class SpecialBuckets {
   /** Once all owners have exchanged everything. */
   check(): void {
     if (this.operations.length === 0 || this.simulation.machines.some(({ isLost }) => isLost)) return;
-    const keys = new Set(this.events.map(({ key }) => key));
+    const keys = new Set(this.writes.map(({ key }) => key));
     for (const key of keys) {
-      const events = this.events.filter((event) => event.key === key);
+      const events = this.writes.filter((event) => event.key === key);
       const copies = this.copiesOf(key, events[0]?.partition ?? 0);
       if (bucketOf(key) === 'last') this.checkLast(key, events, copies);
       else if (bucketOf(key) === 'brief') this.checkBrief(key, copies);
@@ -293,4 +288,4 @@ const remembersDelete = ({ siblings }: Container): boolean =>
 const latest = (events: readonly Event[]): Timestamp =>
   events.reduce((last, { timestamp }) => Math.max(last, timestamp) as Timestamp, NO_TIMESTAMP);
 
-export const isSpecial = (key: ObjectKey): boolean => BUCKETS.some((bucket) => key.startsWith(objectKey(bucket, '')));
+const isSpecial = (key: ObjectKey): boolean => BUCKETS.some((bucket) => key.startsWith(objectKey(bucket, '')));

@@ -3,6 +3,7 @@ import { OBJECTS_VANISHED } from '../../src/membership/membership.ts';
 import { AILMENT_NAMES } from './bad-node-plan.ts';
 import type { PlanKind } from './plan-kinds.ts';
 import type { Report } from './run-seed.ts';
+import type { Feature } from './swarm.ts';
 
 /** What many runs came to. */
 export class Totals {
@@ -16,7 +17,10 @@ export class Totals {
   private readonly operations: number[] = [];
   private readonly faults: number[] = [];
 
-  constructor(readonly kind: PlanKind = 'ordinary') {}
+  constructor(
+    readonly kind: PlanKind = 'ordinary',
+    readonly features: readonly Feature[] = [],
+  ) {}
 
   add(report: Report): void {
     this.runs++;
@@ -57,12 +61,25 @@ export class Totals {
   }
 }
 
+const CHECKER = 'checker ';
+export const isJudgement = (what: string): boolean => what.startsWith(CHECKER);
+
 /** How often interesting things happened: a run that never reaches a state proves nothing about it. */
 export class Tally {
   private readonly counts = new Map<string, number>();
 
   note(what: string, times = 1): void {
     this.counts.set(what, (this.counts.get(what) ?? 0) + times);
+  }
+
+  /** The checker has compared so many cases with a promise. */
+  judged(checker: string, cases = 1): void {
+    this.note(`${CHECKER}${checker}: judged`, cases);
+  }
+
+  /** The checker has let so many cases pass, for a reason that docs/guarantees.md states. */
+  excused(checker: string, reason: string, cases = 1): void {
+    this.note(`${CHECKER}${checker}: excused, ${reason}`, cases);
   }
 
   add(counts: Iterable<readonly [string, number]>): void {
@@ -132,6 +149,9 @@ export const REQUIRED_STATES: readonly string[] = [
   'a write returned what is there',
   'writes went as a batch',
   'keys were churned',
+  'a collection had three levels of pages',
+  'a page was deleted',
+  'a stored page was damaged',
   'a fallback counted for a write',
   'a fallback counted for a read',
   'a fallback coordinated a write',
@@ -190,23 +210,20 @@ const REQUIRED_BAD_NODE_STATES: readonly string[] = [
   'the metadata group changed its leader',
 ];
 
-const REQUIRED_COLLECTION_STATES: readonly string[] = [
-  'a collection had three levels of pages',
-  'a page was deleted',
-  'a stored page was damaged',
-  'crash: power cut',
-  'a folder was emptied',
-  'a move began',
-];
-
 const REQUIRED: Readonly<Record<PlanKind, readonly string[]>> = {
   ordinary: REQUIRED_STATES,
   dense: REQUIRED_DENSE_STATES,
   'bad-node': REQUIRED_BAD_NODE_STATES,
-  collections: REQUIRED_COLLECTION_STATES,
 };
 
 /** The required states that a run which is long enough never reached. */
-export function missingStates({ runs, tally, kind }: Pick<Totals, 'runs' | 'tally' | 'kind'>): readonly string[] {
-  return runs < REQUIRED_FROM_RUNS ? [] : REQUIRED[kind].filter((what) => tally.count(what) === 0);
+export function missingStates({
+  runs,
+  tally,
+  kind,
+  features,
+}: Pick<Totals, 'runs' | 'tally' | 'kind' | 'features'>): readonly string[] {
+  return runs < REQUIRED_FROM_RUNS || features.length > 0
+    ? []
+    : REQUIRED[kind].filter((what) => tally.count(what) === 0);
 }

@@ -1,8 +1,9 @@
 import type { Step } from '../../src/core/kinds/crdt/operation.ts';
 import type { CrdtType } from '../../src/core/kinds/version.ts';
-import { Dice, mix } from './chance.ts';
-import type { ClusterShape } from './plan.ts';
+import { Dice } from './chance.ts';
+import type { Plan } from './plan.ts';
 import { type Asks, drawAsks, drawManners, drawMoment } from './request-parameters.ts';
+import { seedOf } from './swarm.ts';
 
 /** A request for a counter, set or map. Its context is that of an earlier read of the key. */
 export interface TypedOperation extends Partial<Asks> {
@@ -18,8 +19,6 @@ export interface TypedOperation extends Partial<Asks> {
   readonly batch?: number;
 }
 
-/** Mixed into the seed. */
-const DATA_TYPES = 3791;
 const KEYS = 2;
 /** Whatever is written to it expires soon. */
 export const BRIEF_KEY = 1000;
@@ -34,14 +33,8 @@ const DIGITS = 26;
 export const LOG_FIELD = 'log';
 export const MAP_FIELDS = { tags: 'tags', visits: 'visits', name: 'name' } as const;
 
-/** In some runs, of a chance of their own. */
-export function drawTypedOperations(
-  seed: number,
-  { nodes, n }: ClusterShape,
-  healMs: number,
-): readonly TypedOperation[] {
-  const dice = new Dice(mix(seed, DATA_TYPES));
-  if (!dice.chance(0.25)) return [];
+export function drawTypedOperations({ seed, shape: { nodes, n }, healMs }: Plan): readonly TypedOperation[] {
+  const dice = new Dice(seedOf(seed, 'crdts'));
   const manners = drawManners(dice);
   const increments = new Map<string, number>();
   const drawn: TypedOperation[] = [];

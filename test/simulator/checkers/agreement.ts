@@ -1,7 +1,7 @@
 import type { EntryId } from '../../../src/core/raft/types.ts';
 import type { MetadataGroup } from '../../../src/membership/metadata-group.ts';
 import { RaftSafety } from '../../raft/raft-safety.ts';
-import { REGISTER_INITIAL, type RegisterCall } from '../clients.ts';
+import type { RegisterCall } from '../clients.ts';
 import {
   type Held,
   linearizableRegister,
@@ -22,12 +22,12 @@ export function checkMetadata(simulation: Simulation): void {
   const history = clients.register.flatMap(operationOf);
   if (history.length === 0) return;
   tally.note('metadata operations', history.length);
-  const verdict = checkLinearizable(MODEL, history);
+  const model = settingsRegister(simulation.config.limits.valueBytes);
+  const verdict = checkLinearizable(model, history);
   if (verdict.kind === 'unknown') tally.note('a metadata history was too long to judge');
-  if (verdict.kind === 'violation') simulation.violated('metadata', describeViolation(MODEL, verdict));
+  if (verdict.kind === 'violation') simulation.violated('metadata', describeViolation(model, verdict));
 }
 
-const MODEL = settingsRegister(REGISTER_INITIAL);
 const NAME = 'register';
 
 /** A read that got no answer says nothing; a write that got none may take effect at any later time. */

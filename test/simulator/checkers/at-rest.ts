@@ -43,7 +43,9 @@ export function checkLiveness(simulation: Simulation): void {
 
 function checkDeadlines(simulation: Simulation): void {
   const { history, machines, plan } = simulation;
-  const paused = new Set(plan.faults.flatMap((fault) => (fault.kind === 'pause' ? [fault.node] : [])));
+  const paused = new Set(
+    plan.faults.flatMap((fault) => (fault.kind === 'pause' || fault.kind === 'stutter' ? [fault.node] : [])),
+  );
   for (const { operation, invokedMs, completedMs, key, node, life } of history.requests) {
     const machine = machines.find(({ id }) => id === node);
     if (machine === undefined) continue;

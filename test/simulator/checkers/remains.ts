@@ -16,13 +16,9 @@ import { headOf } from '../../../src/core/kinds/version.ts';
 import type { Store } from '../../../src/ports.ts';
 import { type DueKey, ExpiryIndex } from '../../../src/replica/expiry-index.ts';
 import { HINTS } from '../../../src/replica/hint-records.ts';
-import { isOfLinearizableBucket } from '../agreed-keys.ts';
 import { isChurned } from '../churn.ts';
 import { isTyped } from '../data-types.ts';
-import { isOfCollection } from '../large-collections.ts';
-import { isRacing } from '../racing-clients.ts';
 import type { Simulation } from '../simulation.ts';
-import { isSpecial } from '../special-buckets.ts';
 import { storedTombstones } from './stored-data.ts';
 
 export const ALL = 1_000_000;
@@ -171,8 +167,7 @@ export function checkRemains(simulation: Simulation): void {
   for (const partition of partitionsOf(simulation)) {
     for (const { id, store } of storesOf(simulation, partition).owners) {
       for (const { key } of store.scan(partition, undefined, ALL)) {
-        if (isSpecial(key) || isTyped(key) || isOfLinearizableBucket(key) || isChurned(key) || isRacing(key)) continue;
-        if (isOfCollection(key)) continue;
+        if (simulation.workloadOf(key) !== undefined) continue;
         const isWritten = simulation.history.eventsOf(key).some((event) => event.partition === partition);
         if (!isWritten) simulation.violated('remains', `${id} ${key}: stored, and nobody wrote it`);
       }

@@ -12,7 +12,6 @@ const DIST = new URL(import.meta.url.endsWith('.ts') ? '../../../dist/' : '../..
 const DRAWN: Readonly<Record<NonNullable<Mutation['among']>, Pick<Job, 'kind' | 'among'>>> = {
   'dense plans': { kind: 'dense' },
   'bad-node plans': { kind: 'bad-node' },
-  'collection plans': { kind: 'collections' },
   'raft schedules': { among: 'raft schedules' },
   'paxos schedules': { among: 'paxos schedules' },
 };
@@ -62,15 +61,22 @@ export class Mutants {
   }
 
   private control(mutation: Mutation, seed: number): Promise<readonly Violation[]> {
-    const name = mutation.scenario ?? `${mutation.among} ${seed}`;
+    const name = mutation.scenario ?? `${mutation.among} ${mutation.features} ${seed}`;
     const known = this.controls.get(name) ?? this.violations(mutation, seed, false);
     this.controls.set(name, known);
     return known;
   }
 
-  private async violations({ name, scenario, among }: Mutation, seed: number, isBroken: boolean) {
+  private async violations({ name, scenario, among, features = [] }: Mutation, seed: number, isBroken: boolean) {
     const plan = scenario === undefined ? {} : { plan: scenarioNamed(scenario) };
-    const job = { seed, ...plan, twice: false, ...(among && DRAWN[among]), ...(isBroken && { mutation: name }) };
+    const job = {
+      seed,
+      features,
+      ...plan,
+      twice: false,
+      ...(among && DRAWN[among]),
+      ...(isBroken && { mutation: name }),
+    };
     return (await this.pool.run(job)).violations;
   }
 }

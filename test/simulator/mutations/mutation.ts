@@ -1,3 +1,5 @@
+import type { Feature } from '../swarm.ts';
+
 /** A product broken on purpose, in one place: data, so that the product itself needs no hooks. */
 export interface Mutation {
   /** What is broken, as one would say it. */
@@ -13,8 +15,10 @@ export interface Mutation {
   readonly checkers: readonly string[];
   /** It is found within the seeds from 1 to this one. */
   readonly seedsMax: number;
+  /** What the seeds switch on in any case, as `--with` does. Everything else about their plans is random. */
+  readonly features?: readonly Feature[];
   /** What seeds draw in place of ordinary plans. */
-  readonly among?: 'dense plans' | 'bad-node plans' | 'collection plans' | 'raft schedules' | 'paxos schedules';
+  readonly among?: 'dense plans' | 'bad-node plans' | 'raft schedules' | 'paxos schedules';
   /** Run this schedule of `scenarios.ts` instead of seeds: what it takes is too rare for chance. */
   readonly scenario?: string;
 }

@@ -1,6 +1,6 @@
 import type { Mutation } from './mutation.ts';
 
-const COMMON = { checkers: ['collections', 'pages'], among: 'collection plans' } as const;
+const COMMON = { checkers: ['collections', 'pages'], features: ['collections'] } as const;
 
 /** Large collections. */
 export const PAGE_MUTATIONS: readonly Mutation[] = [
