@@ -3,7 +3,7 @@ import { hasDot } from '../../src/core/causality/dot-set.ts';
 import { bucketOf, type ObjectKey } from '../../src/core/ids.ts';
 import { DELETE } from '../../src/core/key-change.ts';
 import { pagedHeadIn } from '../../src/core/kinds/version.ts';
-import { isPageKey, pageKeyOf } from '../../src/core/pages/page.ts';
+import { isPageKey, ownerKeyOf, pageKeyOf } from '../../src/core/pages/page.ts';
 import { referencesOfHead } from '../../src/core/pages/page-format.ts';
 import { StoreError } from '../../src/errors.ts';
 import { encodeReply } from '../../src/redis/reply.ts';
@@ -273,4 +273,4 @@ export class LargeCollections implements Workload {
 }
 
 /** A head or a page. */
-const isOfCollection = (key: ObjectKey): boolean => isPageKey(key) || bucketOf(key) === COLLECTIONS_BUCKET;
+const isOfCollection = (key: ObjectKey): boolean => bucketOf(ownerKeyOf(key)) === COLLECTIONS_BUCKET;

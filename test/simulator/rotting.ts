@@ -77,17 +77,18 @@ export class Rotting {
    * for one.
    */
   private mayRot(machine: Machine, partition: Partition, key: ObjectKey): boolean {
-    const { history, collections, machines, plan } = this.simulation;
+    const { history, machines, plan } = this.simulation;
+    const workload = this.simulation.workloadOf(key);
     const causalClock = machine.store?.causalClock(partition);
     // Of these nobody knows who else has the writes.
-    if (this.simulation.workloadOf(key) !== undefined && !isPageKey(key)) return false;
+    if (workload !== undefined && (!isPageKey(key) || workload.events === undefined)) return false;
     if (causalClock === undefined || machine.isLost || plan.shape.durability === 'os') return false;
     const isOwner = ({ id }: Machine): boolean => this.simulation.owns(id, partition);
     if (!isOwner(machine) || this.left().some((one) => one.partition === partition && one.key === key)) return false;
     const rest = machines.filter((other) => other !== machine && !other.isLost);
     const others = rest.filter(isOwner);
     const hinting = rest.filter((other) => !isOwner(other) && !other.disk.isDirty);
-    const events = isPageKey(key) ? collections.events.filter((event) => event.key === key) : history.eventsOf(key);
+    const events = workload?.events?.filter((event) => event.key === key) ?? history.eventsOf(key);
     const known = events.filter(({ dot }) => hasDot(causalClock, dot));
     return (
       others.length > 0 &&

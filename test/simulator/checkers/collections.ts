@@ -1,6 +1,6 @@
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
-import { objectKey } from '../../../src/core/ids.ts';
+import { type ObjectKey, objectKey } from '../../../src/core/ids.ts';
 import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
 import { isPageKey, pageKeyOf } from '../../../src/core/pages/page.ts';
 import { referencesOfHead, referencesOfPage } from '../../../src/core/pages/page-format.ts';
@@ -130,9 +130,10 @@ function incompleteCollection(simulation: Simulation): string | undefined {
 
 /** Rule L14: once no collection is large, no page is left. Names one that is. */
 function leftPage(simulation: Simulation): string | undefined {
+  const isOwnPage = (key: ObjectKey): boolean => isPageKey(key) && simulation.collections.owns(key);
   for (const { id, store, isLost } of simulation.machines)
     for (const partition of isLost ? [] : partitionsOf(simulation)) {
-      const pages = store?.scan(partition, undefined, ALL).filter(({ key }) => isPageKey(key)) ?? [];
+      const pages = store?.scan(partition, undefined, ALL).filter(({ key }) => isOwnPage(key)) ?? [];
       if (pages.length > 0) return `${id} has ${pages.length} pages, such as ${JSON.stringify(pages[0]?.key)}`;
     }
   return undefined;
