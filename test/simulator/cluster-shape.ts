@@ -17,7 +17,7 @@ export function configOf(shape: ClusterShape): ClusterConfig {
     limits: {
       valueBytes: shape.valueBytes ?? 4096,
       siblings: shape.siblings,
-      objectBytes: Math.max(1 << 20, 2 * (shape.valueBytes ?? 0)),
+      objectBytes: Math.max(shape.objectBytes ?? 1 << 20, 2 * (shape.valueBytes ?? 0)),
       collectionBytes: 2 ** 30,
       requests: 1000,
       bodyBytes: 1 << 24,
@@ -29,7 +29,7 @@ export function configOf(shape: ClusterShape): ClusterConfig {
     },
     timeouts: {
       ...{ requestMs: 2000, drainMs: 1000, progressMs: 10_000, idleMs: 120_000, drainNoticeMs: 0 },
-      ...{ slowMs: 500, idempotencyMs: 600_000 },
+      ...{ slowMs: 500, idempotencyMs: shape.idempotencyMs ?? 600_000 },
     },
     origins: [],
     hosts: [],

@@ -106,7 +106,10 @@ export class DataTypes implements Workload {
     const earlier = decodeEntries(before).entries;
     const isReplaced = (one: Sibling): boolean => event.replaced.some((dot) => sameDot(dot, one.dot));
     const replaced = earlier.filter(({ sibling }) => isReplaced(sibling));
-    const isDelete = markers.length === 0 && held.every(({ entry: part }) => part.kind === 'removed sums');
+    // An owner writes of its own accord to fold duplicates, which must not change the value.
+    const isFold = event.write === undefined;
+    if (isFold) this.simulation.tally.note('duplicate increments were folded');
+    const isDelete = !isFold && markers.length === 0 && held.every(({ entry: part }) => part.kind === 'removed sums');
     this.events.push({
       ...{ ...event, atMs: this.simulation.world.nowMs, name, operation: undefined },
       ...{ before: earlier, added: held, request: markers[0], isDelete },

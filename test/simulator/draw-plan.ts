@@ -9,6 +9,7 @@ import { drawOperations } from './draw-operations.ts';
 import { drawShape } from './draw-shape.ts';
 import { withLongFaults } from './long-faults.ts';
 import type { Plan } from './plan.ts';
+import { withShortLifetimes } from './short-lifetimes.ts';
 import { drawBucketOperations } from './special-buckets.ts';
 import { drawFeatures, type Feature, type Features } from './swarm.ts';
 import { drawTypedOperations } from './typed-operations.ts';
@@ -34,6 +35,7 @@ const REARRANGEMENTS: Additions = {
   hosts: withHosts,
   'member-changes': withMemberChanges,
   'long-faults': withLongFaults,
+  'short-lifetimes': withShortLifetimes,
 };
 
 /** The plan of an ordinary run. For `wanted`, see {@link drawFeatures}. */

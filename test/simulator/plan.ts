@@ -66,6 +66,10 @@ export interface ClusterShape {
   readonly siblings: number;
   /** The size limit of a value; left out: a few kB. */
   readonly valueBytes?: number;
+  /** The size limit of a key with all its siblings; left out: more than a run can fill. */
+  readonly objectBytes?: number;
+  /** `timeouts.idempotency`; left out: ten minutes, as in production. */
+  readonly idempotencyMs?: number;
   /** Room for hints at each node; left out: more than a run can fill. */
   readonly hintBytes?: number;
   /** When the metadata log becomes a snapshot; left out: as in production, too late for a short run. */

@@ -45,6 +45,7 @@ const FAULTS = {
   'member-changes': 0.15,
   upgrade: 0.2,
   'long-faults': 0.2,
+  'short-lifetimes': 0.8,
 } as const;
 
 const SHARES = { ...WORKLOADS, ...FAULTS };

@@ -40,6 +40,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
     replace: 'return true;',
     checkers: ['contents'],
     seedsMax: 108,
+    features: ['keys', 'crash', 'outage'],
   },
   {
     name: 'contents are compared that reflect more than the clock',
@@ -89,6 +90,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
     replace: 'true',
     checkers: ['contents', 'unreadable', 'crash', 'invariant', 'phantom', 'clocks', 'convergence', 'damage'],
     seedsMax: 21,
+    features: ['keys', 'rot'],
   },
   {
     name: 'a damaged record is restored from those of the other owners that answer',
@@ -138,5 +140,6 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
     replace: '',
     checkers: ['damage', 'convergence', 'liveness'],
     seedsMax: 5,
+    features: ['keys', 'rot'],
   },
 ];

@@ -141,4 +141,25 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1,
     scenario: EXPIRING,
   },
+  {
+    name: 'an outage keeps only the receipts of increments from around its beginning',
+    rule: 'C18',
+    file: 'core/kinds/crdt/crdt-kind.js',
+    find: '!list.hasIncrements || isStable(timestampAt(expiredMs))',
+    replace: `isStable(timestampAt(expiredMs)) || expiredPages(decoded, nowMs).some((first) =>
+      !isStable(timestampAt(first.expiredMs)) && expiredMs - first.expiredMs > 2 * (first.expiredMs - timestampMs(first.timestamp)))`,
+    checkers: ['data types'],
+    features: ['crdts', 'long-faults', 'short-lifetimes'],
+    seedsMax: 200,
+  },
+  {
+    name: 'a fold drops the receipts of duplicates without subtracting them',
+    rule: 'C18',
+    file: 'replica/receipt-limits.js',
+    find: 'fold.covered, [fold.version]',
+    replace: 'fold.covered, []',
+    checkers: ['data types'],
+    features: ['crdts', 'long-faults', 'short-lifetimes'],
+    seedsMax: 200,
+  },
 ];

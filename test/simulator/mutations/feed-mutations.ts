@@ -10,5 +10,6 @@ export const FEED_MUTATIONS: readonly Mutation[] = [
     replace: 'if (entries.length !== 1) entries.push({ key, container });',
     checkers: ['feeds'],
     seedsMax: 60,
+    features: ['feeds'],
   },
 ];

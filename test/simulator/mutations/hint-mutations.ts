@@ -20,6 +20,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     replace: '',
     checkers: ['remains', 'hints', 'acknowledged writes', 'shown values'],
     seedsMax: 60,
+    features: ['keys', 'hosts', 'cut', 'outage'],
   },
   {
     name: 'where there is no room the oldest hints go',
@@ -46,6 +47,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
 `,
     checkers: ['retirement', 'hints', 'acknowledged writes', 'shown values'],
     seedsMax: 30,
+    features: ['keys', 'hosts', 'cut'],
   },
   {
     name: 'a merge overwrites what the hint held',
@@ -55,6 +57,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     replace: 'writes',
     checkers: ['copies', 'retirement', 'hints', 'acknowledged writes', 'shown values'],
     seedsMax: 60,
+    features: ['keys', 'hosts', 'cut'],
   },
   {
     name: 'a hint lists only the dots of the last write merged into it',
@@ -64,6 +67,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     replace: 'dots: b.dots, container',
     checkers: ['copies', 'retirement', 'hints', 'acknowledgements'],
     seedsMax: 60,
+    features: ['keys', 'hosts', 'cut'],
   },
   {
     name: 'a fallback fills from what it has ever minted',
@@ -83,6 +87,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     replace: 'this.owners++;',
     checkers: ['quorums', 'strict quorum'],
     seedsMax: 30,
+    features: ['keys', 'hosts', 'cut'],
   },
   {
     name: 'a fallback may share its machine with any owner',
@@ -102,6 +107,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     replace: 'missed.length === 0',
     checkers: ['quorums'],
     seedsMax: 30,
+    features: ['keys', 'hosts', 'cut'],
   },
   {
     name: 'hints for who was away are never delivered',
@@ -111,6 +117,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     replace: 'target.notBeforeMs = Number.POSITIVE_INFINITY;',
     checkers: ['hints'],
     seedsMax: 5,
+    features: ['keys', 'hosts', 'cut'],
   },
   {
     name: 'a hint is deleted though its delivery failed',

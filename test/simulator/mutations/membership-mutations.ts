@@ -10,6 +10,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: 'raft: member.raft',
     checkers: ['lost folders'],
     seedsMax: 20,
+    features: ['metadata', 'wipe'],
   },
   {
     name: 'who lost its folder is served before it has caught up',
@@ -19,6 +20,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: 'return false;',
     checkers: ['strict quorum', 'monotonic reads', 'acknowledgements', 'contexts'],
     seedsMax: 332,
+    features: ['keys', 'wipe'],
   },
   {
     name: 'a node answers reads before it knows its grant',
@@ -51,6 +53,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
       'convergence',
     ],
     seedsMax: 24,
+    features: ['keys', 'crash', 'outage'],
   },
   {
     name: 'a start is announced before the folder knows it',
@@ -60,6 +63,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: 'earlier',
     checkers: ['lost folders'],
     seedsMax: 81,
+    features: ['metadata', 'crash', 'outage', 'slow-disks'],
   },
   {
     name: 'a proposal that comes twice is applied twice',
@@ -69,6 +73,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: 'if (false) {',
     checkers: ['metadata', 'convergence'],
     seedsMax: 282,
+    features: ['metadata', 'lag', 'weather'],
   },
   {
     name: 'nodes of two clusters of one name speak with each other',
@@ -78,6 +83,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: 'if (false)',
     checkers: ['guests'],
     seedsMax: 100,
+    features: ['metadata', 'foreign'],
   },
   {
     name: 'the second process of a node takes the place of the first',
@@ -87,6 +93,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: 'if (true)',
     checkers: ['guests'],
     seedsMax: 14,
+    features: ['metadata', 'double'],
   },
   {
     name: 'a recovered metadata group goes on where the folder ends',
@@ -96,6 +103,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: 'const first = before.epoch + 1;',
     checkers: ['invariant', 'crash', 'raft', 'minting'],
     seedsMax: 9,
+    features: ['metadata', 'recover'],
   },
   {
     name: 'the group that a recovery has replaced is spoken to',
@@ -105,6 +113,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: "if (theirs === NEVER) return 'same'; if (own.recoveries.includes(theirs))",
     checkers: ['lost folders', 'liveness'],
     seedsMax: 62,
+    features: ['metadata', 'recover'],
   },
   {
     name: 'zones are not looked at when owners are chosen',
@@ -114,6 +123,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: "...locationOf({ ...member, machine }), zone: '' }",
     checkers: ['placement', 'convergence'],
     seedsMax: 10,
+    features: ['metadata'],
   },
   {
     name: 'machines are not looked at when owners are chosen',

@@ -16,6 +16,8 @@ const DRAWN: Readonly<Record<NonNullable<Mutation['among']>, Pick<Job, 'kind' | 
   'paxos schedules': { among: 'paxos schedules' },
 };
 
+const DEFAULT_FEATURES = ['keys'] as const;
+
 export type Verdict =
   | { readonly kind: 'caught'; readonly seeds: number; readonly checker: string; readonly what: string }
   | { readonly kind: 'survived'; readonly seeds: number }
@@ -67,7 +69,11 @@ export class Mutants {
     return known;
   }
 
-  private async violations({ name, scenario, among, features = [] }: Mutation, seed: number, isBroken: boolean) {
+  private async violations(
+    { name, scenario, among, features = DEFAULT_FEATURES }: Mutation,
+    seed: number,
+    isBroken: boolean,
+  ) {
     const plan = scenario === undefined ? {} : { plan: scenarioNamed(scenario) };
     const job = {
       seed,

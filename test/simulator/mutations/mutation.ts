@@ -15,7 +15,7 @@ export interface Mutation {
   readonly checkers: readonly string[];
   /** It is found within the seeds from 1 to this one. */
   readonly seedsMax: number;
-  /** What the seeds switch on in any case, as `--with` does. Everything else about their plans is random. */
+  /** What the seeds switch on in any case, as `--with` does; all else is random. Default: `keys`. */
   readonly features?: readonly Feature[];
   /** What seeds draw in place of ordinary plans. */
   readonly among?: 'dense plans' | 'bad-node plans' | 'raft schedules' | 'paxos schedules';

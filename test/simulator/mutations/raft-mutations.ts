@@ -10,6 +10,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: 'if (false)',
     checkers: ['lost folders', 'raft', 'invariant', 'crash', 'liveness', 'metadata'],
     seedsMax: 51,
+    features: ['metadata', 'crash', 'outage', 'slow-disks'],
   },
   {
     name: 'the vote is forgotten when the process ends',
@@ -59,6 +60,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: 'raft.log.committed',
     checkers: ['lost folders', 'crash', 'invariant', 'raft', 'liveness'],
     seedsMax: 5,
+    features: ['metadata'],
   },
   {
     name: 'an old message cuts off what a newer one brought',

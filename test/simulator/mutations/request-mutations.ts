@@ -39,6 +39,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     replace: 'this.onAck(contact, 0)',
     checkers: ['quorums', 'strict quorum', 'convergence'],
     seedsMax: 60,
+    features: ['keys', 'disk'],
   },
   {
     name: 'a coordinator counts itself before its own flush',
@@ -48,6 +49,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     replace: 'Promise.resolve().then(',
     checkers: ['acknowledgements', 'strict quorum', 'acknowledged writes', 'shown values', 'clocks', 'convergence'],
     seedsMax: 45,
+    features: ['keys', 'outage', 'slow-disks'],
   },
   {
     name: 'a replica acknowledges a write before its flush',
@@ -66,6 +68,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
       'convergence',
     ],
     seedsMax: 60,
+    features: ['keys', 'outage', 'slow-disks'],
   },
   {
     name: 'a batch is answered by its first key',
@@ -205,6 +208,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     replace: 'false',
     checkers: ['data types'],
     seedsMax: 20,
+    features: ['crdts'],
   },
   {
     name: 'an answer to an earlier life of the process is taken for one to this life',
@@ -280,6 +284,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     replace: 'next',
     checkers: ['listings'],
     seedsMax: 11,
+    features: ['keys', 'listings'],
   },
   {
     name: 'a forwarded write is begun however long it was under way',
@@ -289,6 +294,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     replace: 'deadlineMethods: [',
     checkers: ['deadlines'],
     seedsMax: 60,
+    features: ['keys', 'lag'],
   },
   {
     name: 'what has waited at a node that stood still passes for new',
@@ -298,5 +304,6 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     replace: 'if (timeoutMs > 0) return timeoutMs; if (waitedMs < timeoutMs)',
     checkers: ['deadlines'],
     seedsMax: 60,
+    features: ['keys', 'pause'],
   },
 ];

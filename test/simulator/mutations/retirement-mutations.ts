@@ -12,6 +12,7 @@ export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
     replace: 'false',
     checkers: ['retirement', 'acknowledged writes', 'clocks', 'shown values', 'convergence'],
     seedsMax: 229,
+    features: ['keys', 'crash', 'outage'],
   },
   {
     name: 'actors are retired though hints hold writes of them',

@@ -31,6 +31,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
       'convergence',
     ],
     seedsMax: 5,
+    features: ['keys', 'outage', 'slow-disks'],
   },
   {
     name: 'who comes during a flush is told at its end',
@@ -49,6 +50,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
       'convergence',
     ],
     seedsMax: 165,
+    features: ['keys', 'outage', 'slow-disks'],
   },
   {
     name: 'an object is logged without its dots',
@@ -173,6 +175,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
       'convergence',
     ],
     seedsMax: 24,
+    features: ['keys', 'crash', 'outage'],
   },
   {
     name: 'a read error is taken for an absence',
@@ -191,6 +194,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
       'convergence',
     ],
     seedsMax: 96,
+    features: ['keys', 'disk'],
   },
   {
     name: 'objects that have vanished from the disk are taken for deleted',

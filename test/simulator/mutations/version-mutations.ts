@@ -10,6 +10,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
     replace: '!one.isTombstone',
     checkers: ['expiry'],
     seedsMax: 20,
+    features: ['special-buckets'],
   },
   {
     name: 'expired values stay on the disk',
@@ -19,6 +20,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
     replace: '',
     checkers: ['expiry', 'last write'],
     seedsMax: 20,
+    features: ['special-buckets'],
   },
   {
     name: 'where the last write wins, the first one does',
@@ -28,6 +30,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
     replace: 'compareTimestamps(one, other) > 0',
     checkers: ['last write'],
     seedsMax: 20,
+    features: ['special-buckets'],
   },
   {
     name: 'a write that comes again is carried out again',
@@ -37,5 +40,6 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
     replace: 'return undefined;',
     checkers: ['repeated writes'],
     seedsMax: 20,
+    features: ['special-buckets'],
   },
 ];
