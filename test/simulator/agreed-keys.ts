@@ -50,12 +50,10 @@ export interface LinearizableOperation extends Asks {
 /** In most runs: of these buckets clients expect most. */
 export function drawLinearizableOperations({
   seed,
-  shape: { nodes, n, durability },
+  shape: { nodes, n },
   healMs,
 }: Pick<Plan, 'seed' | 'shape' | 'healMs'>): readonly LinearizableOperation[] {
   const dice = new Dice(seedOf(seed, 'linearizable'));
-  // A power cut may take what was promised, where the disk is not waited for.
-  if (durability === 'os') return [];
   const manners = drawManners(dice);
   const [reads, deletes] = [0.3 + 0.3 * dice.next(), dice.chance(0.6) ? 0 : 0.3];
   const drawn: LinearizableOperation[] = [];
@@ -229,6 +227,7 @@ export class LinearizableKeys implements Workload {
   }
 
   private checkSent(key: string, value: Held): void {
+    this.simulation.tally.judged('phantom');
     const isSent = this.asked.some((one) => one.key === key && 'to' in one.input && one.input.to === value);
     if (value !== null && !isSent) this.simulation.violated('agreement', `${key}: shows ${value}, which nobody wrote`);
   }

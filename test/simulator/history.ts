@@ -252,12 +252,14 @@ export class History {
     return operation === undefined ? undefined : this.byOperation.get(operation)?.sent;
   }
 
-  /** Whether a copy of the put was stored so late that the key may have forgotten the receipt of the first one. */
-  mayBeForgotten(operation: number): boolean {
+  /** Whether the put has several copies, and so many others had followed by then that its receipt may be gone. */
+  mayBeForgotten(operation: number, byMs = Number.POSITIVE_INFINITY): boolean {
     const [first, ...later] = this.eventsOfOperation(operation);
     if (first === undefined || later.length === 0) return false;
     const sinceMs = this.byOperation.get(operation)?.invokedMs ?? 0;
-    const others = this.eventsOf(first.key).filter((event) => isForwarded(event) && event.atMs >= sinceMs);
+    const others = this.eventsOf(first.key).filter(
+      (one) => isForwarded(one) && one.atMs >= sinceMs && one.atMs <= byMs,
+    );
     return new Set(others.map((event) => event.operation)).size > RECEIPTS_KEPT;
   }
 }

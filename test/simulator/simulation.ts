@@ -31,6 +31,7 @@ import { Churn } from './churn.ts';
 import { Clients } from './clients.ts';
 import { configOf, idOf, spareConfig } from './cluster-shape.ts';
 import { DataTypes } from './data-types.ts';
+import type { Excuse } from './excuses.ts';
 import { Faults } from './faults.ts';
 import { FeedReaders } from './feed-readers.ts';
 import { GONE_MS } from './guests.ts';
@@ -288,6 +289,13 @@ export class Simulation {
     this.say('violation', `${checker}: ${what}`);
   }
 
+  /** A deviation that the guarantees allow is only counted. */
+  violatedUnless(excuse: Excuse | undefined, checker: string, what: string): void {
+    if (excuse === undefined) return this.violated(checker, what);
+    this.tally.excused(checker, excuse);
+    this.say('excused', `${checker}: ${what}: ${excuse}`);
+  }
+
   /** What a checker or an observer cannot even read, nobody should have written. */
   unreadable(error: unknown): void {
     this.violated('unreadable', textOf(error));
@@ -372,6 +380,7 @@ export class Simulation {
     );
     await this.endFeeds();
     await this.rest();
+    this.tally.judged('raft', this.raft.leaders);
     if (this.raft.leaders > 1) this.tally.note('the metadata group changed its leader');
   }
 
@@ -431,6 +440,7 @@ export class Simulation {
     if (this.violations.length > 0) return;
     const after = `${CONVERGENCE_MS} ms after the last request`;
     const difference = divergence(this);
+    this.tally.judged('convergence');
     const left = this.remains();
     if (difference !== undefined) this.violated('convergence', `${after}: ${difference}`);
     else if (left !== undefined) this.violated('remains', `${after}: ${left}`);
@@ -449,8 +459,7 @@ export class Simulation {
 
   /** Of keys that are gone something is remembered for minutes, in which nothing else happens. Where many come and go, nothing may be left after that. */
   private async forget(): Promise<void> {
-    const isOver = this.churn.waves.length === 0 || this.machines.some(({ isLost }) => isLost);
-    if (isOver || this.violations.length > 0) return;
+    if (this.churn.waves.length === 0 || this.violations.length > 0) return;
     const minutesPutBack = this.areClocksRight ? 0 : MINUTES_PUT_BACK;
     const endMs = this.world.nowMs + minutesPutBack * SHORT_MINUTE_MS + FORGOTTEN_MS;
     let left = remembered(this);
@@ -504,6 +513,7 @@ export class Simulation {
       if (difference !== undefined) await this.until(CONVERGENCE_LOOK_MS, () => false);
     } while (difference !== undefined && this.world.nowMs < endMs && this.violations.length === 0);
     if (difference !== undefined) this.violated('feeds', `${FEEDS_MS} ms after all is at rest: ${difference}`);
+    this.tally.judged('feeds', this.feeds.readers.length);
     this.feeds.end();
   }
 

@@ -136,6 +136,7 @@ export class SpecialBuckets implements Workload {
         event.replaced.some((replaced) => sameDot(replaced, dot)) &&
         known.some(({ idempotencyKey }) => idempotencyKey === own),
     );
+    if (own !== undefined) this.simulation.tally.judged('repeated writes');
     if (hasSeen) this.report('repeated writes', event.key, `#${own} was carried out again where it was known`);
     this.writes.push(minted);
   }
@@ -198,6 +199,7 @@ export class SpecialBuckets implements Workload {
     // A heartbeat may have corrected the node's time between its answer and this look at it.
     const nowMs = Math.min(askedMs, node?.membership.peerClocks.nowMs() ?? 0);
     const late = siblings.find(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs <= nowMs);
+    if (bucket === 'brief') this.simulation.tally.judged('expiry');
     if (late !== undefined)
       this.simulation.violated('expiry', `${id} shows k${key}, which expired ${nowMs - (late.expiresMs ?? 0)} ms ago`);
     if (bucket === 'last' && siblings.length > 1)
@@ -217,7 +219,6 @@ export class SpecialBuckets implements Workload {
 
   /** Once all owners have exchanged everything. */
   check(): void {
-    if (this.operations.length === 0 || this.simulation.machines.some(({ isLost }) => isLost)) return;
     const keys = new Set(this.writes.map(({ key }) => key));
     for (const key of keys) {
       const events = this.writes.filter((event) => event.key === key);
@@ -239,6 +240,7 @@ export class SpecialBuckets implements Workload {
     const last = latest(events.filter(isLater));
     const clocks = copies.map(({ causalClock }) => withoutFloors(causalClock));
     const due = latest(events.filter(({ dot }) => clocks.some((causalClock) => hasDot(causalClock, dot))));
+    this.simulation.tally.judged('last write');
     if (due > last) this.report('last write', key, `shows ${value ?? 'nothing'}, and there was a later write`);
     if (value === undefined) this.simulation.tally.note('a delete was the last write');
     if (this.allAgree && copies.some(remembersDelete)) this.report('last write', key, 'a delete is still remembered');
@@ -260,7 +262,7 @@ export class SpecialBuckets implements Workload {
       );
       if (new Set(names).size < names.length) this.report('repeated writes', key, `has [${names.join(', ')}]`);
     }
-    this.simulation.tally.note('writes were sent twice');
+    this.simulation.tally.judged('repeated writes', copies.length);
   }
 
   private get allAgree(): boolean {

@@ -62,6 +62,7 @@ export class Totals {
 }
 
 const CHECKER = 'checker ';
+const judgedBy = (checker: string): string => `${CHECKER}${checker}: judged`;
 export const isJudgement = (what: string): boolean => what.startsWith(CHECKER);
 
 /** How often interesting things happened: a run that never reaches a state proves nothing about it. */
@@ -74,7 +75,7 @@ export class Tally {
 
   /** The checker has compared so many cases with a promise. */
   judged(checker: string, cases = 1): void {
-    this.note(`${CHECKER}${checker}: judged`, cases);
+    this.note(judgedBy(checker), cases);
   }
 
   /** The checker has let so many cases pass, for a reason that docs/guarantees.md states. */
@@ -98,8 +99,52 @@ export class Tally {
 /** From so many runs on, chance is no excuse. */
 export const REQUIRED_FROM_RUNS = 2000;
 
+/** A checker that has judged nothing in a long run has passed nothing. */
+const REQUIRED_CHECKERS: readonly string[] = [
+  'acknowledged writes',
+  'acknowledgements',
+  'agreement',
+  'blind writes',
+  'checkpoints',
+  'churn',
+  'clocks',
+  'contents',
+  'contexts',
+  'convergence',
+  'copies',
+  'counts',
+  'data types',
+  'deadlines',
+  'expiry',
+  'explanations',
+  'feeds',
+  'hints',
+  'last write',
+  'listings',
+  'liveness',
+  'lost folders',
+  'metadata',
+  'minting',
+  'monotonic reads',
+  'phantom',
+  'placement',
+  'quorums',
+  'raft',
+  'refusals',
+  'remains',
+  'repairs at rest',
+  'repeated writes',
+  'replacements',
+  'resources',
+  'retirement',
+  'shown values',
+  'siblings',
+  'strict quorum',
+];
+
 /** What a long run must have met: a state that it never reaches is a state about which it proves nothing. */
 export const REQUIRED_STATES: readonly string[] = [
+  ...REQUIRED_CHECKERS.map(judgedBy),
   'answer: read',
   'answer: written',
   'siblings were read',
@@ -192,6 +237,7 @@ export const REQUIRED_STATES: readonly string[] = [
 ];
 
 const REQUIRED_DENSE_STATES: readonly string[] = [
+  ...['differ', 'lost', 'empty', 'back', 'racing puts', 'flips', 'agreement'].map(judgedBy),
   'a racing write was acknowledged',
   'a retry was stored again',
   'a hedged write was stored twice',
@@ -204,6 +250,7 @@ const REQUIRED_DENSE_STATES: readonly string[] = [
 
 const TIMED_IN_ALL_BUCKETS = ['GET', 'PUT', 'keyed PUT', 'DELETE', 'batch'];
 const REQUIRED_BAD_NODE_STATES: readonly string[] = [
+  judgedBy('latency'),
   ...AILMENT_NAMES.map((ailment) => `a bad node: ${ailment}`),
   ...[...TIMED_IN_ALL_BUCKETS, 'PUT with a context', 'CRDT operation', 'listing'].map((kind) => `timed: ${kind}`),
   ...[...TIMED_IN_ALL_BUCKETS, 'conditional PUT', 'Redis update'].map((kind) => `timed: linearizable ${kind}`),

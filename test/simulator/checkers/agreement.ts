@@ -21,7 +21,7 @@ export function checkMetadata(simulation: Simulation): void {
   if (tally.count(RECOVERED) > 0) return;
   const history = clients.register.flatMap(operationOf);
   if (history.length === 0) return;
-  tally.note('metadata operations', history.length);
+  tally.judged('metadata', history.length);
   const model = settingsRegister(simulation.config.limits.valueBytes);
   const verdict = checkLinearizable(model, history);
   if (verdict.kind === 'unknown') tally.note('a metadata history was too long to judge');
@@ -57,6 +57,7 @@ export function checkLinearizableKeys(simulation: Simulation): void {
   if (tally.count(RECOVERED) > 0) return;
   for (const history of linearizable.histories) {
     const key = history[0]?.key;
+    tally.judged('agreement', history.length);
     const stale = staleRead(history);
     if (stale !== undefined) {
       simulation.violated('agreement', `${key}: ${stale}`);

@@ -19,7 +19,7 @@ interface AnsweredRead {
  * with `r1 + r2 > n`,
  * 1. shows or covers every value that the first one showed, whether or not the write of it was ever acknowledged;
  * 2. shows no value that the first one's context covered and that it did not show, unless an owner's process has
- *    started since the value was written, or may have had to forget: owners know their late deletions from memory.
+ *    started since the value was removed, or may have had to forget: owners know their late deletions from memory.
  * Of a read that was met with fallbacks, `r1` is its `pr`. If one of several owners was enough while the partition
  * changes its owners, `r1` is 0: such a read tells the other side nothing.
  */
@@ -47,6 +47,7 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
     }
     if (read.answer.owners === 0) continue;
     const level = read.answer.n - read.answer.owners + 1;
+    simulation.tally.judged('monotonic reads');
     checkShown(simulation, read, known.shown[level] ?? EMPTY_DOTS);
     checkGone(simulation, read, known.gone[level] ?? EMPTY_DOTS);
   }
@@ -62,9 +63,7 @@ function learn(simulation: Simulation, { shown, gone }: Earlier, read: AnsweredR
   const dots = dotSetOf(siblings.map(({ dot }) => dot));
   const covered = simulation.history
     .eventsOf(request.key)
-    .filter((event) => hasDot(answer.context, event.dot) && !hasDot(dots, event.dot))
-    .filter(({ atMs }) => simulation.machines.every(({ startedMs }) => startedMs.every((ms) => ms < atMs)))
-    .filter(() => simulation.plan.shape.dotLogMax === undefined);
+    .filter((event) => hasDot(answer.context, event.dot) && !hasDot(dots, event.dot));
   const promised = promisedBy(simulation, read);
   for (let owners = 1; owners <= promised; owners++) {
     shown[owners] = union(shown[owners] ?? EMPTY_DOTS, dots);
@@ -87,27 +86,34 @@ const levelOf = (level: CountLevel, n: number): number => (level === 0 ? 0 : (re
 function checkShown(simulation: Simulation, { request, answer }: AnsweredRead, due: DotSet): void {
   if (isSubset(due, answer.context)) return;
   const { operation, key, node } = request;
-  const missed = simulation.history
-    .eventsOf(key)
-    .filter((event) => hasDot(due, event.dot) && !hasDot(answer.context, event.dot))
-    .filter((event) => !simulation.history.wasOwnerless(event))
-    .map((event) => `#${event.operation} (${formatDot(event.dot)})`);
-  if (missed.length === 0) return;
-  simulation.violated(
-    'monotonic reads',
-    `${key}: #${operation.id} (get at ${node}) misses ${missed.join(', ')}, which an earlier read showed`,
-  );
+  for (const event of simulation.history.eventsOf(key)) {
+    if (!hasDot(due, event.dot) || hasDot(answer.context, event.dot)) continue;
+    simulation.violatedUnless(
+      simulation.history.wasOwnerless(event) ? 'all owners with the write lost their folders' : undefined,
+      'monotonic reads',
+      `${key}: #${operation.id} (get at ${node}) misses #${event.operation} (${event.name}), which an earlier read showed`,
+    );
+  }
 }
 
+/** `checkReads` allows no such excuse once a quorum has acknowledged the delete. */
 function checkGone(simulation: Simulation, { request, answer }: AnsweredRead, gone: DotSet): void {
   const { operation, key, node } = request;
   for (const { dot, value } of answer.siblings) {
     if (!hasDot(gone, dot)) continue;
-    simulation.violated(
+    simulation.violatedUnless(
+      mayHaveForgottenDelete(simulation, request, formatDot(dot)) ? 'no majority had the delete' : undefined,
       'monotonic reads',
       `${key}: #${operation.id} (get at ${node}) shows #${value} (${formatDot(dot)}), of which an earlier read said that it is gone`,
     );
   }
+}
+
+/** Whether a process has started, or a short dot log may have overflowed, between a value's removal and the read. */
+function mayHaveForgottenDelete({ history, machines, plan }: Simulation, read: Request, name: string): boolean {
+  const removedMs = history.coverableSince(read.key).get(name) ?? 0;
+  const isBetween = (ms: number): boolean => ms >= removedMs && ms <= (read.completedMs ?? 0);
+  return plan.shape.dotLogMax !== undefined || machines.some(({ startedMs }) => startedMs.some(isBetween));
 }
 
 /**
@@ -121,6 +127,7 @@ export function checkShownValues(simulation: Simulation): void {
     const present = storedDots(simulation, key);
     const isThere = (name: string): boolean => present.has(name) || coverable.has(name);
     for (const { answer, operation } of history.requestsOf(key)) {
+      simulation.tally.judged('shown values', shownBy(answer).length);
       const gone = shownBy(answer).find(({ dot }) => !isThere(formatDot(dot)));
       if (gone === undefined) continue;
       const what = `${key}: #${operation.id} was shown ${gone.value} (${formatDot(gone.dot)}), which is gone, and no write covers it`;
@@ -132,6 +139,7 @@ export function checkShownValues(simulation: Simulation): void {
 /** What `explain=true` tells of a request fits its answer. */
 export function checkExplanations(simulation: Simulation): void {
   for (const { request, result } of simulation.clients.explained) {
+    simulation.tally.judged('explanations');
     if ('durable' in result) checkWriteExplanation(simulation, request, result);
     else checkReadExplanation(simulation, request, result);
   }
@@ -198,6 +206,7 @@ export function checkQuorums(simulation: Simulation): void {
   for (const request of simulation.history.requests) {
     const { answer } = request;
     if (answer?.kind !== 'read' && answer?.kind !== 'written') continue;
+    simulation.tally.judged('quorums');
     for (const what of shortcomings(simulation, request, answer)) {
       simulation.violated('quorums', `${request.key}: #${request.operation.id} at ${request.node} ${what}`);
     }
@@ -278,6 +287,7 @@ export function checkDeadlines(simulation: Simulation): void {
  * has several times: one that fits is enough.
  */
 function judge(simulation: Simulation, event: WriteEvent, asked: readonly Asked[]): void {
+  simulation.tally.judged('deadlines');
   const lateMs = asked
     .filter(({ atMs }) => atMs <= event.atMs)
     .map(({ atMs, timeoutMs }) => event.atMs - atMs - (timeoutMs + PAUSE_MS) * (1 + CLOCK_SLACK));

@@ -7,6 +7,7 @@ import { type Location, machineIn } from '../../../src/core/ring/location.ts';
 import type { Sequence } from '../../../src/ports.ts';
 import { shownBy } from '../history.ts';
 import type { Machine } from '../machine.ts';
+import type { Plan } from '../plan.ts';
 import type { Simulation } from '../simulation.ts';
 import { ownedContainers, storedTombstones } from './stored-data.ts';
 
@@ -16,23 +17,18 @@ const GRACE_MS = 500;
 
 /**
  * Every request ends by its deadline, as far as the process it was sent to lived on and ran; and once all faults are
- * over, every key whose partition kept a quorum of owners is read and written at every node.
+ * over, every key is read and written at every node.
  */
 export function checkLiveness(simulation: Simulation): void {
-  const { machines, clients, clusterState } = simulation;
+  const { clients, history } = simulation;
+  simulation.tally.judged('liveness', history.requests.length);
   for (const { operation, completedMs, key, node } of clients.probes) {
     if (completedMs === undefined)
       simulation.violated('liveness', `${key}: a probe at ${node} (#${operation.id}) was never answered`);
   }
   checkDeadlines(simulation);
-  const lost = new Set(machines.filter(({ isLost }) => isLost).map(({ id }) => id));
   for (const { answer, key, node, operation } of clients.probes) {
     if (answer === undefined || answer.kind === 'read' || answer.kind === 'written') continue;
-    const place = machines.find(({ id }) => id === node)?.node?.api.ringOf('b', key.slice(2));
-    const owners = clusterState?.ownership[place?.partition ?? -1]?.owners ?? [];
-    const members = clusterState?.members ?? [];
-    const alive = owners.filter((number) => members.some((member) => member.number === number && !lost.has(member.id)));
-    if (alive.length < Math.floor(owners.length / 2) + 1) continue;
     if (answer.kind === 'refused' && answer.code === 'sibling-limit') continue;
     simulation.violated(
       'liveness',
@@ -43,9 +39,6 @@ export function checkLiveness(simulation: Simulation): void {
 
 function checkDeadlines(simulation: Simulation): void {
   const { history, machines, plan } = simulation;
-  const paused = new Set(
-    plan.faults.flatMap((fault) => (fault.kind === 'pause' || fault.kind === 'stutter' ? [fault.node] : [])),
-  );
   for (const { operation, invokedMs, completedMs, key, node, life } of history.requests) {
     const machine = machines.find(({ id }) => id === node);
     if (machine === undefined) continue;
@@ -53,13 +46,19 @@ function checkDeadlines(simulation: Simulation): void {
       simulation.violated('liveness', `${key}: #${operation.id} (${operation.kind} at ${node}) was never answered`);
     }
     const tookMs = (completedMs ?? invokedMs) - invokedMs;
-    if (tookMs > operation.timeoutMs * CLOCK_SLACK + GRACE_MS && !paused.has(machine.index)) {
+    if (tookMs > operation.timeoutMs * CLOCK_SLACK + GRACE_MS + pausedMs(plan, machine)) {
       simulation.violated(
         'liveness',
         `${key}: #${operation.id} had ${operation.timeoutMs} ms and took ${Math.round(tookMs)} ms`,
       );
     }
   }
+}
+
+/** For how long the plan stops the machine's process, at most. */
+function pausedMs({ faults }: Plan, { index }: Machine): number {
+  const pauses = faults.filter((fault) => fault.kind === 'pause' || fault.kind === 'stutter');
+  return pauses.reduce((sum, { node, forMs }) => sum + (node === index ? forMs : 0), 0);
 }
 
 /**
@@ -94,6 +93,7 @@ function checkPromises(simulation: Simulation): void {
     const { operation, answer, key } = request;
     if (answer?.kind !== 'written') continue;
     for (const { dot, partition } of history.acknowledgedEvents(request)) {
+      simulation.tally.judged('hints');
       const holders = machines.filter(
         ({ id, store, isLost }) =>
           !isLost && simulation.owns(id, partition) && store !== undefined && hasDot(store.causalClock(partition), dot),
@@ -141,6 +141,7 @@ export class RepairsAtRest {
 
   check(): void {
     const { simulation, dueCopies } = this;
+    simulation.tally.judged('repairs at rest');
     const byReads = repairsByReads(simulation) - this.byReadsBefore;
     if (byReads > dueCopies)
       simulation.violated('repairs at rest', `reads repaired ${byReads} copies, and ${dueCopies} had a due tombstone`);
@@ -188,6 +189,7 @@ export class CheckpointsAtRest {
   check(): void {
     for (const [{ id, disk, lifeNumber }, { life, last }] of this.before) {
       const { completed } = disk;
+      if (lifeNumber === life) this.simulation.tally.judged('checkpoints');
       if (lifeNumber !== life || completed >= last) continue;
       this.simulation.violated(
         'checkpoints',
@@ -232,6 +234,7 @@ function checkFolded(simulation: Simulation, key: Parameters<typeof ownedContain
     const retirements = machine.node?.membership.view?.state.retirements ?? new Map();
     for (const { member, floor } of retirements.values()) {
       if (simulation.world.nowMs - simulation.retirements.lastMs(member) < FOLD_MS) continue;
+      simulation.tally.judged('retirement');
       if (floorIncarnation(causalClock, member) < floor)
         simulation.violated('retirement', `${machine.id} has not folded ${member}.${floor} in partition ${partition}`);
       else simulation.tally.note('ended actors were folded');
@@ -244,6 +247,7 @@ export function checkResources(simulation: Simulation): void {
   for (const { id, node, isLost } of simulation.machines) {
     if (node === undefined || isLost) continue;
     const { pending } = node.calls.stats();
+    simulation.tally.judged('resources');
     if (pending > MAINTENANCE_CALLS)
       simulation.violated('resources', `${id}: ${pending} calls still wait for their answer`);
   }
@@ -259,6 +263,7 @@ const MAINTENANCE_CALLS = 0;
 export function checkLostFolders(simulation: Simulation): void {
   for (const machine of simulation.members) {
     if (machine.losses === 0) continue;
+    simulation.tally.judged('lost folders');
     if (machine.isLost) simulation.violated('lost folders', `${machine.id} has not come back`);
     else simulation.tally.note('a lost folder was caught up with');
   }
@@ -300,15 +305,17 @@ export function checkPlacement(simulation: Simulation): void {
   const isWarned = ({ node }: Machine): boolean =>
     node?.membership.view !== undefined && sharedMachines(node.membership.view) !== undefined;
   const isExcused = simulation.faults.memberChanges.hasPlannedBlindly && simulation.members.every(isWarned);
+  const excuse = isExcused ? 'members changed during an upgrade' : undefined;
   for (const [partition, { owners }] of clusterState.ownership.entries()) {
+    simulation.tally.judged('placement');
     const distinct = new Set(owners);
     if (distinct.size !== clusterState.n)
       simulation.violated('placement', `partition ${partition} is owned by ${owners.join(', ')}`);
     for (const { groupOf, name } of spreads) {
       const all = new Set(Array.from(members.values(), groupOf)).size;
       const covered = new Set(owners.flatMap((owner) => members.get(owner) ?? []).map(groupOf)).size;
-      if (covered !== Math.min(clusterState.n, all) && !isMixed && !isExcused)
-        simulation.violated('placement', `partition ${partition} is in ${covered} ${name} of ${all}`);
+      if (covered !== Math.min(clusterState.n, all) && !isMixed)
+        simulation.violatedUnless(excuse, 'placement', `partition ${partition} is in ${covered} ${name} of ${all}`);
     }
   }
   for (const { id, node } of machines) {

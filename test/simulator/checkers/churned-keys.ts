@@ -34,7 +34,7 @@ interface ChurnedKey {
  */
 export function checkChurnedKeys(simulation: Simulation): void {
   const { churn, machines } = simulation;
-  if (churn.writes.size === 0 || machines.some(({ isLost, store }) => isLost || store === undefined)) return;
+  if (churn.writes.size === 0) return;
   const copies = new Map(machines.map((machine) => [machine, copyOf(simulation, machine)]));
   const nowMs = Math.max(...machines.map(({ node }) => node?.membership.peerClocks.nowMs() ?? 0));
   for (const [key, writes] of churn.writes) {
@@ -43,6 +43,7 @@ export function checkChurnedKeys(simulation: Simulation): void {
     const held = stored.map((siblings) => siblings.filter(({ version }) => isAlive(version, nowMs)));
     const one: ChurnedKey = { key, owners, held, writes, events: churn.eventsOf(key), nowMs };
     const wrong = kindOf(key) === 'last' ? notLatest(one) : notLast(simulation, one);
+    simulation.tally.judged('churn');
     const problem = difference(one) ?? unwritten(one) ?? wrong;
     if (problem !== undefined) simulation.violated('churn', `${bucketOf(key)} ${keyOf(key)}: ${problem}`);
   }
@@ -85,13 +86,13 @@ function notLatest({ held: [siblings = []], owners, writes, events, nowMs }: Chu
 }
 
 /** Only what all owners are asked for is known to replace what was there. */
-function notLast({ machines, clients, plan }: Simulation, one: ChurnedKey): string | undefined {
+function notLast({ clients, plan, tally }: Simulation, one: ChurnedKey): string | undefined {
   const { key, held, writes } = one;
   const last = writes.at(-1);
   if (last === undefined || last.outcome !== 'done' || last.open > 0) return undefined;
   const isBefore = ({ outcome, endedMs = Number.POSITIVE_INFINITY }: ChurnedWrite): boolean =>
     outcome !== 'unknown' && endedMs < last.sentMs;
-  if (!writes.slice(0, -1).every(isBefore) || machines.some(({ losses }) => losses > 0)) return undefined;
+  if (!writes.slice(0, -1).every(isBefore)) return undefined;
   if (!writes.every(({ wave }) => isStrict(wave))) return undefined;
   const { wave } = last;
   const seen = kindOf(key) === 'siblings' && last.context !== undefined ? clients.open(key, last.context) : undefined;
@@ -100,11 +101,15 @@ function notLast({ machines, clients, plan }: Simulation, one: ChurnedKey): stri
   const judged = held[0]?.filter(isJudged) ?? [];
   const found = judged.map(({ version }) => valueIn(version)).join(', ');
   const due = wave.kind === 'put' && isLasting(wave) ? valueWrittenBy(wave) : '';
+  if (found === due) return undefined;
   // Clocks that were set back may not reach its expiry before the run ends.
   const isSetBack = plan.faults.some((fault) => fault.kind === 'clock' && fault.jumpMs < 0);
   const willExpire = judged.every(({ version }) => headOf(version).expiresMs !== undefined);
-  if (isSetBack && willExpire && wave.kind === 'put' && found === valueWrittenBy(wave)) return undefined;
-  return found === due ? undefined : `has [${found}] instead of [${due}] of the last write`;
+  if (isSetBack && willExpire && wave.kind === 'put' && found === valueWrittenBy(wave)) {
+    tally.excused('churn', 'clocks differed');
+    return undefined;
+  }
+  return `has [${found}] instead of [${due}] of the last write`;
 }
 
 function isAlive(version: Uint8Array, nowMs: number): boolean {

@@ -35,7 +35,7 @@ export class CopyWatch {
     const [event] = events;
     const state = this.simulation.stateAt(epoch);
     if (event === undefined || events.length > 1 || state === undefined) return;
-    if (this.simulation.plan.shape.durability === 'os') return;
+    this.simulation.tally.judged('copies');
     const write = { event, required, hosts: this.fewestHosts(state, event.partition, required) };
     // Other nodes may have the write by now, but not yet on disk.
     const by = this.simulation.machines.filter(({ id }) => timings.some(({ node }) => node === id));

@@ -15,18 +15,20 @@ import type { Simulation } from '../simulation.ts';
  */
 export function checkCounts(simulation: Simulation): void {
   const { machines, clusterState, plan } = simulation;
-  // An object that a disk loses silently is counted until the next scrub.
-  if (plan.faults.some(({ kind }) => kind === 'damage')) return;
-  for (const { id, store, node, isLost } of machines) {
+  for (const { id, index, store, node, isLost } of machines) {
+    // An object that a disk loses silently is counted until the next scrub.
+    const isDamaged = plan.faults.some((fault) => fault.kind === 'damage' && fault.node === index);
     if (store === undefined || node === undefined || isLost) continue;
     for (const partition of clusterState?.ownership.map((_, index) => partitionOf(index)) ?? []) {
       const scanned = store.counts.isExact(partition) ? scannedCounts(store, partition) : undefined;
       if (scanned === undefined) continue;
+      simulation.tally.judged('counts');
       const kept = store.counts
         .after(partition, undefined, Infinity)
         .map(({ bucket, counts: { keys, bytes } }) => [bucket, { keys, bytes }]);
       if (JSON.stringify(kept) !== scanned)
-        simulation.violated(
+        simulation.violatedUnless(
+          isDamaged ? 'a disk lost data silently' : undefined,
           'counts',
           `${id}, partition ${partition}: ${JSON.stringify(kept)}, but a scan has ${scanned}`,
         );

@@ -33,9 +33,7 @@ interface Copy {
  * 5. Nothing is left of a value that has expired.
  */
 export function checkDataTypes(simulation: Simulation): void {
-  const { dataTypes, machines, plan } = simulation;
-  // Sums go on from what is there: a changed one stays changed.
-  if (machines.some(({ isLost }) => isLost) || plan.faults.some(({ kind }) => kind === 'damage')) return;
+  const { dataTypes, machines } = simulation;
   for (const key of new Set(dataTypes.events.map((event) => event.key))) checkKey(simulation, key);
   const allAgree = machines.every(({ node }) => node?.membership.peerClocks.agrees === true);
   if (allAgree && !arePartsForgotten(simulation))
@@ -78,6 +76,7 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
     const isLost = all.some(({ request }) => request === id) && !events.some(({ request }) => request === id);
     if (isLost) report(`#${id} was acknowledged or shown, and is lost`);
   }
+  simulation.tally.judged(CHECKER, events.length);
   const expected = new Expected(simulation, key, events);
   for (const { id, siblings } of copies) {
     if (duplicateIncrements(decodeEntries(siblings)).length > 0) simulation.tally.note('an increment was in two sums');

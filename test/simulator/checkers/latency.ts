@@ -17,13 +17,23 @@ export const MAX_MARGIN_MS = 75;
  */
 export function checkLatency(simulation: Simulation): void {
   const { plan, stopwatch, tally } = simulation;
-  for (const { ailment } of plan.spells ?? []) tally.note(`a bad node: ${ailment}`);
+  if (plan.spells === undefined) return;
+  for (const { ailment } of plan.spells) tally.note(`a bad node: ${ailment}`);
   for (const kind of new Set(stopwatch.requests.map((request) => request.kind))) tally.note(`timed: ${kind}`);
   // A forwarded increment is hedged only once its owner is clearly slow. It must not fail, though.
   const mayBeLate = ({ kind, failure }: TimedRequest): boolean =>
     kind === 'CRDT operation' && failure === undefined && plan.shape.nodes > plan.shape.n;
   const requests = stopwatch.requests.filter((request) => !mayBeLate(request));
-  for (const what of latencyViolations(requests, plan.spells ?? [])) simulation.violated('latency', what);
+  const waiting = requests.filter(({ kind, atMs }) =>
+    mayWait(
+      kind,
+      plan.spells?.findLast((one) => one.atMs <= atMs),
+    ),
+  );
+  const judged = requests.length - waiting.length;
+  tally.judged('latency', judged);
+  tally.excused('latency', 'the request cannot be hedged', stopwatch.requests.length - judged);
+  for (const what of latencyViolations(requests, plan.spells)) simulation.violated('latency', what);
 }
 
 /** At most one for each kind of request and each spell. */
@@ -47,8 +57,8 @@ export function latencyViolations(requests: readonly TimedRequest[], spells: rea
  * These updates return the old value, which no receipt holds. If the others have accepted one, only its proposer has the
  * reply, and sends it after its own flush: see "What still waits" in docs/slow-nodes.md.
  */
-const mayWait = (kind: string, { ailment }: BadSpell): boolean =>
-  kind === 'linearizable Redis update' && ailment === 'slow disk';
+const mayWait = (kind: string, spell: BadSpell | undefined): boolean =>
+  kind === 'linearizable Redis update' && spell?.ailment === 'slow disk';
 
 type Finding = readonly [request: TimedRequest, why: string];
 

@@ -21,6 +21,7 @@ import { livingKeys } from './remains.ts';
  */
 export function checkListings(simulation: Simulation): void {
   for (const listing of simulation.clients.listings.all) {
+    simulation.tally.judged('listings');
     for (const what of [...unanswered(simulation, listing), ...misplaced(listing), ...unwritten(simulation, listing)])
       report(simulation, listing, what);
     if (listing.isWhole) for (const what of missing(simulation, listing)) report(simulation, listing, what);

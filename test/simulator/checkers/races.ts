@@ -1,9 +1,10 @@
-import { formatDot } from '../../../src/core/causality/dot.ts';
+import { type Dot, formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import { hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { Siblings } from '../../../src/core/causality/sibling-list.ts';
 import { LWW_FOREVER } from '../../../src/core/kinds/kind.ts';
 import { reduce } from '../../../src/core/kinds/reduction.ts';
-import { decodeVersion } from '../../../src/core/kinds/version.ts';
+import { ALL_ZONES, decodeVersion } from '../../../src/core/kinds/version.ts';
+import type { Excuse } from '../excuses.ts';
 import type { Machine } from '../machine.ts';
 import type { Fault } from '../plan.ts';
 import { NEVER, type Race, type RacingRead, type RacingWrite } from '../race.ts';
@@ -64,6 +65,7 @@ class RaceChecker {
       }),
     );
     const texts = stored.map((values) => values.map(({ dot, id }) => `#${id} as ${formatDot(dot)}`).join(', '));
+    this.simulation.tally.judged('differ');
     if (new Set(texts).size > 1) this.report('differ', `the owners store [${texts.join('], [')}]`);
     const shown = (stored[0] ?? []).flatMap(({ id }) =>
       this.race.writes.filter(({ operation }) => operation.id === id),
@@ -80,33 +82,43 @@ class RaceChecker {
   private checkSiblings({ name, shown }: RacingRead): void {
     const what = `${name} shows ${shown.map(describeWrite).join(' and ')}`;
     if (new Set(shown).size < shown.length) return this.report('twice', what);
-    const checked = shown.filter((put) => !put.token && put.attempts.length === 1 && this.readsMajority(put));
-    if ((this.race.isLww ? shown : checked).length > 1) this.report('racing puts', what);
+    this.simulation.tally.judged('racing puts');
+    const rivals = shown.filter((put) => this.race.isLww || put.token === undefined);
+    if (rivals.length < 2) return;
+    const excuses = this.race.isLww ? [] : rivals.flatMap((put) => this.whySibling(put) ?? []);
+    this.report('racing puts', what, rivals.length - excuses.length > 1 ? undefined : excuses[0]);
   }
 
   private checkLost(read: RacingRead): void {
-    const applied = this.appliedBy(read);
     for (const put of this.dueIn(read).filter(isLastingPut)) {
-      if (read.shown.includes(put) || applied.some((other) => other !== put && this.mayReplace(other, put))) continue;
-      this.report('lost', `${read.name} misses ${describeWrite(put)}, which no write may have replaced`);
+      this.simulation.tally.judged('lost');
+      if (read.shown.includes(put)) continue;
+      const others = this.appliedBy(read).filter((other) => other !== put);
+      const blind = others.filter(({ token }) => this.race.isLww || token === undefined);
+      if (others.some((other) => hasSeen(other, put)) || !blind.every((other) => precedes(other, put))) continue;
+      const what = `${read.name} misses ${describeWrite(put)}, which no write may have replaced`;
+      this.report('lost', what, this.whyBeaten(put, blind));
     }
   }
 
   private checkEmpty(read: RacingRead): void {
     if (read.shown.length > 0) return;
+    this.simulation.tally.judged('empty');
     const removals = this.appliedBy(read).filter((write) => !isLastingPut(write));
-    const isAfter = (put: RacingWrite, removal: RacingWrite): boolean =>
-      this.settledMs(removal) < put.beganMs && !hasSeen(removal, put);
-    const last = this.dueIn(read).find((put) => isLastingPut(put) && removals.every((one) => isAfter(put, one)));
-    if (last !== undefined)
-      this.report('empty', `${read.name} has no value, although ${describeWrite(last)} began after all deletes`);
+    for (const put of this.dueIn(read).filter(isLastingPut)) {
+      if (!removals.every((removal) => precedes(removal, put) && !hasSeen(removal, put))) continue;
+      const what = `${read.name} has no value, although ${describeWrite(put)} began after all deletes`;
+      this.report('empty', what, this.whyBeaten(put, removals));
+    }
   }
 
   private checkBack(read: RacingRead): void {
     for (const put of read.shown) {
-      const later = this.dueIn(read).find((write) => this.mustReplace(write, put));
-      if (later !== undefined)
-        this.report('back', `${read.name} shows ${describeWrite(put)}, which ${describeWrite(later)} has replaced`);
+      this.simulation.tally.judged('back');
+      for (const later of this.dueIn(read).filter((write) => replaces(write, put))) {
+        const what = `${read.name} shows ${describeWrite(put)}, which ${describeWrite(later)} has replaced`;
+        this.report('back', what, this.whyNew(put) ?? this.whyKept(put, later));
+      }
     }
   }
 
@@ -118,6 +130,7 @@ class RaceChecker {
           .map(({ endedMs }) => endedMs),
       );
     const goneMs = firstEnd(firstEnd(0, true), false);
+    if (goneMs !== NEVER) this.simulation.tally.judged('flips');
     const again = reads.find(({ beganMs, shown }) => beganMs > goneMs && shown.includes(put));
     if (again !== undefined)
       this.report('flips', `${again.name} shows ${describeWrite(put)} again, which was gone at ${goneMs.toFixed(2)}`);
@@ -141,55 +154,84 @@ class RaceChecker {
     );
   }
 
-  private mayReplace(write: RacingWrite, put: RacingWrite): boolean {
-    if (hasSeen(write, put)) return true;
-    return (this.race.isLww || write.token === undefined) && put.beganMs <= this.settledMs(write);
+  /** Why a blind put may stay beside another one. */
+  private whySibling(put: RacingWrite): Excuse | undefined {
+    return this.whyUnchecked(put) ?? (isStoredAgain(put) ? 'a retry raced' : undefined);
   }
 
-  private mustReplace(write: RacingWrite, put: RacingWrite): boolean {
-    if (this.mayCountAsNew(put)) return false;
-    const { token } = write;
-    if (token === undefined) {
-      // With more than three owners, the write may miss every node that knows the timestamp of the other copy.
-      if (put.attempts.length > 1 && put.copies.length > 1 && this.simulation.plan.shape.n > 3) return false;
-      const skewMs = this.race.isLww ? this.skewMs : 0;
-      return put.majorityAcknowledgedMs + skewMs < write.beganMs && this.readsMajority(write);
+  /** Why a put may outlive a write that should have replaced it. */
+  private whyKept(put: RacingWrite, write: RacingWrite): Excuse | undefined {
+    const { isLww } = this.race;
+    if (write.token !== undefined) {
+      // A retry that has missed the first attempt gets a new timestamp, which may be later than that of the write.
+      const isRankedAnew = isStoredAgain(put) && (put.token === undefined || isLww);
+      return isRankedAnew && !write.token.isOfMajority ? 'no majority had the first attempt' : undefined;
     }
-    // A retry that has missed the first attempt gets a new timestamp, which may be later than that of the write.
-    const keepsRank = put.attempts.length === 1 || (put.token !== undefined && !this.race.isLww);
-    return token.shown.includes(put) && (token.isOfMajority || keepsRank);
+    if (isLww && write.beganMs <= put.majorityAcknowledgedMs + this.skewMs) return 'clocks differed';
+    // With more than three owners, the write may miss every node that knows the timestamp of the other copy.
+    const isMissed = isStoredAgain(put) && this.simulation.plan.shape.n > 3;
+    return this.whyUnchecked(write) ?? (isMissed ? 'a retry raced' : undefined);
   }
 
-  /** From when on the write cannot affect a put that has yet to begin. */
-  private settledMs(write: RacingWrite): number {
-    const mayActAgain = this.mayCountAsNew(write);
-    const lastMs = mayActAgain ? Math.max(...write.attempts.map(({ endedMs }) => endedMs)) : 0;
-    const completeMs = this.tellsTimestamp(write) ? Math.min(write.completeMs, write.acknowledgedMs) : write.completeMs;
-    return Math.max(completeMs, lastMs) + (this.race.isLww ? this.skewMs : 0);
+  /** Why one of the writes that preceded a put may have removed it. */
+  private whyBeaten({ beganMs }: RacingWrite, earlier: readonly RacingWrite[]): Excuse | undefined {
+    const skewMs = this.race.isLww ? this.skewMs : 0;
+    const why = (write: RacingWrite): Excuse | undefined => {
+      if (beganMs <= write.completeMs && !this.tellsTimestamp(write))
+        return write.attempts.length > 1 ? 'no majority had the first attempt' : 'no majority had the put';
+      if (this.race.isLww && beganMs <= write.completeMs + skewMs) return 'clocks differed';
+      return beganMs <= endOf(write) + skewMs ? this.whyNew(write) : undefined;
+    };
+    return earlier.map(why).find(Boolean);
   }
 
   /** An owner among three has told a majority the timestamp of its put by reading, whoever stores the put. */
   private tellsTimestamp(write: RacingWrite): boolean {
-    const { shape, faults } = this.simulation.plan;
-    const { kind, level } = write.operation;
-    if (shape.n !== 3 || this.race.isLww || kind !== 'put' || level === 'local_quorum' || isKeyed(write)) return false;
-    return isLastingPut(write) && write.attempts.every(({ isAtOwner }) => isAtOwner) && !faults.some(isOutage);
+    const { shape } = this.simulation.plan;
+    const { kind } = write.operation;
+    if (shape.n !== 3 || this.race.isLww || kind !== 'put' || this.isLocal(write) || isKeyed(write)) return false;
+    return isLastingPut(write) && write.attempts.every(({ isAtOwner }) => isAtOwner) && this.outagesBefore(write) === 0;
   }
 
   /** A retry that needs no majority may find no receipt. Only a put that adds a sibling is harmless then. */
-  private mayCountAsNew(write: RacingWrite): boolean {
-    const { kind, level } = write.operation;
-    if (write.attempts.length < 2 || (write.token !== undefined && !this.race.isLww)) return false;
-    return level === 'local_quorum' || ((kind === 'delete' || this.race.isLww) && !this.readsMajority(write));
+  private whyNew(write: RacingWrite): Excuse | undefined {
+    if (write.attempts.length < 2 || (write.token !== undefined && !this.race.isLww)) return undefined;
+    if (this.isLocal(write)) return 'the retry read only its zone';
+    const isDestructive = write.operation.kind === 'delete' || this.race.isLww;
+    return isDestructive && !this.readsMajority(write) ? 'the retry read no majority' : undefined;
+  }
+
+  private whyUnchecked(write: RacingWrite): Excuse | undefined {
+    if (write.copies.length > 0 && write.copies.every((dot) => this.isChecked(dot))) return undefined;
+    if (this.isLocal(write)) return 'the write read only its zone';
+    return this.readsMajority(write) ? undefined : 'the write read no majority';
+  }
+
+  /** Whether the coordinator of that copy says that it has read a majority. Its word can only remove an excuse. */
+  private isChecked(copy: Dot): boolean {
+    return this.simulation.racing.events.some(
+      ({ key, dot, write }) => key === this.race.key && sameDot(dot, copy) && write?.checkedIn === ALL_ZONES,
+    );
+  }
+
+  private isLocal({ operation }: RacingWrite): boolean {
+    return operation.level === 'local_quorum' && this.simulation.plan.shape.zones > 1;
+  }
+
+  /** How many had begun when its last attempt ended. */
+  private outagesBefore(write: RacingWrite): number {
+    const { plan, world, sinceReadyMs } = this.simulation;
+    const endMs = endOf(write) - (world.nowMs - sinceReadyMs);
+    return plan.faults.filter((fault) => isOutage(fault) && fault.atMs <= endMs).length;
   }
 
   /** Whether no attempt can have been stored without reading a majority of all owners. */
   private readsMajority(write: RacingWrite): boolean {
     const { kind, level, sloppy } = write.operation;
     const { nodes, n } = this.simulation.plan.shape;
-    if (level === 'local_quorum' || (level === 'one' && !isKeyed(write))) return false;
-    const outages = this.simulation.plan.faults.filter(isOutage).length;
-    if (level !== 'quorum' || (sloppy && nodes !== n)) return outages === 0;
+    if (level === 'one' && !isKeyed(write)) return false;
+    const outages = this.outagesBefore(write);
+    if (level === 'one' || (sloppy && nodes !== n)) return outages === 0;
     // An owner with a partial summary counts for `w`, but not for the majority, which others may then be too few for.
     const acceptsPartial = !isKeyed(write) || (kind === 'put' && !this.race.isLww);
     return !(write.metPartialOwner && acceptsPartial && (n < 3 || outages > 1));
@@ -204,8 +246,8 @@ class RaceChecker {
     return RESOLUTION_MS + Math.max(spread(clocks.map(({ offsetMs }) => offsetMs)), atEnd);
   }
 
-  private report(checker: string, what: string): void {
-    this.simulation.violated(checker, `${this.race.key}: ${what}`);
+  private report(checker: string, what: string, excuse?: Excuse): void {
+    this.simulation.violatedUnless(excuse, checker, `${this.race.key}: ${what}`);
   }
 }
 
@@ -216,6 +258,14 @@ const isOutage = (fault: Fault): boolean =>
 const isKeyed = ({ operation }: RacingWrite): boolean => operation.retries !== undefined;
 const isLastingPut = ({ operation }: RacingWrite): boolean => operation.kind === 'put' && operation.ttlMs === undefined;
 const mayBeApplied = ({ attempts }: RacingWrite): boolean => attempts.some(({ isNotApplied }) => !isNotApplied);
+const isStoredAgain = ({ attempts, copies }: RacingWrite): boolean => attempts.length > 1 && copies.length > 1;
+const endOf = ({ attempts }: RacingWrite): number => Math.max(...attempts.map(({ endedMs }) => endedMs));
+
+const precedes = (write: RacingWrite, put: RacingWrite): boolean =>
+  Math.min(write.completeMs, write.acknowledgedMs) < put.beganMs;
+
+const replaces = ({ token, beganMs }: RacingWrite, put: RacingWrite): boolean =>
+  token === undefined ? put.majorityAcknowledgedMs < beganMs : token.shown.includes(put);
 
 const hasSeen = ({ token }: RacingWrite, put: RacingWrite): boolean =>
   token !== undefined && (token.shown.includes(put) || put.copies.some((dot) => hasDot(token.context, dot)));

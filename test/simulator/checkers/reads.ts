@@ -9,6 +9,7 @@ import {
   union,
 } from '../../../src/core/causality/dot-set.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
+import type { Excuse } from '../excuses.ts';
 import { type Answer, dotName, type Request, shownBy, type WriteEvent } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
 
@@ -70,6 +71,7 @@ class ReadsOfKey {
     const partition = this.events[0]?.partition;
     for (const { dot, value } of shownBy(request.answer)) {
       const event = partition === undefined ? undefined : this.simulation.history.events.get(dotName(partition, dot));
+      this.simulation.tally.judged('phantom');
       if (event?.key !== this.key || String(event.operation) !== value) {
         this.report('phantom', request, `shows ${value} under ${formatDot(dot)}, which nobody wrote`);
       }
@@ -77,6 +79,7 @@ class ReadsOfKey {
   }
 
   private checkContext(request: Request, { siblings, context }: Pick<Read, 'siblings' | 'context'>): void {
+    this.simulation.tally.judged('contexts');
     const shown = new Set(siblings.map(({ dot }) => formatDot(dot)));
     for (const event of this.events) {
       const { dot, name, version } = event;
@@ -121,8 +124,16 @@ class ReadsOfKey {
   private checkConcurrency(request: Request, { siblings }: Read): void {
     for (const { value } of siblings) {
       const isTwice = siblings.filter((other) => other.value === value).length > 1;
-      if (isTwice && !this.simulation.history.mayBeForgotten(Number(value)))
-        this.report('twice', request, `shows ${value} twice`);
+      this.simulation.tally.judged('siblings');
+      if (isTwice) {
+        const isForgotten = this.simulation.history.mayBeForgotten(Number(value), request.completedMs);
+        this.report(
+          'twice',
+          request,
+          `shows ${value} twice`,
+          isForgotten ? 'eight later puts were forwarded' : undefined,
+        );
+      }
       const sent = this.simulation.history.requestOf(Number(value))?.sent;
       const covered = siblings.find(({ dot }) => sent !== undefined && hasDot(sent, dot));
       if (covered !== undefined)
@@ -161,7 +172,8 @@ class ReadsOfKey {
     const { answer } = request;
     if (answer?.kind !== 'written') return;
     const events = this.eventsOf(request, answer);
-    if (events.some((event) => this.simulation.history.wasOwnerless(event))) return;
+    if (events.some((event) => this.simulation.history.wasOwnerless(event)))
+      return this.simulation.tally.excused('strict quorum', 'all owners with the write lost their folders');
     const own = dotSetOf(events.map(({ dot }) => dot));
     const covered = subtract(answer.context, own);
     for (let owners = 1; owners <= answer.due; owners++) {
@@ -186,6 +198,7 @@ class ReadsOfKey {
   /** `due`: what was acknowledged by enough owners for this read to meet one of them. */
   private checkDue(read: Request, { siblings, context }: Read, due: Due | undefined): void {
     if (due === undefined) return;
+    this.simulation.tally.judged('strict quorum');
     if (!isSubset(due.written, context)) {
       const missed = this.events.filter(({ dot }) => hasDot(due.written, dot) && !hasDot(context, dot));
       const names = missed.map(({ dot, operation }) => `#${operation} (${formatDot(dot)})`);
@@ -205,8 +218,12 @@ class ReadsOfKey {
     return since !== undefined && since <= (byMs ?? Number.POSITIVE_INFINITY);
   }
 
-  private report(checker: string, { operation, node }: Request, what: string): void {
-    this.simulation.violated(checker, `${this.key}: #${operation.id} (${operation.kind} at ${node}) ${what}`);
+  private report(checker: string, { operation, node }: Request, what: string, excuse?: Excuse): void {
+    this.simulation.violatedUnless(
+      excuse,
+      checker,
+      `${this.key}: #${operation.id} (${operation.kind} at ${node}) ${what}`,
+    );
   }
 }
 

@@ -168,6 +168,7 @@ export function checkRemains(simulation: Simulation): void {
     for (const { id, store } of storesOf(simulation, partition).owners) {
       for (const { key } of store.scan(partition, undefined, ALL)) {
         if (simulation.workloadOf(key) !== undefined) continue;
+        simulation.tally.judged('remains');
         const isWritten = simulation.history.eventsOf(key).some((event) => event.partition === partition);
         if (!isWritten) simulation.violated('remains', `${id} ${key}: stored, and nobody wrote it`);
       }

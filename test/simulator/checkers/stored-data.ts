@@ -61,6 +61,7 @@ export function checkClocks(simulation: Simulation): void {
   for (const key of history.keys()) {
     const coverable = history.coverableSince(key);
     for (const { machine, causalClock, stored } of ownedContainers(simulation, key)) {
+      simulation.tally.judged('clocks');
       const present = dotsOf(stored);
       for (const event of history.eventsOf(key)) {
         const { dot, version } = event;
@@ -105,6 +106,7 @@ export function watchContents(simulation: Simulation, id: NodeId, message: strin
 export function checkContents(simulation: Simulation): void {
   const damaged = simulation.tally.count('an object was damaged');
   const found = simulation.tally.count(`log: ${CONTENT_DIFFERS}`);
+  simulation.tally.judged('contents', simulation.tally.count('contents were compared'));
   if (damaged > 0 && found === 0)
     simulation.violated('contents', `${damaged} objects were damaged, and nobody noticed`);
   for (const { id, node, isLost } of simulation.machines) {
@@ -172,6 +174,7 @@ export function checkMinting(simulation: Simulation): void {
     );
   }
   checkTypedEvents(simulation);
+  simulation.tally.judged('minting', simulation.history.events.size + simulation.dataTypes.events.length);
   const dots = new Map<number, string>();
   for (const event of simulation.history.events.values()) {
     const { operation, dot, key } = event;

@@ -22,6 +22,7 @@ export function checkAcknowledgedWrites(simulation: Simulation): void {
     for (const request of history.requestsOf(key)) {
       const { answer, operation } = request;
       if (answer?.kind !== 'written') continue;
+      simulation.tally.judged('acknowledged writes');
       const written = operation.kind === 'put' ? history.eventsOfOperation(operation.id) : [];
       // `checkReplacements` judges a put that has lost in the step that stored it.
       for (const { name, version } of history.acknowledgedEvents(request)) {
@@ -63,6 +64,7 @@ export function checkAcknowledgements(simulation: Simulation): void {
     const own = dotSetOf(simulation.history.eventsOfOperation(operation.id).map(({ dot }) => dot));
     for (const { id, store, isLost } of machines) {
       if (store === undefined || isLost || !answer.by.includes(id) || !simulation.owns(id, partition)) continue;
+      simulation.tally.judged('acknowledgements');
       const bytes = store.read(partition, key);
       const stored = bytes === undefined ? EMPTY_CONTAINER : decodeContainer(bytes);
       if (!isSubset(answer.context, union(store.causalClock(partition), stored.context))) {
@@ -99,6 +101,7 @@ export function checkReplacements(simulation: Simulation): void {
       copiesOf(put).some(({ name }) => present.has(name)) || copiesOf(put).every((copy) => history.isLost(copy));
     const standing = writes.filter((write) => write.operation.kind === 'delete' || isThere(write));
     let gone = writes.filter((write) => !standing.includes(write));
+    simulation.tally.judged('replacements', gone.length);
     // Each excuses what it may have replaced, which then excuses others.
     for (let next = standing.pop(); next !== undefined && gone.length > 0; next = standing.pop()) {
       const by = next;
@@ -171,12 +174,15 @@ function checkRead(
 ): void {
   for (const { value } of answer.siblings) {
     const shown = written.find(({ request }) => String(request.operation.id) === value);
-    if (shown === undefined || simulation.history.mayBeForgotten(Number(value))) continue;
+    if (shown === undefined) continue;
+    simulation.tally.judged('blind writes');
     const replaced = blind.find((one) => isBefore(one.request, read) && meets(one, answer) && replaces(one, shown));
     if (replaced === undefined) continue;
     const { operation, node } = replaced.request;
     const what = `#${read.operation.id} at ${read.node} shows #${value}, acknowledged before the blind ${operation.kind}`;
-    simulation.violated('blind writes', `${read.key}: ${what} #${operation.id} at ${node} began`);
+    const isForgotten = simulation.history.mayBeForgotten(Number(value), read.completedMs);
+    const excuse = isForgotten ? 'eight later puts were forwarded' : undefined;
+    simulation.violatedUnless(excuse, 'blind writes', `${read.key}: ${what} #${operation.id} at ${node} began`);
   }
 }
 
@@ -222,6 +228,8 @@ export function checkRefusals(simulation: Simulation): void {
     if (operation !== undefined) minted.set(operation, formatDot(dot));
   for (const { operation, answer, isForged, key } of history.requests) {
     const dot = minted.get(operation.id);
+    if (isForged || (answer?.kind === 'refused' && answer.outcome === 'not_applied'))
+      simulation.tally.judged('refusals');
     if (answer?.kind === 'refused' && answer.outcome === 'not_applied' && dot !== undefined) {
       simulation.violated('refusals', `${key}: #${operation.id} was said not to be applied, but was written as ${dot}`);
     }
