@@ -1,6 +1,6 @@
 import { VALUE_BYTES_MAX } from '../support/redis-updates.ts';
 import { Dice } from './chance.ts';
-import type { Plan } from './plan.ts';
+import type { ClusterShape, Plan } from './plan.ts';
 import { seedOf } from './swarm.ts';
 
 export const COLLECTION_TYPES = ['list', 'hash', 'set', 'zset'] as const;
@@ -27,21 +27,25 @@ const OFFSET_MS_MAX = 200;
 export function withCollections(plan: Plan): Plan {
   const { seed, shape, healMs } = plan;
   const dice = new Dice(seedOf(seed, 'collections'));
-  const { exchange } = shape;
   return {
     ...plan,
-    shape: {
-      ...shape,
-      // Clocks that differ by a minute may keep linearizable keys from being written.
-      clocks: shape.clocks.map((clock) => ({ ...clock, offsetMs: clock.offsetMs % OFFSET_MS_MAX })),
-      durability: 'flush',
-      valueBytes: VALUE_BYTES_MAX,
-      partitions: Math.min(shape.partitions, 8),
-      // With a page or two in each reply, hundreds of pages would not arrive in time.
-      ...(exchange && { exchange: { keys: 8 * exchange.keys, bytes: 100 * exchange.bytes, dots: 8 * exchange.dots } }),
-    },
+    shape: shapeForPages(shape),
     healMs: STRETCH * healMs,
     collectionOperations: drawOperations(dice, shape.nodes, STRETCH * healMs),
+  };
+}
+
+export function shapeForPages(shape: ClusterShape): ClusterShape {
+  const { exchange } = shape;
+  return {
+    ...shape,
+    // Clocks that differ by a minute may keep linearizable keys from being written.
+    clocks: shape.clocks.map((clock) => ({ ...clock, offsetMs: clock.offsetMs % OFFSET_MS_MAX })),
+    durability: 'flush',
+    valueBytes: VALUE_BYTES_MAX,
+    partitions: Math.min(shape.partitions, 8),
+    // With a page or two in each reply, hundreds of pages would not arrive in time.
+    ...(exchange && { exchange: { keys: 8 * exchange.keys, bytes: 100 * exchange.bytes, dots: 8 * exchange.dots } }),
   };
 }
 

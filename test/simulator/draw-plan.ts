@@ -9,6 +9,7 @@ import { drawOperations } from './draw-operations.ts';
 import { drawShape } from './draw-shape.ts';
 import { withLongFaults } from './long-faults.ts';
 import type { Plan } from './plan.ts';
+import { withRedis } from './redis/redis-plan.ts';
 import { withShortLifetimes } from './short-lifetimes.ts';
 import { drawBucketOperations } from './special-buckets.ts';
 import { drawFeatures, type Feature, type Features } from './swarm.ts';
@@ -19,6 +20,7 @@ type Additions = Partial<Record<Feature, (plan: Plan) => Plan>>;
 
 const WORKLOADS: Additions = {
   collections: withCollections,
+  redis: withRedis,
   feeds: (plan) => ({ ...plan, feedReaders: 2 }),
   'special-buckets': (plan) => ({ ...plan, bucketOperations: drawBucketOperations(plan) }),
   crdts: (plan) => ({

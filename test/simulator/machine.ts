@@ -7,7 +7,7 @@ import { invariant } from '../../src/core/invariant.ts';
 import { StoreError } from '../../src/errors.ts';
 import type { MetadataLogLimits } from '../../src/membership/raft-storage.ts';
 import { createNode, type Node } from '../../src/node.ts';
-import type { Logger, PeerAddress, Store } from '../../src/ports.ts';
+import type { Clock, Logger, PeerAddress, Random, Store } from '../../src/ports.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../src/protocol.ts';
 import { SurvivingFolder } from '../../src/recovery/surviving-folder.ts';
 import type { SyncLimits } from '../../src/repair/sync-messages.ts';
@@ -55,7 +55,10 @@ export interface MachineObserver extends StoreObserver {
 }
 
 /** A node as its clients reach it. */
-export type Serving = Pick<Node, 'api' | 'membership'> & { readonly keys: KeyApi };
+export type Serving = Pick<Node, 'api' | 'membership'> & {
+  readonly keys: KeyApi;
+  readonly ports: { readonly clock: Clock; readonly random: Random; readonly logger: Logger };
+};
 
 /** What is left of a change's time-out. Errors: not-ready. */
 type LeftOf = (timeoutMs: number) => number;
@@ -242,6 +245,7 @@ export class Machine {
     const { world, network, config, hashes, observer, splicedBytes } = this.options;
     const clock = simulatedClock(world, this.clock, life);
     const logger = this.logger();
+    const random = this.random();
     const failed = (error: Error) => this.die(life, error);
     const { checksum32, hash64 } = hashes;
     const engine = await openStore({
@@ -263,7 +267,7 @@ export class Machine {
     if (!this.options.remembersWrites) store.takeLogged();
     const node: Node = createNode(config, this.id, {
       ...{ clock, logger, store, hash64, checksum32, tokenMacs },
-      random: this.random(),
+      random,
       transport: network.transport(this.id, life, this.address),
       onFatal: failed,
       digestBytes: this.options.digestBytes,
@@ -279,7 +283,8 @@ export class Machine {
       this.lastPause = { beganMs, endedMs };
     });
     const { api, membership } = node;
-    this.current = { node, store, serving: { api, membership, keys: observer.serving(this.id, api.keys) } };
+    const ports = { clock, random, logger };
+    this.current = { node, store, serving: { api, membership, ports, keys: observer.serving(this.id, api.keys) } };
     await node.start();
   }
 

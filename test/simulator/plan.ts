@@ -6,6 +6,7 @@ import type { BadSpell } from './bad-node-plan.ts';
 import type { Wave } from './churn.ts';
 import type { CollectionOperation } from './collection-plan.ts';
 import type { RacingOperation } from './racing-clients.ts';
+import type { RedisOperation } from './redis/redis-plan.ts';
 import type { Asks } from './request-parameters.ts';
 import type { NetworkWeather } from './simulated-network.ts';
 import type { BucketOperation } from './special-buckets.ts';
@@ -31,6 +32,8 @@ export interface Plan {
   readonly agreedOperations?: readonly LinearizableOperation[];
   /** Requests for large Redis collections. Left out: none. */
   readonly collectionOperations?: readonly CollectionOperation[];
+  /** What Redis clients send. Left out: nothing. */
+  readonly redisOperations?: readonly RedisOperation[];
   /** Writes and retries that race each other. Left out: none. */
   readonly racingOperations?: readonly RacingOperation[];
   /** The run ends as soon as the owners agree, without probes and without a time of rest. */

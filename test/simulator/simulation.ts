@@ -42,6 +42,7 @@ import { Moments } from './moments.ts';
 import { type Minted, type MintedChange, putIn } from './observed-store.ts';
 import type { Plan } from './plan.ts';
 import { RacingClients } from './racing-clients.ts';
+import { RedisClients } from './redis/redis-clients.ts';
 import { RetirementWatch } from './retirement-watch.ts';
 import { batchesOf } from './sending.ts';
 import { type Fate, type NetworkObserver, SimulatedNetwork } from './simulated-network.ts';
@@ -188,7 +189,15 @@ export class Simulation {
     this.collections = new LargeCollections(this, plan.collectionOperations ?? []);
     this.racing = new RacingClients(this, plan.racingOperations ?? []);
     this.churn = new Churn(this, plan.waves ?? []);
-    this.workloads = [this.buckets, this.dataTypes, this.linearizable, this.collections, this.racing, this.churn];
+    this.workloads = [
+      this.buckets,
+      this.dataTypes,
+      this.linearizable,
+      this.collections,
+      this.racing,
+      this.churn,
+      new RedisClients(this),
+    ];
     this.feeds = new FeedReaders(this);
     this.world.afterEvent = () => {
       this.watchRaft();

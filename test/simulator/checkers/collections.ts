@@ -1,12 +1,13 @@
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
-import { type ObjectKey, objectKey } from '../../../src/core/ids.ts';
+import { keyOf, type ObjectKey, objectKey } from '../../../src/core/ids.ts';
 import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
 import { isPageKey, pageKeyOf } from '../../../src/core/pages/page.ts';
 import { referencesOfHead, referencesOfPage } from '../../../src/core/pages/page-format.ts';
 import { pageIn } from '../../../src/replica/page-store.ts';
 import { COLLECTIONS_BUCKET, type CollectionRead, type CollectionWrite, membersOf } from '../large-collections.ts';
 import type { Simulation } from '../simulation.ts';
+import type { Workload } from '../workload.ts';
 import { ALL, partitionsOf } from './remains.ts';
 import { ownedContainers } from './stored-data.ts';
 
@@ -81,34 +82,42 @@ const LOOK_MS = 1000;
 export async function endCollections(simulation: Simulation): Promise<void> {
   const { collections, world, violations } = simulation;
   if (collections.types.length === 0 || !collections.isJudged) return;
-  const expectNo = async (find: (simulation: Simulation) => string | undefined, withinMs: number): Promise<void> => {
-    const endMs = world.nowMs + withinMs;
-    while (violations.length === 0) {
-      const found = simulation.faults.rotting.remaining() ?? find(simulation);
-      if (found === undefined) return;
-      if (world.nowMs >= endMs) simulation.violated('pages', `after ${withinMs} ms: ${found}`);
-      await simulation.until(LOOK_MS, () => false);
-    }
-  };
   const expectSuccess = async (request: () => Promise<string | undefined>): Promise<void> => {
     const failure = violations.length === 0 ? await simulation.found(request()) : undefined;
     if (failure !== undefined) simulation.violated('collections', `after healing, ${failure}`);
   };
   await simulation.until(simulation.network.lateUntilMs - world.nowMs, () => false);
-  await expectNo(incompleteCollection, REPAIR_MS);
+  const keys = collections.types.map((type) => objectKey(COLLECTIONS_BUCKET, type));
+  await expectAllPages(simulation, keys);
   // If the time was set back, owners reject ballots until it has caught up.
   if (!simulation.isTimeSteady) return checkCollections(simulation);
   await expectSuccess(() => collections.readAll());
   await expectSuccess(() => collections.shrinkAll());
   await expectSuccess(() => collections.readAll());
   if (violations.length === 0) checkCollections(simulation);
-  await expectNo(leftPage, SWEEP_MS);
+  await expectNoPages(simulation, collections);
+}
+
+export const expectAllPages = (simulation: Simulation, keys: readonly ObjectKey[]): Promise<void> =>
+  expectNo(simulation, () => incompleteCollection(simulation, keys), REPAIR_MS);
+
+export const expectNoPages = (simulation: Simulation, workload: Workload): Promise<void> =>
+  expectNo(simulation, () => leftPage(simulation, workload), SWEEP_MS);
+
+async function expectNo(simulation: Simulation, find: () => string | undefined, withinMs: number): Promise<void> {
+  const { world, violations } = simulation;
+  const endMs = world.nowMs + withinMs;
+  while (violations.length === 0) {
+    const found = simulation.faults.rotting.remaining() ?? find();
+    if (found === undefined) return;
+    if (world.nowMs >= endMs) simulation.violated('pages', `after ${withinMs} ms: ${found}`);
+    await simulation.until(LOOK_MS, () => false);
+  }
 }
 
 /** Once the owners have exchanged everything, they have the same head, and each has all its pages. What is not so. */
-function incompleteCollection(simulation: Simulation): string | undefined {
-  for (const type of simulation.collections.types) {
-    const key = objectKey(COLLECTIONS_BUCKET, type);
+function incompleteCollection(simulation: Simulation, keys: readonly ObjectKey[]): string | undefined {
+  for (const key of keys) {
     const heads = new Set<string>();
     for (const { machine, partition, stored } of ownedContainers(simulation, key)) {
       const [current] = stored.siblings;
@@ -118,19 +127,19 @@ function incompleteCollection(simulation: Simulation): string | undefined {
       for (const { name, level } of waiting) {
         const object = machine.store?.read(partition, pageKeyOf(key, name));
         const page = object && pageIn(decodeContainer(object));
-        if (page === undefined) return `${machine.id} lacks page ${name} of the ${type}`;
+        if (page === undefined) return `${machine.id} lacks page ${name} of ${keyOf(key)}`;
         for (const child of referencesOfPage({ name, bytes: page.bytes })) waiting.push({ ...child, level: level + 1 });
       }
       if (waiting.some(({ level }) => level >= 3)) simulation.tally.note('a collection had three levels of pages');
     }
-    if (heads.size > 1) return `the owners of the ${type} have the heads ${[...heads].join(', ')}`;
+    if (heads.size > 1) return `the owners of ${keyOf(key)} have the heads ${[...heads].join(', ')}`;
   }
   return undefined;
 }
 
 /** Rule L14: once no collection is large, no page is left. Names one that is. */
-function leftPage(simulation: Simulation): string | undefined {
-  const isOwnPage = (key: ObjectKey): boolean => isPageKey(key) && simulation.collections.owns(key);
+function leftPage(simulation: Simulation, workload: Workload): string | undefined {
+  const isOwnPage = (key: ObjectKey): boolean => isPageKey(key) && workload.owns(key);
   for (const { id, store, isLost } of simulation.machines)
     for (const partition of isLost ? [] : partitionsOf(simulation)) {
       const pages = store?.scan(partition, undefined, ALL).filter(({ key }) => isOwnPage(key)) ?? [];
