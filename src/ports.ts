@@ -146,12 +146,13 @@ export interface MetaChange {
  * The purpose of a change, which decides how much of the reserved disk space it may use. Each leaves some to the next,
  * and the last leaves some to deletes.
  *
+ * - `moving`: it belongs to a replica that moves to this node, and leaves space for clients above the reserve.
  * - `growing`: it adds data, and may use none of the reserve.
  * - `catchUp`: it adds data that other owners already have, and a request waits for it.
  * - `replacing`: the data keeps its size, but its bookkeeping grows, for example by an expiry time.
  * - `shrinking`: it removes data, or the key as a whole does not grow.
  */
-export type SpaceClaim = 'growing' | 'catchUp' | 'replacing' | 'shrinking';
+export type SpaceClaim = 'moving' | 'growing' | 'catchUp' | 'replacing' | 'shrinking';
 
 /**
  * The storage engine of a node: the objects and the clock of every partition, and small records of the node itself
@@ -335,6 +336,8 @@ export interface StoreStats {
   /** Undefined if they are unknown. */
   readonly diskFreeBytes: number | undefined;
   readonly diskBytes: number | undefined;
+  /** How much replicas that move to this node may add in total, at the last check of the disk. */
+  readonly bytesForMoves: number | undefined;
 }
 
 export interface ProcessPort {

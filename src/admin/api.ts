@@ -252,6 +252,8 @@ export interface PlanView {
     readonly bytes: number | null;
   }[];
   readonly bytes: number;
+  /** For each member that fetches replicas. Absent from nodes of release 0.6.0. */
+  readonly space?: Readonly<Record<string, PlanSpace>>;
   readonly balance: Readonly<Record<string, BeforeAndAfter<Holding>>>;
   readonly zones: Readonly<Record<string, BeforeAndAfter<Holding>>>;
   /** The minimum number of zones over which a partition's replicas are spread. */
@@ -259,6 +261,13 @@ export interface PlanView {
   /** The minimum number of machines that a partition's replicas span. Absent from nodes of release 0.4.0. */
   readonly machines?: BeforeAndAfter<number>;
   readonly warnings: readonly PlanWarning[];
+}
+
+export interface PlanSpace {
+  /** The estimated size of the replicas that the member fetches. */
+  readonly neededBytes: number;
+  /** The space that they may take on its disk. Null if the member has not reported it. */
+  readonly availableBytes: number | null;
 }
 
 export interface BeforeAndAfter<T> {
@@ -280,7 +289,7 @@ export interface Holding {
  * fetch replicas is not reachable. `owner-is-down`: partitions wait for an unreachable owner. `quorum-loss`: partitions
  * that have a quorum now would have none until owners are back; such a plan is applied only if that is accepted.
  * `already-changing`: an earlier plan is still changing owners. `size-unknown`: no owner of some partitions could be
- * asked.
+ * asked. `disk-space`: a member lacks the space for the replicas that it is to fetch.
  */
 export interface PlanWarning {
   readonly code:
@@ -293,7 +302,8 @@ export interface PlanWarning {
     | 'owner-is-down'
     | 'quorum-loss'
     | 'already-changing'
-    | 'size-unknown';
+    | 'size-unknown'
+    | 'disk-space';
   /** The warning as human-readable text. */
   readonly detail: string;
   /** Whether the plan cannot be applied until this is resolved. */

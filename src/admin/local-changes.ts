@@ -66,8 +66,10 @@ export class LocalChanges implements ClusterChanges {
   async plan(): Promise<PlanView> {
     await this.membership.refresh(REFRESH_MS);
     const { state } = this;
-    const bytesOf = sizesIn(state, await this.reports(state));
-    return planView(state, this.planned(state), bytesOf, this.members);
+    const changed = withChanges(state, state.staged);
+    // Nodes that are to join are asked for their space too.
+    const reports = await this.reports(typeof changed === 'string' ? state : changed);
+    return planView(state, this.planned(state), reports, this.members);
   }
 
   async apply(planned: Epoch, timeoutMs: number, acceptsQuorumLoss = false): Promise<void> {
@@ -129,7 +131,7 @@ export class LocalChanges implements ClusterChanges {
     return requireView(this.deps).state;
   }
 
-  private reports(state: ClusterState): Promise<NodeReports> {
+  private reports(state: Pick<ClusterState, 'members'>): Promise<NodeReports> {
     const { deps, incoming } = this;
     const { self, store, calls } = deps;
     const members = state.members.filter(({ id }) => !isLongSilent(deps, id));

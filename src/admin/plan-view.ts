@@ -4,6 +4,7 @@ import { type ChangedMembers, isStaying, unfitQuorums } from '../core/cluster/st
 import { type MemberNumber, type NodeId, type Partition, partition as partitionAt } from '../core/ids.ts';
 import type { OwnershipTable } from '../core/ring/planner.ts';
 import type { BeforeAndAfter, Holding, PlanView, PlanWarning } from './api.ts';
+import { planSpace } from './plan-space.ts';
 import {
   byNumber,
   defaultLevels,
@@ -13,17 +14,18 @@ import {
   type SeenAs,
   type SeenMembers,
 } from './seen-members.ts';
+import { type NodeReports, sizesIn } from './transfers.ts';
 
 export interface PlannedCluster {
   readonly changed: ChangedMembers;
   readonly ownership: OwnershipTable;
 }
 
-/** `planned`: a string says why the changes are impossible. `bytesOf`: the size of one replica, if known. */
+/** `planned`: a string says why the changes are impossible. */
 export function planView(
   state: ClusterState,
   planned: PlannedCluster | string,
-  bytesOf: (partition: Partition) => number | undefined,
+  reports: NodeReports,
   seen: SeenMembers,
 ): PlanView {
   const { epoch } = state;
@@ -31,18 +33,21 @@ export function planView(
   const { changed, ownership: after } = typeof planned === 'string' ? { changed: state, ownership: before } : planned;
   const members = { before: state.members, after: changed.members };
   const tables = { before, after };
+  const bytesOf = sizesIn(state, reports);
   const moves = movesBetween(before, after, new Map([...state.members, ...changed.members].map(byNumber)), bytesOf);
+  const { space, warnings: shortages } = planSpace(changed.members, moves, reports);
   const isUnknown = moves.some(({ bytes }) => bytes === null);
   return {
     epoch,
     changes: state.staged.map(asStaged),
     moves,
     bytes: moves.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
+    space,
     balance: holdings(members, tables, ({ id }) => id),
     zones: holdings(members, tables, ({ zone }) => zone),
     spread: leastSpread(members, tables, ({ zone }) => zone),
     machines: leastSpread(members, tables, (member) => locationOf(member).machine),
-    warnings: [...planWarnings(state, planned, seen), ...(isUnknown ? [SIZE_UNKNOWN] : [])],
+    warnings: [...planWarnings(state, planned, seen), ...shortages, ...(isUnknown ? [SIZE_UNKNOWN] : [])],
   };
 }
 

@@ -132,6 +132,12 @@ const MEMBERS: ProblemKinds<JudgedMember> = {
     problem: (id) => `the disk of ${id} is full: it accepts only deletes`,
     action: (id) => `Free some space on the disk of ${id}, or delete keys`,
   },
+  'moves-lack-space': {
+    applies: ({ isUp, condition, member: { id } }, view) =>
+      isUp && condition.movesLackSpace === true && view.partitionsOf(id).some((one) => view.isFetching(id, one)),
+    problem: (id) => `copies that move to ${id} wait for space on its disk`,
+    action: (id) => `Free some space on the disk of ${id}, add a node, or undo the change`,
+  },
   'wrong-clock': {
     applies: ({ isUp, clockSkewMs }) => isUp && Math.abs(clockSkewMs) > SKEW_MS_MAX,
     problem: (id) => `the clock of ${id} disagrees with those of most nodes`,

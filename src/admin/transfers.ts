@@ -39,13 +39,10 @@ export interface IncomingTransfersDeps {
 export function incomingTransfers(deps: IncomingTransfersDeps): readonly IncomingTransfer[] {
   const { self, store, currentView } = deps;
   const view = currentView();
-  const number = view?.member(self)?.number;
-  if (view === undefined || number === undefined) return [];
+  if (view === undefined) return [];
   const bytes = store.partitionBytes();
   return view.partitionsHeldBy(self).flatMap((partition) => {
-    const { owners, change } = view.state.ownership[partition] ?? {};
-    const isFetched = change?.stage !== 'joint' || !change.others.includes(number) || change.done.includes(number);
-    if (isFetched || owners?.includes(number) === true) return [];
+    if (!view.isFetching(self, partition)) return [];
     return [{ partition, receivedBytes: bytes.get(partition) ?? 0, ...progressHere(deps, view, partition) }];
   });
 }
@@ -55,7 +52,8 @@ function progressHere(
   view: MembershipView,
   partition: Partition,
 ): Pick<IncomingTransfer, 'from' | 'bytesPerSecond' | 'waitsFor'> {
-  if (!store.hasSpaceFor(1)) return { from: null, bytesPerSecond: 0, waitsFor: `room on the disk of ${self}` };
+  if (!store.hasSpaceFor(1, 'moving'))
+    return { from: null, bytesPerSecond: 0, waitsFor: `room on the disk of ${self}` };
   const nowMs = clock.monotonicMs();
   const { pull } = replicas.of(partition);
   if (pull !== undefined) {
@@ -74,6 +72,9 @@ export interface NodeReport {
   /** The approximate size of each partition on the node's disk. Partitions without objects may be missing. */
   readonly bytes: ReadonlyMap<Partition, number>;
   readonly incoming: readonly IncomingTransfer[];
+  /** As in the store's statistics. Absent if they are unknown, and from nodes of release 0.6.0. */
+  readonly diskBytes?: number | undefined;
+  readonly bytesForMoves?: number | undefined;
 }
 
 export type NodeReports = ReadonlyMap<NodeId, NodeReport>;
@@ -90,6 +91,8 @@ const REPORT = z.object({
       waitsFor: z.string().nullable(),
     }),
   ),
+  diskBytes: z.number().optional(),
+  bytesForMoves: z.number().optional(),
 });
 
 export interface ReportOptions {
@@ -99,8 +102,8 @@ export interface ReportOptions {
 
 export function reportHandler(options: ReportOptions): RequestHandler {
   return (_body, request) => {
-    const { bytes, incoming } = ownReport(options);
-    request.reply(pack({ bytes: [...bytes], incoming }));
+    const { bytes, ...rest } = ownReport(options);
+    request.reply(pack({ bytes: [...bytes], ...rest }));
   };
 }
 
@@ -119,7 +122,8 @@ export async function queryReports(
 }
 
 function ownReport({ store, incoming }: ReportOptions): NodeReport {
-  return { bytes: store.partitionBytes(), incoming: incoming() };
+  const { diskBytes, bytesForMoves } = store.stats();
+  return { bytes: store.partitionBytes(), incoming: incoming(), diskBytes, bytesForMoves };
 }
 
 export function sizesIn(state: ClusterState, reports: NodeReports): (partition: Partition) => number | undefined {

@@ -24,6 +24,8 @@ export interface Condition {
   readonly isStalled?: boolean;
   /** Its disk has no space for values: it accepts only deletes. */
   readonly isFull?: boolean;
+  /** Its disk has no space for replicas that move to it, if there are any. */
+  readonly movesLackSpace?: boolean;
   readonly hasHints?: boolean;
   readonly isCatchingUp?: boolean;
   /** It serves no reads yet, because it has no incarnation. */

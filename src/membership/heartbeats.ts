@@ -35,6 +35,7 @@ const FLAGS = [
   'lacksQuorums',
   'claimsCompaction',
   'isCutOff',
+  'movesLackSpace',
 ] as const;
 
 /**
@@ -118,6 +119,7 @@ export class Heartbeats {
       lacksQuorums: has('lacksQuorums'),
       claimsCompaction: has('claimsCompaction'),
       isCutOff: has('isCutOff'),
+      movesLackSpace: has('movesLackSpace'),
       slowWritesMs,
       loopDelayMs,
     });

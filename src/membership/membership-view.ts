@@ -98,6 +98,14 @@ export class MembershipView {
     );
   }
 
+  /** Whether the node is to become an owner, and has yet to fetch the partition. */
+  isFetching(node: NodeId, partition: Partition): boolean {
+    const { owners = [], change } = this.state.ownership[partition] ?? {};
+    const number = this.member(node)?.number;
+    if (number === undefined || change?.stage !== 'joint') return false;
+    return change.others.includes(number) && !owners.includes(number) && !change.done.includes(number);
+  }
+
   holds(node: NodeId, partition: Partition): boolean {
     return this.owns(node, partition) || this.holdersOf(partition).some(({ id }) => id === node);
   }

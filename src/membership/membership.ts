@@ -250,6 +250,7 @@ export class Membership {
       mayCoordinate: this.permissions.mayCoordinate && !this.isDraining,
       isStalled: store.stalled,
       isFull: !store.hasSpaceFor(1),
+      movesLackSpace: !store.hasSpaceFor(1, 'moving'),
       hasHints: hasHints(),
       isCatchingUp: !this.catchUp.isDone,
       awaitsIncarnation: !this.permissions.mayRead,

@@ -143,7 +143,7 @@ export function isConfirmed(mismatch: Mismatch | undefined): mismatch is Mismatc
   return mismatch !== undefined && mismatch.detections >= CHECKS_MIN;
 }
 
-export interface ContentRepairDeps extends PullDeps {
+export interface ContentRepairDeps extends Omit<PullDeps, 'self'> {
   readonly contents: ContentChecks;
   readonly scan: ContentScan;
 }

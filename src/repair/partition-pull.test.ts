@@ -98,7 +98,15 @@ async function begin(): Promise<void> {
   );
   isBehind = false;
   const store = Object.create(disk.store, { isBehind: { get: () => isBehind } });
-  const deps = { replicas, store, calls: mine, clock: disk.clock, logger: memoryLogger(), currentView: () => view };
+  const deps = {
+    self,
+    replicas,
+    store,
+    calls: mine,
+    clock: disk.clock,
+    logger: memoryLogger(),
+    currentView: () => view,
+  };
   pull = new PartitionPull(deps, view, peer, at, counts);
 }
 

@@ -25,6 +25,7 @@ import {
 } from './sync-messages.ts';
 
 export interface PullDeps {
+  readonly self: NodeId;
   readonly replicas: Replicas;
   readonly store: Store;
   readonly calls: Calls;
@@ -75,9 +76,9 @@ export class PartitionPull implements Pull {
   }
 
   /**
-   * Ends when this node has everything that the peer had at the last request, or when the peer rejects or does not
-   * respond. Errors, if the rest cannot be merged: storage-failed for damaged records here, disk-full when only deletes
-   * were accepted.
+   * Ends when this node has everything that the peer had at the last request, when the peer rejects or does not
+   * respond, or when a move has to wait for space. Errors, if the rest cannot be merged: storage-failed for damaged
+   * records here, disk-full when only deletes were accepted.
    */
   async run(): Promise<void> {
     this.replica.pull = this;
@@ -88,8 +89,14 @@ export class PartitionPull implements Pull {
     }
   }
 
+  /** A move can wait, since the current owners serve the partition. Clients cannot, so the last space is theirs. */
+  private get waitsForSpace(): boolean {
+    const { self, store } = this.deps;
+    return this.view.isFetching(self, this.partition) && !store.hasSpaceFor(1, 'moving');
+  }
+
   private async pullMissing(): Promise<void> {
-    for (let step = 0; step < STEPS_MAX; step++) {
+    for (let step = 0; step < STEPS_MAX && !this.waitsForSpace; step++) {
       const reply = await this.requestMissing();
       if (reply === undefined) return;
       if (reply.kind === 'unknown') return this.compare();
@@ -140,7 +147,7 @@ export class PartitionPull implements Pull {
       const progress = this.mergePage(page, comparison);
       if (progress === 'merged' && page.isLast) return true;
       await this.pause(progress === 'partial' ? [] : page.keys);
-      if (this.deps.calls.isStopped) return false;
+      if (this.deps.calls.isStopped || this.waitsForSpace) return false;
       if (progress !== 'partial') page = await this.requestCompare(comparison.lastKey, progress === 'incomplete');
     }
     return false;

@@ -223,7 +223,8 @@ export class StorageEngine implements Store, WatchedStore {
 
   hasSpaceFor(bytes: number, claim: SpaceClaim = 'growing'): boolean {
     if (this.contents.storedBytes + storedBytes(bytes) <= this.spaceMonitor.storedBytesMax[claim]) return true;
-    this.spaceMonitor.noteRejected(storedBytes(bytes));
+    // A move waits long before the disk is full.
+    if (claim !== 'moving') this.spaceMonitor.noteRejected(storedBytes(bytes));
     return false;
   }
 
@@ -259,6 +260,7 @@ export class StorageEngine implements Store, WatchedStore {
       stateFreeBytes: state.reusable,
       diskFreeBytes: spaceMonitor.free,
       diskBytes: spaceMonitor.total,
+      bytesForMoves: spaceMonitor.bytesForMoves,
     };
   }
 

@@ -17,6 +17,7 @@ export class SpaceMonitor {
   storedBytesMax: Readonly<Record<SpaceClaim, number>> = NO_LIMITS;
   free: number | undefined;
   total: number | undefined;
+  bytesForMoves: number | undefined;
   private watched: WatchedStore | undefined;
   private timer: Timer | undefined;
   /** The size of the latest change that was rejected. 0 once there is space for it. */
@@ -100,7 +101,10 @@ export class SpaceMonitor {
     const leaving = (bytes: number): number => contents.storedBytes + spaceBudget(space, bytes).added;
     // A large reserve may be more than was ever free. That must not block the changes that free space.
     const least = Math.min(reserve, defaultReserve(disk.total));
+    const leftByMoves = wanted + defaultReserve(disk.total);
+    this.bytesForMoves = Math.max(0, Math.floor(spaceBudget(space, leftByMoves).spare));
     this.storedBytesMax = {
+      moving: leaving(leftByMoves),
       growing: contents.storedBytes + added,
       catchUp: leaving(reserve / 2),
       replacing: leaving(least / 4),
@@ -125,7 +129,7 @@ export interface WatchedStore {
 
 const POLL_MS = 1000;
 const END_ABOVE = 1.25;
-const NO_LIMITS = { growing: Infinity, catchUp: Infinity, replacing: Infinity, shrinking: Infinity };
+const NO_LIMITS = { moving: Infinity, growing: Infinity, catchUp: Infinity, replacing: Infinity, shrinking: Infinity };
 
 export interface SpaceFigures {
   readonly disk: DiskSpace;
@@ -150,6 +154,8 @@ export interface SpaceBudget {
   readonly logged: number;
   /** For changes that add data, once the state has all of the memtables. */
   readonly addedLater: number;
+  /** The same over many checkpoints, which can use all free pages of the state. */
+  readonly spare: number;
 }
 
 /**
@@ -172,6 +178,7 @@ export function spaceBudget({ disk, state, log, unwrittenBytes }: SpaceFigures, 
     logged: Math.max(fits, log.ready),
     // By then the content of the memtables may have gone to free pages of the state.
     addedLater: Math.min(free + log.reclaimable - outside, spare),
+    spare,
   };
 }
 

@@ -1,6 +1,6 @@
 import type { BeforeAndAfter, Holding, PlanView } from '../../admin/api.ts';
 import type { ClusterChange } from '../../client/cluster-admin.ts';
-import { readableSize } from '../progress.ts';
+import { readableSize } from '../../core/readable-size.ts';
 import { table } from '../terminal.ts';
 
 export function summaryOf({ epoch, changes, moves, bytes }: PlanView, label: 'staged' | 'applied' = 'staged'): string {
@@ -27,6 +27,12 @@ export function describePlan(plan: PlanView): string {
     table([['ZONE', 'PARTITIONS', 'SHARE'], ...holdings(zones)]),
     `every partition has copies ${domains.join(', and ')}\n`,
   ];
+  const space = Object.entries(plan.space ?? {}).map(([id, { neededBytes, availableBytes }]) => [
+    id,
+    readableSize(neededBytes),
+    availableBytes === null ? '?' : readableSize(availableBytes),
+  ]);
+  if (space.length > 0) parts.push(table([['DISK OF', 'NEEDED', 'AVAILABLE'], ...space]));
   if (moves.length > 0) {
     const rows = moves.map(({ partition, from, to, bytes }) => {
       const size = to.length === 0 ? '-' : bytes === null ? '?' : readableSize(bytes);

@@ -1,10 +1,11 @@
 import { createReadStream, fstatSync, openSync } from 'node:fs';
 import type { PutOptions } from '../../client/call-options.ts';
 import { bucketPath } from '../../client/object-path.ts';
+import { readableSize } from '../../core/readable-size.ts';
 import { FatalError, messageOf } from '../../errors.ts';
 import { type KeyToWrite, KeyWriter } from '../data/key-writer.ts';
 import { EXIT } from '../exit-codes.ts';
-import { countOf, progressText, rateText, readableSize } from '../progress.ts';
+import { countOf, progressText, rateText } from '../progress.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';
 import { LiveLines, print } from '../terminal.ts';
 import { FileDecoder } from './file-decoder.ts';

@@ -113,8 +113,8 @@ function Plan({ plan, action, run }: PlanProps): VNode {
           : `${count(fetched, 'copy moves', 'copies move')}, about ${bytes(plan.bytes)}.`}{' '}
         {`Every partition has copies in at least ${changeOf(spread, 'zone')}, and on at least ${changeOf(machines, 'machine')}.`}
       </p>
-      {warnings.map(({ code, detail, bucket = '' }) => (
-        <p key={`${code} ${bucket}`} class="alarm">
+      {warnings.map(({ detail }) => (
+        <p key={detail} class="alarm">
           {sentence(detail)}
         </p>
       ))}
