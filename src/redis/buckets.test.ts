@@ -40,3 +40,16 @@ it('has reads wait while another client has the bucket created', async () => {
   expect((await cluster.settle(api.keys.get(read))).siblings).toEqual([]);
   expect(buckets.whenReadable('cache')).toBeUndefined();
 });
+
+it('lets a read complete the creation of a bucket that a crash has interrupted', async () => {
+  const cluster = new InProcessCluster({ partitions: 2 });
+  await cluster.start();
+  const { api } = cluster.node('n2');
+  void errorOf(cluster.node('n1').api.putBucket('cache', { conflict: 'refuse' }, 5000));
+  while (api.bucket('cache').conflict !== 'refuse') await cluster.pass(1);
+  await cluster.crash('n1');
+  await cluster.launch('n1');
+  expect(api.consistency('cache')).toBe('converting');
+  await cluster.settle(Promise.resolve(new Buckets(api, cluster.clock).whenReadable('cache')));
+  expect(api.consistency('cache')).toBe('linearizable');
+});

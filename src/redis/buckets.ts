@@ -40,18 +40,18 @@ export class Buckets {
     return this.api.consistency(bucket) !== 'eventual';
   }
 
-  /** Waits while the bucket is converting, which rejects all requests. Undefined if it is not. Errors: as a read. */
+  /**
+   * Waits while the bucket is converting, which rejects all requests. Undefined if it is not. A read creates no bucket,
+   * but completes an interrupted conversion: a client that reads before it writes would otherwise never get further.
+   * Errors: as a read, and those of `putBucket`.
+   */
   whenReadable(bucket: string): Promise<void> | undefined {
-    if (this.isReady(bucket) || !this.isLinearizable(bucket)) return undefined;
-    return this.awaitServing(bucket, CREATE_MS).then((rejection) => {
-      if (rejection !== undefined) throw rejection;
-      this.ready.add(bucket);
-    });
+    return this.isReady(bucket) || !this.isLinearizable(bucket) ? undefined : this.whenWritable(bucket);
   }
 
   /** Resolves once the bucket accepts writes. Errors: `conflict` if it is used in another way; those of `putBucket`. */
   whenWritable(bucket: string): Promise<void> {
-    const rejected = this.rejected.get(bucket);
+    const rejected = this.isLinearizable(bucket) ? undefined : this.rejected.get(bucket);
     if (rejected !== undefined && this.clock.monotonicMs() < rejected.atMs + REJECTED_MS)
       return Promise.reject(rejected.error);
     this.rejected.delete(bucket);
@@ -67,7 +67,9 @@ export class Buckets {
     const { api } = this;
     if (!this.isLinearizable(bucket)) await this.create(bucket);
     // Another node may be converting the bucket.
-    if ((await this.awaitServing(bucket, CREATE_MS)) !== undefined) {
+    const notReady = await this.awaitServing(bucket, CREATE_MS);
+    if (notReady !== undefined) {
+      if (api.consistency(bucket) !== 'converting') throw notReady;
       // That node was lost. This one completes the change, unless another has.
       const failure = await api
         .putBucket(bucket, this.linearizableProperties(bucket), CREATE_MS)
