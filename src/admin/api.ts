@@ -28,6 +28,8 @@ export interface StoreApi {
   /** A unique id, which differs if the cluster is created again under the same name. Errors: not-ready. */
   clusterId(): string;
   cluster(): ClusterView;
+  /** The time by which values expire, in ms since 1970. It is that of most nodes if this node's clock is wrong. */
+  nowMs(): number;
   /** The members that clients may connect to, by number. Errors: not-ready. */
   clientNodes(): readonly ClientNode[];
   /** The health of the cluster. Also available before the node has the cluster state. */

@@ -246,6 +246,10 @@ export class LocalApi implements StoreApi {
     return { r, w, conflict: 'siblings', valueBytes: this.valueBytesMax, ...own, ...deletion };
   }
 
+  nowMs(): number {
+    return Math.floor(this.deps.peerClocks.nowMs());
+  }
+
   mayBeDeleted(bucket: string, since: Epoch): boolean {
     return mayBeDeleted(requireView(this.deps), { epoch: since, key: objectKey(bucket, '') });
   }

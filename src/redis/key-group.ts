@@ -148,13 +148,13 @@ export class KeyGroup implements Work {
 
   private write(): void {
     const { service } = this.queue.deps;
-    const { clock, random } = service.options;
+    const { random } = service.options;
     const { bucket, key, version } = this.target;
     const { timeoutMs } = this;
     if (timeoutMs < 1) throw LATE;
     const change = updateOf(this.tasks, { version, seed: random.next() }, valueBytesMax(service, bucket));
     const watched = this.watch?.watched;
-    const condition = watched?.condition(clock.wallMs());
+    const condition = watched?.condition(service.api.nowMs());
     if (watched !== undefined && (condition === undefined || this.isWatchedBucketDeleted)) throw CHANGED;
     const request = {
       bucket,
@@ -210,7 +210,7 @@ export class KeyGroup implements Work {
     const { bucket, key, isReadOnly } = this.target;
     // A stale read would miss a change of a watched key.
     const r = this.watch?.watched !== undefined ? 'quorum' : isReadOnly ? 1 : undefined;
-    const readMs = service.options.clock.wallMs();
+    const readMs = service.api.nowMs();
     const isEventual = !buckets.isLinearizable(bucket);
     service.api.keys
       .get({ bucket, key, timeoutMs: Math.max(1, this.timeoutMs), r, paged: true })
@@ -222,8 +222,8 @@ export class KeyGroup implements Work {
   }
 
   private replyToReads(found: GetResult, readMs: number): Promise<void> | void {
-    const { clock, random, limits } = this.queue.deps.service.options;
-    const env = { nowMs: clock.wallMs(), seed: random.next(), bytesMax: limits.valueBytes };
+    const { api, options } = this.queue.deps.service;
+    const env = { nowMs: api.nowMs(), seed: options.random.next(), bytesMax: options.limits.valueBytes };
     const { watch } = this;
     if (
       watch?.onChanged !== undefined &&

@@ -83,7 +83,7 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   }),
   INFO: command(0, MANY, info),
   ROLE: command(0, 0, () => ['master', 0, []]),
-  TIME: command(0, 0, ({ service }) => timeReply(service.options.clock.wallMs())),
+  TIME: command(0, 0, ({ service }) => timeReply(service.api.nowMs())),
   SCRIPT: command(1, MANY, script),
   CLUSTER: command(1, MANY, cluster),
   SENTINEL: command(1, MANY, ({ sentinel, session }, args) => sentinel.run(session, args)),

@@ -299,6 +299,10 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     return [];
   }
 
+  nowMs(): number {
+    return Date.now();
+  }
+
   mayBeDeleted(bucket: string, since: number): boolean {
     return (this.deletedIn.get(bucket) ?? 0) > since;
   }

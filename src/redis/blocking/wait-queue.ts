@@ -191,7 +191,7 @@ export class WaitQueue implements Queue {
 
   private async read(): Promise<Entry | undefined> {
     const { service, buckets } = this.deps;
-    const { clock, limits } = service.options;
+    const { limits } = service.options;
     if (!buckets.isReady(this.target.bucket)) await buckets.whenWritable(this.target.bucket);
     const { siblings } = await service.api.keys.get({
       ...this.target,
@@ -199,7 +199,7 @@ export class WaitQueue implements Queue {
       paged: true,
     });
     this.isExcerpt = siblings[0]?.pages !== undefined;
-    return withEntries(siblings, clock.wallMs(), ([entry]) =>
+    return withEntries(siblings, service.api.nowMs(), ([entry]) =>
       entry && this.isExcerpt ? endsOf(entry, this.wantedMax + SPARE) : entry,
     );
   }
@@ -238,8 +238,8 @@ export class WaitQueue implements Queue {
   }
 
   private env() {
-    const { clock, limits } = this.deps.service.options;
-    return { nowMs: clock.wallMs(), seed: 0, bytesMax: limits.valueBytes };
+    const { api, options } = this.deps.service;
+    return { nowMs: api.nowMs(), seed: 0, bytesMax: options.limits.valueBytes };
   }
 
   /**

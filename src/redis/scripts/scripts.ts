@@ -52,7 +52,7 @@ export class Scripts implements LocalScripts {
   /** Caches the script on this node. Errors: `ERR` if it does not compile. */
   private compile(text: string): void {
     if (this.entries.has(sha1(text))) return;
-    const problem = problemOf(text, this.service.options.clock.wallMs());
+    const problem = problemOf(text, this.service.api.nowMs());
     if (problem !== undefined) throw new CommandError(problem);
     this.keep(text);
   }
@@ -103,8 +103,8 @@ export class Scripts implements LocalScripts {
 
   /** Runs a script without keys on this node, since it changes nothing. */
   runWithoutKey(text: string, args: readonly string[], isReadOnly: boolean): Reply {
-    const { clock, random, limits } = this.service.options;
-    const env = { nowMs: clock.wallMs(), seed: random.next(), bytesMax: limits.valueBytes };
+    const { random, limits } = this.service.options;
+    const env = { nowMs: this.service.api.nowMs(), seed: random.next(), bytesMax: limits.valueBytes };
     try {
       return runScript({ text, key: undefined, args, isReadOnly }, undefined, env)[0];
     } catch (error) {
