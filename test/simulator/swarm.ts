@@ -15,7 +15,7 @@ const WORKLOADS = {
   'special-buckets': 0.3,
   crdts: 0.25,
   linearizable: 0.4,
-  redis: 0,
+  redis: 0.2,
   churn: 0.06,
   collections: 0.1,
 } as const;

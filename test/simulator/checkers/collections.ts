@@ -5,6 +5,7 @@ import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
 import { isPageKey, pageKeyOf } from '../../../src/core/pages/page.ts';
 import { referencesOfHead, referencesOfPage } from '../../../src/core/pages/page-format.ts';
 import { pageIn } from '../../../src/replica/page-store.ts';
+import type { Excuse } from '../excuses.ts';
 import { COLLECTIONS_BUCKET, type CollectionRead, type CollectionWrite, membersOf } from '../large-collections.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Workload } from '../workload.ts';
@@ -101,16 +102,27 @@ export async function endCollections(simulation: Simulation): Promise<void> {
 export const expectAllPages = (simulation: Simulation, keys: readonly ObjectKey[]): Promise<void> =>
   expectNo(simulation, () => incompleteCollection(simulation, keys), REPAIR_MS);
 
+/** If the time was set back, pages stay until it has passed their births again. */
 export const expectNoPages = (simulation: Simulation, workload: Workload): Promise<void> =>
-  expectNo(simulation, () => leftPage(simulation, workload), SWEEP_MS);
+  expectNo(
+    simulation,
+    () => leftPage(simulation, workload),
+    SWEEP_MS,
+    simulation.isTimeSteady ? undefined : 'clocks differed',
+  );
 
-async function expectNo(simulation: Simulation, find: () => string | undefined, withinMs: number): Promise<void> {
+async function expectNo(
+  simulation: Simulation,
+  find: () => string | undefined,
+  withinMs: number,
+  excuse?: Excuse,
+): Promise<void> {
   const { world, violations } = simulation;
   const endMs = world.nowMs + withinMs;
   while (violations.length === 0) {
     const found = simulation.faults.rotting.remaining() ?? find();
     if (found === undefined) return;
-    if (world.nowMs >= endMs) simulation.violated('pages', `after ${withinMs} ms: ${found}`);
+    if (world.nowMs >= endMs) return simulation.violatedUnless(excuse, 'pages', `after ${withinMs} ms: ${found}`);
     await simulation.until(LOOK_MS, () => false);
   }
 }

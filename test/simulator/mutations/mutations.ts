@@ -12,6 +12,7 @@ import { PAGE_MUTATIONS } from './page-mutations.ts';
 import { PAXOS_MUTATIONS } from './paxos-mutations.ts';
 import { RACE_MUTATIONS } from './race-mutations.ts';
 import { RAFT_MUTATIONS } from './raft-mutations.ts';
+import { REDIS_MUTATIONS } from './redis-mutations.ts';
 import { REPAIR_MUTATIONS } from './repair-mutations.ts';
 import { REQUEST_MUTATIONS } from './request-mutations.ts';
 import { RETIREMENT_MUTATIONS } from './retirement-mutations.ts';
@@ -30,6 +31,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...RAFT_MUTATIONS,
   ...PAXOS_MUTATIONS,
   ...PAGE_MUTATIONS,
+  ...REDIS_MUTATIONS,
   ...FEED_MUTATIONS,
   ...REPAIR_MUTATIONS,
   ...CONTENT_MUTATIONS,

@@ -63,7 +63,7 @@ export class GroupClients {
     const calls = this.calls.filter((call) => call.outcome === 'replied' || !this.isRead(call.commands));
     const verdict = judge(calls, group.keys);
     if (verdict.kind === 'explained') return simulation.tally.judged('redis', calls.length);
-    const problem = verdict.kind === 'violation' ? `no order explains #${verdict.blocked}` : 'too many orders to try';
+    const problem = `no order${verdict.kind === 'too-long' ? ' that was tried' : ''} explains #${verdict.blocked}`;
     const lines = calls.map((call, index) => `  #${index} ${describe(call)}`);
     simulation.violated('redis', [`${group.bucket} ${group.keys}: ${problem}`, ...lines].join('\n'));
   }

@@ -12,8 +12,10 @@ interface State {
 /** How far an operation has come. Phases of one operation with the same `id` behave the same. */
 export interface Phase<S> {
   readonly id: string;
-  /** Whether the steps so far explain its reply. */
-  readonly mayReturn: boolean;
+  /** It has taken all its steps, and they explain its reply. */
+  readonly isDone: boolean;
+  /** It has been overtaken, and has begun again. */
+  readonly isRetry?: boolean;
   steps(state: S): Iterable<readonly [S, Phase<S>]>;
 }
 
@@ -21,41 +23,57 @@ export interface Process<S> {
   readonly calledAt: number;
   /** Infinite if the outcome is unknown: then it may take any number of its steps, at any time after its call. */
   readonly returnedAt: number;
-  /** The indexes of the processes that must be able to return before this one takes a step. */
+  /** The indexes of the processes that must be done before this one takes a step. */
   readonly follows: readonly number[];
   readonly start: Phase<S>;
 }
 
 export type Verdict =
-  | { readonly kind: 'explained' | 'too-long' }
-  /** `blocked`: the index of the first process whose return no interleaving reaches. */
-  | { readonly kind: 'violation'; readonly blocked: number };
+  | { readonly kind: 'explained' }
+  /** `blocked`: the index of the first process whose return no interleaving has reached. */
+  | { readonly kind: 'violation' | 'too-long'; readonly blocked: number };
 
-const CONFIGURATIONS_MAX = 300_000;
+interface Configuration<S> {
+  /** How many processes have returned. */
+  readonly returned: number;
+  readonly state: S;
+  readonly phases: readonly Phase<S>[];
+}
 
+const CONFIGURATIONS_MAX = 200_000;
+
+/**
+ * Retries and unknown outcomes multiply the interleavings, but most histories need few of their steps. So the search
+ * is depth first among the interleavings without such steps, then among those with one, and so on.
+ */
 export function searchInterleavings<S extends State>(initial: S, processes: readonly Process<S>[]): Verdict {
-  // The order in which steps are tried: that of the returns, which leaves unknown outcomes to the last.
   const ordered = processes.map((one, index) => ({ ...one, index })).sort((a, b) => a.returnedAt - b.returnedAt || 0);
   const visited = new Set<string>();
-  let furthest = 0;
-  const explains = (returned: number, state: S, phases: readonly Phase<S>[]): boolean => {
-    const open = ordered.slice(returned);
-    const [due] = open;
-    if (due === undefined || due.returnedAt === Infinity) return true;
-    const configuration = `${state.id}\n${open.map(({ index }) => phases[index]?.id).join('\n')}`;
-    if (visited.has(configuration) || visited.size >= CONFIGURATIONS_MAX) return false;
-    visited.add(configuration);
+  let stack: Configuration<S>[] = [{ returned: 0, state: initial, phases: processes.map(({ start }) => start) }];
+  let deferred: Configuration<S>[] = [];
+  for (let furthest = 0; ; ) {
+    if (stack.length === 0) [stack, deferred] = [deferred.sort((a, b) => a.returned - b.returned), []];
+    const next = stack.pop();
+    if (next === undefined || visited.size >= CONFIGURATIONS_MAX)
+      return { kind: next === undefined ? 'violation' : 'too-long', blocked: ordered[furthest]?.index ?? 0 };
+    const { returned, state, phases } = next;
+    const due = ordered[returned];
+    if (due === undefined || due.returnedAt === Infinity) return { kind: 'explained' };
+    const open = ordered.slice(returned).filter(({ calledAt }) => calledAt < due.returnedAt);
+    const id = [returned, state.id, ...open.map(({ index }) => phases[index]?.id)].join('\n');
+    if (visited.has(id)) continue;
+    visited.add(id);
     furthest = Math.max(furthest, returned);
-    if (phases[due.index]?.mayReturn && explains(returned + 1, state, phases)) return true;
-    for (const { index, calledAt, follows } of open) {
-      if (calledAt > due.returnedAt || !follows.every((earlier) => phases[earlier]?.mayReturn)) continue;
-      for (const [after, phase] of phases[index]?.steps(state) ?? [])
-        if (explains(returned, after, phases.with(index, phase))) return true;
+    if (phases[due.index]?.isDone) {
+      stack.push({ ...next, returned: returned + 1 });
+      continue;
     }
-    return false;
-  };
-  const starts = processes.map(({ start }) => start);
-  if (explains(0, initial, starts)) return { kind: 'explained' };
-  if (visited.size >= CONFIGURATIONS_MAX) return { kind: 'too-long' };
-  return { kind: 'violation', blocked: ordered[furthest]?.index ?? 0 };
+    for (const { index, returnedAt, follows } of open.reverse()) {
+      if (!follows.every((earlier) => phases[earlier]?.isDone)) continue;
+      for (const [after, phase] of phases[index]?.steps(state) ?? []) {
+        const isUnlikely = returnedAt === Infinity || phase.isRetry;
+        (isUnlikely ? deferred : stack).push({ returned, state: after, phases: phases.with(index, phase) });
+      }
+    }
+  }
 }

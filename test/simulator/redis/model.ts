@@ -58,8 +58,8 @@ function stepOf(name: string, ...args: Words): Step {
 
 type Steps = Iterable<readonly [Keys, Phase<Keys>]>;
 
-const DONE: Phase<Keys> = { id: 'done', mayReturn: true, steps: () => [] };
-const phase = (id: string, steps: (keys: Keys) => Steps): Phase<Keys> => ({ id, mayReturn: false, steps });
+const DONE: Phase<Keys> = { id: 'done', isDone: true, steps: () => [] };
+const phase = (id: string, steps: (keys: Keys) => Steps): Phase<Keys> => ({ id, isDone: false, steps });
 
 interface Move {
   /** What it has read of the source. */
@@ -216,7 +216,8 @@ class Behaviour {
       const source = read.get(from);
       if (keys === read) yield* this.giveUp(read, move, member ? (replies[0] ?? 0) : new Failure('ERR no such key'));
       else if (move.isCopied && source.id === move.source?.id) yield* this.reply(keys, name === 'RENAME' ? OK : 1);
-      if (keys !== read) yield [read, this.moving({ ...move, source, isCopied: false })];
+      if (keys !== read)
+        yield [read, { ...this.moving({ ...move, source, isCopied: false }), isRetry: move.source !== undefined }];
     }
     if (this.call.outcome === 'rejected') yield* this.giveUp(before, move, undefined);
   }
