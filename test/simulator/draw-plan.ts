@@ -1,4 +1,5 @@
 import { drawLinearizableOperations } from './agreed-keys.ts';
+import { withBackups } from './backups/backup-plan.ts';
 import { roll } from './chance.ts';
 import { drawWaves, withSteadyClocks } from './churn.ts';
 import { withCollections } from './collection-plan.ts';
@@ -36,6 +37,7 @@ const WORKLOADS: Additions = {
 const REARRANGEMENTS: Additions = {
   hosts: withHosts,
   'member-changes': withMemberChanges,
+  backups: withBackups,
   'long-faults': withLongFaults,
   'short-lifetimes': withShortLifetimes,
 };

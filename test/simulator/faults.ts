@@ -2,6 +2,7 @@ import { decodeContainer, encodeContainer } from '../../src/core/causality/conta
 import { mayOwn } from '../../src/core/cluster/staged-changes.ts';
 import { partition as partitionAt } from '../../src/core/ids.ts';
 import { StoreError } from '../../src/errors.ts';
+import type { MemoryStateTable } from '../support/memory-devices.ts';
 import { roll } from './chance.ts';
 import { Guests } from './guests.ts';
 import { Hosts } from './hosts.ts';
@@ -231,18 +232,18 @@ export class Faults {
     machine.loseFolder();
   }
 
-  /** The data folder is emptied while no process runs on it; the node is started on the empty one. */
-  private wipe(machine: Machine, retries = LOSS_RETRIES): void {
+  /** The data folder is emptied while no process runs on it; the node is started on the empty or `restored` one. */
+  wipe(machine: Machine, restored?: MemoryStateTable, retries = LOSS_RETRIES): void {
     if (machine.isLost || !this.ledger.canLose(machine)) {
       if (retries === 0) return this.simulation.tally.note('a loss was left out');
-      return this.later(LOSS_RETRY_MS, () => this.wipe(machine, retries - 1));
+      return this.later(LOSS_RETRY_MS, () => this.wipe(machine, restored, retries - 1));
     }
     const voice = machine.node?.membership.metadata?.id;
     if (voice !== undefined) machine.forsworn.add(voice);
     this.ledger.loses(machine);
     machine.crash(false, false);
-    machine.disk.wipe();
-    this.simulation.tally.note('a folder was emptied');
+    machine.disk.wipe(restored);
+    this.simulation.tally.note(restored ? 'a node was restored from its backup' : 'a folder was emptied');
     machine.loseFolder();
     machine.start();
   }

@@ -2,6 +2,7 @@ import type { CountLevel, QuorumLevel } from '../../src/core/quorum/quorum-spec.
 import type { MetadataLogLimits } from '../../src/membership/raft-storage.ts';
 import type { SyncLimits } from '../../src/repair/sync-messages.ts';
 import type { LinearizableOperation } from './agreed-keys.ts';
+import type { BackupRound } from './backups/backup-plan.ts';
 import type { BadSpell } from './bad-node-plan.ts';
 import type { Wave } from './churn.ts';
 import type { CollectionOperation } from './collection-plan.ts';
@@ -36,6 +37,8 @@ export interface Plan {
   readonly redisOperations?: readonly RedisOperation[];
   /** Writes and retries that race each other. Left out: none. */
   readonly racingOperations?: readonly RacingOperation[];
+  /** Left out: no backups are taken. */
+  readonly backupRounds?: readonly BackupRound[];
   /** The run ends as soon as the owners agree, without probes and without a time of rest. */
   readonly isDense?: true;
   /** When a single node is bad. Clients avoid it, and their requests are timed. */

@@ -16,6 +16,16 @@ export class RetirementWatch {
   private readonly floors = new Map<MemberNumber, number>();
   private readonly atMs = new Map<MemberNumber, number>();
   private readonly seen = new Map<Machine, ClusterState['retirements']>();
+  private readonly all: Retirement[] = [];
+
+  /** Whether the write was retired as lost, whichever workload it belongs to. */
+  isLost({ partition, dot }: Pick<WriteEvent, 'partition' | 'dot'>): boolean {
+    const { actor } = dot;
+    const first = this.all.find(
+      ({ member, floor }) => member === actorMember(actor) && floor >= actorIncarnation(actor),
+    );
+    return first !== undefined && !hasDot(first.entries.get(partition) ?? EMPTY_DOTS, dot);
+  }
 
   /** When actors of the member were last retired. */
   lastMs(member: MemberNumber): number {
@@ -36,6 +46,7 @@ export class RetirementWatch {
     const { member, floor, entries } = retirement;
     const before = this.floors.get(member) ?? 0;
     if (floor <= before) return;
+    this.all.push(retirement);
     this.floors.set(member, floor);
     this.atMs.set(member, simulation.world.nowMs);
     simulation.tally.note('ended actors were retired');

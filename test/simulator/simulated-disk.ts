@@ -98,9 +98,10 @@ export class SimulatedDisk {
     this.duringFlush = task;
   }
 
-  wipe(): void {
+  /** `restored`: what a restore then writes to the empty folder. */
+  wipe(restored?: MemoryStateTable): void {
     this.log = undefined;
-    this.state = undefined;
+    this.state = restored;
   }
 
   /** Holds a copy of what is on the other disk, as the system there sees it. */

@@ -12,6 +12,7 @@ import { partitioner } from '../../src/core/ring/partitioner.ts';
 import { FatalError, messageOf } from '../../src/errors.ts';
 import type { Hashes } from '../../src/system/hash.ts';
 import { LinearizableKeys } from './agreed-keys.ts';
+import { Backups } from './backups/backups.ts';
 import { RaftWatch } from './checkers/agreement.ts';
 import {
   CheckpointsAtRest,
@@ -116,7 +117,7 @@ export class Simulation {
   readonly workloads: readonly Workload[];
   readonly feeds: FeedReaders;
   readonly moments: Moments;
-  private readonly trace: Trace | undefined;
+  readonly trace: Trace | undefined;
   private isHealed = false;
   private readyMs = 0;
   /** By how much the clocks were put forward at the end. */
@@ -196,6 +197,7 @@ export class Simulation {
       this.collections,
       this.racing,
       this.churn,
+      new Backups(this),
       new RedisClients(this),
     ];
     this.feeds = new FeedReaders(this);
@@ -265,7 +267,7 @@ export class Simulation {
   }
 
   /** No partition is on its way to other owners, and every node knows it. */
-  private get isInPlace(): boolean {
+  get isInPlace(): boolean {
     if (!this.faults.memberChanges.isOver) return false;
     return this.machines.every(({ node }) => {
       const state = node?.membership.view?.state;
@@ -428,7 +430,7 @@ export class Simulation {
   }
 
   /** Every node serves, with all of its data, and is seen to by all others. */
-  private allServe(): boolean {
+  allServe(): boolean {
     const { members } = this;
     return members.every((machine) => !machine.isLost && members.every((other) => machine.sees(other)));
   }

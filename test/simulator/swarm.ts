@@ -42,6 +42,8 @@ const FAULTS = {
   recover: 0.07,
   move: 0.4,
   fewer: 0.05,
+  /** It needs the load of other workloads, which `--with` would switch off for a workload. */
+  backups: 0,
   hosts: 0.08,
   'member-changes': 0.15,
   upgrade: 0.2,
