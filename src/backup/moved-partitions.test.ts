@@ -69,6 +69,17 @@ describe('a cluster that is restored from backups taken while partitions moved',
     expect([...cluster.fatal.keys()]).toEqual(['n5']);
   });
 
+  it('completes the change with more partitions too', async () => {
+    await apply({ kind: 'replication', n: 4 });
+    const taken = await backups(cluster.ids);
+    cluster = new InProcessCluster({ nodes: 5, partitions: 2 * PARTITIONS });
+    await restoreFolders(cluster, taken, 2 * PARTITIONS);
+    await cluster.start();
+    await rest();
+    expect(stateOf().ownership.map(({ owners }) => owners.length)).toEqual(Array(2 * PARTITIONS).fill(4));
+    await expectAll('n4');
+  });
+
   it('gets the number of copies that was wanted, also from the backups of some nodes', async () => {
     await apply({ kind: 'replication', n: 5 });
     const taken = await backups(['n1', 'n2', 'n3']);

@@ -78,7 +78,7 @@ export function restoredCluster(
   const latest = latestOf(backups);
   const { node } = latest.identity;
   const splitFactor = splitFactorOf(latest.metadata.state.ownership.length, partitions);
-  const ownership = splitOwnership(latest.metadata.state.ownership, splitFactor);
+  const { ownership, target } = splitOwnership(latest.metadata.state, splitFactor);
   const size = { partitions: ownership.length };
   const highest = Math.max(...backups.flatMap(({ metadata }) => [metadata.appliedIndex, metadata.highestGrant]));
   const recovery = newRecoveryId(logIndex(highest), () => random.next());
@@ -98,6 +98,7 @@ export function restoredCluster(
     access,
     clusterId,
     ownership,
+    target,
     secret: random.bytes(SECRET_BYTES),
     retirements: new Map(),
     waiting: [],

@@ -1,4 +1,4 @@
-import type { PartitionOwners } from '../core/cluster/cluster-state.ts';
+import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { type ObjectKey, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { isPartitionCount, PARTITIONS_MAX, partitioner } from '../core/ring/partitioner.ts';
 import { FatalError } from '../errors.ts';
@@ -61,8 +61,12 @@ export function splitFactorOf(before: number, wanted = before): number {
   );
 }
 
-export function splitOwnership(ownership: readonly PartitionOwners[], splitFactor: number): readonly PartitionOwners[] {
-  return splitFactor === 1
-    ? ownership
-    : ownership.flatMap((owners) => Array.from({ length: splitFactor }, () => owners));
+/** Gives each part the current owners of its partition, and those to which that is moving. */
+export function splitOwnership(
+  { ownership, target }: ClusterState,
+  splitFactor: number,
+): Pick<ClusterState, 'ownership' | 'target'> {
+  const split = <Owners>(table: readonly Owners[]): readonly Owners[] =>
+    table.flatMap((owners) => Array.from({ length: splitFactor }, () => owners));
+  return { ownership: split(ownership), target: target && { ...target, ownership: split(target.ownership) } };
 }

@@ -12,7 +12,7 @@ import { get, put, remove, valuesOf } from '../../support/requests.ts';
 import { seededRandom } from '../../support/rpc-ports.ts';
 import { mix } from '../chance.ts';
 import { undelivered } from '../checkers/at-rest.ts';
-import { checkCounts, checkRecounts } from '../checkers/counts.ts';
+import { checkCounts } from '../checkers/counts.ts';
 import { remains } from '../checkers/remains.ts';
 import { idOf } from '../cluster-shape.ts';
 import type { Plan } from '../plan.ts';
@@ -32,7 +32,7 @@ export interface BackupSet {
   readonly writes: readonly JournalEntry[];
 }
 
-const SETTLE_MS = 90_000;
+const SETTLE_MS = 40_000;
 const LOOK_MS = 500;
 
 /** Does what `quorate restore --new-cluster` does, starts that cluster in a simulation of its own, and judges it. */
@@ -63,7 +63,7 @@ export class RestoreDrill {
     await this.eventually(() => this.unready() ?? undelivered(restored)[0] ?? data.divergence() ?? remains(restored));
     if (restored.violations.length === 0) data.check();
     await this.eventually(() => restored.found(this.failedProbe()));
-    for (const check of [checkCounts, checkRecounts]) if (restored.violations.length === 0) check(restored);
+    if (restored.violations.length === 0) checkCounts(restored);
     for (const { checker, what } of restored.violations)
       original.violated('backups', `in the cluster restored from backups ${set.round.id}, ${checker}: ${what}`);
     original.world.note(restored.world.events);
@@ -93,6 +93,10 @@ export class RestoreDrill {
     const { restored } = this;
     if (!restored.allServe()) return describeUnready(restored.members);
     if (!restored.isInPlace) return describeMoves(restored.machines);
+    const scanning = restored.members.find(({ id, node, store }) =>
+      node?.membership.view?.partitionsOf(id).some((partition) => store?.needsRecount(partition)),
+    );
+    if (scanning !== undefined) return `${scanning.id} has not counted its keys`;
     const [deletion] = restored.clusterState?.deletions?.running ?? [];
     return deletion && `${deletion.bucket} is still being deleted`;
   }
