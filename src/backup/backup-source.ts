@@ -118,7 +118,7 @@ export class BackupSource {
     const { actor } = permissions;
     const incomplete = new IncompleteValues();
     try {
-      const copiedIn = { hints: this.epoch, partitions: [] };
+      const copiedIn = { hints: this.epoch, partitions: [], areUpperBounds: actor === undefined };
       let beganMs = clock.monotonicMs();
       for (const step of this.steps(incomplete, copiedIn)) {
         const isWaiting = step === 'awaiting-repair';

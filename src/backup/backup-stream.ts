@@ -117,7 +117,9 @@ const packedMetadata = z.object({
   takenMs: z.number(),
   appliedIndex: z.int().min(0),
   state: z.instanceof(Uint8Array),
-  copiedIn: z.object({ hints: packedEpoch, partitions: z.array(packedEpoch) }).optional(),
+  copiedIn: z
+    .object({ hints: packedEpoch, partitions: z.array(packedEpoch), areUpperBounds: z.boolean().optional() })
+    .optional(),
   gaps: z.array(z.string()),
   objects: z.int().min(0).default(0),
   highestGrant: z.int().min(0).default(0),
@@ -135,6 +137,7 @@ export function decodeMetadata(bytes: Uint8Array): BackupMetadata & BackupTotals
   if (!metadata.success || state === undefined)
     throw new FatalError('another release of Quorate has made this backup', 2);
   // Backups of releases before 0.7.0 have only the epoch in which they ended.
-  const { copiedIn = { hints: state.epoch, partitions: state.ownership.map(() => state.epoch) } } = metadata.data;
+  const atEnd = { hints: state.epoch, partitions: state.ownership.map(() => state.epoch), areUpperBounds: true };
+  const { copiedIn = atEnd } = metadata.data;
   return { ...metadata.data, state, copiedIn };
 }

@@ -1,4 +1,5 @@
 /** Backups that differ in more than their writes: in the versions that were accepted, or in their buckets. */
+import { pack, unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../test/support/backups.ts';
 import { connectRedis } from '../../test/support/cluster-redis.ts';
@@ -12,6 +13,7 @@ import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import { partition } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
 import { systemRandom } from '../system/system-random.ts';
+import { decodeMetadata, encodeMetadata } from './backup-stream.ts';
 import { restoredCluster } from './restored-cluster.ts';
 
 const PARTITIONS = 4;
@@ -224,6 +226,39 @@ it('a backup that is older than all remembered deletions is named, and keeps its
   expect(restoredCluster([...early, ...late], systemRandom()).outdated).toEqual(['n1']);
   await restore([...early, ...others, ...late]);
   expect(await readAll()).toEqual(each('kept'));
+});
+
+describe('a restore warns if a bucket was deleted, and a backup cannot tell whether its keys are older', () => {
+  const warnedOf = (...taken: readonly TakenBackup[]) => restoredCluster(taken, systemRandom()).outdated;
+
+  it('because its node had not rejoined the cluster', async () => {
+    await start();
+    await putAll('old');
+    for (const id of cluster.ids) await cluster.stop(id);
+    await cluster.launch('n1');
+    await cluster.pass(1000);
+    const early = await backupOf(cluster, 'n1');
+    await cluster.start(['n2', 'n3']);
+    expect(warnedOf(early, ...(await backups('n2')))).toEqual([]);
+    await deleteBucket();
+    expect(warnedOf(early, ...(await backups('n2')))).toEqual(['n1']);
+    await cluster.crash('n1');
+    await restoreTo(cluster, early);
+    await cluster.start(['n1']);
+    expect(cluster.log).toContainEqual(expect.stringContaining('n1 warn the restored backup may bring back keys'));
+  });
+
+  it('because release 0.6.0 has made it', async () => {
+    const withoutEpochs = (backup: TakenBackup): TakenBackup => {
+      const { copiedIn: _, ...older } = unpack(encodeMetadata(backup.metadata));
+      return { ...backup, metadata: decodeMetadata(pack(older)) };
+    };
+    await start();
+    await putAll('old');
+    const early = await backups('n1');
+    await deleteBucket();
+    expect(warnedOf(...[...early, ...(await backups('n2'))].map(withoutEpochs))).toEqual(['n2']);
+  });
 });
 
 it('a restored node drops a deleted bucket, even if no other owner knows its keys', async () => {

@@ -1,6 +1,6 @@
 import type { ClusterAccess } from '../core/cluster/access.ts';
 import { withoutAnnouncement } from '../core/cluster/announcement.ts';
-import { mayHaveForgotten } from '../core/cluster/bucket-deletion.ts';
+import { mayHideDeletedKeys } from '../core/cluster/bucket-deletion.ts';
 import type { Addresses, ClusterState } from '../core/cluster/cluster-state.ts';
 import { isMember } from '../core/cluster/member-status.ts';
 import { newRecoveryId, recoveredState } from '../core/cluster/recovery.ts';
@@ -33,7 +33,7 @@ export interface RestoredCluster {
   readonly founder: NodeId;
   readonly members: readonly NodeId[];
   readonly missing: number;
-  /** The nodes whose backups may have keys of deleted buckets that {@link RestoredCluster.state} does not remember. */
+  /** The nodes whose backups may bring keys of deleted buckets back. */
   readonly outdated: readonly NodeId[];
   readonly state: ClusterState;
   /** For the copy of each node, the records that move it to the new cluster. */
@@ -128,7 +128,7 @@ export function restoredCluster(
   const owns = (id: NodeId, partition: Partition): boolean => view.owns(id, partitionAt(partition * splitFactor));
   const members = state.members.map(({ id }) => id);
   const outdated = backups
-    .filter(({ metadata }) => mayHaveForgotten(state, metadata.copiedIn.hints))
+    .filter(({ metadata }) => mayHideDeletedKeys(state, metadata.copiedIn))
     .map(({ identity }) => identity.node);
   return {
     founder: node,

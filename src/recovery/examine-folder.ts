@@ -2,7 +2,7 @@ import { encodeContainer, fill } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { mayHaveStrays, type Retirement } from '../core/causality/retirement.ts';
-import { bucketsDeletedSince } from '../core/cluster/bucket-deletion.ts';
+import { bucketsDeletedSince, mayHideDeletedKeys } from '../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { bucketOf, type NodeId, type ObjectKey, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
@@ -67,9 +67,14 @@ async function dropFormerPartitions(deps: FolderDeps, view: MembershipView): Pro
  * Drops what a backup has of buckets that were deleted since (rule C15), and yields after each step. Catching up is not
  * enough: it removes only the writes that another owner has seen.
  */
-function* dropDeletedBuckets({ store, hints, catchUp }: FolderDeps, state: ClusterState): Generator<void, void> {
+function* dropDeletedBuckets(
+  { store, hints, catchUp, logger }: FolderDeps,
+  state: ClusterState,
+): Generator<void, void> {
   const { copiedIn } = catchUp;
   if (copiedIn === undefined) return;
+  if (mayHideDeletedKeys(state, copiedIn))
+    logger.warn({}, 'the restored backup may bring back keys of deleted buckets');
   for (const [index, since] of copiedIn.partitions.entries())
     for (const prefix of [...bucketsDeletedSince(state, since)].flatMap(keyPrefixesOf))
       yield* dropKeys(store, partitionAt(index), prefix);

@@ -15,6 +15,7 @@ export const EXCUSES = {
   'eight later puts were forwarded': 'if a forwarded put reaches a slow owner after eight later ones',
   'the write was not acknowledged': 'A write that timed out may still have been applied',
   'a disk lost data silently': 'Disks must keep what they have flushed, or report an error',
+  'the restore warned of deleted buckets': 'The command or the restored node warns of such a backup',
   'clocks differed': 'Expiry and `lww` are only as exact as the clocks',
   'the metadata group was recovered': 'loses the changes of settings that the surviving folder lacks',
   'members changed during an upgrade': 'a change of members can put two owners on one machine',

@@ -4,7 +4,6 @@ import { BackupTable } from '../../backup/backup-table.ts';
 import { foundBackup, restoreBackup } from '../../backup/backup-transfer.ts';
 import { mergeBackups, type RestoreHashes } from '../../backup/merged-backups.ts';
 import { type FoundBackup, restoredCluster } from '../../backup/restored-cluster.ts';
-import { ENDED_DELETIONS_MAX } from '../../core/cluster/bucket-deletion.ts';
 import { nodesNamed } from '../../core/cluster/processes.ts';
 import { FatalError } from '../../errors.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
@@ -145,9 +144,7 @@ async function restoreCluster(
   if (missing > 0)
     say(`${missing} partitions are not complete in any backup: writes that only other nodes had are lost`);
   for (const node of outdated)
-    say(
-      `${ENDED_DELETIONS_MAX} or more buckets were deleted after the backup of ${node}: some of their keys may be back`,
-    );
+    say(`the backup of ${node} may bring back keys of deleted buckets: check \`quorate buckets\` after the start`);
   const lines = backups.map((backup, i) => describe(backup, folders[i] ?? ''));
   const others = members.filter((id) => id !== founder);
   const next = others.length === 0 ? '' : `, then ${others.join(', ')}`;
@@ -155,6 +152,7 @@ async function restoreCluster(
   const how = empty.length === 0 ? '' : ` ${empty.join(', ')} must have an empty data folder.`;
   await print(`${lines.join('\n')}
 This is a new cluster: nodes and context tokens of the old one are refused. Start ${founder}${next}.${how}
+Clients must not retry writes that they sent to the old cluster: a retry can count as a new write.
 ${restoredTokensNotice(access, 'restore')}`);
 }
 

@@ -35,7 +35,14 @@ export function wasDeletedSince(state: WithDeletions, bucket: string, since: Epo
 export interface CopyEpochs {
   readonly hints: Epoch;
   readonly partitions: readonly Epoch[];
+  /** The data may be older than these epochs. */
+  readonly areUpperBounds?: boolean | undefined;
 }
+
+/** Whether a backup may have keys of deleted buckets that its epochs do not reveal, so that a restore keeps them. */
+export const mayHideDeletedKeys = (state: WithDeletions, { hints, areUpperBounds }: CopyEpochs): boolean =>
+  mayHaveForgotten(state, hints) ||
+  (areUpperBounds === true && state.deletions?.ended.some((one) => one.epoch <= hints) === true);
 
 /**
  * The buckets whose deletion is known to have ended after that epoch. All that a member stored under their names in
@@ -45,7 +52,7 @@ export const bucketsDeletedSince = ({ deletions }: WithDeletions, since: Epoch):
   new Set(deletions?.ended.filter((one) => one.epoch > since).map(({ bucket }) => bucket));
 
 /** Whether so many deletions have ended after that epoch that the state may have forgotten some of them. */
-export const mayHaveForgotten = ({ deletions }: WithDeletions, since: Epoch): boolean =>
+const mayHaveForgotten = ({ deletions }: WithDeletions, since: Epoch): boolean =>
   (deletions?.ended.at(-ENDED_DELETIONS_MAX)?.epoch ?? 0) > since;
 
 /** The members that have yet to report. Those that an operator has declared lost never return with their data. */

@@ -130,13 +130,14 @@ export class RestoredData {
   }
 
   private checkGone(key: ObjectKey, stored: Container, inClock: readonly JournalEntry[]): void {
+    const excuse = this.restore.cluster.outdated.length > 0 ? 'the restore warned of deleted buckets' : undefined;
     const applied = inClock.filter((write) => !this.restore.original.retirements.isLost(write));
     for (const sibling of this.shown(key, stored.siblings)) {
       const name = formatDot(sibling.dot);
       const later = replacementOf(sibling, applied, this.lwwUntil(key));
       if (later !== undefined) this.report(key, `${name} is back, although ${formatDot(later.dot)} has replaced it`);
       if (!inClock.some(({ added }) => added.some(({ dot }) => sameDot(dot, sibling.dot))))
-        this.report(key, `${name} was not written to the current bucket of that name`);
+        this.report(key, `${name} was not written to the current bucket of that name`, excuse);
     }
   }
 
