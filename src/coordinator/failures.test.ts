@@ -101,8 +101,8 @@ describe('in a cluster of three', () => {
     const { ms, value } = await elapsed(api('n1').keys.get(get(key)));
     expect(valuesOf(value)).toEqual(['v']);
     expect(value.quorum.hedged).toBe(1);
-    expect(ms).toBeGreaterThanOrEqual(50);
-    expect(ms).toBeLessThan(60);
+    expect(ms).toBeGreaterThanOrEqual(20);
+    expect(ms).toBeLessThan(30);
   });
 
   it('a silent replica is worked around as soon as most answers would have come', async () => {

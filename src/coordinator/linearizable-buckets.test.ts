@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { isReply, requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
-import { HEDGE_MS_MAX } from '../core/quorum/hedge-delay.ts';
+import { READS } from '../core/quorum/hedge-delay.ts';
 import { METHOD } from '../protocol.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 
@@ -87,9 +87,9 @@ describe('a bucket that refuses conflicts', () => {
 
   it('learns from its reads how long an owner takes before another one is asked', async () => {
     const { hedge } = cluster.node('n3');
-    expect(hedge.delayMs).toBe(HEDGE_MS_MAX);
+    expect(hedge.delayMs).toBe(READS.initialMs);
     for (let i = 0; i < 64; i++) await read(get('any', inNames), 'n3');
-    expect(hedge.delayMs).toBeLessThan(HEDGE_MS_MAX);
+    expect(hedge.delayMs).toBeLessThan(READS.initialMs);
   });
 
   it('needs one round of messages where its coordinator has also written the version before', async () => {

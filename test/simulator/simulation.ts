@@ -7,7 +7,7 @@ import type { Epoch, NodeId, ObjectKey, Partition } from '../../src/core/ids.ts'
 import { InvariantViolation } from '../../src/core/invariant.ts';
 import { headOf } from '../../src/core/kinds/version.ts';
 import { CLOCK_SKEW_MS_MAX } from '../../src/core/paxos/acceptor.ts';
-import { HEDGE_MS_MAX } from '../../src/core/quorum/hedge-delay.ts';
+import { READS } from '../../src/core/quorum/hedge-delay.ts';
 import { partitioner } from '../../src/core/ring/partitioner.ts';
 import { FatalError, messageOf } from '../../src/errors.ts';
 import type { Hashes } from '../../src/system/hash.ts';
@@ -377,7 +377,7 @@ export class Simulation {
     for (const { node } of this.machines) {
       this.noteRepairs(node?.readRepairs.stats());
       this.tally.note('contents were compared', node?.contents.counts.compared ?? 0);
-      if (node !== undefined && node.hedge.delayMs < HEDGE_MS_MAX) this.tally.note('a hedging delay was learned');
+      if (node !== undefined && node.hedge.delayMs < READS.initialMs) this.tally.note('a hedging delay was learned');
     }
     await this.until(this.network.lateUntilMs + SETTLE_MS - this.world.nowMs, () => false);
     await this.until(DELIVERY_MS, () => undelivered(this).length === 0);

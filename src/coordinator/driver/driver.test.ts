@@ -5,7 +5,7 @@ import { ByteReader, DecodeError } from '../../core/bytes.ts';
 import { epoch, type NodeId, nodeId } from '../../core/ids.ts';
 import { InvariantViolation } from '../../core/invariant.ts';
 import { BURST, SHARE } from '../../core/quorum/hedge-budget.ts';
-import { FACTOR, HEDGE_MS_MAX, HedgeDelay } from '../../core/quorum/hedge-delay.ts';
+import { FACTOR, HEDGE_MS_MAX, HedgeDelay, READS } from '../../core/quorum/hedge-delay.ts';
 import { StoreError } from '../../errors.ts';
 import { FailureDetector } from '../../membership/failure-detector.ts';
 import type { CallDone, CallOutcome } from '../../rpc/calls.ts';
@@ -56,7 +56,7 @@ beforeEach(() => {
   events = [];
   outcomes = [];
   channel = {
-    hedge: new HedgeDelay(),
+    hedge: new HedgeDelay({ ...READS, initialMs: HEDGE_MS_MAX }),
     local: (message, _, listener) => listener.done(message),
     encode(out, message) {
       encodings++;

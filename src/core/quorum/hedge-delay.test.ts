@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { FACTOR, HEDGE_MS_MAX, HEDGE_MS_MIN, HedgeDelay } from './hedge-delay.ts';
+import { FACTOR, HEDGE_MS_MAX, HEDGE_MS_MIN, HedgeDelay, READS } from './hedge-delay.ts';
 
 function delayAfter(answersMs: readonly number[]): number {
   const hedge = new HedgeDelay();
@@ -12,10 +12,10 @@ const times = (count: number, ms: number): number[] => Array.from({ length: coun
 const anyMs = fc.oneof(fc.double({ min: 0, max: 200, noNaN: true }), fc.constantFrom(0, 1, 50, 3000));
 
 describe('a hedging delay', () => {
-  it('law 1: is the longest there is until enough was seen', () => {
+  it('law 1: is the initial one until enough was seen', () => {
     fc.assert(
       fc.property(fc.array(anyMs, { maxLength: 63 }), (seen) => {
-        expect(delayAfter(seen)).toBe(HEDGE_MS_MAX);
+        expect(delayAfter(seen)).toBe(READS.initialMs);
       }),
     );
     expect(delayAfter(times(64, 3))).toBe(9);

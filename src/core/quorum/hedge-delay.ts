@@ -11,7 +11,8 @@ export interface HedgePolicy {
 export const HEDGE_MS_MIN = 5;
 export const HEDGE_MS_MAX = 50;
 
-const READS: HedgePolicy = { initialMs: HEDGE_MS_MAX, minMs: HEDGE_MS_MIN, maxMs: HEDGE_MS_MAX };
+/** A node that serves few reads keeps the initial delay for long, so that must be short enough to hide a bad node. */
+export const READS: HedgePolicy = { initialMs: 20, minMs: HEDGE_MS_MIN, maxMs: HEDGE_MS_MAX };
 /** A hedged write may be stored twice, so it waits longer than a read. */
 export const WRITES: HedgePolicy = { initialMs: 20, minMs: 10, maxMs: 500 };
 /** A proposer must turn to another acceptor before its request turns to another proposer, which would preempt it. */
