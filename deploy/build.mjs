@@ -1,13 +1,30 @@
 /** Builds `dist` in a clone: `npm run build`. npm also runs it after `npm ci`, and for an install from a git URL. */
 import { spawnSync } from 'node:child_process';
-import { appendFileSync, chmodSync, cpSync, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import {
+  appendFileSync,
+  chmodSync,
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join } from 'node:path';
 
 const LUA = 'src/redis/scripts/lua';
+const INPUTS = ['src', 'bench', 'test', 'deploy/build.mjs', 'tsconfig.json', 'package.json', 'package-lock.json'];
+/** Has the fingerprint of the inputs. It is written last, so an interrupted build is repeated. */
+const STAMP = 'dist/fingerprint';
 
 // In a clone, each `npx quorate` runs the script `prepare`. That must not replace the files of running nodes.
 const isNpx = process.env.npm_command === 'exec' && process.env.npm_lifecycle_event === 'prepare';
 if (isNpx && existsSync('dist')) process.exit(0);
+
+const fingerprint = fingerprintOfInputs();
+if (existsSync(STAMP) && readFileSync(STAMP, 'utf8') === fingerprint) process.exit(0);
 
 // Imported only now, since a clone that is built may have no development dependencies any more.
 const { build } = await import('esbuild');
@@ -16,12 +33,24 @@ rmSync('dist', { recursive: true, force: true });
 compile();
 copyLua();
 await bundleUi();
-await bundleTestNode();
+await bundleProgram();
+writeFileSync(STAMP, fingerprint);
 
+function fingerprintOfInputs() {
+  const hash = createHash('sha256');
+  const add = (path) => {
+    const facts = statSync(path, { throwIfNoEntry: false });
+    if (facts?.isDirectory()) for (const name of readdirSync(path)) add(join(path, name));
+    else hash.update(`${path} ${facts?.size} ${facts?.ctimeMs}\n`);
+  };
+  for (const path of INPUTS) add(path);
+  return hash.digest('hex');
+}
+
+/** Leaves the types to `npm run check`: checking them takes twice as long as compiling. */
 function compile() {
-  const { status } = spawnSync('tsc -p tsconfig.json', { shell: true, stdio: 'inherit' });
+  const { status } = spawnSync('tsc --noCheck --singleThreaded', { shell: true, stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
-  chmodSync('dist/src/main.js', 0o755);
 }
 
 /** Users do not install lua-redis-wasm: it requires Node.js 22 for its JavaScript, of which Quorate uses none. */
@@ -56,15 +85,22 @@ function noticeOf(folder) {
   return `\n/*! ${name} ${version}\n\n${readFileSync(join(folder, licence), 'utf8').trim()}\n*/\n`;
 }
 
-/** The nodes of `quorate/testing` start faster from one file. */
-function bundleTestNode() {
-  return build({
-    entryPoints: ['src/bundled-node.ts'],
+/**
+ * Replaces main.js by a bundle, because loading the modules one by one takes over a third of a node's start. Each
+ * dynamic import gets a chunk, so a command still loads only what it needs. Chunks lie beside main.js for asset-url.ts.
+ */
+async function bundleProgram() {
+  await build({
+    entryPoints: ['src/main.ts'],
     outdir: 'dist/src',
     bundle: true,
+    splitting: true,
+    chunkNames: 'main-[name]-[hash]',
+    sourcemap: true,
     packages: 'external',
     platform: 'node',
     format: 'esm',
     target: 'node20',
   });
+  chmodSync('dist/src/main.js', 0o755);
 }

@@ -2,10 +2,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
+import { assetUrl } from '../asset-url.ts';
 import { SIGNALS } from './process-signals.ts';
 
 /** A separate program in the same package, so that the store does not load what only its benchmark needs. */
-const PROGRAM = fileURLToPath(new URL('../../bench/run.js', import.meta.url));
+const PROGRAM = fileURLToPath(assetUrl('../bench/run.js'));
 
 /** Runs the benchmark and forwards signals to it. Returns its exit code, or 128 + n if signal n ended it. */
 export async function bench(args: readonly string[]): Promise<number> {

@@ -1,12 +1,13 @@
 import { lstatSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { assetUrl } from '../asset-url.ts';
 import type { ClusterConfig } from '../config/cluster-config.ts';
 import { ID_VARIABLE, namesNodes } from '../config/environment.ts';
 import { loadConfig } from '../config/load-config.ts';
 import { DEFAULT_FILE } from './default-file.ts';
 
 /** The packaged configuration: three nodes on loopback. */
-export const PACKAGED = fileURLToPath(new URL('../../../cluster.yaml', import.meta.url));
+export const PACKAGED = fileURLToPath(assetUrl('../../cluster.yaml'));
 
 /**
  * Loads the first of: `file`, {@link DEFAULT_FILE}, the nodes in the environment, {@link PACKAGED} with its data in the

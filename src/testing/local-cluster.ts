@@ -20,11 +20,8 @@ export interface LocalClusterOptions {
   readonly processes?: number;
   /** Further settings of cluster.yaml. */
   readonly settings?: object;
-  /**
-   * The cluster serves another program's tests: nodes start from the bundle, which is faster, and inherit no flags of
-   * Node.js. Otherwise they run as `quorate start`. Not with several `processes`.
-   */
-  readonly isEmbedded?: boolean;
+  /** The nodes inherit no flags of Node.js from this process. */
+  readonly isIsolated?: boolean;
   /** How long a node may take to be ready. Default: five minutes, for nodes with much data. */
   readonly readyWithinMs?: number;
   /** The nodes keep their data in a new folder within this one. */
@@ -192,14 +189,14 @@ export class LocalCluster {
   launch(id: string, file = FILE, { nice }: Pick<LaunchOptions, 'nice'> = {}): void {
     if (this.isRemoved) throw new Error('the cluster was removed');
     if (this.running.includes(id)) throw new Error(`${id} runs already`);
-    const { flags, env, isEmbedded } = this.options;
-    const path = join(this.folder, file);
-    const [script, ...args] = isEmbedded
-      ? (['src/bundled-node.js', path, id] as const)
-      : (['src/main.js', 'start', '--config', path, '--node', id] as const);
+    const { flags, env, isIsolated } = this.options;
+    const args = ['start', '--config', join(this.folder, file), '--node', id];
     const onProcesses = () => this.workspace.track([...this.latest.values()].flatMap((node) => node.pids()));
-    const kind = { isSupervisor: this.processes > 1, isIsolated: isEmbedded };
-    this.latest.set(id, startServer(script, args, { name: id, flags, env: env?.[id], nice, onProcesses, ...kind }));
+    const kind = { isSupervisor: this.processes > 1, isIsolated };
+    this.latest.set(
+      id,
+      startServer('src/main.js', args, { name: id, flags, env: env?.[id], nice, onProcesses, ...kind }),
+    );
     onProcesses();
   }
 

@@ -85,7 +85,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const { n = Math.min(3, nodes), r = 'quorum', w = 'quorum' } = settings.replication ?? {};
   const local = await LocalCluster.start({
     nodes,
-    isEmbedded: true,
+    isIsolated: true,
     readyWithinMs: READY_WITHIN_MS,
     settings: {
       ...settings,

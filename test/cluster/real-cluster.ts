@@ -40,6 +40,8 @@ export interface ClusterOptions {
   readonly machines?: number;
   /** How long a program may take to say something, such as that it is ready. Left out: a minute. */
   readonly patienceMs?: number;
+  /** Left out: the program that users run. */
+  readonly main?: string;
 }
 
 /** A cluster of real processes on loopback, in a folder of its own. */
@@ -58,6 +60,7 @@ export class RealCluster {
     private readonly proxies: ProxiedNetwork | undefined,
     private readonly hosts: number,
     private readonly patienceMs: number,
+    private readonly main: string,
   ) {}
 
   static async create(options: ClusterOptions = {}): Promise<RealCluster> {
@@ -66,7 +69,7 @@ export class RealCluster {
     const ports = await freePorts(nodes * 2);
     const rpcPort = (id: string): number => ports[2 * ids.indexOf(id) + 1] ?? 0;
     const proxies = isProxied ? await ProxiedNetwork.between(ids, rpcPort) : undefined;
-    const cluster = new RealCluster(ids, founders, ports, proxies, hosts, patienceMs);
+    const cluster = new RealCluster(ids, founders, ports, proxies, hosts, patienceMs, options.main ?? MAIN);
     cluster.writeFiles(options);
     return cluster;
   }
@@ -142,7 +145,7 @@ export class RealCluster {
    * Starts nodes (all, when none is named) and waits until each is ready and sees every node that runs, and is seen by
    * it. Rejects when one ends, or takes too long. `main`: another release's program.
    */
-  async start(ids: readonly string[] = this.ids, main: string = MAIN): Promise<void> {
+  async start(ids: readonly string[] = this.ids, main = this.main): Promise<void> {
     const launched = (id: string) => this.launch(id, this.fileOf(id), main);
     await Promise.all(ids.map((id) => this.says(launched(id), new RegExp(`^ready ${id} `, 'm'))));
     const running = this.ids.filter((id) => this.livesOf(id).at(-1)?.isRunning === true);
@@ -154,14 +157,14 @@ export class RealCluster {
    * Starts a node without waiting. `file`: another cluster.yaml than the cluster's own. `main`: another release's
    * program.
    */
-  launch(id: string, file: string = this.fileOf(id), main: string = MAIN): Program {
+  launch(id: string, file: string = this.fileOf(id), main = this.main): Program {
     const node = this.run(['start', '--config', file, '--node', id], main);
     this.lives.set(id, [...this.livesOf(id), node]);
     return node;
   }
 
   /** Runs the program; whatever it is, it ends with the cluster. */
-  run(args: readonly string[], main: string = MAIN): Program {
+  run(args: readonly string[], main = this.main): Program {
     const program = new Program(main, args);
     this.all.add(program);
     return program;

@@ -64,9 +64,7 @@ async function onDiskImages(
   settings: string,
   run: Run,
 ): Promise<FaultReport> {
-  // The nodes inherit this.
-  process.env.NODE_OPTIONS = `--import ${new URL('trace-checkpoints.js', import.meta.url)}`;
-  const cluster = await RealCluster.create({ nodes, settings });
+  const cluster = await RealCluster.create({ nodes, settings, main: 'test/cluster/faults/trace-checkpoints.js' });
   const disks = new Map<string, DiskImage>();
   let isKept = true;
   try {

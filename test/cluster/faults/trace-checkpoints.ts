@@ -1,8 +1,12 @@
 /**
- * A preload for nodes (`node --import`). It prints a line when a checkpoint begins to write the state file, and one
- * when its last transaction has committed. Metrics would come too late to aim a power cut, and die with the node.
+ * The command line, with nodes that print a line when a checkpoint begins to write the state file, and one when its
+ * last transaction has committed. Metrics would come too late to aim a power cut, and die with the node. It cannot be a
+ * preload, because main.js is a bundle with its own copy of the class.
  */
 import { writeSync } from 'node:fs';
+import { runCli } from '../../../src/cli/program.ts';
+import { productVersion } from '../../../src/product-version.ts';
+import { runNode } from '../../../src/run-node.ts';
 import { Checkpointer } from '../../../src/storage/checkpoint.ts';
 
 const { run } = Checkpointer.prototype;
@@ -18,3 +22,5 @@ Checkpointer.prototype.run = async function (through, flushed, mayRest) {
   if (hasWritten) writeSync(process.stdout.fd, `checkpoint ends after ${Math.round(performance.now() - startMs)} ms\n`);
   return hasWritten;
 };
+
+process.exit(await runCli(process.argv.slice(2), { runNode, version: productVersion() }));
