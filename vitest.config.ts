@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { configDefaults, defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { ClosingLine } from './test/support/closing-line.ts';
@@ -79,26 +79,11 @@ for (const path of [...ONLY_IN_ALL, ...ONLY_IN_LONG, ...REAL_PROCESSES]) {
  * has no record of times.
  */
 const LONGEST = [
-  ...[
-    'simulation',
-    'centres',
-    'cluster/image',
-    'cluster/installed-package',
-    'cluster/killed-commands',
-    'cluster/nightly-backup',
-    'first-minute',
-    'cluster/documents',
-    'mutations',
-    'cluster/growing',
-    'cluster/whole-machines',
-    'cluster/shared-machines',
-    'cluster/unfinished-upgrade',
-    'cluster/way-back',
-    'cluster/counting',
-    'cluster/costs',
-  ],
-  ...['cluster/bench-repair', 'cluster/bench', 'cluster/life', 'cluster/data-folder', 'cluster/local-cluster'],
-  ...['cluster/joining', 'cluster/fault-run', 'cluster/rolling-restart', 'cluster/'],
+  ...['simulation', 'mutations', 'centres'],
+  // It builds the previous release. Other files that need it come much later, or each would build it too.
+  'cluster/way-back',
+  ...['cluster/documents', 'cluster/killed-commands', 'cluster/image', 'cluster/installed-package'],
+  ...['cluster/nightly-backup', 'cluster/whole-machines', 'cluster/bench', 'cluster/', 'first-minute'],
 ].map((name) => `/test/${name}`);
 
 class LongestFirst extends BaseSequencer {
@@ -111,15 +96,33 @@ class LongestFirst extends BaseSequencer {
   }
 }
 
+/** The files of `npm test` that have no more cases in a longer run, since they do not ask which run it is. */
+function completeInQuickRun(): readonly string[] {
+  const urlOf = (path: string) => new URL(path, import.meta.url);
+  return ['src', 'test']
+    .flatMap((folder) => readdirSync(urlOf(folder), { recursive: true }).map((path) => `${folder}/${path}`))
+    .filter((path) => path.endsWith('.test.ts') && !ONLY_IN_ALL.some((slow) => path.startsWith(slow.replace('**', ''))))
+    .filter((path) => !/\/times\.ts'|inject\('run'\)/.test(readFileSync(urlOf(path), 'utf8')));
+}
+
+/** The mode `rest` is `all` without the files that `npm test` runs in the same way. */
+const RUN_OF_MODE: Readonly<Record<string, Run>> = { all: 'all', rest: 'all', long: 'long' };
+
 export default defineConfig(({ mode }) => {
-  const run: Run = mode === 'all' || mode === 'long' ? mode : 'quick';
+  const run = RUN_OF_MODE[mode] ?? 'quick';
   const exclude = [
     ...configDefaults.exclude,
     ...(run === 'quick' ? ONLY_IN_ALL : []),
     ...(run === 'long' ? [] : ONLY_IN_LONG),
+    ...(mode === 'rest' ? completeInQuickRun() : []),
   ];
   const common = {
-    setupFiles: ['test/support/same-draw.ts'],
+    // Node.js loads the modules itself. Vite's runner turns each use of an import into the call of a getter.
+    experimental: { viteModuleRunner: false, nodeLoader: false },
+    setupFiles: ['test/support/worker-setup.mjs', 'test/support/same-draw.ts'],
+    execArgv: ['--max-semi-space-size=64'],
+    // With extra certificates, Node.js parses all of its own at each start, which takes a tenth of a second.
+    env: { NODE_EXTRA_CA_CERTS: '', REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? '' },
     testTimeout: 120_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 60_000 } },
@@ -131,13 +134,14 @@ export default defineConfig(({ mode }) => {
   const parts = { name: 'parts', include: ['{src,test,bench}/**/*.test.ts'], exclude: [...exclude, ...REAL_PROCESSES] };
   // On a busy machine a real node may miss a deadline that a test relies on. Each retry is named at the end.
   const processes = { name: 'processes', include: REAL_PROCESSES, exclude, retry: run === 'quick' ? 0 : 1 };
+  const { CI, TEST_TALLY_FILE: tallyFile } = process.env;
   return {
     test: {
       projects: [parts, processes].map((project) => ({ test: { ...common, ...project } })),
       // One more than CI has cores: tests of clusters and of the benchmark wait for much of their time.
       maxWorkers: 3,
-      sequence: { sequencer: LongestFirst },
-      reporters: ['default', new ClosingLine({ isQuick: run === 'quick', forbidsSkips: process.env.CI === 'true' })],
+      sequence: { sequencer: LongestFirst, setupFiles: 'list' },
+      reporters: ['default', new ClosingLine({ isQuick: run === 'quick', forbidsSkips: CI === 'true', tallyFile })],
     },
   };
 });

@@ -52,7 +52,7 @@ describe('keys drawn by latest', () => {
     for (let i = 0; i < DRAWS; i++) {
       if (i % 10 === 0) count++;
       const key = choose();
-      expect(key < count && key >= 0).toBe(true);
+      if (!(key < count && key >= 0)) expect.unreachable(`key ${key} of ${count}`);
       if (key === count - 1) newest++;
     }
     expect(newest / DRAWS).toBeGreaterThan(0.08);

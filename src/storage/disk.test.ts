@@ -1,31 +1,34 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, promises, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
 /** Hides `frsize`, which `statfs` reports only since Node.js 26. */
 function asOlderNode(): void {
-  vi.doMock('node:fs/promises', () => ({
-    ...promises,
-    statfs: async (path: string) => ({ ...(await promises.statfs(path)), frsize: undefined }),
-  }));
+  const { statfs } = promises;
+  vi.spyOn(promises, 'statfs').mockImplementation(async (path) => ({ ...(await statfs(path)), frsize: undefined }));
+  syncBuiltinESMExports();
 }
 
 describe.skipIf(process.platform !== 'linux')('the space of a disk', () => {
   let folder: string;
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), 'quorate-blocks-'));
-    // The size of a file system's blocks is cached for the life of the process.
-    vi.resetModules();
   });
   afterEach(() => {
     vi.unstubAllEnvs();
-    vi.doUnmock('node:fs/promises');
+    vi.restoreAllMocks();
+    syncBuiltinESMExports();
     rmSync(folder, { recursive: true });
   });
 
-  const total = async (): Promise<number> => (await (await import('./disk.ts')).diskSpaceOf(folder)).total;
+  /** Asks a new instance of the module, which caches the size of a file system's blocks. */
+  async function total(): Promise<number> {
+    const { diskSpaceOf }: typeof import('./disk.ts') = await import(`./disk.ts?${folder}`);
+    return (await diskSpaceOf(folder)).total;
+  }
 
   it('is what df says', async () => {
     const blocks = execFileSync('df', ['--block-size=1', '--output=size', folder], { encoding: 'utf8' }).split('\n')[1];

@@ -16,9 +16,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 /** The exit code and signal of a process that ends itself after running `before`. */
 async function ending(before: string): Promise<unknown> {
   const script = `
-    const { createViteServer } = await import('vitest/node');
-    const server = await createViteServer({ configFile: false, logLevel: 'silent', server: { middlewareMode: true, ws: false } });
-    const { endProcess, isThreadBusy } = await server.ssrLoadModule('/src/system/end-process.ts');
+    const { endProcess, isThreadBusy } = await import('./dist/src/system/end-process.js');
     ${before}
     endProcess(7);`;
   const child = spawn(process.execPath, ['--input-type=module', '-e', script], { cwd: ROOT, stdio: 'ignore' });

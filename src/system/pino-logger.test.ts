@@ -60,9 +60,7 @@ function logger(level: LogLevel): { log: ReturnType<typeof pinoLogger>; lines: (
 /** A process that logs 500 lines to its stderr and exits immediately. */
 function runToEnd(end: string): { stdout: string; stderr: string } {
   const script = `
-    const { createViteServer } = await import('vitest/node');
-    const server = await createViteServer({ configFile: false, logLevel: 'silent', server: { middlewareMode: true, ws: false } });
-    const { pinoLogger } = await server.ssrLoadModule('/src/system/pino-logger.ts');
+    const { pinoLogger } = await import('./dist/src/system/pino-logger.js');
     const log = pinoLogger('n1', 'info');
     for (let number = 0; number < 500; number++) log.info({ number }, 'x'.repeat(200));
     ${end};`;

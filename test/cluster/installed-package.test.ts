@@ -18,6 +18,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePorts } from '../../src/testing/free-ports.ts';
 import { Program } from '../support/child-process.ts';
 import { TestClient } from '../support/redis-server.ts';
+import { registryEnvironment } from '../support/registry.ts';
 import { stepsOf } from '../tidy/document-rules.ts';
 import { send } from './http-request.ts';
 
@@ -82,7 +83,8 @@ it.runIf(existsSync(join(root, '.git')))(
     const { version } = JSON.parse(readFileSync(join(root, 'node_modules/vitest/package.json'), 'utf8'));
     const packages = [`git+${pathToFileURL(root)}#${commit}`, `vitest@${version}`];
     writeFileSync(join(project, 'package.json'), '{}');
-    await promisify(execFile)('npm', ['install', '--prefer-offline', '--no-audit', ...packages], { cwd: project });
+    const options = { cwd: project, env: registryEnvironment() };
+    await promisify(execFile)('npm', ['install', '--prefer-offline', '--no-audit', ...packages], options);
     await passesTheManualsTests(project);
     const program = `import { execFileSync } from 'node:child_process';
       import { startCluster } from 'quorate/testing';

@@ -54,12 +54,14 @@ describe('the closing line', () => {
     expect(tooLong(files.slice(0, 1))).toEqual([]);
   });
 
-  it('comes after the tests that passed only on a retry', () => {
+  it('comes after the tests that passed only on a retry, and their errors', () => {
     const { stdout, status } = runTests('flaky', [
       "let n = 0; it('a', { retry: 1 }, () => expect(++n).toBe(2)); it('b', () => {});",
     ]);
     expect(status).toBe(0);
-    expect(stdout).toMatch(/^passed only on a retry; each is a fault .*:\n +0\.test\.js: a\n2 passed, 0 failed$/m);
+    expect(stdout).toMatch(
+      /^passed only on a retry; each is a fault .*:\n +0\.test\.js: a\n.*expected 1 to be 2.*\n( .*\n)*2 passed, 0 failed$/m,
+    );
   });
 
   it('is the last line of a run, after the summary', () => {
@@ -74,6 +76,13 @@ describe('the closing line', () => {
     const { stdout, status } = runTests('skips', [file], { forbidsSkips: true });
     expect(status).toBe(1);
     expect(stdout).toMatch(/^skipped, .*:\n +0\.test\.js: b\n +0\.test\.js: c\n1 passed, 2 failed, 1 skipped$/m);
+  });
+
+  it('includes an earlier run, and counts a file of both only once', () => {
+    const options = { tallyFile: join(folder, 'tally.json') };
+    runTests('earlier', ["it('a', () => {});", "it('b', () => {}); it.skip('c', () => {});"], options);
+    const { stdout } = runTests('later', ["it('a', () => {}); it('d', () => {});"], options);
+    expect(lastLine(stdout)).toBe('3 passed, 0 failed, 1 skipped');
   });
 
   it('counts failed tests, files that do not load, broken hooks and errors outside of tests', () => {
@@ -111,8 +120,8 @@ describe('.ci/run', () => {
     ['the runner hides a failure', 'nothing', '3 passed, 1 failed\\n'],
     ['there were no tests', 'nothing', '0 passed, 0 failed\\n'],
     ['the tests did not run to their end', 'nothing', 'all well\\n'],
-    ['the checks fail', 'run check', '3 passed, 0 failed\\n'],
-    ['only the longer run fails', 'run test:all', '3 passed, 0 failed\\n'],
+    ['the checks fail', 'run lint', '3 passed, 0 failed\\n'],
+    ['only the longer run fails', 'run test:rest', '3 passed, 0 failed\\n'],
     ['the installation fails', 'ci', '3 passed, 0 failed\\n'],
   ])('fails when %s', (_, failing, output) => {
     expect(ciRun(failing, output).status).not.toBe(0);

@@ -1,3 +1,4 @@
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Reporter, SerializedError, TestCase, TestModule } from 'vitest/node';
 import { VECTORS_TAG } from './vectors.ts';
 
@@ -18,9 +19,12 @@ interface ClosingOptions {
   readonly isQuick?: boolean;
   /** Counts a skipped test as failed, unless it needs other projects' vectors. */
   readonly forbidsSkips?: boolean;
+  /** Runs that share this file count the test files of earlier ones too, each as it ran last. */
+  readonly tallyFile?: string | undefined;
 }
 
 const SLOWEST = 10;
+const ERROR_LINES = 8;
 /** For one file of a quick run. */
 const QUICK_MS_MAX = 5000;
 
@@ -36,12 +40,15 @@ export class ClosingLine implements Reporter {
     const tests = modules.flatMap((module) => [...module.children.allTests()]);
     const retried = tests.filter((test) => test.diagnostic()?.flaky === true);
     const forbidden = this.options.forbidsSkips ? tests.filter(isForbiddenSkip) : [];
-    const { passed, failed, skipped } = tallyOf(modules, unhandledErrors.length);
+    const own = Object.fromEntries(modules.map((module) => [module.relativeModuleId, tallyOf(module, forbidden)]));
+    const { tallyFile } = this.options;
+    const tallies = Object.values(tallyFile === undefined ? own : mergeInto(tallyFile, own));
+    const sum = (state: keyof Tally): number => tallies.reduce((total, tally) => total + tally[state], 0);
     const lines = [
       ...(this.options.isQuick ? tooLong(files) : slowest(files)),
       ...namesOf('passed only on a retry; each is a fault to look into, in the test or in the product:', retried),
       ...namesOf('skipped, which counts as failed in CI:', forbidden),
-      closingLine({ passed, failed: failed + forbidden.length, skipped: skipped - forbidden.length }),
+      closingLine({ passed: sum('passed'), failed: sum('failed') + unhandledErrors.length, skipped: sum('skipped') }),
     ];
     if (forbidden.length > 0) process.exitCode = 1;
     process.stdout.write(`${lines.join('\n')}\n`);
@@ -70,22 +77,35 @@ function isForbiddenSkip(test: TestCase): boolean {
 }
 
 function namesOf(title: string, tests: readonly TestCase[]): readonly string[] {
-  const names = tests.map((test) => `        ${test.module.relativeModuleId}: ${test.fullName}`);
+  const names = tests.flatMap((test) => [
+    `        ${test.module.relativeModuleId}: ${test.fullName}`,
+    // Vitest itself prints no errors of a test that has passed in the end.
+    ...(test.result().errors ?? []).map(({ stack, message }) => excerptOf(stack ?? message)),
+  ]);
   return names.length === 0 ? [] : [title, ...names];
 }
+
+const excerptOf = (error: string): string => error.split('\n', ERROR_LINES).join('\n').replace(/^/gm, ' '.repeat(10));
 
 export function closingLine({ passed, failed, skipped }: Tally): string {
   return `${passed} passed, ${failed} failed${skipped === 0 ? '' : `, ${skipped} skipped`}`;
 }
 
-function tallyOf(modules: readonly TestModule[], unhandled: number): Tally {
-  const states = modules.flatMap((module) => [...module.children.allTests()].map((test) => test.result().state));
+function mergeInto(file: string, byTestFile: Record<string, Tally>): Record<string, Tally> {
+  const merged = { ...(existsSync(file) && JSON.parse(readFileSync(file, 'utf8'))), ...byTestFile };
+  writeFileSync(file, JSON.stringify(merged));
+  return merged;
+}
+
+function tallyOf(module: TestModule, forbidden: readonly TestCase[]): Tally {
+  const states = [...module.children.allTests()].map((test) =>
+    forbidden.includes(test) ? 'failed' : test.result().state,
+  );
   const count = (state: string) => states.filter((other) => other === state).length;
-  const broken = modules.reduce((sum, module) => sum + errorsOutsideTests(module), 0);
   // A test that is still pending when the run ends has not passed.
   return {
     passed: count('passed'),
-    failed: count('failed') + count('pending') + broken + unhandled,
+    failed: count('failed') + count('pending') + errorsOutsideTests(module),
     skipped: count('skipped'),
   };
 }

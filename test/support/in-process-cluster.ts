@@ -36,6 +36,8 @@ interface Running {
   readonly life: NodeLife;
 }
 
+const { checksum32, hash64 } = await loadHashes();
+
 const SEGMENT_BYTES = 1 << 18;
 const PORTS_BETWEEN = 100;
 const SEEDS_BETWEEN = 1000;
@@ -103,7 +105,6 @@ export class InProcessCluster {
 
   /** Starts a node without waiting for anything. */
   async launch(id: string): Promise<void> {
-    const { checksum32, hash64 } = await loadHashes();
     const { log, state } = this.disk(id);
     const logger = this.logger(id);
     const life = new NodeLife();

@@ -5,6 +5,7 @@ import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { registryEnvironment } from './registry.ts';
 
 const PREVIOUS = { version: '0.6.0', commit: '65f83c950a2bfda2e2dde9528f690359984e9fcb' };
 
@@ -61,5 +62,5 @@ async function build(folder: string): Promise<void> {
 }
 
 async function run(cwd: string, program: string, ...args: readonly string[]): Promise<void> {
-  await promisify(execFile)(program, args, { cwd, timeout: STEP_MS_MAX });
+  await promisify(execFile)(program, args, { cwd, env: registryEnvironment(), timeout: STEP_MS_MAX });
 }
