@@ -349,7 +349,7 @@ export class Membership {
    * writes need a new incarnation, or they could reuse the lost write's dot (H1).
    */
   onLostWrite(partition: Partition): void {
-    if (this.catchUp.isPending(partition)) return;
+    if (this.catchUp.isPending(partition) && this.permissions.safeActor === undefined) return;
     this.logger.error(
       { partition },
       'a write of this process is known to others and not here: the partition catches up',

@@ -59,15 +59,15 @@ describe('the permissions of a node', () => {
 
   it('ends no catch-up under a grant that is doubted, nor without one', () => {
     const permissions = new Permissions({ isPending: () => true, isDone: false });
-    expect(permissions.mayEndCatchUp).toBe(false);
+    expect(permissions.safeActor).toBeUndefined();
     permissions.setActor(actor(5));
-    expect(permissions.mayEndCatchUp).toBe(true);
+    expect(permissions.safeActor).toBe(actor(5));
     permissions.noteLostWrite();
-    expect(permissions).toMatchObject({ actor: actor(5), mayEndCatchUp: false });
+    expect(permissions).toMatchObject({ actor: actor(5), safeActor: undefined });
     permissions.setActor(actor(6));
-    expect(permissions.mayEndCatchUp).toBe(true);
+    expect(permissions.safeActor).toBe(actor(6));
     permissions.revoke();
-    expect(permissions).toMatchObject({ actor: undefined, mayEndCatchUp: false });
+    expect(permissions).toMatchObject({ actor: undefined, safeActor: undefined });
   });
 
   it('shows nothing to a read that waited for the grant, when the partition turns out to be catching up', () => {

@@ -61,9 +61,9 @@ export class Permissions {
     return this.waiting.size;
   }
 
-  /** False after a lost write, until the next incarnation: a new write could reuse its dot (H1). */
-  get mayEndCatchUp(): boolean {
-    return this.ownActor !== undefined && !this.hasLostWrite;
+  /** Undefined after a lost write, until the next incarnation: a new write could reuse its dot (H1). */
+  get safeActor(): Actor | undefined {
+    return this.hasLostWrite ? undefined : this.ownActor;
   }
 
   setActor(actor: Actor): void {

@@ -1,5 +1,5 @@
 import { ByteWriter, tryDecode } from '../core/bytes.ts';
-import { type Container, EMPTY_CONTAINER, fill, merge } from '../core/causality/container.ts';
+import { type Container, EMPTY_CONTAINER, fill } from '../core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS, isSubset, union } from '../core/causality/dot-set.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import { keyOf, type NodeId } from '../core/ids.ts';
@@ -87,21 +87,21 @@ export class DamageRepair {
     const found = await this.query(view, damaged);
     // The key may have been written again meanwhile.
     if (found === undefined || !replica.damaged.isCurrent(damaged)) return;
-    replica.restore(key, merge(found, replica.salvage(key)));
+    replica.restore(key, ...found, replica.salvage(key));
     await store.durable(store.lastSequence, 'flush');
     this.restored++;
     logger.warn({ partition, key: keyOf(key) }, 'a damaged record was restored from the other owners');
   }
 
-  /** The merge of all other nodes' copies of the key. Undefined if some of it may be missing. */
-  private async query(view: MembershipView, damaged: DamagedKey): Promise<Container | undefined> {
+  /** All other nodes' copies of the key. Undefined if a write may be missing. */
+  private async query(view: MembershipView, damaged: DamagedKey): Promise<readonly Container[] | undefined> {
     const { store } = this.deps;
     const { partition } = damaged;
     const owners = view.holdersOf(partition);
     const others = view.state.members.filter((member) => !owners.includes(member));
     const lost = store.causalClock(partition);
     const replies = await this.queryAll(view, damaged, owners);
-    if (covers(replies, lost)) return merged(replies);
+    if (covers(replies, lost)) return copiesIn(replies);
     if (replies.includes('silent')) return waitForSilent(damaged);
     const hints = await this.queryAll(view, damaged, others);
     const again = await this.queryAll(view, damaged, owners);
@@ -110,7 +110,7 @@ export class DamageRepair {
     if (!covers(all, lost) && !this.isOverdue(damaged)) return undefined;
     // Without another replica the record stays an error, never absent (H1), unless the others were declared lost.
     return owners.some((owner) => this.isDeclaredLost(owner)) || again.some((reply) => typeof reply === 'object')
-      ? merged(all)
+      ? copiesIn(all)
       : undefined;
   }
 
@@ -204,7 +204,6 @@ function covers(replies: readonly KeyReply[], dots: DotSet): boolean {
   return clocks.length > 0 && isSubset(dots, clocks.reduce(union, EMPTY_DOTS));
 }
 
-function merged(replies: readonly KeyReply[]): Container {
-  const containers = replies.map((reply) => (typeof reply === 'object' ? reply.container : EMPTY_CONTAINER));
-  return containers.reduce(merge, EMPTY_CONTAINER);
+function copiesIn(replies: readonly KeyReply[]): readonly Container[] {
+  return replies.flatMap((reply) => (typeof reply === 'object' ? reply.container : []));
 }

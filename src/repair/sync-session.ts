@@ -250,7 +250,7 @@ export class SyncSession {
 
   private serve(view: MembershipView, partitions: readonly Partition[]): void {
     const { catchUp, permissions, caughtUp, waitsFor, self } = this.options;
-    if (!permissions.mayEndCatchUp) return;
+    if (permissions.safeActor === undefined) return;
     const ready = partitions.filter(
       (partition) =>
         view.owns(self, partition) && catchUp.isPending(partition) && waitsFor(view, partition).length === 0,
@@ -262,7 +262,7 @@ export class SyncSession {
   /** Call it periodically: a partition may also stop waiting because an owner was declared lost. */
   endCatchUp(view: MembershipView): void {
     const { catchUp, permissions, self, logger } = this.options;
-    if (catchUp.isDone || !permissions.mayEndCatchUp) return;
+    if (catchUp.isDone || permissions.safeActor === undefined) return;
     const owned = view.partitionsOf(self);
     this.serve(view, owned);
     catchUp.endIfComplete(owned);

@@ -6,6 +6,7 @@ import {
   fill,
   hasSibling,
   type MergedWrite,
+  merge,
   mergeRemote,
   replaceCovered,
   strip,
@@ -63,6 +64,8 @@ export interface PartitionReplicaDeps {
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   readonly lwwProof: Pick<LwwProof, 'until' | 'request'>;
   readonly ownActor: () => Actor | undefined;
+  /** The actor, unless this process has lost one of its writes. */
+  readonly safeActor: () => Actor | undefined;
   /** The actor, if this node owns the partition and may write to it. */
   readonly writingActor: (partition: Partition) => Actor | undefined;
   /** The wall clock that most nodes agree on. */
@@ -237,15 +240,19 @@ export class PartitionReplica {
     const gone = [...valuesIn(mine), ...valuesIn(theirs)].filter(({ dot }) => !hasSibling(stored, dot));
     const tombstones = tombstonesOfOrphans(gone, stored.siblings, this.deps.nowMs());
     if (tombstones.length === 0) return merged;
-    if (this.deps.ownActor() === undefined)
-      throw new StoreError('not-ready', 'this node has just started', { retryable: true });
-    return this.withOwnDelete(merged, EMPTY_DOTS, tombstones);
+    const actor = this.deps.safeActor();
+    if (actor === undefined) throw new StoreError('not-ready', 'this node has just started', { retryable: true });
+    return this.withOwnDelete(merged, EMPTY_DOTS, tombstones, actor);
   }
 
   /** Adds a write of this owner, which replaces `covered` by tombstones. Changes nothing if it may not write. */
-  private withOwnDelete(change: MergedWrite, covered: DotSet, versions: readonly Uint8Array[]): MergedWrite {
+  private withOwnDelete(
+    change: MergedWrite,
+    covered: DotSet,
+    versions: readonly Uint8Array[],
+    actor = this.deps.writingActor(this.partition),
+  ): MergedWrite {
     const { stored, added } = change;
-    const actor = this.deps.writingActor(this.partition);
     if (actor === undefined) return change;
     const counter = Math.max(this.lastOwnCounter(actor), lastCounter(dotSetOf(added), actor)) + 1;
     const tombstones = versions.map((version, i) => ({ dot: { actor, counter: counter + i }, version }));
@@ -472,14 +479,17 @@ export class PartitionReplica {
 
   /**
    * Replaces an unreadable record by all that the other nodes have of the key. It is interpreted by this replica's
-   * clock: a write that the clock has and that no node has counts as overwritten or deleted.
+   * clock: a write that the clock has and that no node has counts as overwritten or deleted. Errors: not-ready.
    */
-  restore(key: ObjectKey, theirs: Container): void {
+  restore(key: ObjectKey, ...copies: readonly Container[]): void {
+    const theirs = copies.reduce(merge, EMPTY_CONTAINER);
     const { causalClock } = this;
     const added = theirs.siblings.map(({ dot }) => dot).filter((dot) => !hasDot(causalClock, dot));
+    let kept: MergedWrite = { stored: strip(theirs, causalClock), added };
+    for (const { siblings } of copies) kept = this.withOrphanedReceipts(kept, [], siblings);
     // The hash contains siblings of the old record, which are not known.
     this.content.invalidate();
-    this.apply(key, EMPTY_CONTAINER, this.reduced(key, strip(theirs, causalClock)), added);
+    this.apply(key, EMPTY_CONTAINER, this.reduced(key, kept.stored), kept.added);
   }
 
   salvage(key: ObjectKey): Container {

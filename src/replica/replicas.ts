@@ -63,6 +63,7 @@ export interface ReplicasDeps
     | 'lwwUntil'
     | 'lwwProof'
     | 'ownActor'
+    | 'safeActor'
     | 'writingActor'
     | 'nowMs'
     | 'onOwnWriteLost'

@@ -113,6 +113,7 @@ function createReplicas(
     lwwProof,
     isViewOutdated: () => membership.isViewOutdated,
     ownActor: () => permissions.actor,
+    safeActor: () => permissions.safeActor,
     writingActor: (partition) => (currentView()?.owns(self, partition) ? permissions.actorOf(partition) : undefined),
     onOwnWriteLost: (partition) => membership.onLostWrite(partition),
     dotLogMax: ports.dotLogMax,

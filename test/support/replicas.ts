@@ -12,7 +12,7 @@ import { openTestStore } from './storage.ts';
 export function plainVersions(
   until: Timestamp = NO_TIMESTAMP,
   nowMs = () => 0,
-): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'lwwProof' | 'nowMs' | 'writingActor'> {
+): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'lwwProof' | 'nowMs' | 'safeActor' | 'writingActor'> {
   const lwwUntil = () => until;
   let last = NO_TIMESTAMP;
   const hlc = {
@@ -30,6 +30,7 @@ export function plainVersions(
     lwwUntil,
     lwwProof: { until: lwwUntil, request: () => {} },
     nowMs,
+    safeActor: () => undefined,
     writingActor: () => undefined,
   };
 }

@@ -4,8 +4,8 @@
  * A write inherits the receipts of the siblings that its coordinator holds, and a few from its client's context. If
  * the coordinator has missed a sibling that the context covers, the write may lack some of that sibling's receipts, and
  * a retry of those writes would pass for a new one. So an owner that sees the sibling go keeps them in a tombstone of
- * its own. A write that a majority had is then still known to every majority. An owner that is catching up may not
- * write, and gets the tombstone from another one.
+ * its own. A write that a majority had is then still known to every majority. That includes a replica that is still
+ * being filled or repaired: it may serve before any other owner has seen both the sibling and the write that replaces it.
  */
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
