@@ -35,7 +35,6 @@ const SWAPS = 4;
 const SETUP_MS = 2000;
 /** A client that has heard nothing for so long repeats its write elsewhere. */
 const PATIENCE_MS = 2500;
-const UNNAMED = 'some value';
 
 export interface LinearizableOperation extends Asks {
   readonly id: number;
@@ -130,12 +129,12 @@ export class LinearizableKeys implements Workload {
   ) {}
 
   /** By key. A write that is known not to have been carried out is left out, so that the check fails if it was. */
-  get histories(): readonly (readonly (Operation<RegisterInput, RegisterOutput> & { readonly key: string })[])[] {
+  get histories(): readonly (readonly (Operation<RegisterInput, RegisterOutput> & Pick<Asked, 'key' | 'begun'>)[])[] {
     const counted = this.asked.filter(({ returned, begun }) => returned !== undefined || begun > 0);
     return partitionBy(
       counted.map((one, process) => ({ ...one, process })),
       ({ key }) => key,
-    ).map(withoutNames);
+    );
   }
 
   begin(): void {
@@ -243,7 +242,7 @@ export class LinearizableKeys implements Workload {
     const { id, kind, timeoutMs, isAgainAtOnce = false, againAfterMs } = operation;
     const { key } = asked;
     const machine = this.simulation.machine(node);
-    const [next, ...others] = this.simulation.isTimeSteady ? again : [];
+    const [next, ...others] = again;
     const repeat = this.simulation.onceWithin(PATIENCE_MS, () => {
       // A failed condition leaves no receipt: sent again, it would be another write.
       const mayRepeat = asked.returned === undefined || asked.returned.output.kind !== 'unmet';
@@ -330,26 +329,6 @@ export class LinearizableKeys implements Workload {
     if (error instanceof StoreError) this.simulation.tally.note(`an agreed read ended with ${error.code}`);
     else this.simulation.violated('crash', `a request failed in a way that is no answer: ${String(error)}`);
   }
-}
-
-/**
- * The values that no answer and no condition names are all the same one: what matters of them is that something is
- * there. Most of them are of writes that nobody knows the outcome of, and told apart, these would make the search for
- * an order endless.
- */
-function withoutNames<T extends Operation<RegisterInput, RegisterOutput>>(history: readonly T[]): readonly T[] {
-  const named = new Set<Held | undefined>(history.flatMap(namesIn));
-  return history.map((one) => {
-    const { input } = one;
-    const isNamed = input.kind !== 'write' || input.to === null || named.has(input.to);
-    return isNamed ? one : { ...one, input: { ...input, to: UNNAMED } };
-  });
-}
-
-function namesIn({ input, returned }: Operation<RegisterInput, RegisterOutput>): readonly Held[] {
-  if (input.kind === 'expire') return [input.value];
-  if (input.kind === 'write') return typeof input.when === 'object' ? [input.when.is] : [];
-  return returned?.output.kind === 'value' ? [returned.output.value] : [];
 }
 
 export const isOfLinearizableBucket = (key: ObjectKey): boolean => bucketOf(key) === BUCKET;

@@ -29,6 +29,8 @@ export interface RegisterCall {
   readonly client: number;
   readonly invokedMs: number;
   completedMs: number | undefined;
+  /** The metadata group that has answered: its last recovery, or 0. */
+  group?: number;
   /** `undefined` output of a write: unknown. */
   readonly call: { readonly kind: 'write'; readonly value: number } | { readonly kind: 'read' };
   result:
@@ -345,9 +347,9 @@ export class Clients {
     machine
       .ask(({ api }, leftOf) => api.putBucket(REGISTER, { valueBytes: value }, leftOf(timeoutMs)))
       .then(
-        () => this.endCall(call, { kind: 'done' }),
+        () => this.endCall(machine, call, { kind: 'done' }),
         // It may have been applied, and may yet be.
-        () => this.endCall(call, { kind: 'unknown' }),
+        () => this.endCall(machine, call, { kind: 'unknown' }),
       );
   }
 
@@ -358,8 +360,8 @@ export class Clients {
         ? { kind: 'value', value: api.bucket(REGISTER).valueBytes }
         : { kind: 'failed' };
     machine.ask(inspect).then(
-      (result) => this.endCall(call, result),
-      () => this.endCall(call, { kind: 'failed' }),
+      (result) => this.endCall(machine, call, result),
+      () => this.endCall(machine, call, { kind: 'failed' }),
     );
   }
 
@@ -375,9 +377,11 @@ export class Clients {
     return begun;
   }
 
-  private endCall(call: RegisterCall, result: NonNullable<RegisterCall['result']>): void {
+  private endCall({ node }: Machine, call: RegisterCall, result: NonNullable<RegisterCall['result']>): void {
     call.completedMs = this.simulation.world.nowMs;
     call.result = result;
+    // biome-ignore lint/complexity/useLiteralKeys: TypeScript lets private members be read in this form only
+    call.group = node?.membership['groupMembership']['folder'].clusterIdentity.recoveries?.at(-1) ?? 0;
     if (result.kind === 'done') this.simulation.moments.happened({ kind: 'answered', answer: 'written' });
   }
 }

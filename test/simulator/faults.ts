@@ -91,7 +91,7 @@ export class Faults {
       case 'damage':
         return this.damage(this.machine(fault.node), fault.isAltered);
       case 'rot':
-        return this.rot(this.machine(fault.node), fault.place);
+        return this.rot(fault);
       case 'vanish':
         return this.vanish(this.machine(fault.node), fault.place);
       case 'foreign':
@@ -309,10 +309,10 @@ export class Faults {
     });
   }
 
-  private rot(machine: Machine, place: number, retries = LOSS_RETRIES): void {
-    if (this.rotting.strike(machine, place)) return;
+  private rot(fault: Extract<Fault, { kind: 'rot' }>, retries = LOSS_RETRIES): void {
+    if (this.rotting.strike(fault)) return;
     if (retries === 0) return this.simulation.tally.note('a loss was left out');
-    this.later(LOSS_RETRY_MS, () => this.rot(machine, place, retries - 1));
+    this.later(LOSS_RETRY_MS, () => this.rot(fault, retries - 1));
   }
 
   /** Of some partitions all owners change, of others none. */

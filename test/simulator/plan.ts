@@ -212,7 +212,14 @@ export type Fault =
    * The disk changes a byte of an object where it lies; `place`, from 0 to below 1, chooses which. The process finds
    * out when it looks.
    */
-  | { readonly kind: 'rot'; readonly atMs: number; readonly node: number; readonly place: number }
+  | {
+      readonly kind: 'rot';
+      readonly atMs: number;
+      readonly node: number;
+      readonly place: number;
+      /** It strikes a key of a workload. Left out: one of the default bucket, or a page. */
+      readonly isOfWorkload?: true;
+    }
   /** The process ends, the disk loses an object, chosen like one that rots, and the process is started again. */
   | { readonly kind: 'vanish'; readonly atMs: number; readonly node: number; readonly place: number }
   /**

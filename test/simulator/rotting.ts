@@ -5,6 +5,7 @@ import { isPageKey } from '../../src/core/pages/page.ts';
 import type { StateEntry } from '../../src/storage/devices.ts';
 import { objectKeyText } from '../../src/storage/state-format.ts';
 import { hintsOf, type Machine } from './machine.ts';
+import type { Fault } from './plan.ts';
 import type { Simulation } from './simulation.ts';
 
 interface Rotten {
@@ -26,10 +27,12 @@ export class Rotting {
   constructor(private readonly simulation: Simulation) {}
 
   /** Damages one of the machine's objects that may be, chosen by `place`. False when there is none at present. */
-  strike(machine: Machine, place: number): boolean {
+  strike({ node, place, isOfWorkload }: Extract<Fault, { kind: 'rot' }>): boolean {
+    const machine = this.simulation.machine(node);
     const candidates = machine.disk.objects().flatMap((entry) => {
       const [partition, key] = addressOf(entry);
-      return this.mayRot(machine, partition, key) ? [{ partition, key, entry }] : [];
+      const isDefault = this.simulation.workloadOf(key) === undefined || isPageKey(key);
+      return isDefault === !isOfWorkload && this.mayRot(machine, partition, key) ? [{ partition, key, entry }] : [];
     });
     const chosen = candidates[Math.floor(place * candidates.length)];
     if (chosen === undefined) return false;
@@ -37,6 +40,7 @@ export class Rotting {
     this.rotten.push({ machine, partition, key, record: machine.disk.rot(entry) });
     this.simulation.say(machine.id, `its object of ${key} is damaged`);
     this.simulation.tally.note(isPageKey(key) ? 'a stored page was damaged' : 'a stored object was damaged');
+    if (isOfWorkload) this.simulation.tally.note('a key of a workload was damaged');
     return true;
   }
 
@@ -81,7 +85,7 @@ export class Rotting {
     const workload = this.simulation.workloadOf(key);
     const causalClock = machine.store?.causalClock(partition);
     // Of these nobody knows who else has the writes.
-    if (workload !== undefined && (!isPageKey(key) || workload.events === undefined)) return false;
+    if (workload !== undefined && workload.events === undefined) return false;
     if (causalClock === undefined || machine.isLost || plan.shape.durability === 'os') return false;
     const isOwner = ({ id }: Machine): boolean => this.simulation.owns(id, partition);
     if (!isOwner(machine) || this.left().some((one) => one.partition === partition && one.key === key)) return false;

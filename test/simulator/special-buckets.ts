@@ -1,6 +1,6 @@
 import type { GetResult, WriteRequest } from '../../src/coordinator/api.ts';
 import { type Container, decodeContainer, EMPTY_CONTAINER } from '../../src/core/causality/container.ts';
-import { sameDot } from '../../src/core/causality/dot.ts';
+import { formatDot, sameDot } from '../../src/core/causality/dot.ts';
 import { type DotSet, hasDot, withoutFloors } from '../../src/core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../src/core/causality/timestamp.ts';
 import { bucketOf, type ObjectKey, objectKey, partition as partitionOf } from '../../src/core/ids.ts';
@@ -10,6 +10,8 @@ import { visible } from '../../src/core/kinds/reduction.ts';
 import { decodeVersion, ownReceipt } from '../../src/core/kinds/version.ts';
 import { changeTo } from '../support/requests.ts';
 import { Dice } from './chance.ts';
+import { whyStillStored } from './checkers/wrong-clocks.ts';
+import type { WriteEvent } from './history.ts';
 import type { Machine } from './machine.ts';
 import { type Minted, putIn } from './observed-store.ts';
 import type { Plan } from './plan.ts';
@@ -75,7 +77,7 @@ export function drawBucketOperations({ seed, shape: { nodes, n }, healMs }: Plan
   return drawn;
 }
 
-interface Event extends Minted {
+interface Event extends WriteEvent {
   readonly value: string;
   readonly timestamp: Timestamp;
   readonly isDeletion: boolean;
@@ -83,12 +85,14 @@ interface Event extends Minted {
 }
 
 interface Copy extends Container {
+  readonly machine: Machine;
   readonly causalClock: DotSet;
 }
 
 /** The clients of buckets that are not like others, and what must hold of these. */
 export class SpecialBuckets implements Workload {
   readonly owns = isSpecial;
+  readonly events: WriteEvent[] = [];
   private readonly writes: Event[] = [];
   /** Puts whose timestamp was fixed before they reached an owner. Later writes may have overtaken them. */
   private readonly fixed = new Set<string | undefined>();
@@ -126,9 +130,13 @@ export class SpecialBuckets implements Workload {
 
   minted(event: Minted): void {
     if (event.write?.timestamp !== undefined) this.fixed.add(putIn(event));
+    const named = { ...event, atMs: this.simulation.world.nowMs, name: formatDot(event.dot), operation: undefined };
+    // Only the repair of a damaged record needs the last copy of a write to be spared.
+    if (this.simulation.plan.faults.some((fault) => fault.kind === 'rot' && fault.isOfWorkload))
+      this.events.push(named);
     if (event.version === undefined) return;
     const { value, timestamp, isTombstone: isDeletion, receipts } = decodeVersion(event.version);
-    const minted = { ...event, value: Buffer.from(value).toString(), timestamp, isDeletion, receipts };
+    const minted = { ...named, value: Buffer.from(value).toString(), timestamp, isDeletion, receipts };
     const own = ownReceipt(minted, event.dot)?.idempotencyKey;
     const hasSeen = this.writes.some(
       ({ key, dot, receipts: known }) =>
@@ -243,14 +251,12 @@ export class SpecialBuckets implements Workload {
     this.simulation.tally.judged('last write');
     if (due > last) this.report('last write', key, `shows ${value ?? 'nothing'}, and there was a later write`);
     if (value === undefined) this.simulation.tally.note('a delete was the last write');
-    if (this.allAgree && copies.some(remembersDelete)) this.report('last write', key, 'a delete is still remembered');
+    for (const copy of copies.filter(remembersDelete)) this.reportStored('last write', key, copy, 'a delete');
   }
 
-  private checkBrief(key: ObjectKey, copies: readonly Container[]): void {
-    if (!this.allAgree) return;
-    if (copies.some(({ siblings }) => siblings.length > 0))
-      this.report('expiry', key, 'an expired value is still stored');
-    else this.simulation.tally.note('expired values were dropped');
+  private checkBrief(key: ObjectKey, copies: readonly Copy[]): void {
+    this.simulation.tally.judged('expiry', copies.length);
+    for (const copy of copies) if (copy.siblings.length > 0) this.reportStored('expiry', key, copy, 'an expired value');
   }
 
   private checkOnce(key: ObjectKey, copies: readonly Container[]): void {
@@ -265,17 +271,23 @@ export class SpecialBuckets implements Workload {
     this.simulation.tally.judged('repeated writes', copies.length);
   }
 
-  private get allAgree(): boolean {
-    return this.simulation.machines.every(({ node }) => node?.membership.peerClocks.agrees === true);
+  private reportStored(checker: string, key: ObjectKey, { machine }: Copy, what: string): void {
+    const { simulation } = this;
+    simulation.violatedUnless(
+      whyStillStored(simulation, machine),
+      checker,
+      `${key}: ${machine.id} still stores ${what}`,
+    );
   }
 
   private copiesOf(key: ObjectKey, partition: number): readonly Copy[] {
     const { machines } = this.simulation;
-    return machines.flatMap(({ id, store }) => {
+    return machines.flatMap((machine) => {
+      const { id, store } = machine;
       if (store === undefined || !this.simulation.owns(id, partitionOf(partition))) return [];
       const bytes = store.read(partitionOf(partition), key);
       const stored = bytes === undefined ? EMPTY_CONTAINER : decodeContainer(bytes);
-      return [{ ...stored, causalClock: store.causalClock(partitionOf(partition)) }];
+      return [{ ...stored, machine, causalClock: store.causalClock(partitionOf(partition)) }];
     });
   }
 

@@ -34,6 +34,7 @@ const FAULTS = {
   wipe: 0.4,
   'old-folder': 0.4,
   rot: 0.2,
+  'workload-rot': 0.15,
   vanish: 0.15,
   'hanging-disk': 0.2,
   'slow-disks': 0.6,

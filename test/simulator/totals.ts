@@ -218,6 +218,7 @@ export const REQUIRED_STATES: readonly string[] = [
   'died of its disk',
   'log: storage failed',
   'a stored object was damaged',
+  'a key of a workload was damaged',
   'log: a damaged record was restored from the other owners',
   'an object vanished from a disk',
   `log: ${OBJECTS_VANISHED}`,

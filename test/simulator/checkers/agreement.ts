@@ -9,23 +9,45 @@ import {
   type RegisterOutput,
 } from '../linearizability/agreed-register.ts';
 import { checkLinearizable, describeViolation } from '../linearizability/check-linearizable.ts';
-import { type Operation, type SettingsInput, type SettingsOutput, settingsRegister } from '../linearizability/model.ts';
+import {
+  type Defined,
+  type Model,
+  type Operation,
+  type SettingsInput,
+  type SettingsOutput,
+  settingsRegister,
+} from '../linearizability/model.ts';
+import { simplified } from '../linearizability/simplified-history.ts';
 import type { Machine } from '../machine.ts';
-import { RECOVERED } from '../recoveries.ts';
 import type { Simulation } from '../simulation.ts';
 
 /** Changes of a bucket's properties and fresh reads of them are linearizable, whoever leads and whatever is lost. */
 export function checkMetadata(simulation: Simulation): void {
   const { clients, tally } = simulation;
-  // What the lost group changed behind the end of the folder's log is lost with it.
-  if (tally.count(RECOVERED) > 0) return;
   const history = clients.register.flatMap(operationOf);
   if (history.length === 0) return;
   tally.judged('metadata', history.length);
   const model = settingsRegister(simulation.config.limits.valueBytes);
+  const problem = problemOf(model, history);
+  if (problem === undefined) return;
+  const groups = new Set(clients.register.flatMap(({ group = [] }) => group));
+  const isEachRight = [...groups].every((group) => !problemOf(model, historyOfGroup(clients.register, group)));
+  simulation.violatedUnless(isEachRight ? 'the metadata group was recovered' : undefined, 'metadata', problem);
+}
+
+/** A recovered group may or may not have the changes that another one has acknowledged. */
+const historyOfGroup = (calls: readonly RegisterCall[], group: number) =>
+  calls.flatMap((call) => operationOf(call.group === group ? call : { ...call, result: undefined }));
+
+/** Undefined only if an order was found. */
+function problemOf<S extends Defined, I, O extends Defined>(
+  model: Model<S, I, O>,
+  history: readonly Operation<I, O>[],
+): string | undefined {
   const verdict = checkLinearizable(model, history);
-  if (verdict.kind === 'unknown') tally.note('a metadata history was too long to judge');
-  if (verdict.kind === 'violation') simulation.violated('metadata', describeViolation(model, verdict));
+  if (verdict.kind === 'unknown')
+    return `the search for an order of ${history.length} operations has reached its limit`;
+  return verdict.kind === 'violation' ? describeViolation(model, verdict) : undefined;
 }
 
 const NAME = 'register';
@@ -53,26 +75,34 @@ type Asked = Operation<RegisterInput, RegisterOutput>;
 /** Reads and writes of each key in a bucket that refuses conflicts are linearizable. */
 export function checkLinearizableKeys(simulation: Simulation): void {
   const { linearizable, tally } = simulation;
-  // What only lost folders had is lost with them.
-  if (tally.count(RECOVERED) > 0) return;
   for (const history of linearizable.histories) {
-    const key = history[0]?.key;
     tally.judged('agreement', history.length);
-    const stale = staleRead(history);
-    if (stale !== undefined) {
-      simulation.violated('agreement', `${key}: ${stale}`);
-      continue;
-    }
-    const verdict = checkLinearizable(linearizableRegister, history);
-    if (verdict.kind === 'unknown') tally.note('the history of an agreed key was too long to judge');
-    if (verdict.kind === 'violation')
-      simulation.violated('agreement', `${key}: ${describeViolation(linearizableRegister, verdict)}`);
+    const problem = problemOfKey(history);
+    if (problem === undefined) continue;
+    // The age of a retry tells a proposer which receipts it needs only if their clocks agree.
+    const isExcused = !simulation.isTimeSteady && problemOfKey([...history, ...retriesIn(history)]) === undefined;
+    simulation.violatedUnless(
+      isExcused ? 'wrong clocks hid the age of a retry' : undefined,
+      'agreement',
+      `${history[0]?.key}: ${problem}`,
+    );
   }
+}
+
+const problemOfKey = (history: readonly Asked[]): string | undefined =>
+  staleRead(history) ?? problemOf(linearizableRegister, simplified(history));
+
+/** Each further attempt, as a write of its own with an unknown outcome, and with an expiry of its own. */
+function retriesIn(history: readonly (Asked & { readonly begun: number })[]): readonly Asked[] {
+  return history.flatMap((write) => {
+    const expiries = history.filter(({ input }) => input.kind === 'expire' && input.value === leaves(write));
+    return Array.from({ length: write.begun - 1 }, () => [{ ...write, returned: undefined }, ...expiries]).flat();
+  });
 }
 
 /**
  * A read of a value, or of none, after another write has certainly followed every write that may have left that. The
- * search for an order would find it too, but may take too long where the outcome of many writes is unknown.
+ * search for an order would find it too, but would blame the write.
  */
 export function staleRead(history: readonly Asked[]): string | undefined {
   for (const read of history) {

@@ -1,5 +1,5 @@
 import type { QuorumReport } from '../../../src/coordinator/api.ts';
-import { decodeContainer } from '../../../src/core/causality/container.ts';
+import { type Container, decodeContainer, EMPTY_CONTAINER } from '../../../src/core/causality/container.ts';
 import { hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import type { Partition } from '../../../src/core/ids.ts';
@@ -83,8 +83,10 @@ export class CopyWatch {
     if (isDisplaced || lostMs >= atMs) return true;
     if (store === undefined) return endedMs >= atMs;
     if (hasDot(store.causalClock(partition), dot) || disk.weather.readErrors > 0) return true;
-    if (isReplacedIn(store, event)) return true;
-    return hasLaterBallot(store, event) || hintsOf(machine, key).some(({ dots }) => hasDot(dots, dot));
+    const stored = readable(store, event);
+    // An owner may acknowledge a hedge by the receipt of a later write, which has replaced a copy that it never got.
+    if (stored === undefined || hasDot(stored.context, dot)) return true;
+    return hasLaterBallot(stored, event) || hintsOf(machine, key).some(({ dots }) => hasDot(dots, dot));
   }
 
   private isOnAllOwners({ event: { partition, dot } }: Watched): boolean {
@@ -110,21 +112,18 @@ export class CopyWatch {
   }
 }
 
-/** An owner may acknowledge a hedge by the receipt of a later write, which has replaced a copy that it never got. */
-function isReplacedIn(store: Store, { partition, key, dot }: WriteEvent): boolean {
+/** Undefined if the record is damaged, which counts as a lost disk. */
+function readable(store: Store, { partition, key }: WriteEvent): Container | undefined {
   try {
     const stored = store.read(partition, key);
-    return stored !== undefined && hasDot(decodeContainer(stored).context, dot);
+    return stored === undefined ? EMPTY_CONTAINER : decodeContainer(stored);
   } catch {
-    // A damaged record shows nothing.
-    return false;
+    return undefined;
   }
 }
 
 /** In a linearizable bucket an owner may skip a version: it has accepted a later one, which follows from it. */
-function hasLaterBallot(store: Store, { partition, key, dot, version }: WriteEvent): boolean {
-  if (version === undefined || !isLinearizable(version)) return false;
-  const stored = store.read(partition, key);
-  if (stored === undefined) return false;
-  return compareBallots(ballotOf(decodeContainer(stored).siblings[0]), ballotOf({ dot, version })) >= 0;
+function hasLaterBallot({ siblings: [accepted] }: Container, { dot, version }: WriteEvent): boolean {
+  if (accepted === undefined || version === undefined || !isLinearizable(version)) return false;
+  return compareBallots(ballotOf(accepted), ballotOf({ dot, version })) >= 0;
 }

@@ -11,13 +11,15 @@ import type { Step } from '../../../src/core/kinds/crdt/operation.ts';
 import { isRemoval } from '../../../src/core/kinds/encoded-version.ts';
 import { permanent, visible } from '../../../src/core/kinds/reduction.ts';
 import { digitsShown, type Fields, fieldsOf, isBrief, type TypedEvent } from '../data-types.ts';
+import type { Machine } from '../machine.ts';
 import type { Simulation } from '../simulation.ts';
 import { digitsOf } from '../typed-operations.ts';
+import { whyStillStored } from './wrong-clocks.ts';
 
 const CHECKER = 'data types';
 
 interface Copy {
-  readonly id: string;
+  readonly machine: Machine;
   readonly siblings: readonly Sibling[];
   readonly causalClock: DotSet;
 }
@@ -33,11 +35,8 @@ interface Copy {
  * 5. Nothing is left of a value that has expired.
  */
 export function checkDataTypes(simulation: Simulation): void {
-  const { dataTypes, machines } = simulation;
+  const { dataTypes } = simulation;
   for (const key of new Set(dataTypes.events.map((event) => event.key))) checkKey(simulation, key);
-  const allAgree = machines.every(({ node }) => node?.membership.peerClocks.agrees === true);
-  if (allAgree && !arePartsForgotten(simulation))
-    simulation.violated(CHECKER, 'a removal is still remembered, or an expired value stored');
 }
 
 /**
@@ -46,15 +45,13 @@ export function checkDataTypes(simulation: Simulation): void {
  */
 export function arePartsForgotten(simulation: Simulation): boolean {
   const events = new Map(simulation.dataTypes.events.map((event) => [event.key, event]));
-  return [...events.values()].every((event) =>
-    copiesOf(simulation, event).every(({ siblings }) => {
-      const { entries: parts } = decodeEntries(siblings);
-      const needed = removalsFrom(parts, parts).map(({ sibling }) => sibling);
-      return isBrief(event.key)
-        ? parts.length === 0
-        : siblings.every((one) => !isRemoval(one.version) || needed.includes(one));
-    }),
-  );
+  return [...events.values()].every((event) => copiesOf(simulation, event).every((copy) => isClean(event.key, copy)));
+}
+
+function isClean(key: ObjectKey, { siblings }: Copy): boolean {
+  const { entries } = decodeEntries(siblings);
+  const needed = removalsFrom(entries, entries).map(({ sibling }) => sibling);
+  return isBrief(key) ? entries.length === 0 : siblings.every((one) => !isRemoval(one.version) || needed.includes(one));
 }
 
 function checkKey(simulation: Simulation, key: ObjectKey): void {
@@ -62,27 +59,32 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
   const report = (what: string): void => simulation.violated(CHECKER, `${key}: ${what}`);
   const all = dataTypes.events.filter((event) => event.key === key);
   const [any] = all;
-  if (any === undefined || isBrief(key)) return;
+  if (any === undefined) return;
   const copies = copiesOf(simulation, any);
+  for (const { machine } of copies.filter((copy) => !isClean(key, copy))) {
+    const what = `${key}: ${machine.id} still stores a removal, or an expired value`;
+    simulation.violatedUnless(whyStillStored(simulation, machine), CHECKER, what);
+  }
+  // The whole value has expired, so its writes come to nothing.
+  if (isBrief(key)) return simulation.tally.judged(CHECKER, copies.length);
   const texts = copies.map(({ siblings }) => textOf(siblings));
   if (new Set(texts).size > 1) report(`owners have [${texts.join('], [')}]`);
   // After a power cut at its coordinator, clocks may have only those dots of a write that later ones had not replaced.
   const isInClock = (dot: Dot): boolean => copies.some(({ causalClock }) => hasDot(causalClock, dot));
   const events = all.filter((event) => !history.isLost(event) && event.dots.some(isInClock));
-  // A write that a power cut has taken may have had its effect all the same, by a later one that has seen it and was
-  // kept elsewhere.
-  if (all.some((event) => history.isLost(event))) return simulation.tally.note('a data type has lost an operation');
   for (const id of dataTypes.known) {
     const isLost = all.some(({ request }) => request === id) && !events.some(({ request }) => request === id);
     if (isLost) report(`#${id} was acknowledged or shown, and is lost`);
   }
+  const lost = all.filter((event) => history.isLost(event));
+  if (lost.length > 0) simulation.tally.excused(CHECKER, 'the write was not acknowledged', lost.length);
   simulation.tally.judged(CHECKER, events.length);
-  const expected = new Expected(simulation, key, events);
-  for (const { id, siblings } of copies) {
+  const expected = new Expected(simulation, key, events, lost);
+  for (const { machine, siblings } of copies) {
     if (duplicateIncrements(decodeEntries(siblings)).length > 0) simulation.tally.note('an increment was in two sums');
     const [value] = mergedValues(visible(siblings, NO_TIMESTAMP, 0));
     const difference = expected.differenceTo(value === undefined ? new Map() : fieldsOf(value.type, value.json));
-    if (difference !== undefined) report(`${id} has ${difference}`);
+    if (difference !== undefined) report(`${machine.id} has ${difference}`);
   }
   for (const { at, fields } of dataTypes.lastShown.filter((one) => one.key === key)) {
     const difference = expected.differenceTo(fields);
@@ -90,20 +92,29 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
   }
 }
 
-/** What the writes that have taken effect come to. */
+/**
+ * What the writes that have taken effect come to. One that a power cut has taken (`lost`) may have had its effect all the
+ * same, through a later one that had seen it. So what it has added or removed may be there or not.
+ */
 class Expected {
   /** Members and registers. */
   private readonly parts: readonly DecodedEntry[];
+  /** Those of them that no lost write has added or removed. */
+  private readonly certain: readonly DecodedEntry[];
 
   constructor(
     private readonly simulation: Simulation,
     private readonly key: ObjectKey,
     private readonly events: readonly TypedEvent[],
+    private readonly lost: readonly TypedEvent[],
   ) {
-    const all = events
+    const all = [...events, ...lost]
       .flatMap(({ added }) => added)
       .filter(({ entry: part }) => ['member', 'register'].includes(part.kind));
     this.parts = all.filter((one) => !events.some((event) => this.removes(event, one)));
+    this.certain = this.parts.filter(
+      (one) => !lost.some((event) => event.added.includes(one) || this.removes(event, one)),
+    );
   }
 
   /** For a person. Undefined: there is none. */
@@ -121,16 +132,14 @@ class Expected {
     const [first] = parts;
     if (typeof content === 'number' || this.counters.has(field)) return this.differenceOfSums(field, content);
     const isRegister = first?.entry.kind === 'register';
-    const last = parts.reduce((latest, { timestamp }) => Math.max(latest, timestamp), 0);
-    const due = isRegister
-      ? parts.flatMap(({ entry: part, timestamp }) =>
-          part.kind === 'register' && timestamp === last ? [part.json] : [],
-        )
-      : [
-          JSON.stringify(
-            [...new Set(parts.flatMap(({ entry: part }) => ('member' in part ? [part.member] : [])))].sort(),
-          ),
-        ];
+    const certain = parts.filter((one) => this.certain.includes(one));
+    const last = Math.max(0, ...certain.map(({ timestamp }) => timestamp));
+    const values = parts.flatMap(({ entry, timestamp }) =>
+      entry.kind === 'register' && timestamp >= last ? entry.json : [],
+    );
+    const isShown = (member: string): boolean => Array.isArray(content) && content.includes(member);
+    const members = new Set([...membersOf(certain), ...membersOf(parts).filter(isShown)]);
+    const due = isRegister && certain.length > 0 ? values : [...values, JSON.stringify([...members].sort())];
     const found = JSON.stringify(content ?? []);
     return due.includes(found) ? undefined : `${found} instead of ${due}`;
   }
@@ -146,10 +155,13 @@ class Expected {
     if (found === undefined) return `${content}, which no increments come to`;
     const counted = new Set(this.events.flatMap((event) => event.counted));
     const removed = new Set(this.events.flatMap((event) => this.removedFrom(field, event)));
+    const doubtful = new Set(this.lost.flatMap((event) => this.removedFrom(field, event)));
     for (const [digit, times] of found.entries()) {
       const request = dataTypes.requestOf(this.key, field, digit);
       if (request === undefined) continue;
       const due = Number((counted.has(request) || dataTypes.known.has(request)) && !removed.has(digit));
+      const mayCount = !removed.has(digit) && this.lost.some((event) => event.counted.includes(request));
+      if ((times === 0 && doubtful.has(digit)) || (times === 1 && mayCount)) continue;
       if (times !== due) return `${content}, with #${request} ${times} times instead of ${due}`;
     }
     return undefined;
@@ -177,7 +189,7 @@ class Expected {
 
   /** The increments in the sums that the context covers, and in those that they have taken over. */
   private digitsIn(context: DotSet, field: string): readonly number[] {
-    return this.events
+    return [...this.events, ...this.lost]
       .flatMap(({ added }) => added)
       .filter(({ entry, sibling }) => entry.field === field && hasDot(context, sibling.dot))
       .flatMap(({ entry }) => (entry.kind === 'sum' ? [entry.sum, ...entry.others.map(({ total }) => total)] : []))
@@ -199,6 +211,9 @@ class Expected {
   }
 }
 
+const membersOf = (entries: readonly DecodedEntry[]): readonly string[] =>
+  entries.flatMap(({ entry }) => (entry.kind === 'member' ? entry.member : []));
+
 /** The context that a blind write has read. */
 const readBy = ({ write }: TypedEvent): DotSet | undefined => (write?.isBlind ? write.context : undefined);
 
@@ -210,11 +225,12 @@ function takesAway(step: Step, { entry: part }: DecodedEntry): boolean {
 }
 
 function copiesOf(simulation: Simulation, { key, partition }: TypedEvent): readonly Copy[] {
-  return simulation.machines.flatMap(({ id, store }) => {
+  return simulation.machines.flatMap((machine) => {
+    const { id, store } = machine;
     if (store === undefined || !simulation.owns(id, partition)) return [];
     const bytes = store.read(partition, key);
     const { siblings } = bytes === undefined ? EMPTY_CONTAINER : decodeContainer(bytes);
-    return [{ id, siblings, causalClock: store.causalClock(partition) }];
+    return [{ machine, siblings, causalClock: store.causalClock(partition) }];
   });
 }
 

@@ -28,7 +28,7 @@ const RESOLUTION_MS = 2;
  * - `back`: A value is gone if a write had it in its context, or if a blind write with a majority to read began after a
  *   majority had acknowledged it.
  * - `twice`: No read shows a write twice.
- * - `racing puts`: No read shows two blind puts that each had a majority to read, unless one of them was retried.
+ * - `racing puts`: No read shows two blind puts that each had a majority to read, unless one was stored again.
  * - `flips`: A put without an `Idempotency-Key` that was shown, and then not shown, is never shown again.
  */
 export function checkRaces(simulation: Simulation): void {

@@ -20,6 +20,7 @@ import { isChurned } from '../churn.ts';
 import { isTyped } from '../data-types.ts';
 import type { Simulation } from '../simulation.ts';
 import { storedTombstones } from './stored-data.ts';
+import { whyStillStored } from './wrong-clocks.ts';
 
 export const ALL = 1_000_000;
 /** A value that has just expired may still be there. */
@@ -178,12 +179,14 @@ export function checkRemains(simulation: Simulation): void {
 
 /** Without `Idempotency-Key`s, a tombstone is needed only for the timeout of a request. */
 function checkTombstones(simulation: Simulation): void {
-  const { machines, isTimeSteady } = simulation;
-  if (!isTimeSteady || machines.some(({ node }) => node?.membership.peerClocks.agrees === false)) return;
   for (const { machine, key, expiresMs } of storedTombstones(simulation)) {
     const leftMs = expiresMs - (machine.node?.membership.peerClocks.nowMs() ?? 0);
     if (Math.abs(leftMs) > TOMBSTONE_MS_MAX)
-      simulation.violated('remains', `${machine.id} ${key}: a tombstone is stored that is due in ${leftMs} ms`);
+      simulation.violatedUnless(
+        whyStillStored(simulation, machine),
+        'remains',
+        `${machine.id} ${key}: a tombstone is stored that is due in ${leftMs} ms`,
+      );
   }
 }
 

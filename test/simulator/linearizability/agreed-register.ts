@@ -6,12 +6,22 @@ export type Held = string | null;
 /** What must hold for a write to be carried out. */
 export type Condition = 'always' | 'absent' | 'present' | { readonly is: Held };
 
+interface Readers {
+  /** How many answers have seen the written value, if that is known. It stays until all of them have their place. */
+  readonly readers?: number;
+}
+
 export type RegisterInput =
   | { readonly kind: 'read' }
   /** `fence`: the number that answers give the write. Undefined if nobody was told. */
-  | { readonly kind: 'write'; readonly to: Held; readonly when: Condition; readonly fence?: number | undefined }
+  | (Readers & {
+      readonly kind: 'write';
+      readonly to: Held;
+      readonly when: Condition;
+      readonly fence?: number | undefined;
+    })
   /** Writes `to`, and answers with what was there. */
-  | { readonly kind: 'swap'; readonly to: string }
+  | (Readers & { readonly kind: 'swap'; readonly to: string })
   /** The value's time is over. */
   | { readonly kind: 'expire'; readonly value: string };
 
@@ -25,6 +35,8 @@ interface RegisterState {
   readonly value: Held;
   /** The greatest one so far. */
   readonly fence: number;
+  /** The {@link Readers} of the value that are still to come. */
+  readonly readers?: number | undefined;
 }
 
 export type RegisterOperation = Operation<RegisterInput, RegisterOutput>;
@@ -35,25 +47,27 @@ export type RegisterOperation = Operation<RegisterInput, RegisterOutput>;
  */
 export const linearizableRegister: Model<RegisterState, RegisterInput, RegisterOutput> = {
   initial: { value: null, fence: 0 },
-  equal: (a, b) => a.value === b.value && a.fence === b.fence,
+  equal: (a, b) => a.value === b.value && a.fence === b.fence && a.readers === b.readers,
   step(state, input, output) {
-    const shown = valueIn(output);
-    const isShown = shown === undefined || shown === state.value;
+    const seen = valueSeenBy(input, output);
+    if (seen !== undefined && seen !== state.value) return undefined;
+    const kept = seen !== undefined && state.readers ? { ...state, readers: state.readers - 1 } : state;
+    const replaced = (value: Held, readers?: number, fence = state.fence): RegisterState | undefined =>
+      kept.readers ? undefined : { value, fence, readers };
     switch (input.kind) {
       case 'read':
-        return isShown ? state : undefined;
+        return kept;
       case 'swap':
         // Another coordinator may have carried it out, and its answer may be lost.
-        return isShown && output?.kind !== 'unmet' ? { ...state, value: input.to } : undefined;
+        return output?.kind === 'unmet' ? undefined : replaced(input.to, input.readers);
       case 'expire':
-        return state.value === input.value ? { ...state, value: null } : state;
+        return state.value === input.value ? replaced(null) : kept;
       case 'write': {
-        const isMet = holds(state, input.when);
-        if (!isShown || (output !== undefined && output.kind !== (isMet ? 'written' : 'unmet'))) return undefined;
-        if (!isMet) return state;
-        const { to: value, fence } = input;
-        if (fence === undefined) return { ...state, value };
-        return fence > state.fence ? { value, fence } : undefined;
+        const { to, when, readers, fence } = input;
+        const isMet = holds(state, when);
+        if (output !== undefined && output.kind !== (isMet ? 'written' : 'unmet')) return undefined;
+        if (!isMet) return kept;
+        return fence === undefined || fence > state.fence ? replaced(to, readers, fence) : undefined;
       }
     }
   },
@@ -69,6 +83,12 @@ export const linearizableRegister: Model<RegisterState, RegisterInput, RegisterO
 /** What the answer says was there; undefined if it does not. */
 const valueIn = (output: RegisterOutput | undefined): Held | undefined =>
   output === undefined || output.kind === 'written' ? undefined : output.value;
+
+/** The value that the answer proves to have been there; undefined if it proves none. */
+export function valueSeenBy(input: RegisterInput, output: RegisterOutput | undefined): Held | undefined {
+  const isSwapped = input.kind === 'write' && output?.kind === 'written';
+  return isSwapped && typeof input.when === 'object' ? input.when.is : valueIn(output);
+}
 
 function holds({ value }: RegisterState, condition: Condition): boolean {
   if (condition === 'always') return true;

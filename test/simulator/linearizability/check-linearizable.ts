@@ -86,6 +86,8 @@ interface Placed<S, I, O extends Defined> {
  * 3. while an earlier one of equal input is left.
  * No verdict changes: take an order with the fewest of them, those of equal input in the order of their calls. Where it
  * broke a rule there would be one with fewer.
+ *
+ * Of answered operations that are alike and may come next, only the first to return is tried: they could swap places.
  */
 class Search<S extends Defined, I, O extends Defined> {
   private readonly equal: (a: S, b: S) => boolean;
@@ -161,7 +163,7 @@ class Search<S extends Defined, I, O extends Defined> {
     const { twin } = call;
     if (twin !== undefined && !this.openPlaced.has(twin.index)) return false;
     const after = this.step(this.state, call);
-    if (after === undefined || this.isPointless(call, after)) return false;
+    if (after === undefined || this.isPointless(call, after) || this.hasRival(call)) return false;
     this.flip(call);
     if (!this.visited.visit(this.answeredPlaced, this.openPlaced, after)) {
       this.flip(call);
@@ -172,6 +174,12 @@ class Search<S extends Defined, I, O extends Defined> {
     this.state = after;
     if (call.kind === 'answered call') this.due--;
     return true;
+  }
+
+  private hasRival({ rivals }: HistoryEvent<I, O>): boolean {
+    for (let next = this.answered.first; next?.kind === 'answered call'; next = next.next)
+      if (rivals.includes(next)) return true;
+    return false;
   }
 
   /** Whether this call and the one before it are unanswered and the other one might as well be left out. */

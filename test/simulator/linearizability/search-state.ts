@@ -14,6 +14,8 @@ export interface HistoryEvent<I, O extends Defined> {
   index: number;
   /** Of an open call: the latest one before it with an equal input. */
   twin: HistoryEvent<I, O> | undefined;
+  /** Of an answered call: those with an equal input and output that return while it is under way. */
+  rivals: readonly HistoryEvent<I, O>[];
   previous: Link<I, O>;
   next: HistoryEvent<I, O> | undefined;
 }
@@ -63,7 +65,13 @@ export function eventsOf<I, O extends Defined>(history: readonly Operation<I, O>
   const events = history.flatMap((operation) => callAndReturn(operation));
   events.sort((a, b) => timeOf(a) - timeOf(b) || Number(a.kind === 'return') - Number(b.kind === 'return'));
   for (const [position, event] of events.entries()) event.position = position;
-  for (const [index, call] of events.filter(({ kind }) => kind === 'answered call').entries()) call.index = index;
+  const answered = events.filter(({ kind }) => kind === 'answered call');
+  const callOf = new Map(answered.map((call) => [call.match, call]));
+  for (const [index, call] of answered.entries()) {
+    call.index = index;
+    const returning = events.slice(call.position, call.match?.position).flatMap((event) => callOf.get(event) ?? []);
+    call.rivals = returning.filter(({ operation }) => areAlike(operation, call.operation));
+  }
   const twins: HistoryEvent<I, O>[] = [];
   for (const [index, call] of events.filter(({ kind }) => kind === 'open call').entries()) {
     call.index = index;
@@ -74,6 +82,10 @@ export function eventsOf<I, O extends Defined>(history: readonly Operation<I, O>
   return events;
 }
 
+function areAlike<I, O extends Defined>(a: Operation<I, O>, b: Operation<I, O>): boolean {
+  return isDeepStrictEqual(a.input, b.input) && isDeepStrictEqual(a.returned?.output, b.returned?.output);
+}
+
 function callAndReturn<I, O extends Defined>(operation: Operation<I, O>): HistoryEvent<I, O>[] {
   const { calledAt, returned } = operation;
   const unlinked = {
@@ -81,6 +93,7 @@ function callAndReturn<I, O extends Defined>(operation: Operation<I, O>): Histor
     position: -1,
     index: -1,
     twin: undefined,
+    rivals: [],
     previous: { next: undefined },
     next: undefined,
   };
