@@ -123,7 +123,8 @@ const READ_MS = 10;
  * There are two exceptions:
  *
  * 1. Nodes end promises of interrupted requests by another round for the key. An owner that has promised a higher ballot
- *    rejects the version, and pulls it once the others have agreed on it.
+ *    rejects the version, and pulls it once the others have agreed on it. The others also pull the write with which an owner
+ *    folds duplicate increments.
  * 2. Each owner drops a tombstone in its own time, once it is due. A read in between removes it from the others.
  */
 export class RepairsAtRest {
@@ -154,8 +155,8 @@ export class RepairsAtRest {
   }
 }
 
-const roundsIn = ({ linearizable, collections }: Simulation): number =>
-  linearizable.events.length + collections.events.length;
+const roundsIn = ({ workloads }: Simulation): number =>
+  workloads.reduce((sum, { events = [] }) => sum + events.length, 0);
 
 function repairsByReads({ machines }: Simulation): number {
   const stats = machines.flatMap(({ node }) => node?.readRepairs.stats() ?? []);
