@@ -15,7 +15,7 @@ import { bucketsDeletedSince } from '../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../core/ids.ts';
 import { reduce } from '../core/kinds/reduction.ts';
-import { ownerKeyOf } from '../core/pages/page.ts';
+import { isPageKey, ownerKeyOf } from '../core/pages/page.ts';
 import { predateBucket } from '../replica/deleted-buckets.ts';
 import { decodeHint, encodeHint, HINTS, parseHintKey } from '../replica/hint-records.ts';
 import type { Checksum32, StateTable } from '../storage/devices.ts';
@@ -110,11 +110,20 @@ function merged(
   copies: readonly Copy[],
   causalClock: DotSet,
 ): Uint8Array | undefined {
-  const { siblings, context } = strip(joined(copies), causalClock);
+  const { siblings, context } = isPageKey(key) ? anyPage(copies) : strip(joined(copies), causalClock);
   // One malformed version must not prevent the restore of all other keys.
   const reduced = tryDecode(() => reduce(siblings, NO_TIMESTAMP)) ?? siblings;
   const stored = { siblings: predateBucket(state, key, siblings) ? [] : reduced, context };
   return isEmptyContainer(stored) ? undefined : Uint8Array.from(encodeContainer(stored));
+}
+
+/**
+ * A page stays if any backup has it. Its deletion is valid only with the version that no longer reaches it (rule L14),
+ * and a backup may have the one without the other. The restored owners sweep the pages that they do not need.
+ */
+function anyPage(copies: readonly Copy[]): Container {
+  const stored = copies.flatMap(({ value }) => (value ? [decodeContainer(value).siblings] : []));
+  return { siblings: stored.find((siblings) => siblings.length > 0) ?? [], context: EMPTY_DOTS };
 }
 
 function joined(copies: readonly Copy[]): Container {

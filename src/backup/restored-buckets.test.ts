@@ -125,6 +125,28 @@ describe('backups from both sides of a split', () => {
   });
 });
 
+it('a collection keeps its pages if a later backup has their deletion, but not the write that freed them', async () => {
+  const redis = (...command: [string, ...string[]]) => cluster.settle(connectRedis(cluster, 'n1')(...command));
+  const members = Array.from({ length: 100 }, (_, i) => String(i).padEnd(1000));
+  await start();
+  await redis('SADD', 'kept', 'first');
+  await redis('SADD', 'deleted', ...members);
+  const early = await backups('n2');
+  await redis('DEL', 'deleted');
+  const withHeads: readonly unknown[] = [METHOD.agree, METHOD.accept, METHOD.acceptAll, METHOD.missing, METHOD.compare];
+  await cluster.pass(100);
+  cluster.loses = (from, to, message) => (from === 'n3' || to === 'n3') && withHeads.includes(requestMethod(message));
+  await redis('SADD', 'kept', ...members);
+  const expected = await redis('SMEMBERS', 'kept');
+  const complete = await backups('n1');
+  await redis('DEL', 'kept');
+  await cluster.until(() => storedVersions('n3').length <= 2, 'the pages to be swept');
+  await restore([...early, ...complete, ...(await backups('n3'))]);
+  expect(await redis('SMEMBERS', 'kept')).toEqual(expected);
+  await redis('DEL', 'kept');
+  await cluster.until(() => storedVersions('n3').length <= 2, 'the pages of both keys to be swept');
+});
+
 describe('a restored cluster has nothing of a deleted bucket', () => {
   it.each([
     ['siblings', 'refuse', PARTITIONS],
@@ -234,11 +256,14 @@ describe('a restore warns if a bucket was deleted, and a backup cannot tell whet
   it('because its node had not rejoined the cluster', async () => {
     await start();
     await putAll('old');
-    for (const id of cluster.ids) await cluster.stop(id);
+    await cluster.stop('n1');
     await cluster.launch('n1');
-    await cluster.pass(1000);
+    // It hears nothing more once it knows the cluster state, so it gets no incarnation.
+    cluster.loses = (_from, to) => to === 'n1' && cluster.node('n1').membership.view !== undefined;
+    await cluster.until(() => cluster.node('n1').membership.view !== undefined, 'the cluster state');
     const early = await backupOf(cluster, 'n1');
-    await cluster.start(['n2', 'n3']);
+    cluster.loses = () => false;
+    await cluster.until(() => api().notReady() === undefined, 'n1 to serve');
     expect(warnedOf(early, ...(await backups('n2')))).toEqual([]);
     await deleteBucket();
     expect(warnedOf(early, ...(await backups('n2')))).toEqual(['n1']);
