@@ -118,6 +118,14 @@ export const OF_ANY_TYPE: Pick<Templates, 'writes' | 'standalone'> = {
   standalone: ['DEL|UNLINK $key $other', 'RENAME|RENAMENX $key $other', 'COPY $other $key REPLACE|'],
 };
 
+/** Some groups send little else than one of these, which go wrong only if several race, or one key fails. */
+export const FOCUSES: readonly (readonly [ValueType, string])[] = [
+  ['set', 'SMOVE $key $other m0~|m1~'],
+  ['list', 'RENAME|RENAMENX $key $other'],
+  ['list', 'BLPOP|BRPOP $key $timeout'],
+  ['string', 'MSET $key $number $other $number'],
+];
+
 export const FLUSH = 'FLUSHDB|FLUSHALL';
 
 /** Runs the command in its arguments twice. No other client's command may come between the two. */

@@ -59,7 +59,7 @@ export function searchInterleavings<S extends State>(initial: S, processes: read
     const { returned, state, phases } = next;
     const due = ordered[returned];
     if (due === undefined || due.returnedAt === Infinity) return { kind: 'explained' };
-    const open = ordered.slice(returned).filter(({ calledAt }) => calledAt < due.returnedAt);
+    const open = ordered.slice(returned).filter(({ calledAt }) => calledAt <= due.returnedAt);
     const id = [returned, state.id, ...open.map(({ index }) => phases[index]?.id)].join('\n');
     if (visited.has(id)) continue;
     visited.add(id);

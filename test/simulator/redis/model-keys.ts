@@ -8,31 +8,41 @@ import { SHORT_LIFE_MS } from './redis-plan.ts';
 
 export interface Version {
   readonly entry: Entry | undefined;
-  /** The index of the call that has written it. */
-  readonly writer: number | 'nobody' | 'expiry';
+  /** The entry as text. */
   readonly id: string;
+  /** The calls that need to know whether the key is written again, by their `calledAt`. */
+  readonly watchers: readonly number[];
 }
 
-const UNWRITTEN: Version = { entry: undefined, writer: 'nobody', id: '' };
+const MISSING: Version = { entry: undefined, id: '', watchers: [] };
 
 export class Keys {
   readonly id: string;
 
-  constructor(private readonly versions: Readonly<Record<string, Version>> = {}) {
-    this.id = String(
-      Object.entries(versions)
-        .map(([key, { id }]) => `${key} ${id}`)
-        .sort(),
-    );
+  static missing(names: readonly string[]): Keys {
+    return new Keys(Object.fromEntries(names.map((name) => [name, MISSING])));
+  }
+
+  private constructor(private readonly versions: Readonly<Record<string, Version>>) {
+    this.id = String(Object.values(versions).map(({ id, watchers }) => `${id} (${watchers})`));
   }
 
   get(key: string): Version {
-    return this.versions[key] ?? UNWRITTEN;
+    return this.versions[key] ?? MISSING;
   }
 
-  with(key: string, entry: Entry | undefined, writer: Version['writer']): Keys {
-    const id = `${writer} ${entry && `${entry.expiresMs} ${plainValue(entry.value).value}`}`;
-    return new Keys({ ...this.versions, [key]: { entry, writer, id } });
+  with(key: string, entry: Entry | undefined): Keys {
+    const id = entry === undefined ? '' : `${entry.expiresMs} ${plainValue(entry.value).value}`;
+    return new Keys({ ...this.versions, [key]: { entry, id, watchers: [] } });
+  }
+
+  watched(key: string, watcher: number): Keys {
+    const version = this.get(key);
+    return new Keys({ ...this.versions, [key]: { ...version, watchers: [...version.watchers, watcher] } });
+  }
+
+  isUnchanged(key: string, watcher: number): boolean {
+    return this.get(key).watchers.includes(watcher);
   }
 }
 
@@ -51,7 +61,7 @@ const MODEL_MS = 1_000_000;
 /** How one call reads and writes keys. */
 export class Access {
   constructor(
-    readonly index: number,
+    private readonly index: number,
     private readonly own: Period,
     private readonly periods: readonly Period[],
   ) {}
@@ -73,7 +83,7 @@ export class Access {
   *read(keys: Keys, key: string): Iterable<readonly [Entry | undefined, Keys]> {
     const { entry } = keys.get(key);
     for (const isExpired of this.mayBeExpired(entry?.expiresMs ?? NEVER)) {
-      if (isExpired) yield [undefined, keys.with(key, undefined, 'expiry')];
+      if (isExpired) yield [undefined, keys.with(key, undefined)];
       else for (const visible of this.withoutExpiredFields(entry)) yield [visible, keys];
     }
   }

@@ -34,12 +34,13 @@ export interface Call extends Period {
 /** `names`: all keys of the bucket. */
 export function judge(calls: readonly Call[], names: readonly string[]): Verdict {
   const processes = calls.map((call) => ({
-    calledAt: call.calledAt,
+    // The later a `WATCH` reads, the more its `EXEC` may do. So no earlier moment needs to be tried.
+    calledAt: call.commands[0]?.[0] === 'WATCH' ? call.returnedAt : call.calledAt,
     returnedAt: call.outcome === 'unknown' ? Infinity : call.returnedAt,
     follows: calls.flatMap((one, index) => (call.follows.includes(one) && one.outcome !== 'unknown' ? index : [])),
     start: new Behaviour(call, calls).start(names),
   }));
-  return searchInterleavings(new Keys(), processes);
+  return searchInterleavings(Keys.missing(names), processes);
 }
 
 export function keyPlanOf([name = '', ...args]: Words): KeyPlan {
@@ -78,7 +79,7 @@ class Behaviour {
 
   constructor(
     private readonly call: Call,
-    private readonly calls: readonly Call[],
+    calls: readonly Call[],
   ) {
     this.access = new Access(calls.indexOf(call), call, calls);
     this.words = call.commands[0] ?? [];
@@ -113,30 +114,19 @@ class Behaviour {
   private *update(before: Keys, key: string, steps: readonly Step[]) {
     for (const [found, read] of this.access.read(before, key)) {
       const [replies, entry, isChanged] = this.access.apply(steps, found);
-      yield { found, read, replies, keys: isChanged ? this.write(read, key, entry) : read };
+      yield { found, read, replies, keys: isChanged ? read.with(key, entry) : read };
     }
   }
 
-  private write(keys: Keys, key: string, entry: Entry | undefined): Keys {
-    return keys.with(key, entry, this.access.index);
-  }
-
-  /** The model keeps the writer that a `WATCH` has seen under a key of its own, until `EXEC` compares it. */
   private *watch(before: Keys, key: string): Steps {
-    if (!this.calls.some(({ watch, outcome }) => watch === this.call && outcome !== 'rejected')) yield [before, DONE];
-    else
-      for (const [, keys] of this.access.read(before, key))
-        yield [keys.with(`watch ${this.call.calledAt}`, undefined, keys.get(key).writer), DONE];
+    for (const [, keys] of this.access.read(before, key)) yield [keys.watched(key, this.call.calledAt), DONE];
   }
 
   private *atomically(before: Keys, steps: readonly KeyStep[]): Steps {
     const { watch } = this.call;
     const key = steps[0]?.key ?? '';
-    for (const { read, keys, replies } of this.update(before, key, steps)) {
-      const isUnchanged =
-        watch?.outcome === 'replied' && read.get(`watch ${watch.calledAt}`).writer === read.get(key).writer;
-      if (watch === undefined || isUnchanged) yield* this.reply(keys, ...replies);
-    }
+    for (const { read, keys, replies } of this.update(before, key, steps))
+      if (watch === undefined || read.isUnchanged(key, watch.calledAt)) yield* this.reply(keys, ...replies);
   }
 
   /** `MSET`, `DEL` and `FLUSHDB` write their keys in any order. */
@@ -157,7 +147,7 @@ class Behaviour {
       if (found?.value.type !== 'set') yield* this.reply(read, ...replies);
       else
         for (const member of found.value.members.names())
-          yield* this.reply(this.write(read, key, this.access.apply([stepOf('SREM', member)], found)[1]), member);
+          yield* this.reply(read.with(key, this.access.apply([stepOf('SREM', member)], found)[1]), member);
     }
   }
 
@@ -188,7 +178,7 @@ class Behaviour {
     for (const [found, keys] of this.access.read(before, to)) {
       try {
         const [reply, entry] = result(source, found);
-        yield* this.reply(reply === 0 && entry === found ? keys : this.write(keys, to, entry), reply);
+        yield* this.reply(reply === 0 && entry === found ? keys : keys.with(to, entry), reply);
       } catch (error) {
         if (!(error instanceof CommandError)) throw error;
         yield* this.reply(keys, error.reply);
@@ -226,14 +216,15 @@ class Behaviour {
     const [name, , to = '', member] = this.words;
     for (const [found, keys] of this.access.read(before, to)) {
       const current = keys.get(to);
-      const isOwn = current.writer === this.access.index;
+      const isOwn = keys.isUnchanged(to, this.call.calledAt);
       if (name === 'RENAMENX' && found !== undefined && !isOwn) yield* this.giveUp(keys, move, 0);
       else if (member && found && found.value.type !== 'set') yield* this.giveUp(keys, move, new Failure(WRONG_TYPE));
       else if (move.source !== undefined && !move.isCopied) {
         const entry = member ? this.access.apply([stepOf('SADD', member)], found)[1] : move.source.entry;
         const replaced = move.replaced ?? (member && entry === found ? undefined : current);
         const isOverwritten = move.isOverwritten || (move.replaced !== undefined && !isOwn);
-        yield [this.write(keys, to, entry), this.moving({ ...move, isCopied: true, replaced, isOverwritten })];
+        const copied = keys.with(to, entry).watched(to, this.call.calledAt);
+        yield [copied, this.moving({ ...move, isCopied: true, replaced, isOverwritten })];
       }
     }
   }
@@ -244,7 +235,7 @@ class Behaviour {
     const end = (keys: Keys): Steps => (reply === undefined ? [[keys, DONE]] : this.reply(keys, reply));
     if (replaced === undefined) return end(before);
     const undo = (keys: Keys): Steps =>
-      keys.get(to).writer === this.access.index ? end(this.write(keys, to, replaced.entry)) : [];
+      keys.isUnchanged(to, this.call.calledAt) ? end(keys.with(to, replaced.entry)) : [];
     return isOverwritten ? [] : [[before, phase(`undo ${replaced.id} ${JSON.stringify(reply)}`, undo)]];
   }
 }

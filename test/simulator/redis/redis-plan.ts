@@ -4,7 +4,7 @@ import { Dice } from '../chance.ts';
 import { shapeForPages } from '../collection-plan.ts';
 import type { Plan } from '../plan.ts';
 import { seedOf } from '../swarm.ts';
-import { FLUSH, OF_ANY_TYPE, SCRIPT, TEMPLATES } from './command-templates.ts';
+import { FLUSH, FOCUSES, OF_ANY_TYPE, SCRIPT, TEMPLATES } from './command-templates.ts';
 
 export type Words = readonly string[];
 
@@ -46,6 +46,7 @@ class GroupDraw {
   private readonly group: Group;
   private readonly writes: readonly string[];
   private readonly standalone: readonly string[];
+  private readonly standaloneShare: number;
   private newMembers = 0;
 
   constructor(
@@ -53,7 +54,7 @@ class GroupDraw {
     private readonly plan: Plan,
     id: number,
   ) {
-    const type = dice.pick(Object.keys(TEMPLATES) as ValueType[]);
+    const [type, focus] = dice.chance(0.3) ? dice.pick(FOCUSES) : [dice.pick(Object.keys(TEMPLATES) as ValueType[])];
     const bucket = dice.chance(0.15) ? `${REDIS_BUCKET}.${id}` : REDIS_BUCKET;
     const keys = [...dice.pick(['ab', 'ab', 'abc'])].map((letter) => `${type}${id}${letter}`);
     this.group = { id, bucket, keys, type, padding: dice.pick([1, 1, 3000, 6000]) };
@@ -62,7 +63,8 @@ class GroupDraw {
       return Array.from({ length }, () => dice.pick(own.length > 0 && dice.chance(0.7) ? own : OF_ANY_TYPE[kind]));
     };
     this.writes = some('writes', dice.whole(2, 5));
-    this.standalone = some('standalone', dice.whole(1, 2));
+    this.standalone = focus === undefined ? some('standalone', dice.whole(1, 2)) : [focus];
+    this.standaloneShare = focus === undefined ? 0.35 : 0.8;
   }
 
   operations(): readonly RedisOperation[] {
@@ -91,7 +93,7 @@ class GroupDraw {
     if (dice.chance(hasOwnBucket ? 0.3 : 0.08))
       return { kind: 'watched', commands: [write()], forMs: dice.next() * dice.pick([10, 300, 3000, 3000]) };
     if (dice.chance(0.25)) return this.single(dice.chance(0.75) ? read : fill);
-    if (dice.chance(0.45)) {
+    if (dice.chance(this.standaloneShare)) {
       const action = this.single(dice.pick(this.standalone));
       return dice.chance(0.1) ? { ...action, kind: 'abandoned', forMs: dice.skewed(0, 50) } : action;
     }
