@@ -19,6 +19,10 @@ export function documentOf<View>(response: NodeResponse, ...required: readonly (
   return fields as View;
 }
 
+/** A missing key is an ordinary result of a read. This avoids an error for it, whose stack trace is expensive. */
+export const isNotFound = (response: NodeResponse): boolean =>
+  response.status === 404 && fieldsOf(jsonOf(response)).code === 'not-found';
+
 /** Converts the problem document into an error. Never fails: a response without one is described by its status. */
 export function problemOf(response: NodeResponse): ClientError {
   const isProblem = response.headers.get('content-type')?.toLowerCase().startsWith('application/problem+json');

@@ -4,7 +4,7 @@ import { messageOf } from '../errors.ts';
 import { ClientError } from './client-error.ts';
 import { contextOf, valueContext } from './conditions.ts';
 import { definedFields } from './defined-fields.ts';
-import { badResponse, type Fields, fieldsOf, jsonOf, type NodeResponse, problemOf } from './response.ts';
+import { badResponse, type Fields, fieldsOf, isNotFound, jsonOf, type NodeResponse, problemOf } from './response.ts';
 
 /** Facts about a response, from its headers. */
 export interface AnswerFacts {
@@ -123,8 +123,7 @@ export function readResult(response: NodeResponse, path: string): ReadResult {
   if (response.status === 200) return valueResult(response, path);
   if (response.status === 300) return siblingsResult(response, path);
   if (response.status === 204) return withoutContent({ kind: 'missing', ...writeResult(response) }, path);
-  const problem = problemOf(response);
-  if (problem.code !== 'not-found') throw problem;
+  if (!isNotFound(response)) throw problemOf(response);
   const context = contextOf(response.headers.get('causal-context'), undefined);
   return withoutContent({ kind: 'missing', context, facts: factsOf(response) }, path);
 }

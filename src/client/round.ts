@@ -16,7 +16,7 @@ import type { Deadline } from './deadline.ts';
 import type { HedgedRequest, Hedging, WaitKind } from './hedging.ts';
 import type { HttpNode } from './http-node.ts';
 import type { KeyUse, NodeFacts, NodeOrder } from './node-order.ts';
-import { type NodeResponse, problemOf } from './response.ts';
+import { isNotFound, type NodeResponse, problemOf } from './response.ts';
 
 export interface RoundRequest extends NodeRequest {
   /** Without it, the request is about the node itself, and is not hedged. */
@@ -190,13 +190,13 @@ export class Round {
     if (this.writer === running) this.writer = undefined;
     if (this.running.size === 0) this.endWait();
     const { url } = running.attempt.node;
-    const problem = problemIn(result);
+    const isMissing = this.request.isRead && !(result instanceof ClientError) && isNotFound(result);
+    const problem = isMissing ? undefined : problemIn(result);
     if (running.isSecond) this.urls.unshift(url);
     else if (problem !== undefined && isNodeFailure(this.request, problem)) this.nodeFailed(running, result, problem);
     else {
       if (!(result instanceof ClientError)) this.served(result);
-      const isMissing = this.request.isRead && problem?.problem.status === 404;
-      if (problem === undefined || isMissing) return this.finish(result, undefined);
+      if (problem === undefined) return this.finish(result, undefined);
       if (!isUnknown(this.error) && (!this.isFinal || isUnknown(result))) this.error = result;
       this.isFinal = true;
     }
