@@ -2,6 +2,8 @@ import { actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
 import { logIndex, memberNumber } from '../../src/core/ids.ts';
+import { DELETE } from '../../src/core/key-change.ts';
+import { withoutExpired } from '../../src/core/kinds/reduction.ts';
 import { headWithReceipts } from '../../src/core/kinds/version.ts';
 import {
   type AcceptorState,
@@ -16,7 +18,7 @@ import {
 import { type Ballot, ballotOf, NO_BALLOT } from '../../src/core/paxos/ballot.ts';
 import { Electorate } from '../../src/core/paxos/electorate.ts';
 import { KeyHistory } from '../../src/core/paxos/key-history.ts';
-import type { PlainWrite } from '../../src/core/paxos/linearizable-write.ts';
+import { GENERATED_PREFIX, type PlainWrite, REQUEST_MS_MAX } from '../../src/core/paxos/linearizable-write.ts';
 import { type ProposedRequest, Proposer, type Step } from '../../src/core/paxos/proposer.ts';
 import { knowing, versionBy } from '../support/paxos.ts';
 import { swapFor } from './paxos-request.ts';
@@ -154,6 +156,17 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     () => {
       const x = versionBy(create('x'), ballot(5));
       return prepareNack({ ...told(x), floor: NO_TIMESTAMP }, ballot(5, 2)) === undefined;
+    },
+  ],
+  [
+    // Without the tombstone it would end with an unknown outcome, although all owners respond.
+    'a round that starts again just before its deadline cannot learn that its delete was applied',
+    () => {
+      const write = { ...create(`${GENERATED_PREFIX}delete`), change: DELETE, condition: undefined };
+      const tombstone = versionBy(write, ballot(7), versionBy(create(`${GENERATED_PREFIX}put`), ballot(5)));
+      const [present] = withoutExpired([tombstone], NO_TIMESTAMP, REQUEST_MS_MAX, () => true).siblings;
+      const proposer = new Proposer<string>('a', [request(write)], knowing());
+      return proposer.evaluate(present, REQUEST_MS_MAX)[0]?.verdict !== 'repeated';
     },
   ],
   [

@@ -11,6 +11,7 @@ import { visible } from '../../src/core/kinds/reduction.ts';
 import type { CrdtType } from '../../src/core/kinds/version.ts';
 import { StoreError } from '../../src/errors.ts';
 import { roll } from './chance.ts';
+import { awaitExpiredReceipts } from './checkers/receipts.ts';
 import type { Asked, WriteEvent } from './history.ts';
 import type { Machine } from './machine.ts';
 import type { Minted, MintedChange } from './observed-store.ts';
@@ -117,6 +118,10 @@ export class DataTypes implements Workload {
       counted: held.flatMap((one) => this.incrementsIn(event.key, one, replaced)),
       dots: added.length === 0 ? [event.dot] : added.map(({ dot }) => dot),
     });
+  }
+
+  finish(): Promise<void> {
+    return awaitExpiredReceipts(this.simulation);
   }
 
   askedFor(request: number): readonly Asked[] {

@@ -1,5 +1,5 @@
 import type { Fault, Plan } from './plan.ts';
-import { type Ask, onFive, outage, plan, requests, tenTimes } from './schedules.ts';
+import { type Ask, onFive, outage, plan, read, requests, rounds, tenTimes } from './schedules.ts';
 import { CALM } from './simulated-network.ts';
 
 export type Scenarios = readonly (readonly [name: string, plan: Plan])[];
@@ -67,15 +67,17 @@ function withStandInsOnly(): Plan {
   ]);
 }
 
-/** Those who own nothing are cut off, write and read among themselves, and the power fails when a value was read. */
+/** The only owner is cut off. A key is read while its fallback flushes it, and then the power fails. */
 function readAmongStandIns(): Plan {
-  const ask = { timeoutMs: 1000, level: 1, context: 'none' } as const;
-  const reads = [4, 7, 10].flatMap((afterMs) =>
-    requests(afterMs, 36_000, 60, (i) => ({ ...ask, kind: 'get', key: i, node: 2 + ((i + afterMs) % 2) })),
-  );
-  const writes = requests(0, 36_000, 60, (i) => ({ ...ask, kind: 'put', key: i, node: 2 + (i % 2) }));
-  const outages = tenTimes(7000, (atMs) => outage('read', 300)(atMs + 2000));
-  return plan(13, 36_000, [...writes, ...reads], [...tenTimes(7000, cutOff), ...outages]);
+  const operations = rounds(12, 6000, (atMs, key) => {
+    const ask = { level: 1, timeoutMs: 1000, context: 'none' } as const;
+    const put = { ...read(atMs + 4001, key, 1 + (key % 2)), ...ask, kind: 'put' } as const;
+    return [put, { ...read(atMs + 4010, key, key % 4 < 2 ? 1 : 2), ...ask }];
+  });
+  const cut: Fault = { kind: 'cut', atMs: 500, links: bothWays([0], [1, 2]), forMs: 73_000, flapMs: 0 };
+  const outages = rounds(12, 6000, (atMs) => [outage('read', 300)(atMs + 4000)]);
+  const { shape, ...rest } = plan(13, 73_000, operations, [cut, ...outages]);
+  return { ...rest, shape: { ...shape, n: 1, owners: [0] } };
 }
 
 function bothWays(here: readonly number[], there: readonly number[]): (readonly [number, number])[] {
@@ -94,6 +96,6 @@ export const HINT_SCENARIOS: Scenarios = [
   ],
   [
     'those who own nothing write and read among themselves, and the power fails when a value was read',
-    onFive(readAmongStandIns()),
+    readAmongStandIns(),
   ],
 ];

@@ -213,16 +213,27 @@ export const RACE_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     ),
   ],
   [
+    'the retry of each of two puts replaces the first attempt of the other, in another zone',
+    race(
+      [
+        { atMs: 20, node: 0, kind: 'put', level: 'local_quorum', retries: [{ node: 1, afterMs: 100 }] },
+        { atMs: 30, node: 1, kind: 'put', level: 'local_quorum', retries: [{ node: 0, afterMs: 100 }] },
+      ],
+      [cut('0>1 1>0 0>2 1>2', 10, 400)],
+      { zones: 3 },
+    ),
+  ],
+  [
     'two puts get the same timestamp, and one of them is hedged',
     race(
       [
         { atMs: 20, node: 3, kind: 'put' },
-        { atMs: 19.9, node: 1, kind: 'put' },
-        // Advances the first owner's HLC within the millisecond.
-        { atMs: 19.9, node: 0, kind: 'put', key: 1 },
+        { atMs: 20.3, node: 0, kind: 'put' },
+        // Its timestamp lies in the future, so both puts get the one that follows it.
+        { atMs: 0, node: 0, kind: 'put' },
       ],
       [lag('0>1 0>2 0>3', 20.4, 220.4)],
-      { nodes: 4, clocks: ahead(4, 1, 1) },
+      { nodes: 4, clocks: ahead(4, 0, 400) },
     ),
   ],
 ]);

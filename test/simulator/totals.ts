@@ -209,6 +209,7 @@ export const REQUIRED_STATES: readonly string[] = [
   'a fallback changed a data type',
   'a removal waited for what it removes',
   'an increment was in two sums',
+  'duplicate increments were folded',
   'ended actors were retired',
   'ended actors were folded',
   'a write was lost with its actor',

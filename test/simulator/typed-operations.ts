@@ -25,7 +25,7 @@ export const BRIEF_KEY = 1000;
 const MEMBERS = ['a', 'b', 'c'] as const;
 /** Sums are written with base 4, one digit for each increment: so a sum tells how often it contains each of them. */
 const BASE = 4;
-const DIGITS = 26;
+export const DIGITS = 26;
 /**
  * In sets and in this field of maps, every operation adds a member of its own, which nobody removes: it tells what has
  * taken effect.

@@ -64,11 +64,11 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a blind write keeps what it replaces',
     rule: 'H2',
-    file: 'core/causality/container.js',
-    find: 'replaceCovered(stored, causalClock, covered, version',
-    replace: 'replaceCovered(stored, causalClock, context ?? [], version',
-    checkers: ['resurrection', 'siblings', 'acknowledgements', 'convergence'],
+    checkers: ['clocks', 'resurrection', 'siblings', 'acknowledgements', 'convergence'],
     seedsMax: 5,
+    file: 'replica/new-versions.js',
+    find: 'coordinateWrite(container, causalClock, dot, version, context)',
+    replace: 'coordinateWrite(container, causalClock, dot, version, write.isBlind ? [] : context)',
   },
   {
     name: 'a delete leaves what it covers',

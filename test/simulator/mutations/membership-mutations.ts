@@ -72,8 +72,8 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     find: 'if (last !== undefined && last.start === origin.start && last.sequence >= origin.sequence) {',
     replace: 'if (false) {',
     checkers: ['metadata', 'convergence'],
-    seedsMax: 282,
-    features: ['metadata', 'lag', 'weather'],
+    seedsMax: 1,
+    scenario: 'a change of settings is proposed again, and another one arrives in between',
   },
   {
     name: 'nodes of two clusters of one name speak with each other',

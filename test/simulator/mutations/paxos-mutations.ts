@@ -200,8 +200,8 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     file: 'core/paxos/linearizable-write.js',
     find: 'REQUEST_MS_MAX + 2 * CLOCK_SKEW_MS_MAX',
     replace: '0',
-    seedsMax: 400,
     ...COMMON,
+    seedsMax: 1,
   },
   {
     name: 'an owner that has lost its data votes as if it had promised nothing',

@@ -132,8 +132,8 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     replace: `const isOther = (other) => other.receipts[0]?.idempotencyKey !== one.receipts[0]?.idempotencyKey;
     return ascending.findLast((other, i) => i > ascending.indexOf(one) ? losesTo(one, other) : isOther(other) && remembers(other, one));`,
     checkers: ['empty', 'lost', 'contents'],
-    seedsMax: 100,
-    among: 'dense plans',
+    seedsMax: 1,
+    scenario: 'the retry of each of two puts replaces the first attempt of the other, in another zone',
   },
   {
     name: 'a keyed write with a context ranks by its timestamp',
@@ -152,9 +152,9 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     find: 'return { stored: { siblings, context: stored.context }, added: [...added, ...dots] };',
     replace:
       'return { stored: { siblings: siblings.filter((one) => !tombstones.includes(one)), context: stored.context }, added };',
-    checkers: ['differ', 'contents'],
-    seedsMax: 1,
-    scenario: 'the winner of two racing puts is deleted before two owners hear of each other',
+    checkers: ['lost', 'differ', 'contents'],
+    among: 'dense plans',
+    seedsMax: 300,
   },
   {
     name: 'losers stay hidden until the next write to their key',

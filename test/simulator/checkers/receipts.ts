@@ -1,0 +1,39 @@
+import { versionBytes } from '../../../src/core/causality/container.ts';
+import { olderMember } from '../../../src/core/cluster/member-status.ts';
+import { receiptPagesIn } from '../../../src/core/kinds/crdt/entries.ts';
+import { PROTOCOL_VERSION } from '../../../src/protocol.ts';
+import type { Simulation } from '../simulation.ts';
+import { whenStored } from '../when-stored.ts';
+import { ownedContainers } from './stored-data.ts';
+
+/** Of `limits.objectBytes`, as docs/data-types.md states it. */
+const DUPLICATES_SHARE = 1 / 64;
+/** Receipts expire at multiples of 10 s, and then wait for their expiry to be stable. */
+const EXPIRY_MS = 30_000;
+
+/** Once all receipts of a counter, set or map have expired, only a few stay for its duplicates. */
+export async function awaitExpiredReceipts(simulation: Simulation): Promise<void> {
+  const { plan, config, members, dataTypes, machines, world } = simulation;
+  const { idempotencyMs } = plan.shape;
+  const state = members[0]?.node?.membership.view?.state;
+  // Duplicates are folded only after an upgrade.
+  if (idempotencyMs === undefined || state === undefined || olderMember(state, PROTOCOL_VERSION)) return;
+  const keys = [...new Set(dataTypes.events.map(({ key }) => key))];
+  const findLarge = () =>
+    keys.find((key) =>
+      ownedContainers(simulation, key).some(({ stored }) => {
+        const pages = receiptPagesIn(stored.siblings).map(({ sibling }) => sibling);
+        return versionBytes(pages) > DUPLICATES_SHARE * config.limits.objectBytes;
+      }),
+    );
+  // What had to stay is looked at again after half the time that it has waited.
+  const limitMs = idempotencyMs + EXPIRY_MS + world.nowMs / 2;
+  simulation.tally.judged('receipts', keys.length);
+  if (
+    !(await simulation.until(
+      limitMs,
+      whenStored(machines, () => findLarge() === undefined),
+    ))
+  )
+    simulation.violated('receipts', `${findLarge()} keeps its expired receipts`);
+}
