@@ -37,5 +37,7 @@ export function withLongFaults(plan: Plan): Plan {
       ...(one.forMs !== undefined && { forMs: stretched(one.atMs + one.forMs) - stretched(one.atMs) }),
     })),
   ]);
-  return { ...plan, ...Object.fromEntries(schedules), healMs: stretched(healMs) };
+  // Clocks drift apart by as much as in the short plan. A rate that is off by 5 % would otherwise add up to a minute.
+  const clocks = shape.clocks.map((clock) => ({ ...clock, rate: 1 + ((clock.rate - 1) * healMs) / stretched(healMs) }));
+  return { ...plan, ...Object.fromEntries(schedules), shape: { ...shape, clocks }, healMs: stretched(healMs) };
 }

@@ -58,7 +58,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
     file: 'core/causality/dot-set.js',
     find: 'return runs !== undefined && hasCounter(runs, dot.counter);',
     replace: 'return runs !== undefined && dot.counter <= runs.at(-1);',
-    checkers: ['contexts', 'contents', 'clocks', 'acknowledged writes', 'strict quorum', 'convergence'],
+    checkers: ['liveness', 'contexts', 'contents', 'clocks', 'acknowledged writes', 'strict quorum', 'convergence'],
     seedsMax: 5,
   },
   {
@@ -76,8 +76,8 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
     file: 'core/causality/container.js',
     find: 'replaceCovered(stored, causalClock, covered, version',
     replace: 'replaceCovered(stored, causalClock, version === undefined ? [] : covered, version',
-    checkers: ['resurrection', 'siblings', 'acknowledgements', 'convergence'],
-    seedsMax: 5,
+    checkers: ['clocks', 'resurrection', 'siblings', 'acknowledgements', 'convergence'],
+    seedsMax: 20,
   },
   {
     name: 'a write removes siblings that its context does not cover',

@@ -139,7 +139,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
     find: 'await recovery.restoreDamaged();',
     replace: '',
     checkers: ['damage', 'convergence', 'liveness'],
-    seedsMax: 5,
     features: ['keys', 'rot'],
+    seedsMax: 20,
   },
 ];

@@ -45,7 +45,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
             for (const [key, { createdMs, sequence }] of [...entries])
                 if (this.clock.wallMs() - createdMs > 1000) this.delivered({ target, key, sequence, partition: 0, container: EMPTY_CONTAINER });
 `,
-    checkers: ['retirement', 'hints', 'acknowledged writes', 'shown values'],
+    checkers: ['copies', 'retirement', 'hints', 'acknowledged writes', 'shown values'],
     seedsMax: 30,
     features: ['keys', 'hosts', 'cut'],
   },

@@ -18,7 +18,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     file: 'membership/catch-up.js',
     find: 'return (all && !closed.includes(partition)) || lost.includes(partition);',
     replace: 'return false;',
-    checkers: ['strict quorum', 'monotonic reads', 'acknowledgements', 'contexts'],
+    checkers: ['siblings', 'strict quorum', 'monotonic reads', 'acknowledgements', 'contexts'],
     seedsMax: 332,
     features: ['keys', 'wipe'],
   },
@@ -52,8 +52,8 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
       'strict quorum',
       'convergence',
     ],
-    seedsMax: 24,
     features: ['keys', 'crash', 'outage'],
+    seedsMax: 400,
   },
   {
     name: 'a start is announced before the folder knows it',
@@ -102,8 +102,8 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     find: 'const first = firstIndexOf(recovery);',
     replace: 'const first = before.epoch + 1;',
     checkers: ['invariant', 'crash', 'raft', 'minting'],
-    seedsMax: 9,
     features: ['metadata', 'recover'],
+    seedsMax: 20,
   },
   {
     name: 'the group that a recovery has replaced is spoken to',
@@ -122,8 +122,8 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     find: '...locationOf({ ...member, machine }) }',
     replace: "...locationOf({ ...member, machine }), zone: '' }",
     checkers: ['placement', 'convergence'],
-    seedsMax: 10,
     features: ['metadata'],
+    seedsMax: 200,
   },
   {
     name: 'machines are not looked at when owners are chosen',

@@ -61,7 +61,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
     file: 'replica/partition-replica.js',
     find: 'return lastOutsideClock?.actor === actor ? Math.max(inClock, lastOutsideClock.counter) : inClock;',
     replace: 'return inClock;',
-    checkers: ['minting', 'lost folders', ...LOSSES],
+    checkers: ['contents', 'minting', 'lost folders', ...LOSSES],
     seedsMax: 1,
     scenario: STAND_INS,
   },

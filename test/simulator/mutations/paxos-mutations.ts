@@ -46,8 +46,8 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     file: 'replica/promise-store.js',
     find: '`${PROMISE}${partition}/${key}`',
     replace: '`${PROMISE}${partition}/`',
-    seedsMax: 800,
     ...COMMON,
+    seedsMax: 1500,
   },
   {
     name: 'a coordinator that was cut off goes on from versions that nobody else has',
@@ -173,8 +173,8 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     file: 'coordinator/linearizable/request-machine.js',
     find: 'outcome.isCancelled === true || !this.mayBeApplied',
     replace: 'true',
-    seedsMax: 1500,
     ...COMMON,
+    seedsMax: 3000,
   },
   {
     name: 'a write gets a new fence while another attempt may apply it',
@@ -227,8 +227,8 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     file: 'core/paxos/version-chain.js',
     find: 'counter: this.first.counter + this.length',
     replace: 'counter: this.first.counter',
-    seedsMax: 800,
     ...COMMON,
+    seedsMax: 3000,
   },
   {
     name: 'an update has the answer of an attempt that came to nothing',

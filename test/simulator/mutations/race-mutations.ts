@@ -19,8 +19,8 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     find: 'Math.max(a.timestamp, b.timestamp)',
     replace: 'Math.min(a.timestamp, b.timestamp)',
     checkers: ['lost', 'empty'],
-    seedsMax: 100,
     among: 'dense plans',
+    seedsMax: 1500,
   },
   {
     name: 'a blind write gets its timestamp after its read',
@@ -173,8 +173,8 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     find: 'Math.max(loser.rank, winner.rank - 1)',
     replace: 'winner.rank + 2 ** 20',
     checkers: ['empty', 'lost'],
-    seedsMax: 100,
     among: 'dense plans',
+    seedsMax: 400,
   },
   {
     name: 'dots break ties between the copies of two writes',

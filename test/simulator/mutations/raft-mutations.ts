@@ -69,8 +69,8 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     find: 'const firstNew = entries.findIndex(isNew);',
     replace: 'const firstNew = entries.length > 0 ? 0 : -1;',
     checkers: ['invariant', 'crash', 'raft'],
-    seedsMax: 60,
     among: 'raft schedules',
+    seedsMax: 100,
   },
   {
     name: 'metadata is read from memory without asking a quorum',

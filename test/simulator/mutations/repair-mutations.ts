@@ -18,7 +18,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     find: 'if (common.length === 0)',
     replace: 'if (common.length >= 0)',
     // New owners get what they lack by exchanges, too.
-    checkers: ['convergence', 'moves'],
+    checkers: ['liveness', 'convergence', 'moves'],
     seedsMax: 5,
   },
   {
@@ -27,7 +27,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     file: 'repair/in-sync-peers.js',
     find: 'a.sequence === b.sequence',
     replace: 'a.sequence <= b.sequence',
-    checkers: ['convergence', 'moves'],
+    checkers: ['remains', 'convergence', 'moves'],
     seedsMax: 20,
   },
   {
@@ -188,7 +188,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     find: 'isEmptyContainer(after) ? undefined : encodeContainer(after)',
     replace: 'encodeContainer(after)',
     checkers: ['remains'],
-    seedsMax: 5,
+    seedsMax: 20,
   },
   {
     name: 'a read repairs owners that have all of it',

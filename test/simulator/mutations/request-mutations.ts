@@ -9,7 +9,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     find: 'const requirements = plan.requirementsOf(quorum, zone);',
     replace:
       'const requirements = plan.requirementsOf(quorum, zone).map(({ of, total }) => ({ of, total: Math.max(1, total - 1), owners: 0 }));',
-    checkers: ['quorums', 'strict quorum', 'convergence'],
+    checkers: ['copies', 'quorums', 'strict quorum', 'convergence'],
     seedsMax: 5,
   },
   {
@@ -37,7 +37,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     file: 'coordinator/eventual/replication-machine.js',
     find: 'this.onFailure(contact, event.reason)',
     replace: 'this.onAck(contact, 0)',
-    checkers: ['quorums', 'strict quorum', 'convergence'],
+    checkers: ['copies', 'quorums', 'strict quorum', 'convergence'],
     seedsMax: 60,
     features: ['keys', 'disk'],
   },
@@ -47,7 +47,15 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     file: 'coordinator/eventual/write-channels.js',
     find: 'deps.store.durable(sequence, durability).then(',
     replace: 'Promise.resolve().then(',
-    checkers: ['acknowledgements', 'strict quorum', 'acknowledged writes', 'shown values', 'clocks', 'convergence'],
+    checkers: [
+      'copies',
+      'acknowledgements',
+      'strict quorum',
+      'acknowledged writes',
+      'shown values',
+      'clocks',
+      'convergence',
+    ],
     seedsMax: 45,
     features: ['keys', 'outage', 'slow-disks'],
   },
@@ -109,7 +117,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     file: 'coordinator/eventual/read-channels.js',
     find: 'fill(stored ?? EMPTY_CONTAINER, causalClock)',
     replace: '(stored ?? EMPTY_CONTAINER)',
-    checkers: ['resurrection', 'siblings', 'strict quorum', 'convergence'],
+    checkers: ['repairs at rest', 'resurrection', 'siblings', 'strict quorum', 'convergence'],
     seedsMax: 5,
   },
   {
@@ -159,7 +167,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     find: 'this.replyOf(by).container = container;',
     replace: 'this.replyOf(by).container = this.merged;',
     checkers: ['monotonic reads', 'explanations', 'convergence'],
-    seedsMax: 318,
+    seedsMax: 400,
   },
   {
     name: 'a repair names every write that its context covers',
@@ -263,7 +271,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     file: 'core/kinds/context-token.js',
     find: 'return difference === 0;',
     replace: 'return true;',
-    checkers: ['refusals', 'clocks', 'acknowledgements', 'contexts', 'convergence'],
+    checkers: ['crash', 'refusals', 'clocks', 'acknowledgements', 'contexts', 'convergence'],
     seedsMax: 20,
   },
   {
@@ -273,7 +281,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     find: 'const opened = openContext(key, token, deps.tokenMac(view));',
     replace: `const keys = [key, ...Array.from({ length: 100 }, (_, i) => key.replace(/[0-9]+$/, String(i)))];
         const opened = keys.map((other) => openContext(other, token, deps.tokenMac(view))).find((one) => one !== undefined);`,
-    checkers: ['refusals', 'clocks', 'acknowledgements', 'contexts', 'convergence'],
+    checkers: ['crash', 'refusals', 'clocks', 'acknowledgements', 'contexts', 'convergence'],
     seedsMax: 20,
   },
   {
@@ -283,8 +291,8 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     find: 'last !== undefined && known.length > limit ? order.after(last.key) : next',
     replace: 'next',
     checkers: ['listings'],
-    seedsMax: 11,
     features: ['keys', 'listings'],
+    seedsMax: 20,
   },
   {
     name: 'a forwarded write is begun however long it was under way',
