@@ -1,6 +1,7 @@
 import { median } from '../../bench/statistics.ts';
 import { OBJECTS_VANISHED } from '../../src/membership/membership.ts';
 import { AILMENT_NAMES } from './bad-node-plan.ts';
+import type { Excuse } from './excuses.ts';
 import type { PlanKind } from './plan-kinds.ts';
 import type { Report } from './run-seed.ts';
 import type { Feature } from './swarm.ts';
@@ -79,7 +80,7 @@ export class Tally {
   }
 
   /** The checker has let so many cases pass, for a reason that docs/guarantees.md states. */
-  excused(checker: string, reason: string, cases = 1): void {
+  excused(checker: string, reason: Excuse, cases = 1): void {
     this.note(`${CHECKER}${checker}: excused, ${reason}`, cases);
   }
 

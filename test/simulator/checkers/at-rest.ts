@@ -62,33 +62,28 @@ function pausedMs({ faults }: Plan, { index }: Machine): number {
 }
 
 /**
- * H14-H19, once all faults are over and there was time enough: every hint has reached its owner and is gone, but for
- * owners that never come back; and what was acknowledged is then known to as many owners as were promised, whoever
- * stood in for them.
+ * H14-H19, once all faults are over and there was time enough: every hint has reached its owner and is gone; and what
+ * was acknowledged is then known to as many owners as were promised, whoever stood in for them.
  */
 export function checkHints(simulation: Simulation): void {
   for (const text of undelivered(simulation)) simulation.violated('hints', text);
   checkPromises(simulation);
 }
 
-/** What is still kept for owners that are there. */
+/** What is still kept for other nodes. */
 export function undelivered(simulation: Simulation): readonly string[] {
   const { machines, clusterState } = simulation;
   const names = new Map(clusterState?.members.map(({ number, id }) => [number, id]));
-  const lost = new Set(machines.filter(({ isLost }) => isLost).map(({ id }) => id));
   return machines.flatMap(({ id, node, isLost }) => {
     if (node === undefined || isLost) return [];
-    return node.hints.totals().flatMap(({ target, count }) => {
-      const name = names.get(target);
-      return name !== undefined && lost.has(name) ? [] : [`${id} still keeps ${count} hints for ${name ?? target}`];
-    });
+    return node.hints
+      .totals()
+      .map(({ target, count }) => `${id} still keeps ${count} hints for ${names.get(target) ?? target}`);
   });
 }
 
-/** A node that was lost takes with it what it had, and what it kept for another. */
 function checkPromises(simulation: Simulation): void {
   const { history, machines } = simulation;
-  const lost = machines.filter(({ isLost }) => isLost).length;
   for (const request of history.requests) {
     const { operation, answer, key } = request;
     if (answer?.kind !== 'written') continue;
@@ -99,7 +94,7 @@ function checkPromises(simulation: Simulation): void {
           !isLost && simulation.owns(id, partition) && store !== undefined && hasDot(store.causalClock(partition), dot),
       );
       const owners = simulation.clusterState?.ownership[partition]?.owners.length ?? 0;
-      if (holders.length >= Math.min(answer.required, owners) - lost) continue;
+      if (holders.length >= Math.min(answer.required, owners)) continue;
       const names = holders.map(({ id }) => id).join(', ');
       const promise = `#${operation.id} (${formatDot(dot)}) was acknowledged with ${answer.owners} owners and ${answer.fallbacks} fallbacks`;
       simulation.violated(

@@ -99,7 +99,7 @@ class ReadsOfKey {
       if (version === undefined || !hasDot(context, dot) || operation === request.operation.id || this.isLost(event))
         continue;
       if (request.sent !== undefined && hasDot(request.sent, dot)) continue;
-      if (this.isCoverable(name, request.completedMs) || request.operation.kind === 'delete') continue;
+      if (this.isCoverable(name, request.completedMs)) continue;
       this.report(
         'contexts',
         request,
