@@ -131,6 +131,8 @@ const REQUIRED_CHECKERS: readonly string[] = [
   'placement',
   'quorums',
   'raft',
+  'receipts',
+  'redis',
   'refusals',
   'remains',
   'repairs at rest',
