@@ -150,9 +150,10 @@ export interface MetaChange {
  * - `growing`: it adds data, and may use none of the reserve.
  * - `catchUp`: it adds data that other owners already have, and a request waits for it.
  * - `replacing`: the data keeps its size, but its bookkeeping grows, for example by an expiry time.
+ * - `copying`: it removes data from pages, whose originals stay until they are swept. A sweep may rewrite their head.
  * - `shrinking`: it removes data, or the key as a whole does not grow.
  */
-export type SpaceClaim = 'moving' | 'growing' | 'catchUp' | 'replacing' | 'shrinking';
+export type SpaceClaim = 'moving' | 'growing' | 'catchUp' | 'replacing' | 'copying' | 'shrinking';
 
 /**
  * The storage engine of a node: the objects and the clock of every partition, and small records of the node itself
@@ -235,8 +236,8 @@ export interface Store {
   readonly isBehind: boolean;
   /** Bytes per second that clients may write in batches without causing rejections. Infinity without a backlog. */
   readonly writeRate: number;
-  /** Whether a change may add this many bytes. Pure deletes need no check. `claim` defaults to `growing`. */
-  hasSpaceFor(bytes: number, claim?: SpaceClaim): boolean;
+  /** Whether a change may write a record of this size, or of each. Pure deletes need no check. `claim` defaults to `growing`. */
+  hasSpaceFor(bytes: number | readonly number[], claim?: SpaceClaim): boolean;
   /** Whether the disk hangs: it has not completed the last write within a second, not counting pauses. */
   readonly stalled: boolean;
   /** How long the last flush took; 0 unless it is recent, and several in a row have been slow. */

@@ -90,6 +90,24 @@ describe('on full disks', () => {
     expect(valuesOf(await read())).toEqual(['["stays"]']);
   });
 
+  it('a removal from a large set needs space to rewrite the rest, and its delete needs none', async () => {
+    const { write, read, leave } = await start();
+    await write(
+      onSet(
+        'add',
+        Array.from({ length: 500 }, (_, index) => `member ${index}`),
+        { w: 3 },
+      ),
+    );
+    await leave(0);
+    expect(await errorOf(write(onSet('remove', ['member 0'])))).toMatchObject(REJECTED);
+    await leave(RESERVE_NEARLY_USED);
+    await write(onSet('remove', ['member 0'], { w: 3 }));
+    await leave(0);
+    await write(remove('k', { w: 3 }));
+    expect((await read()).siblings).toEqual([]);
+  });
+
   it('a queue drains, also after writes of the same size have used their share of the reserve', async () => {
     const { redis, leave } = await start({ conflict: 'refuse' });
     await redis('RPUSH a b c');

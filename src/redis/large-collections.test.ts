@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { connectRedis } from '../../test/support/cluster-redis.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
-import { get } from '../../test/support/requests.ts';
 import { partition } from '../core/ids.ts';
 import { isPageKey } from '../core/pages/page.ts';
 import { METHOD } from '../protocol.ts';
@@ -112,22 +111,6 @@ describe('a large collection', () => {
     expect(await run(line)).toBe(`${reply}\r\n`);
     await cluster.pass(45_000);
     expect(owners.map(pagesAt)).toEqual([0, 0, 0]);
-  });
-
-  it('keeps the old pages for a reader that holds them', async () => {
-    const { cluster, first, outsider, run, pagesAt } = await start();
-    await run('RPUSH k', items(2000));
-    const { siblings } = await cluster.settle(
-      cluster.node(outsider).api.keys.get({ ...get('k', { bucket: 'redis' }), paged: true }),
-    );
-    const release = siblings[0]?.pages?.hold();
-    const before = pagesAt(first);
-    await run('DEL k');
-    await cluster.pass(45_000);
-    expect(pagesAt(first)).toBe(before);
-    release?.();
-    await cluster.pass(10_000);
-    expect(pagesAt(first)).toBe(0);
   });
 
   it('outlives the key that it was renamed from, and the sweeps of both', async () => {

@@ -48,10 +48,10 @@ export interface Pacing {
 /** Encodes the long ones among the replies part by part, and lets other requests run in between. */
 export async function paced(
   replies: readonly Reply[],
-  { pages }: SiblingView,
+  { pages, value }: SiblingView,
   pacing: Pacing,
 ): Promise<readonly Reply[]> {
-  const release = pages?.hold();
+  const release = pages?.hold(value);
   await new Promise<void>((start) => pacing.permits.acquire({ start }));
   try {
     const encoded: Reply[] = [];

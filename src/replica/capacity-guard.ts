@@ -5,10 +5,11 @@ import type { ObjectKey } from '../core/ids.ts';
 import { visibleEntries } from '../core/kinds/crdt/crdt-kind.ts';
 import { isRemoval, isTombstone } from '../core/kinds/encoded-version.ts';
 import { contentBytes, crdtBytes, statsOf, valuesIn } from '../core/kinds/sibling-stats.ts';
-import type { Page } from '../core/pages/page.ts';
+import { pagedBytesOf } from '../core/kinds/weight.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { SpaceClaim, Store } from '../ports.ts';
+import type { PageClaim } from './page-messages.ts';
 import type { Quotas } from './quotas.ts';
 
 /** Limits for everything that concurrent writers leave in one key. A single value is always within them. */
@@ -65,23 +66,31 @@ export class CapacityGuard {
     this.checkDisk(before, after);
   }
 
-  /** Only for a client's write, at its coordinator. `pages` are new. Errors: quota-exceeded, if it adds data. */
-  checkQuota(key: ObjectKey, before: Siblings, after: Siblings, pages: readonly Page[] = NO_NEW_PAGES): void {
+  /** Only for a client's write, at its coordinator. Errors: quota-exceeded, if it adds data. */
+  checkQuota(key: ObjectKey, before: Siblings, after: Siblings): void {
     if (!this.quotas?.has(key) || contentBytes(after) <= contentBytes(before)) return;
-    const pageBytes = pages.reduce((sum, { bytes }) => sum + bytes.length, 0);
-    this.quotas.check(key, Math.max(1, statsOf(after).bytes - statsOf(before).bytes + pageBytes));
+    this.quotas.check(key, Math.max(1, countedBytes(after) - countedBytes(before)));
   }
 
-  /** `growth` is the claim of a change that adds data. Deletes need no space. Errors: disk-full. */
+  /**
+   * The store writes all of a key anew, however little of it changes. Only deletes need no space. `growth` is the claim
+   * of a change that adds data. Errors: disk-full.
+   */
   checkDisk(before: Container, after: Container, growth: SpaceClaim = 'growing'): void {
-    let bytes = 0;
-    for (const { dot, version } of difference(before.siblings, after.siblings).added)
-      if ((!isTombstone(version) || isRemoval(version)) && !hasSibling(before, dot)) bytes += version.length;
-    if (bytes === 0 || this.store.hasSpaceFor(bytes)) return;
+    const addsVersion = difference(before.siblings, after.siblings).added.some(
+      ({ dot, version }) => (!isTombstone(version) || isRemoval(version)) && !hasSibling(before, dot),
+    );
+    const bytes = statsOf(after.siblings).bytes + SIBLING_BYTES * after.siblings.length;
+    if ((!addsVersion && bytes <= SMALL_RECORD_BYTES) || this.store.hasSpaceFor(bytes)) return;
     const claim = reducingClaim(before.siblings, after.siblings);
     // Deleting a counter leaves a record of its sums.
-    if (claim !== undefined && contentBytes(after.siblings) === 0) return;
-    if (this.store.hasSpaceFor(bytes, claim ?? growth)) return;
+    if ((claim !== undefined || !addsVersion) && contentBytes(after.siblings) === 0) return;
+    this.requireSpace(bytes, claim ?? growth);
+  }
+
+  /** As `Store.hasSpaceFor`. Errors: disk-full. */
+  requireSpace(bytes: number | readonly number[], claim: SpaceClaim): void {
+    if (this.store.hasSpaceFor(bytes, claim)) return;
     this.rejected++;
     throw new StoreError('disk-full', 'no space left on the disk', { outcome: 'not_applied', retryable: true });
   }
@@ -124,13 +133,26 @@ export class CapacityGuard {
   }
 }
 
-const NO_NEW_PAGES: readonly Page[] = [];
+/** About what the dot and the length of a sibling take. */
+const SIBLING_BYTES = 6;
+/** Such a record shares a block with others, so rewriting it takes no more space than deleting it. */
+const SMALL_RECORD_BYTES = 1024;
+
+/** A head is the only sibling of its key. */
+const countedBytes = (siblings: Siblings): number =>
+  statsOf(siblings).bytes + (siblings[0] === undefined ? 0 : pagedBytesOf(siblings[0].version));
 
 /** No client sees tombstones, so none could merge them. */
 export const valueCount = (siblings: Siblings): number =>
   siblings.filter(({ version }) => !isTombstone(version)).length;
 
 export const isGrowth = (before: Siblings, after: Siblings): boolean => reducingClaim(before, after) === undefined;
+
+/** The claim of the pages that a change needs. */
+export function pageClaimOf(before: Siblings, after: Siblings): PageClaim {
+  if (isGrowth(before, after)) return 'growing';
+  return contentBytes(after) < contentBytes(before) ? 'copying' : 'replacing';
+}
 
 /** The claim of a change that adds no data. Undefined if it adds some, or creates a key: their number is unlimited. */
 function reducingClaim(before: Siblings, after: Siblings): SpaceClaim | undefined {

@@ -4,12 +4,13 @@
  *     changePages  pages that an owner has stored or deleted, with their dots -> nothing, once they are flushed
  *     stagePages   pages that the receiver is to store on a majority -> nothing
  *     fetchPages   names -> those of the pages that the node has, as far as they fit
- *     holdPages    a key whose pages are being read; a notice
+ *     holdPages    a key, and the head whose pages are being read; a notice
  */
 import { type ByteReader, type ByteWriter, DecodeError } from '../core/bytes.ts';
 import { type Container, readContainer, writeContainer } from '../core/causality/container.ts';
 import { type Dot, readDot, writeDot } from '../core/causality/dot.ts';
 import type { Page } from '../core/pages/page.ts';
+import type { SpaceClaim } from '../ports.ts';
 import { type KeyAddress, readAddress, writeAddress } from '../protocol.ts';
 
 export interface PageChange {
@@ -19,16 +20,19 @@ export interface PageChange {
   readonly container: Container;
 }
 
+/** In the order of their codes. Release 0.6.0 reads 2 as 0. */
+const CLAIMS = ['copying', 'growing', 'replacing'] as const satisfies readonly SpaceClaim[];
+export type PageClaim = (typeof CLAIMS)[number];
+
 /** The address is that of the key to which the pages belong. */
 export interface PageChanges extends KeyAddress {
   readonly changes: readonly PageChange[];
-  /** If not, the pages may use the reserve of a full disk. */
-  readonly isGrowth: boolean;
+  readonly claim: PageClaim;
 }
 
 export function writePageChanges(out: ByteWriter, request: PageChanges): void {
   writeAddress(out, request);
-  out.u8(Number(request.isGrowth)).varint(request.changes.length);
+  out.u8(CLAIMS.indexOf(request.claim)).varint(request.changes.length);
   for (const { name, dot, container } of request.changes) {
     writeDot(out.string(name), dot);
     writeContainer(out, container);
@@ -37,9 +41,9 @@ export function writePageChanges(out: ByteWriter, request: PageChanges): void {
 
 export function readPageChanges(source: ByteReader): PageChanges {
   const address = readAddress(source);
-  const isGrowth = source.u8() === 1;
+  const claim = CLAIMS[source.u8()] ?? 'growing';
   const read = (): PageChange => ({ name: source.string(), dot: readDot(source), container: readContainer(source) });
-  return { ...address, isGrowth, changes: readList(source, read) };
+  return { ...address, claim, changes: readList(source, read) };
 }
 
 export function writePages(out: ByteWriter, pages: readonly Page[]): void {

@@ -15,7 +15,14 @@ import type { RequestHandler } from '../rpc/incoming.ts';
 import { type Admit, checkBackpressure } from './admission.ts';
 import { checkNotDeleted } from './deleted-buckets.ts';
 import type { HybridClock } from './hybrid-clock.ts';
-import { type PageChange, type PageChanges, readNames, readPageChanges, writePages } from './page-messages.ts';
+import {
+  type PageChange,
+  type PageChanges,
+  type PageClaim,
+  readNames,
+  readPageChanges,
+  writePages,
+} from './page-messages.ts';
 import type { Replicas } from './replicas.ts';
 
 export interface PageStoreDeps {
@@ -35,6 +42,8 @@ export interface StoredPage {
 
 /** The size from which pages go into another message. */
 export const PAGE_MESSAGE_BYTES = 512 * 1024;
+/** About what the record of a page has beside its content and its owner's key: name, dot, timestamp and birth. */
+const RECORD_BYTES = 64;
 
 /** This node's copies of pages. Each is written once and deleted once, by ordinary writes with dots of their own. */
 export class PageStore {
@@ -51,12 +60,15 @@ export class PageStore {
   }
 
   /** Stores new pages, and returns what the other owners need. Errors: conflict, not-ready, overloaded, disk-full. */
-  create(address: KeyAddress, pages: readonly Page[], birth: Ballot, isGrowth: boolean): PageChanges {
+  create(address: KeyAddress, pages: readonly Page[], birth: Ballot, claim: PageClaim): PageChanges {
     const actor = this.actorFor(address);
-    const bytes = pages.reduce((sum, page) => sum + page.bytes.length, 0);
-    this.checkDisk(bytes, isGrowth);
+    this.checkDisk(
+      address.key,
+      pages.map(({ bytes }) => bytes),
+      claim,
+    );
     const changes = pages.map((page) => this.write(address, actor, page.name, this.versionOf(page, birth)));
-    return { ...address, changes, isGrowth };
+    return { ...address, changes, claim };
   }
 
   /** As {@link PageStore.create}. */
@@ -65,15 +77,14 @@ export class PageStore {
     const replica = this.deps.replicas.of(address.partition);
     // Another owner may have swept the key as well.
     const stored = names.filter((name) => replica.container(pageKeyOf(address.key, name)).siblings.length > 0);
-    return { ...address, changes: stored.map((name) => this.write(address, actor, name, undefined)), isGrowth: false };
+    return { ...address, changes: stored.map((name) => this.write(address, actor, name, undefined)), claim: 'copying' };
   }
 
   /** Merges another owner's changes. Errors: as {@link PageStore.create}, and storage-failed. */
-  merge({ epoch, partition, key: owner, changes, isGrowth }: PageChanges): Sequence {
+  merge({ epoch, partition, key: owner, changes, claim }: PageChanges): Sequence {
     const { replicas, admit, store } = this.deps;
-    const versions = changes.flatMap(({ container }) => container.siblings);
-    const bytes = versions.reduce((sum, { version }) => sum + version.length, 0);
-    this.checkDisk(bytes, isGrowth);
+    const versions = changes.flatMap(({ container }) => container.siblings.map(({ version }) => version));
+    this.checkDisk(owner, versions, claim);
     for (const { name, dot, container } of changes) {
       const key = pageKeyOf(owner, name);
       admit('replicate', { epoch, partition, key, dots: [dot], container });
@@ -115,11 +126,10 @@ export class PageStore {
     throw new StoreError('not-ready', permissions.notReadyReason(address.partition), { retryable: true });
   }
 
-  private checkDisk(bytes: number, isGrowth: boolean): void {
-    const { store, replicas } = this.deps;
-    if (bytes === 0 || store.hasSpaceFor(bytes, isGrowth ? 'growing' : 'shrinking')) return;
-    replicas.capacity.rejected++;
-    throw new StoreError('disk-full', 'no space left on the disk', { outcome: 'not_applied', retryable: true });
+  /** Each page is a record, which the store rounds up to whole blocks. Errors: disk-full. */
+  checkDisk(owner: ObjectKey, pages: readonly Uint8Array[], claim: PageClaim): void {
+    const sizes = pages.map(({ length }) => RECORD_BYTES + owner.length + length);
+    if (sizes.length > 0) this.deps.replicas.capacity.requireSpace(sizes, claim);
   }
 }
 

@@ -398,7 +398,7 @@ export class PartitionReplica {
     this.noteContext(key, stored);
     this.noteUndecided(key, stored);
     this.deps.expiryIndex.onScanned(this.partition, key, stored);
-    this.deps.sweepBacklog.onScanned(this.partition, key);
+    this.deps.sweepBacklog.onScanned(this.partition, key, stored);
     this.content.addScanned(key, stored);
   }
 

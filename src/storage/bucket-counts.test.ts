@@ -16,9 +16,9 @@ import { runs } from '../../test/support/times.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { encodeContainer } from '../core/causality/container.ts';
 import { EMPTY_DOTS } from '../core/causality/dot-set.ts';
-import { type ObjectKey, objectKey, type Partition } from '../core/ids.ts';
+import { bucketOf, type ObjectKey, objectKey, type Partition } from '../core/ids.ts';
 import type { Version } from '../core/kinds/version.ts';
-import { type Counts, countedBucketOf, NO_COUNTS, NO_WEIGHT, reweighed, weightOf } from '../core/kinds/weight.ts';
+import { type Counts, NO_COUNTS, NO_WEIGHT, reweighed, weightOf } from '../core/kinds/weight.ts';
 import { pageKeyOf } from '../core/pages/page.ts';
 import { bucketRowKey, CheckedTable, objectStateKey, STALE_COUNTS_KEY, STORE_KEY } from './state-format.ts';
 
@@ -38,7 +38,7 @@ const kept = (partition = p1) => test.store.counts.after(partition, undefined, 1
 function scanned(partition = p1) {
   const found = new Map<string, Counts>();
   for (const { key, object } of test.store.scan(partition, undefined, 100)) {
-    const [bucket, weight] = [countedBucketOf(key), weightOf(key, object)];
+    const [bucket, weight] = [bucketOf(key), weightOf(key, object)];
     if (weight !== NO_WEIGHT) found.set(bucket, reweighed(found.get(bucket) ?? NO_COUNTS, NO_WEIGHT, weight));
   }
   return [...found.keys()].sort().map((bucket) => ({ bucket, counts: found.get(bucket) }));
@@ -67,14 +67,14 @@ beforeEach(async () => {
   await checkpoint();
 });
 
-it('a page adds bytes to the bucket of its key, and a tombstone adds nothing', () => {
+it('neither a page nor a tombstone adds anything', () => {
   const before = test.store.counts.of(p1, 'b');
   expect(before).toEqual({ keys: 2, expiring: 0, bytes: 2 * (B.length + objectOf(100).length - 1) });
   put(PAGE, objectOf(1000));
   put(A, objectOf(0, { isTombstone: true }));
   put(objectKey('c', 'k'), objectOf(1, { expiresMs: 5 }));
   expect(kept()).toMatchObject([
-    { bucket: 'b', counts: { keys: 2, bytes: before.bytes + PAGE.length + objectOf(1000).length - 1 } },
+    { bucket: 'b', counts: before },
     { bucket: 'c', counts: { keys: 1, expiring: 1 } },
   ]);
 });
@@ -136,6 +136,12 @@ const LOSSES: Record<string, () => Promise<unknown>> = {
       const table = new CheckedTable(test.state, checksum32);
       const record = new ByteWriter().u8(1).varint(test.store.lastSequence + 1);
       return test.state.write([table.entry(objectStateKey(p1, A), objectOf(7)), table.entry(STORE_KEY, record.copy())]);
+    }),
+  'a run of release 0.6.0, which counts pages': () =>
+    reopen(() => {
+      const table = new CheckedTable(test.state, checksum32);
+      const list = new ByteWriter().varint(0).copy();
+      return test.state.write([table.entry(STALE_COUNTS_KEY, list)]);
     }),
   'a restore, which has no counts': () =>
     reopen(() => {

@@ -1,8 +1,7 @@
-import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
+import { bucketOf, compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import {
   bytesIn,
   type Counts,
-  countedBucketOf,
   NO_COUNTS,
   NO_WEIGHT,
   reweighed,
@@ -106,7 +105,7 @@ export class StoredCounts implements BucketCounts {
   /** Counts a change of an object. */
   change(partition: Partition, key: ObjectKey, before: Weight, after: Weight): void {
     if (before === after) return;
-    const bucket = countedBucketOf(key);
+    const bucket = bucketOf(key);
     const row = this.activeRow(partition, bucket);
     row.current = reweighed(row.current, before, after);
     this.listener?.(partition, bucket, bytesIn(after) - bytesIn(before));
@@ -127,7 +126,7 @@ export class StoredCounts implements BucketCounts {
     return {
       add(key, object) {
         const weight = weightOf(key, object);
-        if (weight !== NO_WEIGHT) addTo(tally, countedBucketOf(key), NO_WEIGHT, weight);
+        if (weight !== NO_WEIGHT) addTo(tally, bucketOf(key), NO_WEIGHT, weight);
         tally.lastKey = key;
       },
       end: () => {
@@ -206,7 +205,7 @@ export class StoredCounts implements BucketCounts {
   /** Counts an object of the frozen memtable that is about to be written to the table. */
   advance(partition: Partition, key: ObjectKey, before: Weight, after: Weight): void {
     if (before === after) return;
-    const bucket = countedBucketOf(key);
+    const bucket = bucketOf(key);
     const row = this.frozen?.rows.get(partition)?.get(bucket);
     if (row === undefined) return;
     row.written = reweighed(row.written, before, after);

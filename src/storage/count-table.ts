@@ -6,6 +6,12 @@ import type { StateWrite } from './devices.ts';
 import { bucketRowBounds, bucketRowKey, bucketRowName, type CheckedTable, STALE_COUNTS_KEY } from './state-format.ts';
 
 /**
+ * Release 0.6.0 counts pages, and this one the entries of their heads. The list's generation is offset by more than any
+ * real one, so that each release takes the other's rows for stale.
+ */
+const GENERATION_OFFSET = 2 ** 48;
+
+/**
  * The records of `StoredCounts` in the state table: the rows, and the list of stale partitions.
  *
  * Release 0.5.0 changes objects and ignores these records. Like outlines, the list names its generation, which ends
@@ -44,7 +50,7 @@ export class CountTable {
   staleWrites(): readonly StateWrite[] {
     if (this.isListWritten) return [];
     this.isListWritten = true;
-    this.out.reset().varint(this.generation);
+    this.out.reset().varint(GENERATION_OFFSET + this.generation);
     for (const partition of this.listed) this.out.varint(partition);
     return [this.table.entry(STALE_COUNTS_KEY, this.out.view())];
   }
@@ -74,7 +80,7 @@ export class CountTable {
   private readList(): readonly Partition[] | undefined {
     const value = unlessUnreadable(() => this.table.get(STALE_COUNTS_KEY, 'the list of stale counts'));
     const source = value && new ByteReader(value);
-    if (source?.varint() !== this.generation) return undefined;
+    if (source?.varint() !== GENERATION_OFFSET + this.generation) return undefined;
     const partitions: Partition[] = [];
     while (source.remaining > 0) partitions.push(partitionOf(source.varint()));
     return partitions;

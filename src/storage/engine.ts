@@ -221,10 +221,12 @@ export class StorageEngine implements Store, WatchedStore {
     return Math.max(0, BATCHES_SHARE * bytesMax - bytes) / SPACE_LASTS_S;
   }
 
-  hasSpaceFor(bytes: number, claim: SpaceClaim = 'growing'): boolean {
-    if (this.contents.storedBytes + storedBytes(bytes) <= this.spaceMonitor.storedBytesMax[claim]) return true;
+  hasSpaceFor(bytes: number | readonly number[], claim: SpaceClaim = 'growing'): boolean {
+    const needed =
+      typeof bytes === 'number' ? storedBytes(bytes) : bytes.reduce((sum, one) => sum + storedBytes(one), 0);
+    if (this.contents.storedBytes + needed <= this.spaceMonitor.storedBytesMax[claim]) return true;
     // A move waits long before the disk is full.
-    if (claim !== 'moving') this.spaceMonitor.noteRejected(storedBytes(bytes));
+    if (claim !== 'moving') this.spaceMonitor.noteRejected(needed);
     return false;
   }
 

@@ -53,6 +53,12 @@ describe('the room for more', () => {
     expect([added < 0, addedLater < 0, logged]).toEqual([true, true, 32 * MIB]);
   });
 
+  it('returns after deletes of twice the reserve, although replaced pages have made the file take most of it', () => {
+    const disk = { free: KEPT / 8, total: 1_024_000 * MIB };
+    const state = { bytes: 1_023_000 * MIB, reusable: 2 * KEPT, ahead: 0 };
+    expect(spaceBudget(figures({ disk, state }), KEPT).added).toBeGreaterThan(16 * MIB);
+  });
+
   it('is for removals what the log can take', () => {
     expect(spaceBudget(figures({ disk: { free: 0, total: 10_240 * MIB } }), KEPT).logged).toBe(32 * MIB);
   });

@@ -108,6 +108,7 @@ export class SpaceMonitor {
       growing: contents.storedBytes + added,
       catchUp: leaving(reserve / 2),
       replacing: leaving(least / 4),
+      copying: leaving(least / 8),
       shrinking: leaving(least / 16),
     };
     this.bytesMax = Math.min(settings.limits.memtableBytesMax, contents.bytes + logged);
@@ -129,7 +130,14 @@ export interface WatchedStore {
 
 const POLL_MS = 1000;
 const END_ABOVE = 1.25;
-const NO_LIMITS = { moving: Infinity, growing: Infinity, catchUp: Infinity, replacing: Infinity, shrinking: Infinity };
+const NO_LIMITS = {
+  moving: Infinity,
+  growing: Infinity,
+  catchUp: Infinity,
+  replacing: Infinity,
+  copying: Infinity,
+  shrinking: Infinity,
+};
 
 export interface SpaceFigures {
   readonly disk: DiskSpace;
@@ -164,10 +172,13 @@ export interface SpaceBudget {
  * 2. Once the state has them all, `kept` bytes are free, on the disk or within the state.
  * 3. Part of that is free on the disk itself, since a large value may not fit between the used pages. The fuller the
  *    state, the larger that part: so removals free space again, however much of the state large values have taken.
+ *    Most of it is waived once about twice the reserve is free within the state. Replaced pages of collections make the
+ *    file grow into the reserve, and it does not shrink when they are swept.
  * 4. Removals only need space in the log: the state reserves some for them.
  */
 export function spaceBudget({ disk, state, log, unwrittenBytes }: SpaceFigures, reserve: number): SpaceBudget {
-  const outside = (reserve / 2) * Math.max(0, 1 - (2 * state.reusable) / state.bytes);
+  const outside =
+    Math.max(reserve / 16, reserve / 2 - state.reusable / 4) * Math.max(0, 1 - (2 * state.reusable) / state.bytes);
   const free = disk.free + state.ahead;
   const left = free - unwrittenBytes - outside;
   const spare = free - unwrittenBytes + log.reclaimable + state.reusable - reserve;

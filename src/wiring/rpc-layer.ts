@@ -2,7 +2,7 @@ import type { LocalApi } from '../admin/local-api.ts';
 import { stateHandler } from '../admin/node-states.ts';
 import { latencyHandler } from '../admin/quorum-predictions.ts';
 import { reportHandler } from '../admin/transfers.ts';
-import { decodedObjectKey, type Epoch, epoch } from '../core/ids.ts';
+import { type Epoch, epoch } from '../core/ids.ts';
 import type { CallKind } from '../core/quorum/peer-ranking.ts';
 import { METHOD, rejectLegacyWrite } from '../protocol.ts';
 import { syncHandlers } from '../repair/sync-handlers.ts';
@@ -75,10 +75,7 @@ export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncSta
     notices: new Map([
       ...membership.notices,
       [METHOD.watch, (from, body) => changeWatch.watch(from, body.string())],
-      [
-        METHOD.holdPages,
-        (_, body) => upper.coordinator().linearizable.pageHolds.onHold(decodedObjectKey(body.string())),
-      ],
+      [METHOD.holdPages, (_, body) => upper.coordinator().linearizable.pageHolds.onNotice(body)],
       [METHOD.changed, (_, body) => followed.wake(body.string())],
     ]),
     deadlineMethods: [METHOD.store, METHOD.write, METHOD.agree],

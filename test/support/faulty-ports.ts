@@ -4,7 +4,8 @@ import type { NodeId } from '../../src/core/ids.ts';
 import type { Clock, PeerAddress, SendOutcome, Timer, Transport, TransportReceiver } from '../../src/ports.ts';
 import type { DiskSpace } from '../../src/storage/disk.ts';
 import type { NodeLife } from '../simulator/world.ts';
-import { type DeviceOperation, MemoryLogDevice, MemoryStateTable } from './memory-devices.ts';
+import { DiskCapacity } from './disk-capacity.ts';
+import { MemoryLogDevice, MemoryStateTable, type Settle } from './memory-devices.ts';
 
 /** The common clock, as one life sees it: while it is paused time goes on, but nothing that was set runs. */
 export function clockOf(clock: Clock, life: NodeLife): Clock {
@@ -76,26 +77,29 @@ export class TestDisk {
   freeBytes = 2 ** 30;
   log: MemoryLogDevice;
   state: MemoryStateTable;
+  private capacity: DiskCapacity | undefined;
   private held: (() => void)[] | undefined;
 
   constructor(private readonly segmentBytes: number) {
-    this.log = new MemoryLogDevice(segmentBytes, (operation) => this.settle(operation));
-    this.state = new MemoryStateTable((operation) => this.settle(operation));
+    this.log = new MemoryLogDevice(segmentBytes, this.settle);
+    this.state = new MemoryStateTable(this.settle);
   }
 
   /** Another disk with all that is on this one. */
   copy(): TestDisk {
     const copy = new TestDisk(this.segmentBytes);
-    copy.log = this.log.afterPowerCut(
-      () => 0,
-      (operation) => copy.settle(operation),
-    );
-    copy.state = this.state.afterPowerCut((operation) => copy.settle(operation));
+    copy.log = this.log.afterPowerCut(() => 0, copy.settle);
+    copy.state = this.state.afterPowerCut(copy.settle);
     return copy;
   }
 
   async space(): Promise<DiskSpace> {
-    return { total: 2 ** 30, free: this.isFull ? 0 : this.freeBytes };
+    return this.capacity?.space ?? { total: 2 ** 30, free: this.isFull ? 0 : this.freeBytes };
+  }
+
+  /** From now on it fills by what is written: see {@link DiskCapacity}. */
+  limit(totalBytes: number, roomBytes: number): void {
+    this.capacity = new DiskCapacity(() => this.log.bytes + this.state.space().bytes, totalBytes, roomBytes);
   }
 
   /** From now on nothing becomes durable. */
@@ -112,15 +116,15 @@ export class TestDisk {
   /** Of each unflushed write `kept` says how many bytes made it. */
   cutPower(kept: (writeBytes: number) => number): void {
     this.held = undefined;
-    this.log = this.log.afterPowerCut(kept, (operation) => this.settle(operation));
-    this.state = this.state.afterPowerCut((operation) => this.settle(operation));
+    this.log = this.log.afterPowerCut(kept, this.settle);
+    this.state = this.state.afterPowerCut(this.settle);
   }
 
-  private settle(operation: DeviceOperation): Promise<void> {
+  private readonly settle: Settle = (operation, addedBytes = 0) => {
     const { held, isFull } = this;
-    if (isFull && (operation === 'create' || operation === 'commit'))
+    if (this.capacity?.lacks(addedBytes) || (isFull && (operation === 'create' || operation === 'commit')))
       return Promise.reject(Object.assign(new Error('no space left on device'), { code: 'ENOSPC' }));
     if (held === undefined || (operation !== 'sync' && operation !== 'commit')) return Promise.resolve();
     return new Promise((go) => held.push(go));
-  }
+  };
 }

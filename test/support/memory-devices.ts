@@ -25,12 +25,21 @@ export class MemoryLogDevice implements LogDevice {
     private readonly settle: Settle = atOnce,
   ) {}
 
+  get segmentCount(): number {
+    return this.segments.size;
+  }
+
+  /** Of all segments. */
+  get bytes(): number {
+    return [...this.segments.values()].reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
   async list(): Promise<readonly number[]> {
     return [...this.segments.keys()].sort((a, b) => a - b);
   }
 
   async create(number: number, bytes: number): Promise<LogSegment> {
-    await this.settle('create');
+    await this.settle('create', bytes);
     return this.add(number, Buffer.alloc(bytes));
   }
 
@@ -93,7 +102,8 @@ export class MemoryLogDevice implements LogDevice {
 }
 
 export type DeviceOperation = 'create' | 'write' | 'sync' | 'renumber' | 'remove' | 'commit';
-export type Settle = (operation: DeviceOperation) => Promise<void>;
+/** `addedBytes`: by how much the operation makes its device grow. */
+export type Settle = (operation: DeviceOperation, addedBytes?: number) => Promise<void>;
 
 const atOnce: Settle = () => Promise.resolve();
 
@@ -187,6 +197,7 @@ export class MemoryStateTable implements StateTable {
     private readonly settle: Settle = () => Promise.resolve(),
     /** Keys as Latin-1 strings, which compare like bytes. */
     private readonly records = new Map<string, Uint8Array>(),
+    private bytes = 0,
   ) {}
 
   get(key: Uint8Array): Uint8Array | undefined {
@@ -211,29 +222,36 @@ export class MemoryStateTable implements StateTable {
   }
 
   async write(batch: readonly StateWrite[]): Promise<void> {
-    await this.settle('commit');
-    for (const { key, value } of batch) {
-      if (value === undefined) this.records.delete(textOf(key));
-      else this.records.set(textOf(key), Uint8Array.from(value));
-    }
+    const addedBytes = batch.reduce((sum, { key, value }) => sum + this.growthBy(textOf(key), value), 0);
+    await this.settle('commit', addedBytes);
+    for (const { key, value } of batch) this.set(textOf(key), value);
   }
 
   /** Damages a record, as a disk may do: replaces its bytes, or removes it. */
   spoil(key: Uint8Array, value: Uint8Array | undefined): void {
-    if (value === undefined) this.records.delete(textOf(key));
-    else this.records.set(textOf(key), Uint8Array.from(value));
+    this.set(textOf(key), value);
+  }
+
+  private set(key: string, value: Uint8Array | undefined): void {
+    this.bytes += this.growthBy(key, value);
+    if (value === undefined) this.records.delete(key);
+    else this.records.set(key, new Uint8Array(value));
+  }
+
+  private growthBy(key: string, value: Uint8Array | undefined): number {
+    const sizeOf = (one: Uint8Array | undefined): number => (one === undefined ? 0 : key.length + one.length);
+    return sizeOf(value) - sizeOf(this.records.get(key));
   }
 
   space(): StateSpace {
-    const bytes = [...this.records].reduce((sum, [key, value]) => sum + key.length + value.length, 0);
-    return { bytes, reusable: 0, ahead: 0 };
+    return { bytes: this.bytes, reusable: 0, ahead: 0 };
   }
 
   async close(): Promise<void> {}
 
   /** The table after a power cut at this moment. */
   afterPowerCut(settle?: Settle): MemoryStateTable {
-    return new MemoryStateTable(settle, new Map(this.records));
+    return new MemoryStateTable(settle, new Map(this.records), this.bytes);
   }
 }
 

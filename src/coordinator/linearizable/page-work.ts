@@ -1,5 +1,6 @@
 /** How a paged value interrupts a Paxos round. */
 import type { Page } from '../../core/pages/page.ts';
+import type { PageClaim } from '../../replica/page-messages.ts';
 import type { LocalChannel } from '../driver/channel.ts';
 
 /** Fetches or stores pages. To the driver, it is a message to this node. */
@@ -21,6 +22,6 @@ export const PAGE_WORK: LocalChannel<PageWork, undefined> = {
 export class UnstoredPages {
   constructor(
     readonly pages: readonly Page[],
-    readonly isGrowth: boolean,
+    readonly claim: PageClaim,
   ) {}
 }

@@ -4,7 +4,6 @@ import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { isAbsent } from '../../core/kinds/linearizable.ts';
 import { MissingPages } from '../../core/pages/page.ts';
-import { isPaged } from '../../core/pages/page-format.ts';
 import { type Ballot, isNack, NO_BALLOT, nextBallot } from '../../core/paxos/ballot.ts';
 import type { Electorate } from '../../core/paxos/electorate.ts';
 import { hasExpired } from '../../core/paxos/linearizable-write.ts';
@@ -14,7 +13,7 @@ import type { MembershipView } from '../../membership/membership-view.ts';
 import type { KeyAddress } from '../../protocol.ts';
 import type { Acceptors, ReplyAfterFlush } from '../../replica/acceptors.ts';
 import { checkBackpressure } from '../../replica/admission.ts';
-import { isGrowth } from '../../replica/capacity-guard.ts';
+import { isGrowth, pageClaimOf } from '../../replica/capacity-guard.ts';
 import { storeErrorOf } from '../../replica/damaged-records.ts';
 import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
 import type { KeyHistories } from '../../replica/key-histories.ts';
@@ -324,10 +323,10 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     return this.phase.start(asked.others.length);
   }
 
-  private storePages({ pages, isGrowth }: UnstoredPages, birth: Ballot, voters: Voters): Effects {
+  private storePages({ pages, claim }: UnstoredPages, birth: Ballot, voters: Voters): Effects {
     this.hasStoredPages = true;
     return this.withPages(
-      () => storePages(this.deps, this.address, voters.electorate, { pages, birth, isGrowth }),
+      () => storePages(this.deps, this.address, voters.electorate, { pages, birth, claim }),
       () => {
         for (const { name, bytes } of pages) this.deps.pageCache.add(name, bytes);
         this.proposer.onPagesStored(pages);
@@ -351,8 +350,8 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
         fullOwners = this.ownersWithoutSpace(proposed, electorate);
         const pages = proposer.unstoredPages(proposed);
         const before = proposer.current === undefined ? [] : [proposer.current];
-        if (!this.hasPassedQuota) deps.replicas.capacity.checkQuota(address.key, before, [proposed], pages);
-        if (pages.length > 0) throw new UnstoredPages(pages, isGrowth(before, [proposed]));
+        if (!this.requests.every(isExemptFromQuota)) deps.replicas.capacity.checkQuota(address.key, before, [proposed]);
+        if (pages.length > 0) throw new UnstoredPages(pages, pageClaimOf(before, [proposed]));
         return proposed;
       });
       return [own, fullOwners];
@@ -361,11 +360,6 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
       if (error instanceof UnstoredPages) return error;
       throw error;
     }
-  }
-
-  /** A write is checked before its pages are stored. Afterwards they would count against it. */
-  private get hasPassedQuota(): boolean {
-    return this.hasStoredPages || this.requests.every(isExemptFromQuota);
   }
 
   /**
@@ -495,10 +489,8 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
   }
 }
 
-/** The put of a paged value was checked before its pages were staged. */
 function isExemptFromQuota({ task: { write } }: QueuedRequest): boolean {
-  const change = write?.change;
-  return change?.kind === 'update' ? change.isRestoring === true : change?.kind === 'put' && isPaged(change);
+  return write?.change.kind === 'update' && write.change.isRestoring === true;
 }
 
 function ignore(): void {}

@@ -151,6 +151,7 @@ function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPage
   const bytesMax = deps.replicas.capacity.collectionBytesOf(key);
   if (summaryOfHead(change.value).contentBytes > bytesMax)
     throw new StoreError('value-too-large', `the value would have more than ${bytesMax} bytes`);
+  // The put is checked too, but only after all these pages have taken space.
   if (staged.isShrinking !== true) deps.replicas.quotas.check(key, staged.bytes);
   return stagePages(deps, deps.partitionOf(key), key, staged, timeoutMs);
 }

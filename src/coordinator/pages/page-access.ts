@@ -8,8 +8,8 @@ export interface PageAccess extends PageSource {
   run<T>(compute: () => T): Promise<T>;
   /** As {@link PageAccess.run} for each computation, and lets other requests run in between. */
   runPaced<T>(computations: readonly (() => T)[]): Promise<T[]>;
-  /** Keeps the pages from being deleted, until the returned function is called. Needed for more than a few seconds. */
-  hold(): () => void;
+  /** Keeps the head's pages until the returned function is called. Needed for more than a few seconds. */
+  hold(head: Uint8Array): () => void;
   /** Visits all pages that the head reaches, a few at a time. Only those that are `wanted` are read. */
   walk(head: Uint8Array, isWanted: (page: PageReference) => boolean): AsyncIterable<readonly Page[]>;
   /** Afterwards, {@link PageSource.read} finds these pages. */

@@ -1,5 +1,6 @@
-import { ByteWriter } from '../../core/bytes.ts';
-import type { ObjectKey, Partition } from '../../core/ids.ts';
+import { type ByteReader, ByteWriter } from '../../core/bytes.ts';
+import { decodedObjectKey, type ObjectKey, type Partition } from '../../core/ids.ts';
+import { referencesOfHead } from '../../core/pages/page-format.ts';
 import { PeriodicTask } from '../../periodic-task.ts';
 import { METHOD } from '../../protocol.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
@@ -9,41 +10,64 @@ const HOLD_MS = 5000;
 /** A client that reads slowly must not fill the disks. */
 const READ_MS_MAX = 15 * 60_000;
 
+export interface Hold {
+  /** Of the version that is being read. Undefined holds all versions: release 0.6.0 names only the key. */
+  readonly head: Uint8Array | undefined;
+  untilMs: number;
+}
+
 /**
- * Lets long reads postpone the deletion of a key's old pages. This is best effort: a read that loses a page fails, and
- * never returns a wrong result.
+ * Lets long reads postpone the deletion of their version's pages. This is best effort: a read that loses a page fails,
+ * and never returns a wrong result.
  */
 export class PageHolds {
-  /** In the order of their ends. */
-  private readonly untilMs = new Map<ObjectKey, number>();
+  /** The holds of each key, by the names of their roots. Keys are in the order of their last renewal. */
+  private readonly holds = new Map<ObjectKey, Map<string, Hold>>();
 
   constructor(private readonly deps: Pick<CoordinatorDeps, 'self' | 'clock' | 'calls' | 'currentView'>) {}
 
   /** Holds the pages at all owners, until the returned function is called. Most reads end before the first notice. */
-  hold(partition: Partition, key: ObjectKey): () => void {
+  hold(partition: Partition, key: ObjectKey, head: Uint8Array): () => void {
     const { self, clock, calls, currentView } = this.deps;
     const endMs = clock.monotonicMs() + READ_MS_MAX;
     const renewal = new PeriodicTask(clock, () => {
       for (const { id } of currentView()?.holdersOf(partition) ?? [])
-        if (id === self) this.onHold(key);
-        else calls.notify(id, METHOD.holdPages, new ByteWriter().string(key).view());
+        if (id === self) this.renew(key, head);
+        else calls.notify(id, METHOD.holdPages, new ByteWriter().string(key).raw(head).view());
       if (clock.monotonicMs() < endMs && !calls.isStopped) renewal.runAfter(RENEW_MS);
     });
     renewal.runAfter(RENEW_MS);
     return () => renewal.stop();
   }
 
-  onHold(key: ObjectKey): void {
-    const nowMs = this.deps.clock.monotonicMs();
-    for (const [held, untilMs] of this.untilMs) {
-      if (untilMs > nowMs) break;
-      this.untilMs.delete(held);
-    }
-    this.untilMs.delete(key);
-    this.untilMs.set(key, nowMs + HOLD_MS);
+  /** Errors: DecodeError. */
+  onNotice(body: ByteReader): void {
+    const key = decodedObjectKey(body.string());
+    this.renew(key, body.remaining === 0 ? undefined : new Uint8Array(body.rest()));
   }
 
-  isHeld(key: ObjectKey): boolean {
-    return (this.untilMs.get(key) ?? Number.NEGATIVE_INFINITY) > this.deps.clock.monotonicMs();
+  /** Those in force. A hold stays the same object while it is renewed. */
+  of(key: ObjectKey): readonly Hold[] {
+    return [...this.pruned(key).values()];
+  }
+
+  private renew(key: ObjectKey, head: Uint8Array | undefined): void {
+    const roots = (head === undefined ? [] : referencesOfHead(head)).map(({ name }) => name).join();
+    for (const held of this.holds.keys()) {
+      if (this.pruned(held).size > 0) break;
+      this.holds.delete(held);
+    }
+    const holds = this.pruned(key);
+    const hold = holds.get(roots) ?? { head, untilMs: 0 };
+    hold.untilMs = this.deps.clock.monotonicMs() + HOLD_MS;
+    this.holds.delete(key);
+    this.holds.set(key, holds.set(roots, hold));
+  }
+
+  private pruned(key: ObjectKey): Map<string, Hold> {
+    const nowMs = this.deps.clock.monotonicMs();
+    const holds = this.holds.get(key) ?? new Map<string, Hold>();
+    for (const [roots, { untilMs }] of holds) if (untilMs <= nowMs) holds.delete(roots);
+    return holds;
   }
 }

@@ -7,6 +7,7 @@ import { endsWithin, sleep } from '../../ports.ts';
 import { METHOD, writeAddress } from '../../protocol.ts';
 import { readPages, writeNames } from '../../replica/page-messages.ts';
 import { requireView } from '../coordinator-deps.ts';
+import { lacksSpace } from './owner-space.ts';
 import type { PageAccess } from './page-access.ts';
 import type { PageDeps } from './page-deps.ts';
 
@@ -56,22 +57,22 @@ export class PageReader implements PageAccess {
     const { clock } = this.deps;
     const results: T[] = [];
     let pauseMs = clock.monotonicMs() + TURN_MS;
-    const release = this.hold();
-    try {
-      for (const compute of computations) {
-        results.push(await this.run(compute));
-        if (clock.monotonicMs() < pauseMs) continue;
-        await sleep(clock, 0);
-        pauseMs = clock.monotonicMs() + TURN_MS;
-      }
-      return results;
-    } finally {
-      release();
+    for (const compute of computations) {
+      results.push(await this.run(compute));
+      if (clock.monotonicMs() < pauseMs) continue;
+      await sleep(clock, 0);
+      pauseMs = clock.monotonicMs() + TURN_MS;
     }
+    return results;
   }
 
-  hold(): () => void {
-    return this.deps.pageHolds.hold(this.partition, this.key);
+  hold(head: Uint8Array): () => void {
+    return this.deps.pageHolds.hold(this.partition, this.key, head);
+  }
+
+  /** Until half of the reserve is used, this node can afford removals that wait in the tree. */
+  isShortOfSpace(): boolean {
+    return lacksSpace(this.deps, this.partition, 'catchUp');
   }
 
   async *walk(head: Uint8Array, isWanted: (page: PageReference) => boolean): AsyncGenerator<readonly Page[], void> {

@@ -1,3 +1,4 @@
+import { versionBytes } from '../../core/causality/container.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, timestampMs } from '../../core/causality/timestamp.ts';
 import type { ObjectKey } from '../../core/ids.ts';
@@ -13,15 +14,19 @@ import { pageIn } from '../../replica/page-store.ts';
 import { type SweepBacklog, type SweepCandidate, summaryIn } from '../../replica/sweep-backlog.ts';
 import { requireView } from '../coordinator-deps.ts';
 import { enqueueRequest, type ProposerDeps } from '../linearizable/proposers.ts';
+import { lacksSpace } from './owner-space.ts';
+import type { Hold } from './page-holds.ts';
 import { PageReader } from './page-reader.ts';
 import { replicatePages } from './page-writer.ts';
 
 const TICK_MS = 1000;
-/** A sweep reads all pages of its key. So it waits until this share of them may be garbage. */
+/** A sweep reads all pages of its key. So it waits until this share may be garbage, unless the disk is full. */
 const GARBAGE_SHARE = 1 / 4;
 /** How long a read may use a version that was replaced, unless it holds the pages. */
 const GRACE_MS = 5000;
-/** How long the other owners leave a key to its proposer. */
+/** The tick and the grace period while clients wait for the space: each sweep lets them use the reserve once more. */
+const HURRIED_MS = 250;
+/** How long the other owners leave a key to its proposer. One whose disk is full waits only the grace period. */
 const TAKEOVER_MS = 30_000;
 const ROUND_MS = 2000;
 const SCAN_PAGES = 64;
@@ -41,7 +46,7 @@ interface Scheduled {
 
 /** The pages that a sweep did not reach, but that a proposal may still refer to. */
 interface Undecided {
-  readonly pages: number;
+  readonly bytes: number;
   /** Of their births. */
   readonly latest: Ballot;
 }
@@ -54,8 +59,15 @@ const isDecided = (birth: Ballot, chosen: Ballot): boolean => compareBallots(bir
 
 interface Doomed {
   readonly candidate: SweepCandidate;
-  readonly names: string[];
-  readonly dueMs: number;
+  readonly names: readonly string[];
+  /** When the version was read that does not reach them. */
+  readonly readMs: number;
+}
+
+/** A key whose last sweep has left pages to readers. */
+interface Spared {
+  readonly candidate: SweepCandidate;
+  readonly holds: readonly Hold[];
 }
 
 /**
@@ -63,11 +75,12 @@ interface Doomed {
  *
  * All later versions derive from a chosen one, and add only pages that are born with their own ballots. So a page is
  * garbage if a chosen version does not reach it, although it has a higher ballot than the page. The same rule serves
- * replaced pages, deleted keys, and proposals that were never chosen.
+ * replaced pages, deleted keys, and proposals that were never chosen. Readers' holds only ever keep further pages.
  */
 export class PageSweeper {
   private readonly scheduled = new Map<string, Scheduled>();
   private readonly doomed = new Map<string, Doomed>();
+  private readonly spared = new Map<string, Spared>();
   private doomedCount = 0;
   private readonly task: PeriodicTask;
   private isAwake = false;
@@ -85,12 +98,14 @@ export class PageSweeper {
   }
 
   private wake(): void {
-    if (!this.isAwake) this.task.runAfter(TICK_MS);
+    if (!this.isAwake) this.task.runAfter(this.isFull ? HURRIED_MS : TICK_MS);
     this.isAwake = true;
   }
 
   private async run(): Promise<void> {
+    if (this.isFull) this.backlog.resumeDeferred();
     this.scheduleGrown();
+    this.scheduleReleased();
     for (const doomed of [...this.doomed.values()]) await this.attempt(doomed.candidate, () => this.delete(doomed));
     for (const scheduled of [...this.scheduled.values()]) {
       const { candidate, dueMs } = scheduled;
@@ -100,19 +115,34 @@ export class PageSweeper {
     }
     this.scheduleGrown();
     this.isAwake = false;
-    if (this.scheduled.size + this.doomed.size > 0) this.wake();
+    if (this.scheduled.size + this.doomed.size + this.spared.size > 0 || this.backlog.hasDeferred) this.wake();
   }
 
   private scheduleGrown(): void {
     const { self, proposers, currentView } = this.deps;
     const view = currentView();
+    const takeoverMs = this.isFull ? GRACE_MS : TAKEOVER_MS;
     for (const candidate of this.backlog.takeGrown()) {
       const isProposer = view !== undefined && proposers.inOrder(view, candidate.partition, false)[0] === self;
-      const dueMs = this.nowMs + (isProposer ? 0 : TAKEOVER_MS);
+      const dueMs = this.nowMs + (isProposer ? 0 : takeoverMs);
       const known = this.scheduled.get(candidate.key);
       if (known !== undefined || this.scheduled.size < SCHEDULED_MAX)
         this.scheduled.set(candidate.key, { ...known, candidate, dueMs: Math.min(dueMs, known?.dueMs ?? dueMs) });
     }
+  }
+
+  private scheduleReleased(): void {
+    for (const { candidate, holds } of this.spared.values()) {
+      const current = new Set(this.holdsOf(candidate));
+      if (holds.every((hold) => current.has(hold))) continue;
+      this.spared.delete(candidate.key);
+      this.scheduled.set(candidate.key, { candidate, dueMs: this.nowMs, isForced: true });
+    }
+  }
+
+  /** A reader must not keep clients from freeing space. */
+  private holdsOf({ partition, key }: SweepCandidate): readonly Hold[] {
+    return lacksSpace(this.deps, partition, 'growing') ? [] : this.deps.pageHolds.of(key);
   }
 
   /** After an error, the key is swept again later. */
@@ -134,11 +164,12 @@ export class PageSweeper {
     const isOpen = undecided !== undefined && !isDecided(undecided.latest, ballotOf(accepted));
     // On an idle key, only a new ballot can rule out the proposal that such pages were written for.
     const needsBallot = isOpen && this.msUntil(undecided.latest) === 0;
-    const pagesKept = Math.max(summaryIn(accepted)?.pages ?? 0, undecided?.pages ?? 0);
-    if (isForced || needsBallot || candidate.garbage > GARBAGE_SHARE * pagesKept)
+    const keptBytes = Math.max(summaryIn(accepted)?.bytes ?? 0, undecided?.bytes ?? 0);
+    if (isForced || needsBallot || candidate.garbage > (this.isFull ? 0 : GARBAGE_SHARE * keptBytes))
       await this.markAndSweep(candidate, needsBallot);
     else if (isOpen) this.sweepAgain(candidate, undecided);
-    else if (undecided !== undefined) this.backlog.add(partition, key, undecided.pages);
+    else if (undecided !== undefined) this.backlog.add(partition, key, undecided.bytes);
+    else this.backlog.defer(candidate);
   }
 
   private async markAndSweep(candidate: SweepCandidate, needsBallot: boolean): Promise<void> {
@@ -146,17 +177,19 @@ export class PageSweeper {
     this.backlog.forget(candidate);
     if (this.pagesAfter(candidate, pageKeyOf(key, ''), 1).length === 0) return;
     const chosen = await this.readChosen(candidate, needsBallot);
-    const dueMs = this.nowMs + GRACE_MS;
-    const reached = await this.reachedFrom(candidate, chosen);
-    const { names, undecided } = await this.unreached(candidate, reached, ballotOf(chosen));
+    const readMs = this.nowMs;
+    const reached = new Set<string>();
+    await this.mark(candidate, chosen && pagedHeadIn(chosen.version), reached);
+    await this.markHeld(candidate, reached);
+    const { names, bytes, undecided } = await this.unreached(candidate, reached, ballotOf(chosen));
     if (names.length > 0) {
-      this.doomed.set(key, { candidate, names, dueMs });
+      this.doomed.set(key, { candidate, names, readMs });
       this.doomedCount += names.length;
       // Their deletion lowers the estimate, and must not cancel the garbage that arises until then.
-      this.backlog.add(partition, key, names.length);
+      this.backlog.add(partition, key, bytes);
     }
-    if (names.length >= DOOMED_MAX) this.scheduled.set(key, { candidate, dueMs, isForced: true });
-    else if (undecided.pages > 0) this.sweepAgain(candidate, undecided);
+    if (names.length >= DOOMED_MAX) this.scheduled.set(key, { candidate, dueMs: readMs, isForced: true });
+    else if (undecided.bytes > 0) this.sweepAgain(candidate, undecided);
   }
 
   private sweepAgain(candidate: SweepCandidate, undecided: Undecided): void {
@@ -182,41 +215,57 @@ export class PageSweeper {
     );
   }
 
-  private async reachedFrom({ partition, key }: SweepCandidate, chosen: Sibling | undefined): Promise<Set<string>> {
-    const reached = new Set<string>();
-    const head = chosen && pagedHeadIn(chosen.version);
-    if (head === undefined) return reached;
+  /** Adds the pages that the head reaches. Versions share most subtrees, which are walked only once. */
+  private async mark(
+    { partition, key }: SweepCandidate,
+    head: Uint8Array | undefined,
+    reached: Set<string>,
+  ): Promise<void> {
+    if (head === undefined) return;
     const branches = new PageReader(this.deps, partition, key).walk(head, ({ name, isLeaf }) => {
+      if (reached.has(name)) return false;
       reached.add(name);
       return !isLeaf;
     });
     for await (const _ of branches) this.requireRunning();
-    return reached;
+  }
+
+  /** A version that has lost pages already must not stop the sweep: its reader is going to fail anyway. */
+  private async markHeld(candidate: SweepCandidate, reached: Set<string>): Promise<void> {
+    const holds = this.holdsOf(candidate);
+    if (holds.length === 0) return;
+    const earlier = this.spared.get(candidate.key)?.holds ?? [];
+    this.spared.set(candidate.key, { candidate, holds: [...new Set([...earlier, ...holds])] });
+    for (const { head } of holds) await this.mark(candidate, head, reached).catch(rethrowIfBug);
   }
 
   /** The garbage, and the other pages that are not reached. */
   private async unreached(candidate: SweepCandidate, reached: ReadonlySet<string>, chosen: Ballot) {
     const { partition, key } = candidate;
     const names: string[] = [];
-    let undecided: Undecided = { pages: 0, latest: NO_BALLOT };
+    let bytes = 0;
+    let undecided: Undecided = { bytes: 0, latest: NO_BALLOT };
     for (let after = pageKeyOf(key, ''); names.length < DOOMED_MAX; ) {
       this.requireRunning();
       const found = this.pagesAfter(candidate, after, SCAN_PAGES);
       for (const { key: pageKey, object } of found) {
         const name = pageNameIn(pageKey);
         // A longer key may have the same prefix.
-        const isCandidate = !reached.has(name) && pageKey === pageKeyOf(key, name) && object !== undefined;
-        const birth = isCandidate ? pageIn(decodeStored(partition, object))?.birth : undefined;
+        if (reached.has(name) || pageKey !== pageKeyOf(key, name) || object === undefined) continue;
+        const stored = decodeStored(partition, object);
+        const [birth, size] = [pageIn(stored)?.birth, versionBytes(stored.siblings)];
         if (birth === undefined) continue;
-        if (isDecided(birth, chosen)) names.push(name);
-        else undecided = { pages: undecided.pages + 1, latest: maxBallot(undecided.latest, birth) };
+        if (isDecided(birth, chosen)) {
+          names.push(name);
+          bytes += size;
+        } else undecided = { bytes: undecided.bytes + size, latest: maxBallot(undecided.latest, birth) };
       }
       const last = found.at(-1);
       if (last === undefined) break;
       after = last.key;
       await sleep(this.deps.clock, 1);
     }
-    return { names, undecided };
+    return { names, bytes, undecided };
   }
 
   private pagesAfter({ partition, key }: SweepCandidate, after: ObjectKey, limit: number): readonly StoredObject[] {
@@ -224,11 +273,17 @@ export class PageSweeper {
     return this.deps.store.scan(partition, after, limit, SCAN_BYTES).filter((one) => one.key.startsWith(prefix));
   }
 
-  private async delete({ candidate: { partition, key }, names, dueMs }: Doomed): Promise<void> {
-    const { pageHolds, pageStore, acceptorCalls } = this.deps;
-    if (dueMs > this.nowMs || pageHolds.isHeld(key)) return;
+  private async delete({ candidate, names: doomed, readMs }: Doomed): Promise<void> {
+    const { pageStore, acceptorCalls } = this.deps;
+    const { partition, key } = candidate;
+    const dueMs = readMs + (lacksSpace(this.deps, partition, 'growing') ? HURRIED_MS : GRACE_MS);
+    if (dueMs > this.nowMs || this.holdsOf(candidate).some(({ head }) => head === undefined)) return;
     this.doomed.delete(key);
-    this.doomedCount -= names.length;
+    this.doomedCount -= doomed.length;
+    // A reader's first notice may have come during the grace period.
+    const held = new Set<string>();
+    await this.markHeld(candidate, held);
+    const names = doomed.filter((name) => !held.has(name));
     while (names.length > 0) {
       this.requireRunning();
       const view = requireView(this.deps);
@@ -240,6 +295,10 @@ export class PageSweeper {
 
   private requireRunning(): void {
     if (this.task.isStopped) throw new StoreError('not-ready', 'the node stops');
+  }
+
+  private get isFull(): boolean {
+    return !this.deps.store.hasSpaceFor(1);
   }
 
   private get nowMs(): number {

@@ -8,7 +8,13 @@ import { type Ballot, ballotAt } from '../../core/paxos/ballot.ts';
 import type { Electorate } from '../../core/paxos/electorate.ts';
 import { messageOf, StoreError } from '../../errors.ts';
 import { type KeyAddress, METHOD, readAddress, writeAddress } from '../../protocol.ts';
-import { type PageChanges, readPages, writePageChanges, writePages } from '../../replica/page-messages.ts';
+import {
+  type PageChanges,
+  type PageClaim,
+  readPages,
+  writePageChanges,
+  writePages,
+} from '../../replica/page-messages.ts';
 import { PAGE_MESSAGE_BYTES } from '../../replica/page-store.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { requireView } from '../coordinator-deps.ts';
@@ -25,7 +31,7 @@ const CALL_MS = 5000;
 export interface NewPages {
   readonly pages: readonly Page[];
   readonly birth: Ballot;
-  readonly isGrowth: boolean;
+  readonly claim: PageClaim;
 }
 
 /** At an owner, which is part of the majority (as in rule L3). Errors: those of `PageStore.create`, quorum-impossible. */
@@ -33,10 +39,16 @@ export async function storePages(
   deps: PageDeps,
   address: KeyAddress,
   electorate: Electorate<NodeId>,
-  { pages, birth, isGrowth }: NewPages,
+  { pages, birth, claim }: NewPages,
 ): Promise<void> {
+  // Otherwise each attempt at a write that does not fit would fill the disk with its first pages.
+  deps.pageStore.checkDisk(
+    address.key,
+    pages.map(({ bytes }) => bytes),
+    claim,
+  );
   for (const some of inMessages(pages))
-    await replicatePages(deps, deps.pageStore.create(address, some, birth, isGrowth), electorate);
+    await replicatePages(deps, deps.pageStore.create(address, some, birth, claim), electorate);
 }
 
 /** Sends this node's changes to the other owners, and waits for a majority. Anti-entropy serves the rest. */
@@ -141,7 +153,7 @@ function stageHere(deps: PageWriterDeps, address: KeyAddress, pages: readonly Pa
   return storePages(deps, { ...address, epoch: view.epoch }, electorate, {
     pages,
     birth: ballotAt(birth),
-    isGrowth: true,
+    claim: 'growing',
   });
 }
 

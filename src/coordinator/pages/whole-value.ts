@@ -28,7 +28,7 @@ export async function shownValue(head: SiblingView, pages: PageAccess, valueByte
   const value = collectionIn(head, pages);
   if (bytes > Math.max(WHOLE_BYTES_MIN, valueBytes))
     return { ...withoutValue(head), tooLarge: { members: sizeOf(value), bytes } };
-  const parts = await pages.runPaced(jsonParts(value, PART_MEMBERS));
+  const parts = await pages.runPaced(jsonParts(value, PART_MEMBERS)).finally(pages.hold(head.value));
   return { ...withoutValue(head), value: Buffer.from(parts.join('')) };
 }
 

@@ -71,7 +71,8 @@ export class List {
   trimmed(from: number, to: number): List {
     const { tree, size } = this;
     if (size - (to - from) > REMOVED_SINGLY_MAX) return new List(tree.trimmed(from, to));
-    return this.edited([...tree.slice(0, from), ...tree.slice(to, size)].map(([key]) => [key, undefined]));
+    const removed = [...tree.slice(0, from), ...tree.slice(to, size)];
+    return new List(tree.with(new Map(removed.map(([key]) => [key, undefined])), 'ends'));
   }
 
   /** The position must exist. */

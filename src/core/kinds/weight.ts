@@ -1,19 +1,24 @@
 /** What a stored object adds to the counts of its bucket. It depends on neither the time nor the bucket's properties. */
-import { ByteReader, DecodeError } from '../bytes.ts';
+import { ByteReader, DecodeError, tryDecode } from '../bytes.ts';
 import { readDot } from '../causality/dot.ts';
 import { readDotSet } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { bucketOf, type ObjectKey } from '../ids.ts';
-import { isPageKey, ownerKeyOf } from '../pages/page.ts';
+import type { ObjectKey } from '../ids.ts';
+import { isPageKey } from '../pages/page.ts';
+import { liveBytesOfHead } from '../pages/page-format.ts';
 import { decodeEntries } from './crdt/entries.ts';
-import { isCrdtEntry, isReceiptPage, isTombstone, mayExpire } from './encoded-version.ts';
+import { isCrdtEntry, isLinearizable, isReceiptPage, isTombstone, mayExpire } from './encoded-version.ts';
+import { pagedHeadIn } from './version.ts';
 
 export interface Counts {
   /** Keys with a value, even an expired one. */
   readonly keys: number;
   /** Those whose first value has an expiry time. A linearizable key has only one. */
   readonly expiring: number;
-  /** The size of these keys with their siblings, and of the bucket's pages. Contexts differ between replicas: excluded. */
+  /**
+   * The size of these keys with their siblings. Contexts differ between replicas, and are excluded. So are pages, which
+   * may be garbage: a head counts with the entries that it reaches.
+   */
   readonly bytes: number;
 }
 
@@ -29,15 +34,15 @@ const BYTE = 4;
 
 /** Reads only up to the first value: a set may have tens of thousands of entries. */
 export function weightOf(key: ObjectKey, stored: Uint8Array | undefined): Weight {
-  if (stored === undefined) return NO_WEIGHT;
+  if (stored === undefined || isPageKey(key)) return NO_WEIGHT;
   const source = new ByteReader(stored);
   try {
     readDotSet(source);
-    const size = BYTE * (Buffer.byteLength(key) + source.remaining);
+    const size = Buffer.byteLength(key) + source.remaining;
     for (let left = source.varint(); left > 0; left--) {
       const sibling = { dot: readDot(source), version: source.bytes() };
       if (!isContent(sibling)) continue;
-      return isPageKey(key) ? size : size + IS_KEY + (mayExpire(sibling.version) ? IS_EXPIRING : 0);
+      return BYTE * (size + pagedBytesOf(sibling.version)) + IS_KEY + (mayExpire(sibling.version) ? IS_EXPIRING : 0);
     }
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
@@ -51,8 +56,11 @@ function isContent(sibling: Sibling): boolean {
   return !isCrdtEntry(version) || decodeEntries([sibling]).entries[0]?.entry.kind !== 'expiry';
 }
 
-/** A page counts for the bucket of its key. */
-export const countedBucketOf = (key: ObjectKey): string => bucketOf(ownerKeyOf(key));
+/** The size of the entries that the version has in pages. 0 if it is not a readable head. */
+export function pagedBytesOf(version: Uint8Array): number {
+  const head = isLinearizable(version) ? pagedHeadIn(version) : undefined;
+  return (head && tryDecode(() => liveBytesOfHead(head))) ?? 0;
+}
 
 export const keysIn = (weight: Weight): number => weight & IS_KEY;
 export const bytesIn = (weight: Weight): number => Math.floor(weight / BYTE);

@@ -11,7 +11,7 @@
 import { bufferOf, DecodeError } from '../bytes.ts';
 import { ByteStringReader, ByteStringWriter } from './byte-strings.ts';
 import type { Page, PageSource } from './page.ts';
-import { Tree } from './tree.ts';
+import { type NodeSource, Tree } from './tree.ts';
 import { type Edit, isLeaf, type Leaf, NO_EDITS, type Subtree, type TreeNode } from './tree-node.ts';
 
 /** The content type of a head begins with this. No client can send it. */
@@ -73,9 +73,12 @@ export function decodeHead(value: Uint8Array, source: PageSource): Head {
   const reader = new ByteStringReader(textOf(value));
   const { contentBytes, generation } = readSummary(reader);
   const note = reader.text();
-  const load = (id: string): TreeNode => nodeIn(source.read(pageName(generation, id)));
+  const nodes: NodeSource = {
+    load: (id) => nodeIn(source.read(pageName(generation, id))),
+    isShortOfSpace: () => source.isShortOfSpace?.() === true,
+  };
   const roots = ROOTS.get(value) ?? reader.list(() => readSubtree(reader));
-  return { contentBytes, generation, note, trees: roots.map((root) => new Tree(root, load)) };
+  return { contentBytes, generation, note, trees: roots.map((root) => new Tree(root, nodes)) };
 }
 
 const SUMMARY_BYTES_MAX = 64;
@@ -89,6 +92,31 @@ const readSummary = (reader: ByteStringReader): HeadSummary => ({
   pages: reader.number(),
   generation: reader.text(),
 });
+
+/** The lengths of a key and of its value. */
+const ENTRY_BYTES = 2;
+
+/**
+ * What the entries of all trees take in leaves. Unlike the size of the stored pages, it depends on neither garbage nor
+ * waiting edits. Every write needs it, so edits are skipped rather than decoded. Errors: DecodeError.
+ */
+export function liveBytesOfHead(value: Uint8Array): number {
+  const reader = new ByteStringReader(textOf(value));
+  readSummary(reader);
+  reader.skipText();
+  let bytes = 0;
+  for (let trees = reader.number(); trees > 0; trees--) {
+    reader.skipText();
+    bytes += ENTRY_BYTES * reader.number() + reader.number();
+    reader.number();
+    for (let edits = trees > 1 ? reader.number() : 0; edits > 0; edits--) {
+      reader.skipText();
+      reader.optionalText();
+      reader.number();
+    }
+  }
+  return bytes;
+}
 
 /** The name that a page has in a copy with this generation. */
 export const nameInGeneration = (name: string, generation: string): string =>

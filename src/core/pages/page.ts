@@ -14,6 +14,8 @@ export interface Page {
 export interface PageSource {
   /** Errors: {@link MissingPages}. */
   read(name: string): Uint8Array;
+  /** Whether the disks are so full that a removal must not make the value's pages grow. Default: false. */
+  isShortOfSpace?(): boolean;
 }
 
 /** A page fault. The caller fetches the pages from other nodes, and repeats the computation. */

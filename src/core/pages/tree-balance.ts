@@ -11,6 +11,8 @@ const CHILD_EDIT_BYTES = 1536;
 const EDIT_BYTES = 4;
 /** A node below this share of its maximum size is joined with a neighbour. */
 const FILL_MIN = 1 / 4;
+/** What a subtree's edits have removed may stay in its pages, up to this share of what is left. */
+const REMOVED_SHARE = 1 / 4;
 
 /** Returns the node of a subtree with its edits applied. Errors: MissingPages. */
 export type Open = (subtree: Subtree) => TreeNode;
@@ -19,6 +21,16 @@ export function editBytes({ edits }: Subtree): number {
   let bytes = 0;
   for (const { key, value } of edits) bytes += EDIT_BYTES + key.length + (value?.length ?? 0);
   return bytes;
+}
+
+/** Whether the edits must move down to free space, however small they are: a short edit can remove a large entry. */
+export function holdsSpace({ edits, bytes }: Subtree): boolean {
+  let removed = 0;
+  for (const { key, value, replacedBytes = 0, isUrgent } of edits) {
+    if (isUrgent) return true;
+    removed += Math.max(0, replacedBytes - (value === undefined ? 0 : key.length + value.length));
+  }
+  return removed > REMOVED_SHARE * bytes;
 }
 
 /** The root of a tree with the content of this node, which may be of any size. */
@@ -35,7 +47,7 @@ function balanced(node: TreeNode, open: Open): Branch {
   return isLeaf(node) ? splitLeaf(node) : splitBranch(withoutSmallChildren(flushed(node, open), open));
 }
 
-/** Drops empty children, and rewrites those with the most edits, until the remaining edits fit into the buffer. */
+/** Drops empty children. Rewrites those that hold space, and those with most edits until the rest fit into the buffer. */
 function flushed(branch: Branch, open: Open): Branch {
   const sizes = branch.children.map((child, index) => ({ index, bytes: child.count === 0 ? 0 : editBytes(child) }));
   let total = sizes.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -48,8 +60,9 @@ function flushed(branch: Branch, open: Open): Branch {
   const result = new BranchBuilder();
   branch.children.forEach((child, index) => {
     const start = branch.starts[index] as string;
-    if (due.has(index)) result.addAll(start, balanced(open(child), open));
-    else if (child.count > 0) result.add(start, child);
+    if (child.count === 0) return;
+    if (due.has(index) || holdsSpace(child)) result.addAll(start, balanced(open(child), open));
+    else result.add(start, child);
   });
   return result.build();
 }

@@ -37,6 +37,8 @@ export interface Edit {
   readonly value: string | undefined;
   /** The size of the entry that it replaces, if there is one. So totals are known without reading the node. */
   readonly replacedBytes: number | undefined;
+  /** It moves down to its leaf at once, so this is never stored. */
+  readonly isUrgent?: boolean;
 }
 
 export const NO_EDITS: readonly Edit[] = [];
@@ -78,7 +80,7 @@ function mergedEdits(earlier: readonly Edit[], later: readonly Edit[]): readonly
     const same = earlier[at]?.key === key ? earlier[at++] : undefined;
     if (same === undefined) edits.push(edit);
     else if (value !== undefined || same.replacedBytes !== undefined)
-      edits.push({ key, value, replacedBytes: same.replacedBytes });
+      edits.push({ ...edit, replacedBytes: same.replacedBytes });
   }
   for (; at < earlier.length; at++) edits.push(earlier[at] as Edit);
   return edits;

@@ -6,7 +6,7 @@
  * rewrite of a page is shared by many changes.
  */
 import { mapWithPages, NO_PAGES } from './page.ts';
-import { balancedRoot, editBytes } from './tree-balance.ts';
+import { balancedRoot, editBytes, holdsSpace } from './tree-balance.ts';
 import {
   type Branch,
   childIndexOf,
@@ -29,11 +29,16 @@ const FOUND_MAX = 65_536;
 
 export type TreeEntry = readonly [key: string, value: string];
 
-/** Errors: MissingPages. */
-export type LoadNode = (id: string) => TreeNode;
+export interface NodeSource {
+  /** Errors: MissingPages. */
+  load(id: string): TreeNode;
+  /** As that of a `PageSource`. */
+  isShortOfSpace(): boolean;
+}
 
-const NOTHING_STORED: LoadNode = (id) => NO_PAGES.read(id) as never;
+const NOTHING_STORED: NodeSource = { load: (id) => NO_PAGES.read(id) as never, isShortOfSpace: () => false };
 
+const isRemoval = ({ value }: Edit): boolean => value === undefined;
 const byKey = (one: Edit, other: Edit): number => (one.key < other.key ? -1 : 1);
 
 /** Errors, in all methods: MissingPages. */
@@ -50,7 +55,7 @@ export class Tree {
 
   constructor(
     readonly root: Subtree,
-    private readonly load: LoadNode,
+    private readonly source: NodeSource,
   ) {}
 
   get size(): number {
@@ -103,8 +108,13 @@ export class Tree {
     return found;
   }
 
-  /** Sets or removes entries. Returns this tree if that changes nothing. */
-  with(changes: ReadonlyMap<string, string | undefined>): Tree {
+  /**
+   * Sets or removes entries. Returns this tree if that changes nothing.
+   *
+   * A removal takes space until it reaches its leaf, and scattered ones could fill the buffers of all branches first. So
+   * they do not wait while space is short. Removals at the `ends` of the tree fill only one buffer of each level.
+   */
+  with(changes: ReadonlyMap<string, string | undefined>, where: 'anywhere' | 'ends' = 'anywhere'): Tree {
     const edits: Edit[] = [];
     mapWithPages([...changes], ([key, value]) => {
       const before = this.get(key);
@@ -112,9 +122,12 @@ export class Tree {
         edits.push({ key, value, replacedBytes: before === undefined ? undefined : key.length + before.length });
     });
     if (edits.length === 0) return this;
-    const root = withEdits(this.root, edits.sort(byKey));
+    edits.sort(byKey);
+    const isUrgent = where === 'anywhere' && edits.some(isRemoval) && this.source.isShortOfSpace();
+    const root = withEdits(this.root, isUrgent ? edits.map((edit) => ({ ...edit, isUrgent })) : edits);
     if (root.count === 0) return Tree.EMPTY;
-    return editBytes(root) > ROOT_EDIT_BYTES ? this.withRoot(this.open(root)) : new Tree(root, this.load);
+    const isDue = editBytes(root) > ROOT_EDIT_BYTES || holdsSpace(root);
+    return isDue ? this.withRoot(this.open(root)) : new Tree(root, this.source);
   }
 
   /** Keeps only the entries of {@link Tree.slice}, without reading the others. */
@@ -148,7 +161,7 @@ export class Tree {
 
   private withRoot(node: TreeNode): Tree {
     const root = balancedRoot(node, (subtree) => this.open(subtree));
-    return new Tree(root, this.load);
+    return new Tree(root, this.source);
   }
 
   private open(subtree: Subtree): TreeNode {
@@ -156,7 +169,7 @@ export class Tree {
   }
 
   private nodeOf({ node }: Subtree): TreeNode {
-    return typeof node === 'string' ? this.load(node) : node;
+    return typeof node === 'string' ? this.source.load(node) : node;
   }
 }
 

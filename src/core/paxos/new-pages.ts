@@ -15,6 +15,10 @@ export class NewPages implements PageSource {
     return this.made.get(name) ?? this.older.read(name);
   }
 
+  isShortOfSpace(): boolean {
+    return this.older.isShortOfSpace?.() === true;
+  }
+
   add(pages: readonly Page[]): void {
     for (const { name, bytes } of pages) this.made.set(name, bytes);
   }

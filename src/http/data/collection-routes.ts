@@ -52,7 +52,7 @@ async function read(http: HttpContext, ctx: RequestContext): Promise<void> {
   if (value.type === 'string') throw new StoreError('wrong-type', 'the key holds no list, hash, set or sorted set');
   const headers = [...http.newHeaders(), ...fencingHeaders(http, found), 'Content-Type', LINES_TYPE];
   if (ctx.method === 'HEAD') return sendEmpty(ctx, 200, headers);
-  const release = found.pages?.hold();
+  const release = found.pages?.hold(found.value);
   try {
     sendHead(ctx, 200, headers);
     await sendStream(http, ctx, new PieceStream(http, ctx, found, value));

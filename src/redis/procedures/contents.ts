@@ -37,7 +37,7 @@ export class Contents {
     const head = decodeHead(value, NO_PAGES);
     const batches = {
       async *[Symbol.asyncIterator]() {
-        const release = pages.hold();
+        const release = pages.hold(value);
         try {
           for await (const some of pages.walk(value, () => true))
             yield some.map(({ name, bytes }) => ({ name: nameInGeneration(name, generation), bytes }));

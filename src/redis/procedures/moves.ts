@@ -129,7 +129,7 @@ class Destination {
     if (this.isChanged) this.isUndoable = false;
     this.release?.();
     this.replaced = current;
-    this.release = current?.pages?.hold();
+    this.release = current?.pages?.hold(current.value);
   }
 
   /** False if `current` has been replaced. */

@@ -3,7 +3,9 @@ import { EMPTY_DOTS } from '../../../src/core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../../src/core/causality/timestamp.ts';
 import { bucketOf, type Partition, partition as partitionOf } from '../../../src/core/ids.ts';
 import { visible } from '../../../src/core/kinds/reduction.ts';
-import { isPageKey, ownerKeyOf } from '../../../src/core/pages/page.ts';
+import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
+import { isPageKey, NO_PAGES } from '../../../src/core/pages/page.ts';
+import { decodeHead } from '../../../src/core/pages/page-format.ts';
 import type { Store } from '../../../src/ports.ts';
 import type { Simulation } from '../simulation.ts';
 
@@ -52,12 +54,15 @@ function scannedCounts(store: Store, partition: Partition): string | undefined {
   for (const { key, object } of store.scan(partition, undefined, Infinity)) {
     if (object === undefined) return undefined;
     const { siblings } = decodeContainer(object);
-    if (visible(siblings, NO_TIMESTAMP, 0).length === 0) continue;
-    const bucket = bucketOf(ownerKeyOf(key));
+    if (isPageKey(key) || visible(siblings, NO_TIMESTAMP, 0).length === 0) continue;
+    const bucket = bucketOf(key);
     const { keys = 0, bytes = 0 } = buckets.get(bucket) ?? {};
     // An empty context takes one byte.
     const size = Buffer.byteLength(key) + encodeContainer({ siblings, context: EMPTY_DOTS }).length - 1;
-    buckets.set(bucket, { keys: keys + Number(!isPageKey(key)), bytes: bytes + size });
+    const head = siblings[0] && pagedHeadIn(siblings[0].version);
+    const trees = head === undefined ? [] : decodeHead(head, NO_PAGES).trees;
+    const paged = trees.reduce((sum, tree) => sum + tree.bytes + 2 * tree.size, 0);
+    buckets.set(bucket, { keys: keys + 1, bytes: bytes + size + paged });
   }
   return JSON.stringify([...buckets].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
