@@ -17,6 +17,8 @@ export interface CollectionOperation {
   readonly count: number;
   readonly memberBytes: number;
   readonly timeoutMs: number;
+  /** For how long a slow read waits between the head and the pages. */
+  readonly forMs?: number;
 }
 
 /** Longer than the sweeper's grace period, so that pages are deleted among the faults. */
@@ -33,6 +35,19 @@ export function withCollections(plan: Plan): Plan {
     healMs: STRETCH * healMs,
     collectionOperations: drawOperations(dice, shape.nodes, STRETCH * healMs),
   };
+}
+
+export function withQuota(plan: Plan): Plan {
+  if (plan.collectionOperations === undefined) return plan;
+  return { ...plan, collectionQuota: new Dice(seedOf(plan.seed, 'quotas')).whole(50_000, 400_000) };
+}
+
+export function withSlowReaders(plan: Plan): Plan {
+  if (plan.collectionOperations === undefined) return plan;
+  const dice = new Dice(seedOf(plan.seed, 'slow-readers'));
+  const slowed = (one: CollectionOperation): CollectionOperation =>
+    one.kind === 'read' && dice.chance(0.4) ? { ...one, forMs: dice.whole(500, 15_000) } : one;
+  return { ...plan, collectionOperations: plan.collectionOperations.map(slowed) };
 }
 
 export function shapeForPages(shape: ClusterShape): ClusterShape {

@@ -125,6 +125,14 @@ const OTHERS: Partial<Record<Feature, (dice: Dice, plan: Plan) => readonly Fault
     const slowness = 2 + 8 * dice.next() ** 2;
     return several(shape.nodes, (node) => ({ ...SLOW_DISK, atMs: 0, node, slowness, forMs: healMs }));
   },
+  // The disks of a cluster tend to fill at about the same time.
+  'filling-disks': (dice, plan) => {
+    const [totalBytes, roomMax] = plan.collectionOperations === undefined ? [1e6, 8000] : [8e6, 400_000];
+    const share = dice.pick([0.4, 1]);
+    const fill = { kind: 'fill', atMs: 0.5 * plan.healMs * dice.next(), totalBytes } as const;
+    const all = several(plan.shape.nodes, (node) => ({ ...fill, node, roomBytes: dice.whole(0, roomMax) }));
+    return all.filter(() => dice.chance(share));
+  },
   foreign: (dice, plan) => [{ kind: 'foreign', ...target(dice, plan) }],
   double: (dice, plan) => [{ kind: 'double', ...target(dice, plan), isCopied: dice.chance(0.5) }],
   recover: (dice, plan) => {

@@ -2,7 +2,7 @@ import { drawLinearizableOperations } from './agreed-keys.ts';
 import { withBackups } from './backups/backup-plan.ts';
 import { roll } from './chance.ts';
 import { drawWaves, withSteadyClocks } from './churn.ts';
-import { withCollections } from './collection-plan.ts';
+import { withCollections, withQuota, withSlowReaders } from './collection-plan.ts';
 import { drawFaults } from './draw-faults.ts';
 import { withHosts } from './draw-hosts.ts';
 import { withMemberChanges } from './draw-member-changes.ts';
@@ -21,6 +21,8 @@ type Additions = Partial<Record<Feature, (plan: Plan) => Plan>>;
 
 const WORKLOADS: Additions = {
   collections: withCollections,
+  quotas: withQuota,
+  'slow-readers': withSlowReaders,
   redis: withRedis,
   feeds: (plan) => ({ ...plan, feedReaders: 2 }),
   'special-buckets': (plan) => ({ ...plan, bucketOperations: drawBucketOperations(plan) }),

@@ -81,6 +81,9 @@ export class Faults {
         return this.simulation.network.reset(this.machine(fault.from).id, this.machine(fault.to).id);
       case 'disk':
         return this.trouble(fault);
+      case 'fill':
+        this.troubled.add(this.machine(fault.node));
+        return this.machine(fault.node).disk.limit(fault.totalBytes, fault.roomBytes);
       case 'clock':
         this.machine(fault.node).clock.offsetMs += fault.jumpMs;
         return;
@@ -121,6 +124,7 @@ export class Faults {
     network.calm();
     network.heal();
     for (const machine of machines) machine.disk.weather = HEALTHY;
+    for (const machine of machines) machine.disk.unlimit();
   }
 
   private crash(fault: Extract<Fault, { kind: 'crash' }>): void {

@@ -1,3 +1,5 @@
+import type { SiblingView } from '../../src/coordinator/api.ts';
+import { wholeValue } from '../../src/coordinator/pages/whole-value.ts';
 import { formatDot } from '../../src/core/causality/dot.ts';
 import { hasDot } from '../../src/core/causality/dot-set.ts';
 import { bucketOf, type ObjectKey } from '../../src/core/ids.ts';
@@ -8,11 +10,10 @@ import { referencesOfHead } from '../../src/core/pages/page-format.ts';
 import { StoreError } from '../../src/errors.ts';
 import { encodeReply } from '../../src/redis/reply.ts';
 import { decodeReplies, repliesFromSummary } from '../../src/redis/update.ts';
-import { type RedisCommand, redisUpdate } from '../support/redis-updates.ts';
+import { type RedisCommand, redisUpdate, VALUE_BYTES_MAX } from '../support/redis-updates.ts';
 import type { CollectionOperation, CollectionType } from './collection-plan.ts';
 import type { WriteEvent } from './history.ts';
 import type { Minted } from './observed-store.ts';
-import { RECOVERED } from './recoveries.ts';
 import { sendAlone } from './sending.ts';
 import type { Simulation } from './simulation.ts';
 import type { Workload } from './workload.ts';
@@ -22,6 +23,9 @@ export const COLLECTIONS_BUCKET = 'collections';
 const SETUP_MS = 2000;
 const PATIENT_MS = 3000;
 const FIRST_FINAL_ID = 1_000_000;
+/** Lengths, and a label, a hash or a score. */
+const ENTRY_BYTES_MAX = 16;
+const HEAD_BYTES_MAX = 4096;
 
 /**
  * Each write but a delete adds a small *mark* that no write removes. An `add` brings large members with its mark, and a
@@ -69,26 +73,28 @@ export function membersOf({ operation }: CollectionWrite): readonly [mark: strin
   return [textOf(type, markOf(operation)), ...contentOf(operation).map((member) => textOf(type, member))];
 }
 
-function membersIn(json: Uint8Array): readonly string[] {
+/** What the members take in trees: a sorted set has two. */
+export const liveBytesOf = (type: CollectionType, members: readonly string[]): number =>
+  (type === 'zset' ? 2 : 1) * members.reduce((sum, member) => sum + member.length + ENTRY_BYTES_MAX, 0);
+
+export function membersIn(json: Uint8Array): readonly string[] {
   const parsed = JSON.parse(Buffer.from(json).toString()) as string[] | Record<string, unknown>;
   return Array.isArray(parsed) ? parsed : Object.entries(parsed).map(([name, value]) => `${name}=${value}`);
 }
 
+export function additionOf(type: CollectionType, added: readonly Member[]): RedisCommand {
+  if (type === 'hash') return ['HSET', ...added.flat()];
+  if (type === 'zset') return ['ZADD', ...added.flatMap(([name, score]) => [score, name])];
+  return [type === 'list' ? 'RPUSH' : 'SADD', ...added.map(([name]) => name)];
+}
+
+const REMOVAL = { list: ['LREM', '1'], hash: ['HDEL'], set: ['SREM'], zset: ['ZREM'] } as const;
+
 function commandsOf({ operation, targets }: CollectionWrite): readonly RedisCommand[] {
-  const added = [markOf(operation), ...contentOf(operation)];
-  const names = added.map(([name]) => name);
-  const removed = targets.flatMap((target) => contentOf(target.operation).map(([name]) => name));
-  const removal = (name: string): readonly RedisCommand[] => removed.map((member) => [name, member]);
-  switch (operation.type) {
-    case 'list':
-      return [['RPUSH', ...names], ...removed.map((name): RedisCommand => ['LREM', '1', name])];
-    case 'hash':
-      return [['HSET', ...added.flat()], ...removal('HDEL')];
-    case 'set':
-      return [['SADD', ...names], ...removal('SREM')];
-    case 'zset':
-      return [['ZADD', ...added.flatMap(([name, score]) => [score, name])], ...removal('ZREM')];
-  }
+  const { type } = operation;
+  const removed = targets.flatMap((target) => contentOf(target.operation));
+  const removals = removed.map(([name]): RedisCommand => [...REMOVAL[type], name]);
+  return [additionOf(type, [markOf(operation), ...contentOf(operation)]), ...removals];
 }
 
 /** The clients of large Redis collections. `checkers/collections.ts` judges what they see. */
@@ -114,16 +120,12 @@ export class LargeCollections implements Workload {
     return this.hasBucket ? [...new Set(this.operations.map(({ type }) => type))] : [];
   }
 
-  /** A recovery may lose writes, and the bucket's settings. */
-  get isJudged(): boolean {
-    return this.simulation.tally.count(RECOVERED) === 0;
-  }
-
   begin(): void {
     if (this.operations.length === 0) return;
-    const { world, tally } = this.simulation;
+    const { world, tally, plan } = this.simulation;
+    const quota = plan.collectionQuota === undefined ? {} : { quotaBytes: plan.collectionQuota };
     const api = this.simulation.machine(0).node?.api;
-    api?.putBucket(COLLECTIONS_BUCKET, { conflict: 'refuse' }, SETUP_MS).then(
+    api?.putBucket(COLLECTIONS_BUCKET, { conflict: 'refuse', ...quota }, SETUP_MS).then(
       () => {
         this.hasBucket = true;
         for (const operation of this.operations)
@@ -146,9 +148,9 @@ export class LargeCollections implements Workload {
 
   /** Rule L13. The fault injector spares the last copy of a page, so no read would show that it had too few. */
   private checkNewRoots(key: ObjectKey, version: Uint8Array): void {
-    const { machines, plan } = this.simulation;
+    const { machines, tally } = this.simulation;
     const head = pagedHeadIn(version);
-    if (head === undefined || plan.faults.some(({ kind }) => kind === 'move' || kind === 'fewer')) return;
+    if (head === undefined) return;
     for (const { name } of referencesOfHead(head)) {
       const page = this.newPages.get(pageKeyOf(key, name));
       if (page === undefined) continue;
@@ -160,12 +162,19 @@ export class LargeCollections implements Workload {
           lostMs >= page.atMs ||
           hasDot(store.causalClock(page.partition), page.dot),
       );
-      if (holders.length <= plan.shape.n / 2)
+      tally.judged('pages', 1);
+      if (holders.length <= this.fewestOwnersOf(page) / 2)
         this.simulation.violated(
           'pages',
           `a head refers to page ${name}, which only ${holders.map(({ id }) => id)} has`,
         );
     }
+  }
+
+  /** Nodes may disagree while `n` changes. */
+  private fewestOwnersOf({ partition }: WriteEvent): number {
+    const views = this.simulation.machines.flatMap(({ node }) => node?.membership.view ?? []);
+    return Math.min(...views.map((view) => view.readersOf(partition).length));
   }
 
   /** Reads each collection at every member. Returns the first failure. */
@@ -176,10 +185,10 @@ export class LargeCollections implements Workload {
   }
 
   /** Deletes each collection, or removes all but its marks, so that it needs no pages. Returns the first failure. */
-  async shrinkAll(): Promise<string | undefined> {
+  async shrink(types: readonly CollectionType[]): Promise<string | undefined> {
     const { members, plan } = this.simulation;
     const node = members[0]?.index ?? 0;
-    const ends = this.types.map((type, at) => this.runFinal((plan.seed + at) % 2 ? 'remove' : 'delete', type, node));
+    const ends = types.map((type, at) => this.runFinal((plan.seed + at) % 2 ? 'remove' : 'delete', type, node));
     return (await Promise.all(ends)).find((failure) => failure !== undefined);
   }
 
@@ -209,10 +218,9 @@ export class LargeCollections implements Workload {
   }
 
   private async read(operation: CollectionOperation): Promise<void> {
-    const { node, type, timeoutMs } = operation;
+    const { type } = operation;
     const calledAt = this.moment++;
-    const request = { bucket: COLLECTIONS_BUCKET, key: type, timeoutMs };
-    const [found] = (await this.simulation.machine(node).ask(({ keys }) => keys.get(request))).siblings;
+    const found = await this.valueFor(operation);
     const members = found === undefined ? [] : membersIn(found.value);
     const returnedAt = this.moment++;
     this.reads.push({ operation, calledAt, returnedAt, members });
@@ -220,6 +228,23 @@ export class LargeCollections implements Workload {
       if (write.appliedBy > returnedAt && members.includes(textOf(type, markOf(write.operation))))
         write.appliedBy = returnedAt;
     this.simulation.tally.note('a collection was read');
+  }
+
+  private async valueFor({ node, type, timeoutMs, forMs }: CollectionOperation): Promise<SiblingView | undefined> {
+    const { simulation } = this;
+    const machine = simulation.machine(node);
+    const { lifeNumber } = machine;
+    const request = { bucket: COLLECTIONS_BUCKET, key: type, timeoutMs, paged: forMs !== undefined };
+    const [found] = (await machine.ask(({ keys }) => keys.get(request))).siblings;
+    if (found?.pages === undefined) return found;
+    const { pages } = found;
+    const release = pages.hold(found.value);
+    await new Promise<void>((resolve) => simulation.later(forMs, resolve));
+    if (machine.lifeNumber !== lifeNumber || machine.node === undefined)
+      throw new StoreError('not-ready', 'the connection has ended with its process');
+    const whole = await machine.ask(() => wholeValue(found, pages, VALUE_BYTES_MAX).finally(release));
+    simulation.tally.note('a collection was read slowly');
+    return whole;
   }
 
   private async write(operation: CollectionOperation): Promise<void> {
@@ -241,9 +266,21 @@ export class LargeCollections implements Workload {
       // A retry within the cluster may know only that the write was applied.
       if (reply !== undefined || texts[0]?.startsWith(':')) this.checkReplies(write, texts);
     } catch (error) {
+      if (error instanceof StoreError && error.code === 'quota-exceeded') this.checkQuota(write);
       write.isRejected = error instanceof StoreError && error.details.outcome === 'not_applied';
       throw error;
     }
+  }
+
+  /** Garbage counts for no quota. An owner may have missed removals, so these are not subtracted. */
+  private checkQuota({ operation }: CollectionWrite): void {
+    const { plan, tally } = this.simulation;
+    const bytesMax = this.writes
+      .filter(({ isRejected }) => !isRejected)
+      .reduce((sum, one) => sum + liveBytesOf(one.operation.type, membersOf(one)), this.types.length * HEAD_BYTES_MAX);
+    tally.judged('space', 1);
+    if (operation.kind === 'delete' || bytesMax < (plan.collectionQuota ?? Infinity))
+      this.simulation.violated('space', `#${operation.id} has exceeded the quota with at most ${bytesMax} live bytes`);
   }
 
   /** The members of an `add` are removed by one write at most, unless that is known to have failed or is the last. */
@@ -263,7 +300,8 @@ export class LargeCollections implements Workload {
     const isRight =
       (type === 'list' ? Number(first.slice(1)) >= added : first === `:${added}`) &&
       removals.every((reply) => reply === ':1' || (mayBeGone && reply === ':0'));
-    if (!isRight && this.isJudged)
+    this.simulation.tally.judged('collections', 1);
+    if (!isRight)
       this.simulation.violated('collections', `${type}: #${id} got the replies ${[first, ...removals].join(' ')}`);
   }
 

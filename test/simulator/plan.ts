@@ -33,6 +33,8 @@ export interface Plan {
   readonly agreedOperations?: readonly LinearizableOperation[];
   /** Requests for large Redis collections. Left out: none. */
   readonly collectionOperations?: readonly CollectionOperation[];
+  /** The `quotaBytes` of their bucket. */
+  readonly collectionQuota?: number;
   /** What Redis clients send. Left out: nothing. */
   readonly redisOperations?: readonly RedisOperation[];
   /** Writes and retries that race each other. Left out: none. */
@@ -180,6 +182,14 @@ export type Fault =
     }
   | { readonly kind: 'weather'; readonly atMs: number; readonly weather: NetworkWeather; readonly forMs: number }
   | { readonly kind: 'reset'; readonly atMs: number; readonly from: number; readonly to: number }
+  /** Until the faults are over, the disk has this size, and fills by what is written: see `DiskCapacity`. */
+  | {
+      readonly kind: 'fill';
+      readonly atMs: number;
+      readonly node: number;
+      readonly totalBytes: number;
+      readonly roomBytes: number;
+    }
   | {
       readonly kind: 'disk';
       readonly atMs: number;

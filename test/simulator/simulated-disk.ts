@@ -2,6 +2,7 @@ import type { Sequence } from '../../src/ports.ts';
 import type { StateEntry, StateSpace, StateTable, StateWrite } from '../../src/storage/devices.ts';
 import type { DiskSpace } from '../../src/storage/disk.ts';
 import { ALL_OBJECTS, completedOf, STORE_KEY } from '../../src/storage/state-format.ts';
+import { DiskCapacity } from '../support/disk-capacity.ts';
 import { type DeviceOperation, MemoryLogDevice, MemoryStateTable, type Settle } from '../support/memory-devices.ts';
 import { roll } from './chance.ts';
 import { LABEL, type NodeLife, type World } from './world.ts';
@@ -39,6 +40,7 @@ const OPERATION_MS: Readonly<Record<DeviceOperation, number>> = {
  */
 export class SimulatedDisk {
   weather: DiskWeather = HEALTHY;
+  private capacity: DiskCapacity | undefined;
   private log: MemoryLogDevice | undefined;
   private state: MemoryStateTable | undefined;
   private operations = 0;
@@ -58,7 +60,22 @@ export class SimulatedDisk {
   }
 
   async space(): Promise<DiskSpace> {
-    return { total: DISK_BYTES, free: this.weather.isFull ? 0 : DISK_BYTES };
+    const { total, free } = this.capacity?.space ?? { total: DISK_BYTES, free: DISK_BYTES };
+    return { total, free: this.weather.isFull ? 0 : free };
+  }
+
+  /** From now on it fills by what is written: see {@link DiskCapacity}. */
+  limit(totalBytes: number, roomBytes: number): void {
+    const usedBytes = (): number => (this.log?.bytes ?? 0) + (this.state?.space().bytes ?? 0);
+    this.capacity = new DiskCapacity(usedBytes, totalBytes, roomBytes);
+  }
+
+  unlimit(): void {
+    this.capacity = undefined;
+  }
+
+  get segments(): number {
+    return this.log?.segmentCount ?? 0;
   }
 
   /** A power cut would lose something. */
@@ -158,7 +175,7 @@ export class SimulatedDisk {
   }
 
   private settle(life: NodeLife): Settle {
-    return (operation) => {
+    return (operation, addedBytes = 0) => {
       const id = this.operations++;
       if (operation === 'write') this.writes++;
       const { writes } = this;
@@ -171,7 +188,7 @@ export class SimulatedDisk {
           life.run(() => {
             if (operation === 'sync' && this.failsFlush(id)) return reject(new Error('input/output error'));
             if (operation === 'sync') this.flushedWrites = Math.max(writes, this.flushedWrites);
-            if (!this.weather.isFull || !grows(operation)) return resolve();
+            if (!(this.weather.isFull ? grows(operation) : this.capacity?.lacks(addedBytes))) return resolve();
             this.noted('a disk was full');
             reject(Object.assign(new Error('no space left on device'), { code: 'ENOSPC' }));
           });

@@ -22,11 +22,11 @@ import {
   undelivered,
   watchLostFolders,
 } from './checkers/at-rest.ts';
-import { endCollections } from './checkers/collections.ts';
 import { CopyWatch } from './checkers/copies.ts';
 import { arePartsForgotten } from './checkers/data-types.ts';
 import { unlikeReader, unlisted } from './checkers/listings.ts';
 import { remains, remembered } from './checkers/remains.ts';
+import { expectLittleOverhead } from './checkers/space.ts';
 import { divergence, watchContents } from './checkers/stored-data.ts';
 import { Churn } from './churn.ts';
 import { Clients } from './clients.ts';
@@ -47,6 +47,7 @@ import { RedisClients } from './redis/redis-clients.ts';
 import { RetirementWatch } from './retirement-watch.ts';
 import { batchesOf } from './sending.ts';
 import { type Fate, type NetworkObserver, SimulatedNetwork } from './simulated-network.ts';
+import { endCollections } from './space/end-collections.ts';
 import { SpecialBuckets } from './special-buckets.ts';
 import { describeMoves, describeUnready } from './stalls.ts';
 import { Stopwatch } from './stopwatch.ts';
@@ -389,6 +390,7 @@ export class Simulation {
       (this.world.nowMs + this.skippedMs) / 2 + SETTLE_MS,
       whenStored(this.machines, () => this.buckets.areDeletesForgotten && arePartsForgotten(this)),
     );
+    await expectLittleOverhead(this);
     await this.endFeeds();
     await this.rest();
     this.tally.judged('raft', this.raft.leaders);

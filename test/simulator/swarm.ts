@@ -38,6 +38,10 @@ const FAULTS = {
   vanish: 0.15,
   'hanging-disk': 0.2,
   'slow-disks': 0.6,
+  'filling-disks': 0.15,
+  /** These two act on `collections`. */
+  quotas: 0.3,
+  'slow-readers': 0.5,
   foreign: 0.07,
   double: 0.1,
   recover: 0.07,

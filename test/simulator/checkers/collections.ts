@@ -1,12 +1,12 @@
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
-import { keyOf, type ObjectKey, objectKey } from '../../../src/core/ids.ts';
+import { keyOf, type ObjectKey } from '../../../src/core/ids.ts';
 import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
 import { isPageKey, pageKeyOf } from '../../../src/core/pages/page.ts';
 import { referencesOfHead, referencesOfPage } from '../../../src/core/pages/page-format.ts';
 import { pageIn } from '../../../src/replica/page-store.ts';
 import type { Excuse } from '../excuses.ts';
-import { COLLECTIONS_BUCKET, type CollectionRead, type CollectionWrite, membersOf } from '../large-collections.ts';
+import { type CollectionRead, type CollectionWrite, membersOf } from '../large-collections.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Workload } from '../workload.ts';
 import { ALL, partitionsOf } from './remains.ts';
@@ -20,9 +20,10 @@ import { ownedContainers } from './stored-data.ts';
  * 3. Exactly the members that these marks stand for, each once: every write is applied wholly or not at all.
  * 4. In a list, the writes in an order that agrees with real time, and with all other reads.
  */
-function checkCollections(simulation: Simulation): void {
+export function checkCollections(simulation: Simulation): void {
   const { collections } = simulation;
   const orders = new Set<string>();
+  simulation.tally.judged('collections', collections.reads.length);
   for (const read of collections.reads) {
     const { id, type } = read.operation;
     const writes = collections.writesOf(type).filter(({ isRejected }) => !isRejected);
@@ -79,50 +80,30 @@ const REPAIR_MS = 20_000;
 const SWEEP_MS = 120_000;
 const LOOK_MS = 1000;
 
-/** After the faults: each owner gets all pages, the collections are read and shrunk, and their pages must go. */
-export async function endCollections(simulation: Simulation): Promise<void> {
-  const { collections, world, violations } = simulation;
-  if (collections.types.length === 0 || !collections.isJudged) return;
-  const expectSuccess = async (request: () => Promise<string | undefined>): Promise<void> => {
-    const failure = violations.length === 0 ? await simulation.found(request()) : undefined;
-    if (failure !== undefined) simulation.violated('collections', `after healing, ${failure}`);
-  };
-  await simulation.until(simulation.network.lateUntilMs - world.nowMs, () => false);
-  const keys = collections.types.map((type) => objectKey(COLLECTIONS_BUCKET, type));
-  await expectAllPages(simulation, keys);
-  // If the time was set back, owners reject ballots until it has caught up.
-  if (!simulation.isTimeSteady) return checkCollections(simulation);
-  await expectSuccess(() => collections.readAll());
-  await expectSuccess(() => collections.shrinkAll());
-  await expectSuccess(() => collections.readAll());
-  if (violations.length === 0) checkCollections(simulation);
-  await expectNoPages(simulation, collections);
-}
-
 export const expectAllPages = (simulation: Simulation, keys: readonly ObjectKey[]): Promise<void> =>
   expectNo(simulation, () => incompleteCollection(simulation, keys), REPAIR_MS);
 
 /** If the time was set back, pages stay until it has passed their births again. */
-export const expectNoPages = (simulation: Simulation, workload: Workload): Promise<void> =>
-  expectNo(
-    simulation,
-    () => leftPage(simulation, workload),
-    SWEEP_MS,
-    simulation.isTimeSteady ? undefined : 'clocks differed',
-  );
+export const expectSwept = (simulation: Simulation, find: () => string | undefined, checker = 'space'): Promise<void> =>
+  expectNo(simulation, find, SWEEP_MS, simulation.isTimeSteady ? undefined : 'clocks differed', checker);
 
+export const expectNoPages = (simulation: Simulation, workload: Workload): Promise<void> =>
+  expectSwept(simulation, () => leftPage(simulation, workload), 'pages');
+
+/** Waits until `find` finds nothing wrong. */
 async function expectNo(
   simulation: Simulation,
   find: () => string | undefined,
   withinMs: number,
   excuse?: Excuse,
+  checker = 'pages',
 ): Promise<void> {
   const { world, violations } = simulation;
   const endMs = world.nowMs + withinMs;
   while (violations.length === 0) {
     const found = simulation.faults.rotting.remaining() ?? find();
-    if (found === undefined) return;
-    if (world.nowMs >= endMs) return simulation.violatedUnless(excuse, 'pages', `after ${withinMs} ms: ${found}`);
+    if (found === undefined) return simulation.tally.judged(checker, 1);
+    if (world.nowMs >= endMs) return simulation.violatedUnless(excuse, checker, `after ${withinMs} ms: ${found}`);
     await simulation.until(LOOK_MS, () => false);
   }
 }

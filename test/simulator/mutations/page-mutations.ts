@@ -1,6 +1,6 @@
 import type { Mutation } from './mutation.ts';
 
-const COMMON = { checkers: ['collections', 'pages'], features: ['collections'] } as const;
+const COMMON = { checkers: ['collections', 'pages', 'space'], features: ['collections'] } as const;
 
 /** Large collections. */
 export const PAGE_MUTATIONS: readonly Mutation[] = [
@@ -8,8 +8,8 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
     name: 'a head is proposed while only its proposer has the new pages',
     rule: 'L13',
     file: 'coordinator/pages/page-writer.js',
-    find: 'await replicatePages(deps, deps.pageStore.create(address, some, birth, isGrowth), electorate);',
-    replace: 'deps.pageStore.create(address, some, birth, isGrowth);',
+    find: 'await replicatePages(deps, deps.pageStore.create(address, some, birth, claim), electorate);',
+    replace: 'deps.pageStore.create(address, some, birth, claim);',
     seedsMax: 5,
     ...COMMON,
   },
@@ -30,5 +30,52 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
     replace: 'if (false)',
     seedsMax: 5,
     ...COMMON,
+  },
+  {
+    name: 'a reader keeps all garbage of its key',
+    rule: 'L15',
+    file: 'coordinator/pages/page-sweeper.js',
+    find: 'some(({ head }) => head === undefined)',
+    replace: 'length > 0',
+    seedsMax: 30,
+    ...COMMON,
+  },
+  {
+    name: 'a sweep deletes the pages that a reader holds',
+    rule: 'L15',
+    file: 'coordinator/pages/page-sweeper.js',
+    find: 'this.deps.pageHolds.of(key)',
+    replace: '[]',
+    seedsMax: 30,
+    ...COMMON,
+  },
+  {
+    name: 'removed members stay in their pages for as long as their edits are small',
+    rule: 'L15',
+    file: 'core/pages/tree-balance.js',
+    find: 'removed > REMOVED_SHARE * bytes',
+    replace: 'false',
+    seedsMax: 30,
+    ...COMMON,
+  },
+  {
+    name: 'a full disk keeps garbage that is a small share of its key',
+    rule: 'L15',
+    file: 'coordinator/pages/page-sweeper.js',
+    find: 'this.isFull ? 0 : GARBAGE_SHARE * keptBytes',
+    replace: 'GARBAGE_SHARE * keptBytes',
+    seedsMax: 30,
+    ...COMMON,
+  },
+  {
+    name: 'replaced pages count for the quota',
+    rule: 'L15',
+    file: 'replica/quotas.js',
+    find: 'localBytes += counts.of(partition, bucket).bytes;',
+    replace: `localBytes += this.deps.store.scan(partition, undefined, Infinity)
+      .reduce((sum, { key, object }) => sum + (key.includes(bucket) ? (object?.length ?? 0) : 0), 0);`,
+    seedsMax: 30,
+    ...COMMON,
+    features: ['collections', 'quotas'],
   },
 ];
