@@ -1,13 +1,17 @@
 /** The whole cluster on virtual time: see test/simulator. All runs share a process, which gets faster with each. */
+
 import { randomInt } from 'node:crypto';
 import { afterAll, describe, expect, inject, it } from 'vitest';
+import { OPERATION_STATES } from './simulator/operation-coverage.ts';
 import { readPlan } from './simulator/plan-file.ts';
 import { Pool } from './simulator/pool.ts';
 import { RACE_SCENARIOS } from './simulator/race-scenarios.ts';
 import { replayCommand } from './simulator/report.ts';
 import { NAMED_RUNS, PLANS } from './simulator/seeds.ts';
+import { Tally } from './simulator/totals.ts';
 import { looksForNewCases, times } from './support/times.ts';
 
+const isQuick = inject('run') === 'quick';
 const isLong = looksForNewCases();
 /** As with property tests (test/support/same-draw.ts): a change is not judged by the draw. */
 const first = Number(process.env.QUORATE_SEED ?? (isLong ? randomInt(2 ** 31) : 1));
@@ -22,18 +26,27 @@ const dense = seeds(times({ quick: 20, all: 300, long: 2000 }));
 const withBadNode = seeds(times({ quick: 1, all: 25, long: 100 }));
 const withCollections = seeds(times({ quick: 1, all: 20, long: 200 }));
 /** Together they take a minute, which `npm test` does not have. */
-const saved = inject('run') === 'quick' ? [] : NAMED_RUNS;
+const saved = isQuick ? [] : NAMED_RUNS;
 
 describe('simulated', () => {
   const pool = new Pool(1);
   afterAll(() => pool.close());
+  const reached = new Tally();
 
   it.each(drawn)('$name (seed $seed)', { timeout: 600_000 }, async ({ seed, twice }) => {
-    expect(await pool.run({ seed, twice }), replayCommand({ seed })).toMatchObject({
-      violations: [],
-      wasRepeated: twice,
-    });
+    const report = await pool.run({ seed, twice });
+    expect(report, replayCommand(report)).toMatchObject({ violations: [], wasRepeated: twice });
+    reached.add(report.tally);
   });
+
+  if (!isQuick)
+    it('ordinary seeds draw every route and cluster command', { timeout: 1_200_000 }, async () => {
+      const missing = () => OPERATION_STATES.filter((state) => reached.count(state) === 0);
+      // The seeds above usually suffice.
+      for (const seed of seeds(drawn.length + 100).slice(drawn.length))
+        if (missing().length > 0) reached.add((await pool.run({ seed, twice: false })).tally);
+      expect(missing()).toEqual([]);
+    });
 
   it('racing writes keep their promises', { timeout: 600_000 }, async () => {
     for (const seed of dense) {

@@ -140,6 +140,8 @@ const command = z.discriminatedUnion('kind', [
   }),
 ]);
 
+export const COMMAND_KINDS: readonly Command['kind'][] = command.options.map(({ shape }) => shape.kind.value);
+
 /** The commands that the previous release cannot read, each with the first protocol version that has it. */
 export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = {};
 

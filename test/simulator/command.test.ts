@@ -25,7 +25,7 @@ describe('the options of simulate', () => {
   it('have defaults', () => {
     expect(options()).toEqual({
       ...{ seed: undefined, runs: 1000, minutes: undefined, trace: false, repeat: 100, plan: undefined, jobs: 2 },
-      kind: 'ordinary',
+      ...{ kind: 'ordinary', features: [], shrinks: true },
     });
     expect(options('--minutes', '1.5')).toMatchObject({ runs: undefined, minutes: 1.5 });
     expect(options('--trace')).toMatchObject({ runs: 1, trace: true });
@@ -68,7 +68,7 @@ describe('the command', () => {
     writeFileSync(file, planText(drawPlan(18)));
     const [seed, plan] = await Promise.all([simulate('--seed', '18', '--trace'), simulate('--plan', file)]);
     expect([seed.code, plan.code]).toEqual([0, 0]);
-    expect(seed.lines.some((line) => line.includes('request store'))).toBe(true);
+    expect(seed.lines.some((line) => line.includes('request replicate'))).toBe(true);
     expect(seed.lines.at(-1)).toMatch(/^no violation: hash [0-9a-f]{8}, /);
     expect(plan.lines.at(-1)).toBe(seed.lines.at(-1));
   });

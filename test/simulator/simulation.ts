@@ -41,6 +41,7 @@ import { LargeCollections } from './large-collections.ts';
 import { Machine } from './machine.ts';
 import { Moments } from './moments.ts';
 import { type Minted, type MintedChange, putIn } from './observed-store.ts';
+import { committedStates, storedState } from './operation-coverage.ts';
 import type { Plan } from './plan.ts';
 import { RacingClients } from './racing-clients.ts';
 import { RedisClients } from './redis/redis-clients.ts';
@@ -101,7 +102,9 @@ export class Simulation {
   readonly network: SimulatedNetwork;
   readonly machines: readonly Machine[];
   readonly history = new History();
-  readonly raft = new RaftWatch();
+  readonly raft = new RaftWatch((command) => {
+    for (const state of committedStates(command)) this.tally.note(state);
+  });
   readonly retirements = new RetirementWatch();
   readonly copies = new CopyWatch(this);
   readonly stopwatch = new Stopwatch(this);
@@ -565,6 +568,7 @@ export class Simulation {
   }
 
   private minted(event: Minted, change: MintedChange): void {
+    if (event.write !== undefined) this.tally.note(storedState(event.write.change));
     const workload = this.workloadOf(event.key);
     if (workload !== undefined) return workload.minted(event, change);
     if (event.asFallback) this.tally.note('a fallback coordinated a write');

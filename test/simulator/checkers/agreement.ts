@@ -1,5 +1,7 @@
+import type { Command } from '../../../src/core/cluster/command.ts';
 import type { EntryId } from '../../../src/core/raft/types.ts';
 import type { MetadataGroup } from '../../../src/membership/metadata-group.ts';
+import { commandIn } from '../../../src/membership/raft-storage.ts';
 import { RaftSafety } from '../../raft/raft-safety.ts';
 import type { RegisterCall } from '../clients.ts';
 import {
@@ -142,6 +144,9 @@ interface Seen {
 export class RaftWatch {
   private readonly safety = new RaftSafety();
   private readonly seen = new Map<Machine, Seen>();
+  private lastCommitted = 0;
+
+  constructor(private readonly onCommitted: (command: Command) => void) {}
 
   /** Throws when a promise is broken. */
   look(machines: readonly Machine[]): void {
@@ -197,6 +202,10 @@ export class RaftWatch {
     for (const entry of entries) {
       if (entry.index <= seen.applied || entry.index > log.applied) continue;
       this.safety.applies(machine.index, term, entry);
+      if (entry.index <= this.lastCommitted) continue;
+      this.lastCommitted = entry.index;
+      const command = commandIn(entry);
+      if (command !== undefined) this.onCommitted(command);
     }
     seen.applied = log.applied;
   }
