@@ -28,11 +28,20 @@ export function sleep(clock: Pick<Clock, 'after'>, ms: number): Promise<void> {
   });
 }
 
-/** Whether the work ends within this time. If not, it continues, and its result is ignored. */
+const WAIT_STEP_MS = 1000;
+
+/**
+ * Whether the work ends within this time. If not, it continues, and its result is ignored. The time is counted in
+ * steps, so a pause of the process, during which the work cannot proceed either, uses up only one of them.
+ */
 export async function endsWithin(clock: Pick<Clock, 'after'>, ms: number, work: Promise<unknown>): Promise<boolean> {
   let timer: Timer | undefined;
   const late = new Promise<false>((resolve) => {
-    timer = clock.after(ms, () => resolve(false));
+    const wait = (leftMs: number): void => {
+      const stepMs = Math.min(leftMs, WAIT_STEP_MS);
+      timer = clock.after(stepMs, () => (leftMs > stepMs ? wait(leftMs - stepMs) : resolve(false)));
+    };
+    wait(ms);
   });
   try {
     return await Promise.race([work.then(() => true), late]);
