@@ -47,6 +47,8 @@ describe('the options of simulate', () => {
     [['--report', 'a.jsonl', '--trace']],
     [['--plan', 'a.json', '--dense']],
     [['--dense', '--bad-node']],
+    [['--with', 'keys,nothing']],
+    [['--with', 'keys', '--dense']],
     [['--unknown']],
     [['17']],
   ])('are refused when they make no sense: %j', (args) => {

@@ -11,8 +11,8 @@ export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
     find: '!others.every((dots) => equalDotSets(dots, first))',
     replace: 'false',
     checkers: ['retirement', 'acknowledged writes', 'clocks', 'shown values', 'convergence'],
-    seedsMax: 229,
-    features: ['keys', 'crash', 'outage'],
+    seedsMax: 1,
+    scenario: 'a node restarts while the first owner lacks one of its writes',
   },
   {
     name: 'actors are retired though hints hold writes of them',
