@@ -5,8 +5,8 @@ import { type Client, connectClients } from '../load/client.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
 import { quorate, redisAddress, refusing } from '../stores/quorate.ts';
 import { redis } from '../stores/redis.ts';
-import { type Failure, randomValues, wayOf } from '../stores/store.ts';
-import { Life } from './lives.ts';
+import { type Failure, type Operation, randomValues, wayOf } from '../stores/store.ts';
+import { type FailureListener, Life } from './lives.ts';
 
 /** What becomes of concurrent writes to a bucket; `redis`: that of Redis clients. */
 export const BUCKET_KINDS = ['siblings', 'lww', 'refuse', 'redis'] as const;
@@ -20,16 +20,22 @@ export interface ChurnLoad {
   readonly rate?: number;
 }
 
+/** Further failures of one kind in a bucket are only counted. */
+const DESCRIBED_MAX = 20;
+
 /** A bucket in which keys come and go. */
 export class ChurnedBucket {
   operations = 0;
   readonly failures = new Map<Failure, number>();
+  /** A line for each of the first failures: when, what, and why. */
+  readonly described: string[] = [];
   private isOver = false;
 
   private constructor(
     readonly name: string,
     private readonly clients: readonly Client[],
     private readonly load: ChurnLoad,
+    private readonly explanations: WeakMap<Operation, string>,
   ) {}
 
   static async open(kind: BucketKind, { urls, n }: LocalCluster, load: ChurnLoad): Promise<ChurnedBucket> {
@@ -39,15 +45,30 @@ export class ChurnedBucket {
     const store = kind === 'redis' ? redis(1) : kind === 'refuse' ? refusing(n, name) : quorate(n, name);
     const addresses = kind === 'redis' ? urls.map((url) => redisAddress(url, name)) : urls;
     const [read, write] = [wayOf(store.reads, 'quorum'), wayOf(store.writes, 'quorum')];
-    const session = { read, write, nextValue: randomValues(load.value), timeoutMs: TIMEOUT_MS };
+    const explanations = new WeakMap<Operation, string>();
+    const explain = (operation: Operation, text: string): void => void explanations.set(operation, text);
+    const session = { read, write, nextValue: randomValues(load.value), timeoutMs: TIMEOUT_MS, explain };
     const connections = Math.min(load.connections, load.keys);
-    return new ChurnedBucket(name, await connectClients({ store, addresses, session }, connections), load);
+    return new ChurnedBucket(
+      name,
+      await connectClients({ store, addresses, session }, connections),
+      load,
+      explanations,
+    );
   }
 
   /** Resolves soon after {@link stop}. */
   async run(): Promise<void> {
     const startMs = performance.now();
-    const lives = Array.from({ length: this.load.keys }, (_, number) => new Life(number));
+    const onFailure: FailureListener = (operation, failure, tookMs) => {
+      const times = (this.failures.get(failure) ?? 0) + 1;
+      this.failures.set(failure, times);
+      if (times > DESCRIBED_MAX) return;
+      const atS = ((performance.now() - startMs) / 1000).toFixed(1);
+      const what = `${operation.kind} of ${this.name}/${operation.key} failed after ${Math.round(tookMs)} ms`;
+      this.described.push(`at ${atS} s, ${what} (${failure}) ${this.explanations.get(operation) ?? ''}`.trimEnd());
+    };
+    const lives = Array.from({ length: this.load.keys }, (_, number) => new Life(number, onFailure));
     const { length } = this.clients;
     await Promise.all(
       this.clients.map((client, i) => {
@@ -69,8 +90,7 @@ export class ChurnedBucket {
   private async live(client: Client, lives: readonly Life[], startMs: number): Promise<void> {
     const { rate = Number.POSITIVE_INFINITY } = this.load;
     while (!this.isOver) {
-      const failure = await lives[Math.floor(Math.random() * lives.length)]?.next(client);
-      if (failure !== undefined) this.failures.set(failure, (this.failures.get(failure) ?? 0) + 1);
+      await lives[Math.floor(Math.random() * lives.length)]?.next(client);
       const earlyMs = startMs + (1000 * ++this.operations) / rate - performance.now();
       if (earlyMs > 0) await pause(earlyMs);
     }

@@ -80,7 +80,8 @@ async function churn(options: ChurnOptions): Promise<Outcome> {
     return [name, errors.join(', ') || '0', count(operations)];
   });
   const table = formatTable({ rows: [['bucket', 'errors', 'operations'], ...rows], words: 2 });
-  process.stdout.write(`\n${table}\n${text}`);
+  const described = buckets.flatMap((bucket) => bucket.described.map((line) => `${line}\n`)).join('');
+  process.stdout.write(`\n${table}${described}\n${text}`);
   const wrongReads = buckets
     .filter((bucket) => bucket.failures.has(WRONG_READ))
     .map(({ name, failures: found }) => `${name}: ${plural(found.get(WRONG_READ) ?? 0, WRONG_READ)}`);

@@ -6,6 +6,8 @@ const TTL_S = 1;
 /** A read found no value where one had been written, or one that had been deleted. */
 export const WRONG_READ = 'wrong read';
 
+export type FailureListener = (operation: Operation, failure: Failure, tookMs: number) => void;
+
 interface Step extends Omit<Operation, 'key'> {
   /** Whether a read must find a value. Left out: it may. */
   readonly finds?: boolean;
@@ -30,23 +32,32 @@ export class Life {
   private step = 0;
   private isUnsure = false;
 
-  constructor(private readonly number: number) {}
+  constructor(
+    private readonly number: number,
+    private readonly onFailure?: FailureListener,
+  ) {}
 
   /** Does the next step. Never rejects. */
   async next(client: Pick<Client, 'run'>): Promise<Failure | undefined> {
-    const key = `key-${this.number}-${this.names}`;
     if (this.isUnsure) {
-      const failure = await client.run({ kind: 'delete', key });
+      const failure = await this.take({ kind: 'delete' }, client);
       if (failure === undefined) this.begin(true);
       return failure;
     }
     const steps = this.number % 2 === 0 ? DELETED : EXPIRED;
-    const { finds, ...operation } = steps[this.step] ?? CREATE;
-    const outcome = await client.run({ ...operation, key });
-    const failure = operation.kind === 'read' ? judged(outcome, finds) : outcome;
+    const failure = await this.take(steps[this.step] ?? CREATE, client);
     // A write that failed may still be applied, so later reads of this name prove nothing.
     if (failure !== undefined) this.isUnsure = true;
     else if (++this.step === steps.length) this.begin(this.number % 4 >= 2);
+    return failure;
+  }
+
+  private async take({ finds, ...step }: Step, client: Pick<Client, 'run'>): Promise<Failure | undefined> {
+    const operation = { ...step, key: `key-${this.number}-${this.names}` };
+    const beganMs = performance.now();
+    const outcome = await client.run(operation);
+    const failure = step.kind === 'read' ? judged(outcome, finds) : outcome;
+    if (failure !== undefined) this.onFailure?.(operation, failure, performance.now() - beganMs);
     return failure;
   }
 

@@ -22,26 +22,38 @@ export async function openHttpSession(
   options: SessionOptions,
 ): Promise<Session> {
   const connection = await connectHttp(address, options.timeoutMs);
-  const { read, write, nextValue } = options;
-  const ask = async (step: 'read' | 'write' | 'write-after', request: HttpRequest): Promise<Failure | undefined> => {
+  const { read, write, nextValue, explain } = options;
+  const ask = async (
+    operation: Operation,
+    step: 'read' | 'write' | 'write-after',
+    request: HttpRequest,
+  ): Promise<Failure | undefined> => {
     const answer = await connection.ask(request);
-    return typeof answer === 'string' ? answer : dialect.failureOf(step, answer);
+    if (typeof answer === 'string') return answer;
+    const failure = dialect.failureOf(step, answer);
+    if (failure !== undefined) explain?.(operation, answer.body.toString());
+    return failure;
   };
-  const readModifyWrite = async (key: string): Promise<Failure | undefined> => {
+  const readModifyWrite = async (operation: Operation): Promise<Failure | undefined> => {
+    const { key } = operation;
     const seen = await connection.ask(dialect.readBeforeWrite(key, read));
     if (typeof seen === 'string') return seen;
-    return dialect.failureOf('read', seen) ?? ask('write-after', dialect.writeAfter(key, nextValue(), write, seen));
+    return (
+      dialect.failureOf('read', seen) ??
+      ask(operation, 'write-after', dialect.writeAfter(key, nextValue(), write, seen))
+    );
   };
   return {
     get isOpen() {
       return connection.isOpen();
     },
-    run({ kind, key, ttlS }: Operation) {
-      if (kind === 'read') return ask('read', dialect.read(key, read));
-      if (kind === 'read-modify-write') return readModifyWrite(key);
-      if (kind !== 'delete') return ask('write', dialect.write(key, nextValue(), write, ttlS));
+    run(operation: Operation) {
+      const { kind, key, ttlS } = operation;
+      if (kind === 'read') return ask(operation, 'read', dialect.read(key, read));
+      if (kind === 'read-modify-write') return readModifyWrite(operation);
+      if (kind !== 'delete') return ask(operation, 'write', dialect.write(key, nextValue(), write, ttlS));
       if (dialect.delete === undefined) throw new Error('nothing is deleted in this store');
-      return ask('write', dialect.delete(key, write));
+      return ask(operation, 'write', dialect.delete(key, write));
     },
     close: () => connection.close(),
   };

@@ -51,7 +51,8 @@ type Client = Awaited<ReturnType<typeof openClient>>;
 type Command = (string | Buffer)[];
 
 /** With one member, and, where that is a replica, also with its primary for what only a primary does. */
-async function openSession(address: string, { read, write, nextValue, timeoutMs }: SessionOptions): Promise<Session> {
+async function openSession(address: string, options: SessionOptions): Promise<Session> {
+  const { read, write, nextValue, timeoutMs, explain } = options;
   const clients = [await openClient(address, timeoutMs)];
   let isOpen = true;
   const close = (): void => {
@@ -95,6 +96,7 @@ async function openSession(address: string, { read, write, nextValue, timeoutMs 
     },
     run: (operation) =>
       send(operation).catch((error: Error) => {
+        explain?.(operation, error.message);
         // An error that the server answered leaves the connection as it is; any other ends it.
         const code = /^[A-Z]+(?= )/.exec(error.message)?.[0];
         if (code === undefined) close();

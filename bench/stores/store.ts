@@ -91,6 +91,8 @@ export interface SessionOptions {
   readonly write: Way;
   readonly nextValue: () => Value;
   readonly timeoutMs: number;
+  /** Gets the store's own words for an operation's failure, just before `run` returns it. */
+  readonly explain?: (operation: Operation, text: string) => void;
 }
 
 /** What is written, and the same as it is written into JSON. */

@@ -3,7 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { ChurnedBucket } from '../../bench/churn/churned-bucket.ts';
 import { readLongRuns } from '../../bench/report/long-runs.ts';
+import { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { Program } from '../support/child-process.ts';
 
 it('the benchmark of churn reads all figures, and says that they are too few', { timeout: 120_000 }, async () => {
@@ -19,4 +21,18 @@ it('the benchmark of churn reads all figures, and says that they are too few', {
     expect(stdout.toString()).toMatch(new RegExp(`^${name} +cannot be judged `, 'm'));
   const tooFew = [expect.stringMatching(/^\d readings are too few: churn for longer$/)];
   expect(readLongRuns(report)).toMatchObject([{ command: 'npm run bench -- churn --rate 50', failures: tooFew }]);
+});
+
+it('says what has failed, and why', async () => {
+  const cluster = await LocalCluster.start({ nodes: 1, settings: { limits: { valueBytes: 1024 } } });
+  await cluster.during(async () => {
+    for (const kind of ['lww', 'redis'] as const) {
+      const bucket = await ChurnedBucket.open(kind, cluster, { keys: 1, value: 2000, connections: 1 });
+      const running = bucket.run();
+      bucket.stop();
+      await running;
+      const line = /^at [\d.]+ s, insert of churn-\w+\/key-0-0 failed after \d+ ms \((413|ERR)\) .*1024/;
+      expect(bucket.described).toEqual([expect.stringMatching(line)]);
+    }
+  });
 });
