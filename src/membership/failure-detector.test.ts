@@ -194,6 +194,12 @@ describe('a peer that is heard of and does not get its work done', () => {
     expect(detector.seenAs(peer, WAITED_MS)).toBe('up');
   });
 
+  it('is not suspected for silence during a short pause of this node (R11)', () => {
+    const detector = heardAt(0);
+    detector.resumed(250, 1150);
+    expect([1150, 1900, 1901].map((ms) => detector.seenAs(peer, ms))).toEqual(['up', 'up', 'suspect']);
+  });
+
   it('is not judged by a call through which this node itself was paused (R11)', () => {
     const detector = heardAt(0);
     // Whichever is noticed first, the pause or the timeout of the call.

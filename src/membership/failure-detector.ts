@@ -138,10 +138,12 @@ export class FailureDetector {
   /** This process was paused, so the silence meanwhile says nothing about the others (R11). */
   resumed(beganMs: number, nowMs: number): void {
     this.ranking.resumed(nowMs);
-    if (nowMs - beganMs <= SUSPECT_AFTER_MS) return;
-    this.resumedMs = nowMs;
+    const pausedMs = nowMs - beganMs;
+    const isLong = pausedMs > SUSPECT_AFTER_MS;
+    if (isLong) this.resumedMs = nowMs;
     for (const peer of this.peers.values()) {
-      if (peer.heardMs !== undefined) peer.heardMs = nowMs;
+      // Even a short pause can exceed the timeout, together with the time since the last heartbeat.
+      if (peer.heardMs !== undefined) peer.heardMs = isLong ? nowMs : peer.heardMs + pausedMs;
       peer.hintlessSinceMs = nowMs;
     }
   }
