@@ -60,7 +60,7 @@ export async function readingOver(
   let failedListings = 0;
   const meter = new ProcessMeter(cluster.pids);
   const [startMs, operationsBefore, errorsBefore] = [performance.now(), operations(), errors()];
-  for (const pid of cluster.pids) process.kill(pid, COLLECT);
+  await collectInTurn(cluster);
   const leftMs = (): number => startMs + 1000 * seconds - performance.now();
   do {
     const listing = buckets.map(async ({ name }, i) => {
@@ -84,6 +84,15 @@ export async function readingOver(
     cpuUsPerOperation: (meter.used()?.cpuUs ?? Number.NaN) / done,
     errors: errors() - errorsBefore + failedListings,
   };
+}
+
+/** A collection pauses its node. If two were silent for a second, the third would reject writes for lack of a quorum. */
+async function collectInTurn({ pids, urls }: LocalCluster): Promise<void> {
+  for (const [i, pid] of pids.entries()) {
+    process.kill(pid, COLLECT);
+    // Node.js handles signals after the sockets of a tick, so only the second response is sure to follow the collection.
+    for (let request = 0; request < 2; request++) await get(`${urls[i]}/healthz`);
+  }
 }
 
 async function isListed(client: QuorateClient, bucket: string): Promise<boolean> {
