@@ -6,6 +6,8 @@ import { createInterface } from 'node:readline/promises';
 
 const [part, ...ports] = process.argv.slice(2);
 const WORKERS = 8;
+/** The first writes create the bucket, on nodes that have just started. That takes seconds on a busy machine. */
+const WARM_UP_SETS = 20;
 const user = { username: `cluster-${process.pid}`, password: 'any' };
 
 const clients = {
@@ -36,6 +38,7 @@ const clients = {
 const loaded = await import(part).catch(() => process.exit(3));
 const client = await clients[part](loaded);
 const workers = Array.from({ length: WORKERS }, (_, id) => ({ id, sets: 0, counted: 0, unknown: 0, gapMs: 0 }));
+let isGoing = false;
 let isOver = false;
 
 /** Resolves with whether the command was carried out. Undefined if nobody knows. */
@@ -59,15 +62,16 @@ async function work(worker, served) {
       continue;
     }
     const nowMs = performance.now();
-    if (worker.sets > 1) worker.gapMs = Math.max(worker.gapMs, nowMs - lastMs);
+    if (isGoing) worker.gapMs = Math.max(worker.gapMs, nowMs - lastMs);
     lastMs = nowMs;
-    served();
+    if (worker.sets >= WARM_UP_SETS) served();
   }
   worker.gapMs = Math.max(worker.gapMs, performance.now() - lastMs);
 }
 
 const all = [];
 await Promise.all(workers.map((worker) => new Promise((served) => all.push(work(worker, served)))));
+isGoing = true;
 console.log('going');
 for await (const line of createInterface({ input: process.stdin })) if (line === 'stop') break;
 isOver = true;

@@ -18,6 +18,8 @@ except ImportError:
 if redis.VERSION < (5,):
     sys.exit(3)
 
+WARM_UP_SETS = 20
+
 logging.disable()
 nodes = [ClusterNode("127.0.0.1", int(port)) for port in sys.argv[2:]]
 client = RedisCluster(startup_nodes=nodes, username="cluster-py-%d" % os.getpid(), password="any", retry=Retry(NoBackoff(), 0))
@@ -36,7 +38,7 @@ def outcome(command, *args):
 
 
 def work(worker):
-    last = time.monotonic()
+    last = None
     while not over.is_set():
         is_set = outcome(client.set, "s:%d:%d" % (worker["id"], worker["sets"]), worker["sets"])
         worker["sets"] += 1 if is_set else 0
@@ -47,8 +49,10 @@ def work(worker):
             time.sleep(0.01)
             continue
         now = time.monotonic()
-        if worker["sets"] > 1:
+        if last is not None:
             worker["gapMs"] = max(worker["gapMs"], (now - last) * 1000)
+        elif worker["sets"] < WARM_UP_SETS:
+            continue
         else:
             served.wait()
             now = time.monotonic()
