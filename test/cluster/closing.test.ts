@@ -1,11 +1,15 @@
 /** A running cluster gets a secret, is closed, and gets another secret, by restarts of one node after another. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { newSecret } from '../../src/system/cluster-secret.ts';
 import { quorate } from '../support/command-line.ts';
 import { eventually, jsonOf, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
+
+/** Without a limit, the writes would take the processor time that the restarts need. */
+const WRITE_EVERY_MS = 20;
 
 let cluster: RealCluster;
 const [first, second] = [newSecret(), newSecret()];
@@ -40,7 +44,7 @@ async function failuresDuring(work: () => Promise<void>): Promise<readonly strin
     failures.push(`${key}: no node serves it`);
   };
   const writing = (async () => {
-    for (let number = 0; !isOver; number++) await write(`${number}`);
+    for (let number = 0; !isOver; number++) await Promise.all([write(`${number}`), wait(WRITE_EVERY_MS)]);
   })();
   await work().finally(() => {
     isOver = true;

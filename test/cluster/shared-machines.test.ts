@@ -2,7 +2,9 @@
  * A cluster of the release before, whose nodes each name a machine of their own, is upgraded with the right machines,
  * warned and mended while it serves.
  */
+
 import { readFileSync, writeFileSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { releasedProgram } from '../support/releases.ts';
@@ -12,6 +14,8 @@ import { RealCluster } from './real-cluster.ts';
 const released = await releasedProgram();
 const MACHINES = 3;
 const WRITERS = 4;
+/** Between two writes of a writer, which would otherwise take all processor time. */
+const THINK_MS = 20;
 
 describe('two nodes on each of three machines', () => {
   let cluster: RealCluster;
@@ -51,6 +55,7 @@ describe('two nodes on each of three machines', () => {
         const key = `${name} ${keys.length}`;
         await client.put('b', key, key, { idempotencyKey: key });
         keys.push(key);
+        await wait(THINK_MS);
       }
       return keys;
     };
