@@ -51,6 +51,15 @@ describe('values that expire in a bucket that refuses conflicts', () => {
     expect((asked.get(METHOD.accept) ?? 0) + (asked.get(METHOD.acceptAll) ?? 0)).toBeLessThan(names.length / 4);
   });
 
+  it('are hidden from reads with r=1 while no majority can end them', async () => {
+    await store('n1', [put('k', 'v', { ...inCache, ttlMs: 1000, w: 'all' })]);
+    cluster.loses = () => true;
+    const read = () => cluster.settle(cluster.node('n1').api.keys.get(get('k', { ...inCache, r: 1 })));
+    expect(valuesOf(await read())).toEqual(['v']);
+    await cluster.pass(1100);
+    expect(valuesOf(await read())).toEqual([]);
+  });
+
   it('leave nothing once no request can be under way that began before', async () => {
     const before = objects();
     await store(

@@ -53,11 +53,12 @@ export class FastReadMachine {
     if (reply !== undefined) replies.set(event.from, reply);
     if (reply !== undefined && (isOneEnough || replies.size >= electorate.required)) {
       const { current, isChosen } = electorate.highestAccepted(replies);
+      const isExpired = hasExpired(current, this.startMs + event.ms);
       // If another owner lacks the key, that means nothing: it may have just restarted.
-      if (isOneEnough && (replies.has(self) || current !== undefined)) return this.chosen(current);
+      if (isOneEnough && (replies.has(self) || current !== undefined))
+        return this.chosen(isExpired ? undefined : current);
       // The expiry of a value is a write (rule L8).
-      if (isChosen)
-        return hasExpired(current, this.startMs + event.ms) ? this.end({ kind: 'undecided' }) : this.chosen(current);
+      if (isChosen) return isExpired ? this.end({ kind: 'undecided' }) : this.chosen(current);
     }
     if (phase.pending === 0 && phase.hasAskedAll) return this.end({ kind: 'undecided' });
     if (
