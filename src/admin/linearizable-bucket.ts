@@ -8,8 +8,11 @@ import {
 import { decodedObjectKey, keyOf, objectKey } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { Membership } from '../membership/membership.ts';
+import { sleep } from '../ports.ts';
 import { checkNotDeleting, mayBeDeleted } from '../replica/deleted-buckets.ts';
 import { type FirstKeyReply, firstKeys } from './first-keys.ts';
+
+const POLL_MS = 10;
 
 /**
  * Sets the properties of a linearizable bucket (`conflict=refuse`), or makes a bucket linearizable. The latter takes
@@ -19,12 +22,17 @@ import { type FirstKeyReply, firstKeys } from './first-keys.ts';
  * 2. It becomes linearizable once every member has confirmed this, and that it has no data of the bucket. Otherwise the
  *    first step is reverted.
  *
- * So eventual writes never mix with those chosen by Paxos: neither would keep its guarantees (rule L9).
- * Errors: conflict, which is retryable if a member could not be asked; and those of {@link Membership.putBucket}.
+ * So eventual writes never mix with those chosen by Paxos: neither would keep its guarantees (rule L9). The leader
+ * rejects the second step if the bucket was opened in between. It tells conversions apart by their member, so this node
+ * runs one at a time for each bucket: `converting` has their names.
+ *
+ * Errors: conflict, which is retryable if a member could not be asked or the bucket has changed; and those of
+ * {@link Membership.putBucket}.
  */
 export async function putLinearizableBucket(
   deps: CoordinatorDeps,
   membership: Membership,
+  converting: Set<string>,
   bucket: string,
   properties: BucketProperties,
   timeoutMs: number,
@@ -32,6 +40,8 @@ export async function putLinearizableBucket(
   const { clock } = deps;
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const leftMs = (): number => Math.max(1, deadlineMs - clock.monotonicMs());
+  for (; converting.has(bucket); await sleep(clock, POLL_MS))
+    if (leftMs() <= POLL_MS) throw conflictError(`${bucket} is being converted by another request`, true);
   const { state } = requireView(deps);
   checkNotDeleting(state, bucket);
   if (consistencyOf(state, bucket) === 'linearizable') {
@@ -40,6 +50,18 @@ export async function putLinearizableBucket(
       throw conflictError(`${bucket} is linearizable, which cannot be changed: use another bucket, or delete this one`);
     return membership.putBucket(bucket, { ...properties, conflict }, leftMs());
   }
+  converting.add(bucket);
+  await convert(deps, membership, bucket, properties, leftMs).finally(() => converting.delete(bucket));
+}
+
+async function convert(
+  deps: CoordinatorDeps,
+  membership: Membership,
+  bucket: string,
+  properties: BucketProperties,
+  leftMs: () => number,
+): Promise<void> {
+  const { state } = requireView(deps);
   const before = state.buckets.get(bucket);
   // This node reports a purge only after it has proposed the step, so no deletion can end in between.
   const step = (next: BucketProperties, stage?: ConversionStage): Promise<void> => {
@@ -52,7 +74,11 @@ export async function putLinearizableBucket(
   if (inUse !== undefined) throw inUse;
   await step(properties, 'closed');
   const found = await whyNotEmpty(deps, membership, bucket, leftMs);
-  if (found === undefined) return step(properties, 'opened');
+  if (found === undefined)
+    return step(properties, 'opened').catch((error: unknown) => {
+      const isOvertaken = error instanceof StoreError && error.code === 'conflict';
+      throw isOvertaken ? conflictError(`${bucket} was changed or deleted meanwhile`, true) : error;
+    });
   await step(before?.isClosed === true ? {} : propertiesIn(before));
   throw found;
 }

@@ -67,6 +67,7 @@ export class LocalApi implements StoreApi {
   private readonly members: SeenMembers;
   private readonly context: HealthContext;
   private readonly readiness: Readiness;
+  private readonly converting = new Set<string>();
 
   constructor(
     readonly keys: KeyApi,
@@ -264,7 +265,7 @@ export class LocalApi implements StoreApi {
 
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
     if (properties.conflict === 'refuse' || this.consistency(bucket) === 'linearizable')
-      return putLinearizableBucket(this.deps, this.membership, bucket, properties, timeoutMs);
+      return putLinearizableBucket(this.deps, this.membership, this.converting, bucket, properties, timeoutMs);
     return this.membership.putBucket(bucket, properties, timeoutMs);
   }
 

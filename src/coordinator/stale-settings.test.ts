@@ -159,3 +159,17 @@ it('a node that was paused does not take the heartbeats that have waited for the
   await cluster.pass(10);
   expect(cluster.node(stale).membership.peerClocks.nowMs()).toBe(cluster.clock.wallMs());
 });
+
+it('a change back to siblings that reaches the leader late leaves the owners equal', async () => {
+  const { cluster, api, write, read, stale, other } = await start({ conflict: 'lww' });
+  const { context } = await read('k');
+  cluster.loses = (from, _, message) => from === stale && isRaft(message);
+  const change = api(stale).putBucket('b', { conflict: 'siblings' }, 20_000);
+  await cluster.pass(2000);
+  for (const value of ['a', 'b']) await write(put('k', value, { context }), other);
+  await cluster.pass(5000);
+  cluster.loses = () => false;
+  await cluster.settle(change);
+  await cluster.pass(15_000);
+  for (const id of cluster.ids) expect(valuesOf(await read('k', id, { r: 1 }))).toEqual(['b']);
+});

@@ -1,4 +1,5 @@
 import type { ClusterConfig } from '../config/cluster-config.ts';
+import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { ClusterIdentity } from '../core/cluster/cluster-identity.ts';
 import { type ClusterState, firstRaftId } from '../core/cluster/cluster-state.ts';
 import { isGone } from '../core/cluster/member-status.ts';
@@ -67,6 +68,7 @@ export interface GroupMembershipOptions extends MembershipOptions {
   readonly onState: (state: ClusterState) => void;
   /** Whether the node is up, and not about to stop. */
   readonly mayLead: (node: NodeId) => boolean;
+  readonly effectiveAt: () => Timestamp;
   /** Undefined: the data folder and its incarnation are abandoned. All partitions must catch up. */
   readonly onIncarnation: (incarnation: Incarnation | undefined) => void;
 }
@@ -243,6 +245,7 @@ export class GroupMembership {
       onFatal,
       metadataLog,
       mayLead,
+      effectiveAt: this.options.effectiveAt,
       nodes: new Map(members.map(({ id, raft }) => [raft, id])),
       // Uses the partition count that the founders agreed on, even if an upgrade has changed the default since.
       creation: () =>

@@ -102,6 +102,7 @@ export class Membership {
       peers: this.peers,
       onState: (state) => this.onState(state),
       onIncarnation: (incarnation) => this.onIncarnation(incarnation),
+      effectiveAt: () => this.effectiveAt(),
       mayLead: (node) => this.detector.mayCoordinate(node, options.clock.monotonicMs()),
     });
   }

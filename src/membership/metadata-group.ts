@@ -1,5 +1,6 @@
 import { pack } from 'msgpackr';
 import type { ByteReader } from '../core/bytes.ts';
+import type { Timestamp } from '../core/causality/timestamp.ts';
 import { applyCommand } from '../core/cluster/apply-command.ts';
 import type { ClusterState, CommandResult } from '../core/cluster/cluster-state.ts';
 import type { Command } from '../core/cluster/command.ts';
@@ -13,7 +14,8 @@ import { StoreError } from '../errors.ts';
 import type { Clock, Random, Store } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
-import { decodeCommand, encodeState, readableFrom, unpackOrFail } from './command-codec.ts';
+import { decodeCommand, encodeCommand, encodeState, readableFrom, unpackOrFail } from './command-codec.ts';
+import { ConversionGate } from './conversion-gate.ts';
 import { ProposalQueue, ReadIndexWaiters } from './group-callers.ts';
 import { ELECTION_TICKS, Leadership, type LeadershipDeps, RaftTicks, TICKS_PER_HEARTBEAT } from './leadership.ts';
 import type { LostFolders } from './lost-folders.ts';
@@ -44,6 +46,8 @@ export interface MetadataGroupOptions extends LeadershipDeps {
   readonly onLostLog: () => void;
   readonly metadataLog: MetadataLogLimits | undefined;
   readonly lostFolders: LostFolders;
+  /** When a change of a bucket takes effect if it is made now. */
+  readonly effectiveAt: () => Timestamp;
 }
 
 /** For this many ticks after its start the first voter campaigns at once. Pre-vote protects a live leader. */
@@ -65,6 +69,7 @@ export class MetadataGroup {
   private readonly raftIds: RaftIds;
   private readonly reads: ReadIndexWaiters;
   private readonly leadership: Leadership;
+  private conversions = new ConversionGate();
   private ticks = 0;
   readonly time: RaftTicks;
   private isPumping = false;
@@ -169,7 +174,7 @@ export class MetadataGroup {
     if (this.isStopped || !this.raftIds.accepts(from, message.from)) return;
     // A member that cannot read a committed command stops.
     if (message.kind === 'propose' && this.membersTooOld(decodeCommand(message.data)).length > 0) return;
-    this.raft.step(message);
+    this.raft.step(message.kind === 'propose' ? { ...message, data: this.admitted(message.data) } : message);
     this.pump();
   }
 
@@ -233,7 +238,16 @@ export class MetadataGroup {
   }
 
   private proposeDue(): void {
-    this.proposals.proposeDue((bytes) => this.raft.propose(bytes).kind !== 'refused');
+    this.proposals.proposeDue((bytes) => this.raft.propose(this.admitted(bytes)).kind !== 'refused');
+  }
+
+  /** The entry for a proposal, if this node is the leader. */
+  private admitted(proposal: Uint8Array): Uint8Array {
+    const command = this.raft.leader === this.id ? decodeCommand(proposal) : undefined;
+    if (command?.kind !== 'bucket') return proposal;
+    // The proposal may have been delayed. Until now, reads have proved the old properties to replicas (rule C18).
+    const stamp = Math.max(command.stamp, this.options.effectiveAt()) as Timestamp;
+    return encodeCommand(this.conversions.admit({ ...command, stamp }, this.state, this.raft.unapplied()));
   }
 
   /**
@@ -287,6 +301,7 @@ export class MetadataGroup {
     this.options.logger.info({ index: snapshot.index }, 'metadata snapshot installed');
     this.appliedIndex = snapshot.index;
     this.compactedIndex = snapshot.index;
+    this.conversions = new ConversionGate();
     this.setState(snapshotState(snapshot));
   }
 
@@ -298,6 +313,7 @@ export class MetadataGroup {
     const { state, result } = applyCommand(this.state, command, index);
     if (result.kind === 'refused')
       this.options.logger.debug({ command: command.kind, ...result, index }, 'command refused');
+    this.conversions.applied(command, this.state, state);
     this.setState(state);
     this.proposals.applied(command, result);
   }
