@@ -57,10 +57,11 @@ function placed(
   });
 }
 
-function nodeAt(index: number, { zones, hosts }: ClusterShape): NodeConfig {
+function nodeAt(index: number, { zones, hosts, announces }: ClusterShape): NodeConfig {
   return {
     id: idOf(index),
     ...(hosts !== undefined && { machine: `h${index % hosts}` }),
+    ...(announces && { announce: { host: `${idOf(index)}.example`, port: 80 } }),
     zone: `z${index % zones}`,
     weight: 1,
     host: '127.0.0.1',

@@ -11,6 +11,10 @@ import { drawShape } from './draw-shape.ts';
 import { withLongFaults } from './long-faults.ts';
 import type { Plan } from './plan.ts';
 import { withRedis } from './redis/redis-plan.ts';
+import { withAdministration } from './settings/admin-plan.ts';
+import { withDeletions } from './settings/deletion-plan.ts';
+import { withPropertyChanges } from './settings/property-plan.ts';
+import { withSessions } from './settings/session-plan.ts';
 import { withShortLifetimes } from './short-lifetimes.ts';
 import { drawBucketOperations } from './special-buckets.ts';
 import { drawFeatures, type Feature, type Features } from './swarm.ts';
@@ -24,6 +28,10 @@ const WORKLOADS: Additions = {
   quotas: withQuota,
   'slow-readers': withSlowReaders,
   redis: withRedis,
+  touches: withSessions,
+  'bucket-settings': withPropertyChanges,
+  'bucket-deletions': withDeletions,
+  'cluster-settings': withAdministration,
   feeds: (plan) => ({ ...plan, feedReaders: 2 }),
   'special-buckets': (plan) => ({ ...plan, bucketOperations: drawBucketOperations(plan) }),
   crdts: (plan) => ({

@@ -9,6 +9,10 @@ import type { CollectionOperation } from './collection-plan.ts';
 import type { RacingOperation } from './racing-clients.ts';
 import type { RedisOperation } from './redis/redis-plan.ts';
 import type { Asks } from './request-parameters.ts';
+import type { AdminOperation } from './settings/admin-plan.ts';
+import type { DeletionOperation } from './settings/deletion-plan.ts';
+import type { PropertyOperation } from './settings/property-plan.ts';
+import type { SessionOperation } from './settings/session-plan.ts';
 import type { NetworkWeather } from './simulated-network.ts';
 import type { BucketOperation } from './special-buckets.ts';
 import type { Feature } from './swarm.ts';
@@ -27,6 +31,14 @@ export interface Plan {
   readonly faults: readonly Fault[];
   /** Requests for buckets that are not like others. Left out: none. */
   readonly bucketOperations?: readonly BucketOperation[];
+  /** Changes of the cluster's settings and tokens. Left out: none. */
+  readonly adminOperations?: readonly AdminOperation[];
+  /** Deletions of buckets that are in use. Left out: none. */
+  readonly deletionOperations?: readonly DeletionOperation[];
+  /** Changes of the properties of buckets that are in use. Left out: none. */
+  readonly propertyOperations?: readonly PropertyOperation[];
+  /** Requests for values whose expiry changes. Left out: none. */
+  readonly sessionOperations?: readonly SessionOperation[];
   /** Requests for counters, sets and maps. Left out: none. */
   readonly typedOperations?: readonly TypedOperation[];
   /** Requests for a bucket that refuses conflicts. Left out: none. */
@@ -65,6 +77,8 @@ export interface ClusterShape {
   readonly zones: number;
   /** Each runs every so manieth node, and can be lost whole. Left out: one runs all. */
   readonly hosts?: number;
+  /** Whether nodes announce another address to clients. */
+  readonly announces?: boolean;
   readonly n: number;
   readonly partitions: number;
   /** Of the first partition, by machine, in order. Undefined: as planned. */

@@ -47,6 +47,7 @@ import { RacingClients } from './racing-clients.ts';
 import { RedisClients } from './redis/redis-clients.ts';
 import { RetirementWatch } from './retirement-watch.ts';
 import { batchesOf } from './sending.ts';
+import { settingsWorkloads } from './settings/workloads.ts';
 import { type Fate, type NetworkObserver, SimulatedNetwork } from './simulated-network.ts';
 import { endCollections } from './space/end-collections.ts';
 import { SpecialBuckets } from './special-buckets.ts';
@@ -195,6 +196,7 @@ export class Simulation {
     this.racing = new RacingClients(this, plan.racingOperations ?? []);
     this.churn = new Churn(this, plan.waves ?? []);
     this.workloads = [
+      ...settingsWorkloads(this),
       this.buckets,
       this.dataTypes,
       this.linearizable,

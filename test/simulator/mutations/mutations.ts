@@ -16,6 +16,7 @@ import { REDIS_MUTATIONS } from './redis-mutations.ts';
 import { REPAIR_MUTATIONS } from './repair-mutations.ts';
 import { REQUEST_MUTATIONS } from './request-mutations.ts';
 import { RETIREMENT_MUTATIONS } from './retirement-mutations.ts';
+import { SETTINGS_MUTATIONS } from './settings-mutations.ts';
 import { STORAGE_MUTATIONS } from './storage-mutations.ts';
 import { VERSION_MUTATIONS } from './version-mutations.ts';
 
@@ -38,6 +39,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...RETIREMENT_MUTATIONS,
   ...VERSION_MUTATIONS,
   ...DATA_TYPE_MUTATIONS,
+  ...SETTINGS_MUTATIONS,
   ...CHURN_MUTATIONS,
   ...BAD_NODE_MUTATIONS,
 ];

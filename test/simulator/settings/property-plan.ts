@@ -1,0 +1,93 @@
+import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
+import { Dice } from '../chance.ts';
+import type { Plan } from '../plan.ts';
+import { seedOf } from '../swarm.ts';
+import type { Quorums } from './call.ts';
+
+interface Target {
+  readonly atMs: number;
+  readonly node: number;
+  readonly bucket: string;
+}
+
+interface Change extends Target {
+  readonly kind: 'change';
+  readonly properties: BucketProperties;
+}
+
+/** A read at `node`, and then concurrent writes with its context. */
+export interface Update extends Target {
+  readonly kind: 'put' | 'keyed put' | 'delete';
+  readonly id: number;
+  readonly key: string;
+  readonly quorums: Quorums;
+  readonly writers: readonly Writer[];
+}
+
+export interface Writer {
+  readonly node: number;
+  /** Left out: the bucket's. */
+  readonly ttlMs?: number;
+}
+
+export type PropertyOperation = Change | Update;
+
+export function withPropertyChanges(plan: Plan): Plan {
+  const dice = new Dice(seedOf(plan.seed, 'bucket-settings'));
+  const buckets = Array.from({ length: dice.whole(2, 5) }, (_, number) => `properties-${number}`);
+  const changes = buckets.flatMap((bucket) => drawChanges(dice, plan, bucket));
+  const updates: Update[] = [];
+  for (let id = dice.whole(60, 140); id > 0; id--) updates.push(drawUpdate(dice, plan, buckets, id, updates.at(-1)));
+  return { ...plan, propertyOperations: [...changes, ...updates].filter(({ atMs }) => atMs < plan.healMs) };
+}
+
+/** A change to `lww` discards the siblings of all earlier writes, and would hide their loss. So there are few. */
+function drawChanges(dice: Dice, { shape, healMs }: Plan, bucket: string): readonly Change[] {
+  const times = Array.from({ length: dice.pick([1, 1, 1, 2, 3, 5]) }, () => healMs * (0.1 + 0.6 * dice.next()));
+  const lwwParity = dice.pick([0, 0, 0, 1]);
+  const level = () => dice.pick(['one', 'quorum', 'all', 'local_quorum'] as const);
+  return [dice.whole(0, 200), ...times.sort((a, b) => a - b)].map((atMs, step) => ({
+    kind: 'change',
+    atMs,
+    node: dice.whole(0, shape.nodes - 1),
+    bucket,
+    properties: {
+      conflict: step % 2 === lwwParity ? 'lww' : 'siblings',
+      ...(dice.chance(0.4) && { r: level() }),
+      ...(dice.chance(0.4) && { w: level() }),
+      ...(dice.chance(0.25) && { ttl: dice.pick(['2s', '30d']) }),
+      ...(dice.chance(0.15) && { valueBytes: dice.whole(5, 6) }),
+    },
+  }));
+}
+
+/** Each key gets a few updates in a row. More of them would replace the values whose loss is to be noticed. */
+function drawUpdate(
+  dice: Dice,
+  { shape, healMs }: Plan,
+  buckets: readonly string[],
+  id: number,
+  last?: Update,
+): Update {
+  const nodeNear = (node?: number): number =>
+    node !== undefined && dice.chance(0.6) ? node : dice.whole(0, shape.nodes - 1);
+  const node = nodeNear(last?.node);
+  const target =
+    last !== undefined && dice.chance(0.55)
+      ? { bucket: last.bucket, key: last.key, atMs: last.atMs + dice.skewed(0, 3000) }
+      : { bucket: dice.pick(buckets), key: `k${id}`, atMs: healMs * dice.next() };
+  const kind = dice.pick<Update['kind']>(
+    target.key === last?.key ? ['put', 'keyed put', 'delete'] : ['put', 'keyed put'],
+  );
+  return {
+    ...target,
+    id,
+    node,
+    kind,
+    quorums: dice.pick(['strict', 'bucket', 'one', 'one']),
+    writers: Array.from({ length: dice.pick([1, 2, 2, 3]) }, () => ({
+      node: nodeNear(node),
+      ...(kind !== 'delete' && dice.chance(0.2) && { ttlMs: dice.whole(200, 4000) }),
+    })),
+  };
+}
