@@ -173,3 +173,18 @@ it('a change back to siblings that reaches the leader late leaves the owners equ
   await cluster.pass(15_000);
   for (const id of cluster.ids) expect(valuesOf(await read('k', id, { r: 1 }))).toEqual(['b']);
 });
+
+it.each([undefined, 'keyed'])(
+  'a loser (%s) that one owner drops under lww goes at all owners',
+  async (idempotencyKey) => {
+    const { cluster, write, read, stale, withholdMetadata, change } = await start({});
+    const { context } = await read('k');
+    await write(put('k', 'loser', { context, idempotencyKey, w: 'all' }));
+    withholdMetadata();
+    await change('lww');
+    await write(put('k', 'winner', { context, ttlMs: HOUR_MS }), stale);
+    await cluster.pass(15_000);
+    expect(valuesOf(await read('k', stale, { r: 1 }))).toEqual(['winner']);
+    expect(cluster.log.filter((line) => line.includes('differs from another owner'))).toEqual([]);
+  },
+);

@@ -141,6 +141,8 @@ export class PartitionReplica {
    * delete that this node may not write. The key that has waited longest since its last change comes first.
    */
   private undecided: Set<ObjectKey> | undefined;
+  /** Keys from which LWW has dropped a value, until a write of this owner says so. */
+  private unannounced: Set<ObjectKey> | undefined;
 
   constructor(
     readonly partition: Partition,
@@ -210,7 +212,12 @@ export class PartitionReplica {
 
   /** Drops siblings that lose under LWW or to a higher ballot. Their dots must be in the clock after this change. */
   reduced(key: ObjectKey, container: Container): Container {
-    return container.siblings.length < 2 ? container : reducedUntil(container, this.deps.lwwProof.until(key));
+    if (container.siblings.length < 2) return container;
+    const kept = reducedUntil(container, this.deps.lwwProof.until(key));
+    if (kept === container || !lacksValueOf(container, kept)) return kept;
+    this.unannounced = (this.unannounced ?? new Set<ObjectKey>()).add(key);
+    this.undecided = (this.undecided ?? new Set<ObjectKey>()).add(key);
+    return kept;
   }
 
   /** What will be left of a reduced container once its LWW losers may go. Limits judge a change by that. */
@@ -274,9 +281,17 @@ export class PartitionReplica {
     return this.shrunkContexts;
   }
 
-  /** Replaces `before` by `after`, which must have been {@link PartitionReplica.reduced}. */
+  /**
+   * Replaces `before` by `after`, which must have been {@link PartitionReplica.reduced}. If that has dropped a value,
+   * it adds a write of this owner, so that the others fetch the key. They may have stored it under other settings, and
+   * would keep the value although their clocks are equal to this one (invariant 4).
+   */
   apply(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
-    return this.replace(key, before, this.withContextOf(before, after), added);
+    const dots = this.unannounced?.has(key)
+      ? this.withOwnDelete({ stored: after, added }, EMPTY_DOTS, []).added
+      : added;
+    if (dots !== added) this.unannounced?.delete(key);
+    return this.replace(key, before, this.withContextOf(before, after), dots);
   }
 
   private replace(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
@@ -547,7 +562,8 @@ export class PartitionReplica {
     try {
       const before = this.container(key);
       const { stored, added } = this.settled(key, before, []);
-      if (stored !== before) this.apply(key, before, stored, added);
+      const mayAnnounce = this.unannounced?.has(key) && this.deps.writingActor(this.partition) !== undefined;
+      if (stored !== before || mayAnnounce) this.apply(key, before, stored, added);
       else this.noteUndecided(key, before);
       return this.undecided?.has(key) !== true;
     } catch (error) {
@@ -568,12 +584,14 @@ export class PartitionReplica {
     const until = siblings.length < 2 ? NO_TIMESTAMP : this.deps.lwwUntil(key);
     const isReduced = until === NO_TIMESTAMP || reduce(siblings, until) === siblings;
     this.undecided?.delete(key);
-    if (isReduced && !hasLosers(siblings)) return;
-    this.undecided ??= new Set();
-    this.undecided.add(key);
+    if (isReduced && !hasLosers(siblings) && !this.unannounced?.has(key)) return;
+    this.undecided = (this.undecided ?? new Set<ObjectKey>()).add(key);
     if (!isReduced) this.deps.lwwProof.request('normal');
   }
 }
+
+const lacksValueOf = (before: Container, after: Container): boolean =>
+  rankedValuesIn(before.siblings).some((one) => !isTombstone(one.version) && !after.siblings.includes(one));
 
 function reducedUntil(container: Container, lwwUntil: Timestamp): Container {
   const siblings = reduce(container.siblings, lwwUntil);

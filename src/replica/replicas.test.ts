@@ -307,6 +307,7 @@ describe('where the last write wins', () => {
       clock: { monotonicMs: () => 0 },
       ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(LWW_FOREVER) },
       lwwProof: { until: () => known, request: () => {} },
+      writingActor: () => mine,
       ownActor: () => undefined,
       onOwnWriteLost: () => {},
     });

@@ -11,8 +11,8 @@
  *
  * So concurrent writes with a context stay siblings, and the highest version never loses.
  *
- * Readers hide losers, and owners delete them with a write of their own. Why not just drop them, as under LWW? Another
- * owner may get the loser only after its winner was deleted. It would keep it, and both would have the same clock.
+ * Readers hide losers, and owners delete them with a write of their own. Why not just drop them? Another owner
+ * may get the loser only after its winner was deleted. It would keep it, and both would have the same clock.
  */
 import { compareDots, type Dot } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
