@@ -19,6 +19,7 @@ export const EXCUSES = {
   'clocks differed': 'Expiry and `lww` are only as exact as the clocks',
   'wrong clocks hid the age of a retry': '`Idempotency-Age` prevents that while the clocks agree',
   'the metadata group was recovered': 'loses the changes of settings that the surviving folder lacks',
+  'losers may have filled the key': 'a context from it can replace siblings in a bucket that has left `lww`',
   'members changed during an upgrade': 'a change of members can put two owners on one machine',
   'the request cannot be hedged': 'still wait for a slow node',
 } as const;

@@ -7,6 +7,7 @@ import { visible } from '../../../src/core/kinds/reduction.ts';
 import { headOf } from '../../../src/core/kinds/version.ts';
 import { undelivered } from '../checkers/at-rest.ts';
 import { ownedContainers } from '../checkers/stored-data.ts';
+import type { Excuse } from '../excuses.ts';
 import type { WriteEvent } from '../history.ts';
 import type { Machine } from '../machine.ts';
 import type { Minted } from '../observed-store.ts';
@@ -23,7 +24,7 @@ const POLL_MS = 250;
 export const SETTLE_MS = 30_000;
 
 /** What a checker says of one case. Undefined if no promise applies to it. */
-export type Verdict = 'kept' | { readonly broken: string } | { readonly excused: string } | undefined;
+export type Verdict = 'kept' | { readonly broken: string } | { readonly excused: Excuse } | undefined;
 
 /** A workload that changes metadata. The names of its buckets begin with the name of its checker. */
 export abstract class BucketWorkload<Operation extends Scheduled> implements Workload {
@@ -73,9 +74,9 @@ export abstract class BucketWorkload<Operation extends Scheduled> implements Wor
     const { simulation, checker } = this;
     const { tally } = simulation;
     if (verdict === undefined) return;
-    if (tally.count(RECOVERED) > 0) tally.excused(checker, 'a recovery can undo changes of the metadata');
-    else if (verdict === 'kept') tally.judged(checker);
+    if (verdict === 'kept') tally.judged(checker);
     else if ('excused' in verdict) tally.excused(checker, verdict.excused);
+    else if (tally.count(RECOVERED) > 0) tally.excused(checker, 'the metadata group was recovered');
     else simulation.violated(checker, `${subject}: ${verdict.broken}`);
   }
 

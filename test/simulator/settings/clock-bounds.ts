@@ -1,3 +1,5 @@
+import { roll } from '../chance.ts';
+import type { ClusterShape, Plan } from '../plan.ts';
 import type { Simulation } from '../simulation.ts';
 import { wallMsOf } from '../world.ts';
 import type { Call } from './call.ts';
@@ -44,4 +46,10 @@ export class ClockBounds {
     const rate = of(...machines.map(({ clock }) => clock.rate));
     return wallMsOf(world, { rate, offsetMs }) + rate * (atMs - world.nowMs);
   }
+}
+
+/** Between clocks that are a minute apart, little is promised of a short `ttl`. So half of such plans get better ones. */
+export function oftenSynchronised({ seed, shape }: Plan): ClusterShape {
+  if (roll(seed, 811) < 0.5) return shape;
+  return { ...shape, clocks: shape.clocks.map(({ offsetMs }) => ({ rate: 1, offsetMs: offsetMs % 200 })) };
 }

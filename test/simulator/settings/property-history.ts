@@ -88,7 +88,7 @@ export class PropertyHistory {
       wasReadAsLww &&
       write.call.calledMs < call.calledMs &&
       writes.filter((one) => one.call.calledMs < call.calledMs).length > this.siblingsMax / 2;
-    if (others.some(mayHaveReadFullKey)) return { excused: 'a key retains only so much for an unreachable node' };
+    if (others.some(mayHaveReadFullKey)) return { excused: 'losers may have filled the key' };
     return { broken: `has lost ${write.call.name}` };
   }
 

@@ -3,6 +3,7 @@ import { Dice } from '../chance.ts';
 import type { Plan } from '../plan.ts';
 import { seedOf } from '../swarm.ts';
 import type { Quorums } from './call.ts';
+import { oftenSynchronised } from './clock-bounds.ts';
 
 interface Target {
   readonly atMs: number;
@@ -38,7 +39,11 @@ export function withPropertyChanges(plan: Plan): Plan {
   const changes = buckets.flatMap((bucket) => drawChanges(dice, plan, bucket));
   const updates: Update[] = [];
   for (let id = dice.whole(60, 140); id > 0; id--) updates.push(drawUpdate(dice, plan, buckets, id, updates.at(-1)));
-  return { ...plan, propertyOperations: [...changes, ...updates].filter(({ atMs }) => atMs < plan.healMs) };
+  return {
+    ...plan,
+    shape: oftenSynchronised(plan),
+    propertyOperations: [...changes, ...updates].filter(({ atMs }) => atMs < plan.healMs),
+  };
 }
 
 /** A change to `lww` discards the siblings of all earlier writes, and would hide their loss. So there are few. */

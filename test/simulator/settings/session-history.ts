@@ -6,7 +6,7 @@ import { type Call, intersect, isDone, precedes, type Quorums, textsIn } from '.
 import type { ClockBounds } from './clock-bounds.ts';
 import type { SessionOperation } from './session-plan.ts';
 
-export const CLOCKS_DIFFER: Verdict = { excused: 'expiry is only as exact as the clocks' };
+export const CLOCKS_DIFFER: Verdict = { excused: 'clocks differed' };
 
 interface Write extends Pick<SessionOperation, 'kind' | 'quorums'> {
   readonly text: string;

@@ -2,6 +2,7 @@ import { Dice } from '../chance.ts';
 import type { Plan } from '../plan.ts';
 import { seedOf } from '../swarm.ts';
 import { drawQuorums, type Quorums } from './call.ts';
+import { oftenSynchronised } from './clock-bounds.ts';
 
 export const BUCKET_TTL_MS = 3000;
 /** These are set up first. All other buckets of sessions keep siblings. */
@@ -30,7 +31,7 @@ export function withSessions(plan: Plan): Plan {
     .flat()
     .filter(({ atMs }) => atMs < plan.healMs)
     .map((operation, id) => ({ ...operation, id }));
-  return { ...plan, sessionOperations };
+  return { ...plan, shape: oftenSynchronised(plan), sessionOperations };
 }
 
 function drawSession(dice: Dice, { shape, healMs }: Plan, number: number): readonly Omit<SessionOperation, 'id'>[] {
