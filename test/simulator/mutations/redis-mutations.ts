@@ -10,6 +10,7 @@ export const REDIS_MUTATIONS: readonly Mutation[] = [
     file: 'redis/procedures/moves.js',
     find: '? moved.reply : NOT_UNDONE',
     replace: '? moved.reply : moved.reply',
+    seedsMax: 100,
   },
   {
     ...COMMON,
@@ -27,6 +28,7 @@ export const REDIS_MUTATIONS: readonly Mutation[] = [
     find: 'replies.some(mayHaveChanged)',
     replace: 'false',
     features: ['redis', 'cut', 'crash'],
+    seedsMax: 100,
   },
   {
     ...COMMON,
@@ -52,5 +54,6 @@ export const REDIS_MUTATIONS: readonly Mutation[] = [
     find: 'Math.floor(this.deps.peerClocks.nowMs())',
     replace: 'this.deps.clock.wallMs()',
     features: ['redis', 'clock'],
+    seedsMax: 100,
   },
 ];

@@ -126,6 +126,11 @@ export const FOCUSES: readonly (readonly [ValueType, string])[] = [
   ['string', 'MSET $key $number $other $number'],
 ];
 
+const READS = ['WATCH', ...Object.values(TEMPLATES).map(({ read }) => read.split(' ')[0])];
+
+export const areReads = (commands: readonly (readonly string[])[]): boolean =>
+  commands.length > 0 && commands.every(([name]) => READS.includes(name));
+
 export const FLUSH = 'FLUSHDB|FLUSHALL';
 
 /** Runs the command in its arguments twice. No other client's command may come between the two. */

@@ -4,7 +4,7 @@ import { partitionBy } from '../linearizability/model.ts';
 import type { Machine } from '../machine.ts';
 import type { Simulation } from '../simulation.ts';
 import { LABEL, wallMsOf } from '../world.ts';
-import { TEMPLATES } from './command-templates.ts';
+import { areReads } from './command-templates.ts';
 import { type Call, judge, keyPlanOf } from './model.ts';
 import type { Period } from './model-keys.ts';
 import type { Group, RedisOperation, Words } from './redis-plan.ts';
@@ -34,8 +34,8 @@ export class GroupClients {
 
   async run({ node, kind, commands, forMs = 0 }: RedisOperation): Promise<void> {
     const machine = this.simulation.machine(node);
-    const inDoubt = this.calls.filter((call) => call.outcome === 'unknown' && !this.isRead(call.commands));
-    if (machine.node === undefined || (inDoubt.length >= IN_DOUBT_MAX && !this.isRead(commands))) return;
+    const inDoubt = this.calls.filter((call) => call.outcome === 'unknown' && !areReads(call.commands));
+    if (machine.node === undefined || (inDoubt.length >= IN_DOUBT_MAX && !areReads(commands))) return;
     if (kind === 'bucket-deletion') return this.deleteBucket(machine);
     const connection = this.connect(machine);
     const wait = () => new Promise<void>((resolve) => this.simulation.world.schedule(forMs, LABEL.operation, resolve));
@@ -60,16 +60,12 @@ export class GroupClients {
 
   check(): void {
     const { simulation, group } = this;
-    const calls = this.calls.filter((call) => call.outcome === 'replied' || !this.isRead(call.commands));
+    const calls = this.calls.filter((call) => call.outcome === 'replied' || !areReads(call.commands));
     const verdict = judge(calls, group.keys);
     if (verdict.kind === 'explained') return simulation.tally.judged('redis', calls.length);
     const problem = `no order${verdict.kind === 'too-long' ? ' that was tried' : ''} explains #${verdict.blocked}`;
     const lines = calls.map((call, index) => `  #${index} ${describe(call)}`);
     simulation.violated('redis', [`${group.bucket} ${group.keys}: ${problem}`, ...lines].join('\n'));
-  }
-
-  private isRead([[name = ''] = []]: readonly Words[]): boolean {
-    return ['WATCH', 'GET', TEMPLATES[this.group.type].read.split(' ')[0]].includes(name);
   }
 
   private connect(machine: Machine): SimulatedConnection {

@@ -25,6 +25,8 @@ export interface Process<S> {
   readonly returnedAt: number;
   /** The indexes of the processes that must be done before this one takes a step. */
   readonly follows: readonly number[];
+  /** It has one step, and writes nothing. */
+  readonly isRead: boolean;
   readonly start: Phase<S>;
 }
 
@@ -40,7 +42,7 @@ interface Configuration<S> {
   readonly phases: readonly Phase<S>[];
 }
 
-const CONFIGURATIONS_MAX = 200_000;
+const CONFIGURATIONS_MAX = 500_000;
 
 /**
  * Retries and unknown outcomes multiply the interleavings, but most histories need few of their steps. So the search
@@ -68,12 +70,16 @@ export function searchInterleavings<S extends State>(initial: S, processes: read
       stack.push({ ...next, returned: returned + 1 });
       continue;
     }
-    for (const { index, returnedAt, follows } of open.reverse()) {
-      if (!follows.every((earlier) => phases[earlier]?.isDone)) continue;
-      for (const [after, phase] of phases[index]?.steps(state) ?? []) {
-        const isUnlikely = returnedAt === Infinity || phase.isRetry;
-        (isUnlikely ? deferred : stack).push({ returned, state: after, phases: phases.with(index, phase) });
-      }
+    const steps = open
+      .filter(({ follows }) => follows.every((earlier) => phases[earlier]?.isDone))
+      .flatMap((process) =>
+        Array.from(phases[process.index]?.steps(state) ?? [], ([after, phase]) => ({ process, after, phase })),
+      );
+    // Nothing is gained by postponing a read that this state explains.
+    const read = steps.find(({ process, after }) => process.isRead && after === state);
+    for (const { process, after, phase } of read === undefined ? steps.reverse() : [read]) {
+      const isUnlikely = process.returnedAt === Infinity || phase.isRetry;
+      (isUnlikely ? deferred : stack).push({ returned, state: after, phases: phases.with(process.index, phase) });
     }
   }
 }

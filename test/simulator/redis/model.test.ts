@@ -45,3 +45,12 @@ it('lets a key expire neither early nor late', () => {
   expect(verdictOn(set, [1.1, 1.2, 'GET a', null])).toBe('violation');
   expect(verdictOn(set, [4, 5, 'GET a', 'v'])).toBe('violation');
 });
+
+it('lets a blocking pop skip only items that were added while it ran', () => {
+  const pushes: readonly Line[] = [
+    [0, 1, 'LPUSH a old', 1],
+    [3, 4, 'LPUSH a new', 2],
+  ];
+  expect(verdictOn(...pushes, [2, 6, 'BLPOP a 0', ['a', 'old']])).toBe('explained');
+  expect(verdictOn(...pushes, [5, 6, 'BLPOP a 0', ['a', 'old']])).toBe('violation');
+});

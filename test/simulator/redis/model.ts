@@ -1,14 +1,24 @@
 /** What docs/redis.md promises, as the atomic steps that each command may take. A command on one key takes one. */
 import type { Entry } from '../../../src/core/collections/value.ts';
 import { invariant } from '../../../src/core/invariant.ts';
-import { endOf, itemsFrom, putBack } from '../../../src/redis/blocking/take.ts';
+import {
+  type End,
+  endOf,
+  fingerprintOf,
+  type Item,
+  itemsFrom,
+  putBack,
+  replyWith,
+  TAKE,
+  takenIn,
+} from '../../../src/redis/blocking/take.ts';
 import { type BlockingCall, blockingCallOf } from '../../../src/redis/commands/blocking-call.ts';
 import { CommandError, type Step, WRONG_TYPE } from '../../../src/redis/commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
 import { type KeyPlan, type KeyStep, planOf } from '../../../src/redis/key-plan.ts';
 import { encodeReply, Failure, OK, type Reply } from '../../../src/redis/reply.ts';
 import { EVAL } from '../../../src/redis/scripts/lua-command.ts';
-import { SCRIPT } from './command-templates.ts';
+import { areReads, SCRIPT } from './command-templates.ts';
 import { type Phase, searchInterleavings, type Verdict } from './interleavings.ts';
 import { Access, Keys, type Period, type Version } from './model-keys.ts';
 import type { Words } from './redis-plan.ts';
@@ -38,6 +48,7 @@ export function judge(calls: readonly Call[], names: readonly string[]): Verdict
     calledAt: call.commands[0]?.[0] === 'WATCH' ? call.returnedAt : call.calledAt,
     returnedAt: call.outcome === 'unknown' ? Infinity : call.returnedAt,
     follows: calls.flatMap((one, index) => (call.follows.includes(one) && one.outcome !== 'unknown' ? index : [])),
+    isRead: areReads(call.commands),
     start: new Behaviour(call, calls).start(names),
   }));
   return searchInterleavings(Keys.missing(names), processes);
@@ -154,15 +165,28 @@ class Behaviour {
   /** A blocking command pops from one of its keys. If its client has gone, the node may put the item back. */
   private *pop(before: Keys, { name, keys: names, argsFor }: BlockingCall): Steps {
     for (const key of names) {
-      const step = stepOf(name, ...argsFor(key));
+      const step = { ...stepOf(name, ...argsFor(key)), key };
       const end = endOf(step);
       for (const { found, read, keys, replies } of this.update(before, key, [step])) {
         yield* this.reply(keys, ...replies);
-        if (!this.call.isAbandoned || end === undefined || keys === read) continue;
-        const back = putBack(end, itemsFrom(found, end, 1));
+        if (end === undefined || keys === read) continue;
+        const seen = itemsFrom(found, end, Infinity);
+        const overtaken = phase(`${key} ${read.get(key).id}`, (later) => this.popSeen(later, step, end, seen));
+        yield [read, { ...overtaken, isRetry: true }];
+        if (!this.call.isAbandoned) continue;
+        const back = putBack(end, seen.slice(0, 1));
         const steps = [{ ...stepOf(back.name, ...back.args), key }];
         yield [keys, phase(`${key} ${back.args}`, (later) => this.atomically(later, steps))];
       }
+    }
+  }
+
+  /** A blocking command that other clients keep overtaking skips the items that they have added since its read. */
+  private *popSeen(before: Keys, pop: KeyStep, end: End, seen: readonly Item[]): Steps {
+    const take = { name: 'TAKE', command: TAKE, args: [end, '1', 'any', ...seen.map(fingerprintOf)] };
+    for (const { keys, replies } of this.update(before, pop.key, [take])) {
+      const [start, count] = takenIn(Number(replies[0]));
+      if (count > 0) yield* this.reply(keys, replyWith(pop, seen.slice(start, start + 1)));
     }
   }
 
