@@ -17,6 +17,7 @@ export const EXCUSES = {
   'a disk lost data silently': 'Disks must keep what they have flushed, or report an error',
   'the restore warned of deleted buckets': 'The command or the restored node warns of such a backup',
   'clocks differed': 'Expiry and `lww` are only as exact as the clocks',
+  'the time was set back': 'requests for linearizable keys can fail until the time has caught up',
   'wrong clocks hid the age of a retry': '`Idempotency-Age` prevents that while the clocks agree',
   'the metadata group was recovered': 'loses the changes of settings that the surviving folder lacks',
   'losers may have filled the key': 'a context from it can replace siblings in a bucket that has left `lww`',

@@ -55,7 +55,8 @@ export class RedisClients implements Workload {
     }
     await this.awaitReplies();
     for (const clients of groups) if (simulation.violations.length === 0) clients.check();
-    if (failures.length > 0) simulation.violated('redis', `after healing: ${failures[0]}`);
+    const excuse = simulation.areClocksRight ? undefined : 'the time was set back';
+    for (const failure of failures) simulation.violatedUnless(excuse, 'redis', `after healing: ${failure}`);
     await expectNoPages(simulation, this);
   }
 
