@@ -89,3 +89,31 @@ it('a move leaves space for the writes of clients, says that it waits, and conti
   await cluster.until(() => api().cluster().members.length === 2, 'n3 to leave');
   expect(cluster.store(n1).stats().objects).toBe(83);
 });
+
+describe('a move does not wait for more than the reserve', () => {
+  const nearlyFull = async () => ({ total: 50 * DISK_BYTES, free: 1.9 * defaultReserve(50 * DISK_BYTES) });
+
+  async function applyOnNearlyFullDisk(change: StagedChange): Promise<void> {
+    cluster.disk(n1).space = nearlyFull;
+    await cluster.pass(POLL_MS);
+    await cluster.settle(api().changes.apply((await planOf(change)).epoch, TIMEOUT_MS, true));
+  }
+
+  it('if it replaces lost copies', async () => {
+    await cluster.crash(n3);
+    await applyOnNearlyFullDisk({ kind: 'replace', dead: n3, with: n1 });
+    await cluster.until(() => api().cluster().members.length === 2, 'n3 to be replaced');
+    expect(cluster.store(n1).stats().objects).toBe(80);
+  });
+
+  it('if its node has to catch up before it is ready', async () => {
+    await applyOnNearlyFullDisk({ kind: 'replication', n: 3 });
+    await cluster.pass(CHECKPOINT_MS);
+    await cluster.crash(n1);
+    cluster.wipe(n1);
+    cluster.disk(n1).space = nearlyFull;
+    await cluster.launch(n1);
+    await cluster.pass(3 * CHECKPOINT_MS);
+    expect(api().notReady()).toBeUndefined();
+  });
+});

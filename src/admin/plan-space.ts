@@ -44,11 +44,13 @@ export function planSpace(
 function shortageOf(sharing: readonly Receiver[]): readonly PlanWarning[] {
   const needed = sum(sharing.map(({ neededBytes }) => neededBytes));
   const available = Math.max(...sharing.map(({ availableBytes }) => availableBytes ?? Infinity));
-  if (needed <= available) return [];
+  if (needed < available) return [];
   const names = formatList(sharing.map(({ id }) => id));
   const who = sharing.length === 1 ? `${names} needs` : `if ${names} share a disk, they need`;
   const sizes = `about ${readableSize(needed)} of disk space, but only ${readableSize(available)} is available`;
-  return [{ code: 'disk-space', detail: `${who} ${sizes}: the other copies will wait for space`, prevents: false }];
+  return [
+    { code: 'disk-space', detail: `${who} ${sizes}: the other copies may have to wait for space`, prevents: false },
+  ];
 }
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);

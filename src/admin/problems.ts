@@ -134,7 +134,7 @@ const MEMBERS: ProblemKinds<JudgedMember> = {
   },
   'moves-lack-space': {
     applies: ({ isUp, condition, member: { id } }, view) =>
-      isUp && condition.movesLackSpace === true && view.partitionsOf(id).some((one) => view.isFetching(id, one)),
+      isUp && condition.movesLackSpace === true && view.partitionsOf(id).some((one) => view.mayPostponeFetch(id, one)),
     problem: (id) => `copies that move to ${id} wait for space on its disk`,
     action: (id) => `Free some space on the disk of ${id}, add a node, or undo the change`,
   },

@@ -52,7 +52,7 @@ function progressHere(
   view: MembershipView,
   partition: Partition,
 ): Pick<IncomingTransfer, 'from' | 'bytesPerSecond' | 'waitsFor'> {
-  if (!store.hasSpaceFor(1, 'moving'))
+  if (!store.hasSpaceFor(1, view.mayPostponeFetch(self, partition) ? 'moving' : 'growing'))
     return { from: null, bytesPerSecond: 0, waitsFor: `room on the disk of ${self}` };
   const nowMs = clock.monotonicMs();
   const { pull } = replicas.of(partition);

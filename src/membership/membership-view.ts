@@ -106,6 +106,11 @@ export class MembershipView {
     return change.others.includes(number) && !owners.includes(number) && !change.done.includes(number);
   }
 
+  /** Whether the node fetches the partition, but may wait for disk space. Not if an owner is lost: copies are missing. */
+  mayPostponeFetch(node: NodeId, partition: Partition): boolean {
+    return this.isFetching(node, partition) && this.readersOf(partition).every(({ state }) => state !== 'down');
+  }
+
   holds(node: NodeId, partition: Partition): boolean {
     return this.owns(node, partition) || this.holdersOf(partition).some(({ id }) => id === node);
   }

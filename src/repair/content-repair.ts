@@ -143,7 +143,7 @@ export function isConfirmed(mismatch: Mismatch | undefined): mismatch is Mismatc
   return mismatch !== undefined && mismatch.detections >= CHECKS_MIN;
 }
 
-export interface ContentRepairDeps extends Omit<PullDeps, 'self'> {
+export interface ContentRepairDeps extends Omit<PullDeps, 'self' | 'catchUp'> {
   readonly contents: ContentChecks;
   readonly scan: ContentScan;
 }

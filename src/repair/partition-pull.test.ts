@@ -100,6 +100,7 @@ async function begin(): Promise<void> {
   const store = Object.create(disk.store, { isBehind: { get: () => isBehind } });
   const deps = {
     self,
+    catchUp: { isPending: () => false },
     replicas,
     store,
     calls: mine,

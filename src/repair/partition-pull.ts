@@ -4,6 +4,7 @@ import { type DotSet, isSubset } from '../core/causality/dot-set.ts';
 import { MissingVersions, omittedDot, restoreVersions } from '../core/causality/partial-container.ts';
 import { compareKeys, type NodeId, type ObjectKey, type Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
+import type { CatchUp } from '../membership/catch-up.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type Clock, type Logger, type Store, type StoredObject, sleep } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
@@ -26,6 +27,7 @@ import {
 
 export interface PullDeps {
   readonly self: NodeId;
+  readonly catchUp: Pick<CatchUp, 'isPending'>;
   readonly replicas: Replicas;
   readonly store: Store;
   readonly calls: Calls;
@@ -89,10 +91,14 @@ export class PartitionPull implements Pull {
     }
   }
 
-  /** A move can wait, since the current owners serve the partition. Clients cannot, so the last space is theirs. */
+  /**
+   * A move can wait, since the current owners serve the partition. Clients cannot, so the last space is theirs. A node
+   * that has lost data cannot wait either: it is not ready until it has caught up with all its partitions.
+   */
   private get waitsForSpace(): boolean {
-    const { self, store } = this.deps;
-    return this.view.isFetching(self, this.partition) && !store.hasSpaceFor(1, 'moving');
+    const { self, store, catchUp } = this.deps;
+    const { view, partition } = this;
+    return view.mayPostponeFetch(self, partition) && !catchUp.isPending(partition) && !store.hasSpaceFor(1, 'moving');
   }
 
   private async pullMissing(): Promise<void> {

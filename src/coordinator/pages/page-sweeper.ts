@@ -222,12 +222,15 @@ export class PageSweeper {
     reached: Set<string>,
   ): Promise<void> {
     if (head === undefined) return;
+    // A walk that fails adds nothing, or later ones would skip branches whose children it has not visited.
+    const found: string[] = [];
     const branches = new PageReader(this.deps, partition, key).walk(head, ({ name, isLeaf }) => {
       if (reached.has(name)) return false;
-      reached.add(name);
+      found.push(name);
       return !isLeaf;
     });
     for await (const _ of branches) this.requireRunning();
+    for (const name of found) reached.add(name);
   }
 
   /** A version that has lost pages already must not stop the sweep: its reader is going to fail anyway. */
