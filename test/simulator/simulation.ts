@@ -24,8 +24,8 @@ import {
 } from './checkers/at-rest.ts';
 import { CopyWatch } from './checkers/copies.ts';
 import { arePartsForgotten } from './checkers/data-types.ts';
-import { unlikeReader, unlisted } from './checkers/listings.ts';
-import { remains, remembered } from './checkers/remains.ts';
+import { unlikeReader } from './checkers/listings.ts';
+import { remains } from './checkers/remains.ts';
 import { expectLittleOverhead } from './checkers/space.ts';
 import { divergence, watchContents } from './checkers/stored-data.ts';
 import { Churn } from './churn.ts';
@@ -35,6 +35,7 @@ import { DataTypes } from './data-types.ts';
 import type { Excuse } from './excuses.ts';
 import { Faults } from './faults.ts';
 import { FeedReaders } from './feed-readers.ts';
+import { forgetDeletedKeys } from './forgetting.ts';
 import { GONE_MS } from './guests.ts';
 import { History } from './history.ts';
 import { LargeCollections } from './large-collections.ts';
@@ -57,7 +58,7 @@ import type { Tally } from './totals.ts';
 import { messageKind, type Trace } from './trace.ts';
 import { whenStored } from './when-stored.ts';
 import type { Workload } from './workload.ts';
-import { LABEL, World, wallMsOf } from './world.ts';
+import { LABEL, World } from './world.ts';
 
 /** Something that must not be. `checker` names who found it. */
 export interface Violation {
@@ -86,15 +87,6 @@ const DAMAGE_MS = 90_000;
 const CONVERGENCE_LOOK_MS = 250;
 /** Readers that saw what was lost since begin anew after a few seconds. */
 const FEEDS_MS = 30_000;
-/** Minutes pass in so many seconds. Deletes, and writes with an `Idempotency-Key`, are remembered for ten of them. */
-const MINUTE_MS = 60_000;
-const SHORT_MINUTE_MS = 2000;
-/** Less than the `ttl` of values that must not expire in a run. */
-const MINUTES_MAX = 25;
-/** If most clocks were put back, the ten minutes begin once they show the time of the write again. Such runs have no values with that `ttl`. */
-const MINUTES_PUT_BACK = 60;
-/** Promises are looked for every ten seconds, a hundred at a time. */
-const FORGOTTEN_MS = 150_000;
 const EVENT = { kind: 'event' } as const;
 
 /** A whole cluster in one process on virtual time: brought up, troubled, healed and brought to rest as its plan says. */
@@ -125,8 +117,6 @@ export class Simulation {
   readonly trace: Trace | undefined;
   private isHealed = false;
   private readyMs = 0;
-  /** By how much the clocks were put forward at the end. */
-  private skippedMs = 0;
   readonly partitionOf: (key: ObjectKey) => Partition;
   /** At most one clock jumps: then no value may expire early. */
   readonly areClocksRight: boolean;
@@ -389,10 +379,10 @@ export class Simulation {
     await this.until(DELIVERY_MS, () => undelivered(this).length === 0);
     await this.until(REQUEST_MS_MAX, () => this.isQuiet());
     await this.converge();
-    await this.forget();
+    const skippedMs = await forgetDeletedKeys(this);
     // Clocks that agree from here on make more due in all kinds of values. What had to stay is looked at again after half the time that it has waited.
     await this.until(
-      (this.world.nowMs + this.skippedMs) / 2 + SETTLE_MS,
+      (this.world.nowMs + skippedMs) / 2 + SETTLE_MS,
       whenStored(this.machines, () => this.buckets.areDeletesForgotten && arePartsForgotten(this)),
     );
     await expectLittleOverhead(this);
@@ -473,39 +463,6 @@ export class Simulation {
   /** What waits for a clock to grow is looked through in the rounds of exchanges. */
   private remains(): string | undefined {
     return this.plan.shape.antiEntropy === false ? undefined : remains(this);
-  }
-
-  /** Of keys that are gone something is remembered for minutes, in which nothing else happens. Where many come and go, nothing may be left after that. */
-  private async forget(): Promise<void> {
-    if (this.churn.waves.length === 0 || this.violations.length > 0) return;
-    const minutesPutBack = this.areClocksRight ? 0 : MINUTES_PUT_BACK;
-    const endMs = this.world.nowMs + minutesPutBack * SHORT_MINUTE_MS + FORGOTTEN_MS;
-    let left = remembered(this);
-    for (let minutes = 0; left !== undefined && this.world.nowMs < endMs; ) {
-      if (minutes < minutesPutBack + this.minutesMax) {
-        this.passMinute();
-        minutes++;
-      }
-      await this.until(SHORT_MINUTE_MS, () => false);
-      if (this.violations.length > 0) return;
-      left = remembered(this);
-    }
-    if (left !== undefined) return this.violated('remains', `when nothing has to be remembered: ${left}`);
-    const unlike = await this.found(unlisted(this));
-    if (unlike !== undefined) this.violated('listings', unlike);
-  }
-
-  /** A promise may end with a delete, so half of the minutes are kept for the time after the last one. */
-  private get minutesMax(): number {
-    return this.machines.some(({ node }) => node?.promises.size) ? MINUTES_MAX / 2 : MINUTES_MAX;
-  }
-
-  /** All clocks show a minute more than most did. */
-  private passMinute(): void {
-    const times = this.machines.flatMap(({ node }) => node?.membership.peerClocks.nowMs() ?? []);
-    const toMs = Math.max(...times) + MINUTE_MS;
-    this.skippedMs += MINUTE_MS;
-    for (const { clock } of this.machines) clock.offsetMs += toMs - wallMsOf(this.world, clock);
   }
 
   /** What a checker has found out by asking the cluster. */

@@ -96,8 +96,9 @@ function rememberedBy(simulation: Simulation, id: NodeId, store: Store, nowMs: n
   if (counted !== objects.length) return `${objects.length} objects are stored, and ${counted} counted`;
   if (hadUnreadableRecords(simulation, id)) return undefined;
   const ends = new Set(objects.flatMap(({ key, siblings }) => siblings.map((one) => `${endOf(one)} ${key}`)));
+  const crdts = new Set(objects.flatMap(({ key, siblings }) => (siblings.length === 0 ? key : [])));
   const isNeeded = ({ key, dueMs }: DueKey): boolean =>
-    isTyped(key) || ends.has(`${dueMs} ${key}`) || (dueMs > nowMs && dueMs < nowMs + AGAIN_MS);
+    isTyped(key) || crdts.has(key) || ends.has(`${dueMs} ${key}`) || (dueMs > nowMs && dueMs < nowMs + AGAIN_MS);
   const index = new ExpiryIndex(store);
   const left = [index.dueCursor, index.tombstoneCursor]
     .flatMap((cursor) => index.next(cursor, Number.POSITIVE_INFINITY, ALL))
