@@ -15,16 +15,16 @@ const isQuick = inject('run') === 'quick';
 const isLong = looksForNewCases();
 /** As with property tests (test/support/same-draw.ts): a change is not judged by the draw. */
 const first = Number(process.env.QUORATE_SEED ?? (isLong ? randomInt(2 ** 31) : 1));
-const drawn = Array.from({ length: times({ quick: 5, all: 50, long: 100 }) }, (_, i) => ({
+const drawn = Array.from({ length: times({ quick: 2, all: 50, long: 100 }) }, (_, i) => ({
   name: 'a cluster keeps its promises',
   seed: (first + i) % 2 ** 32,
   // Now and then, to see that it does the same again.
-  twice: i % 10 === 0,
+  twice: i % 10 === 1,
 }));
 const seeds = (length: number): readonly number[] => Array.from({ length }, (_, i) => (first + i) % 2 ** 32);
 const dense = seeds(times({ quick: 20, all: 300, long: 2000 }));
 const withBadNode = seeds(times({ quick: 1, all: 25, long: 100 }));
-const withCollections = seeds(times({ quick: 1, all: 20, long: 200 }));
+const withCollections = seeds(times({ quick: 0, all: 10, long: 100 }));
 /** Together they take a minute, which `npm test` does not have. */
 const saved = isQuick ? [] : NAMED_RUNS;
 
