@@ -13,8 +13,8 @@ import type { Plan } from './plan.ts';
 import { withRedis } from './redis/redis-plan.ts';
 import { withAdministration } from './settings/admin-plan.ts';
 import { withDeletions } from './settings/deletion-plan.ts';
-import { withPropertyChanges } from './settings/property-plan.ts';
-import { withSessions } from './settings/session-plan.ts';
+import { withChangesDuringAbsences, withPropertyChanges } from './settings/property-plan.ts';
+import { withSessions, withSessionsAcrossAbsences } from './settings/session-plan.ts';
 import { withShortLifetimes } from './short-lifetimes.ts';
 import { drawBucketOperations } from './special-buckets.ts';
 import { drawFeatures, type Feature, type Features } from './swarm.ts';
@@ -49,6 +49,8 @@ const REARRANGEMENTS: Additions = {
   'member-changes': withMemberChanges,
   backups: withBackups,
   'long-faults': withLongFaults,
+  touches: withSessionsAcrossAbsences,
+  'bucket-settings': withChangesDuringAbsences,
   'short-lifetimes': withShortLifetimes,
 };
 

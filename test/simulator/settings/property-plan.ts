@@ -2,6 +2,7 @@ import type { BucketProperties } from '../../../src/core/cluster/bucket-properti
 import { Dice } from '../chance.ts';
 import type { Plan } from '../plan.ts';
 import { seedOf } from '../swarm.ts';
+import { absencesIn, drawVisit } from './absence.ts';
 import type { Quorums } from './call.ts';
 import { oftenSynchronised } from './clock-bounds.ts';
 
@@ -44,6 +45,28 @@ export function withPropertyChanges(plan: Plan): Plan {
     shape: oftenSynchronised(plan),
     propertyOperations: [...changes, ...updates].filter(({ atMs }) => atMs < plan.healMs),
   };
+}
+
+/** Adds buckets that change their `conflict` early in a node's absence, and are written during the rest of it. */
+export function withChangesDuringAbsences(plan: Plan): Plan {
+  const dice = new Dice(seedOf(plan.seed, 'bucket-settings') + 1);
+  const all = [...(plan.propertyOperations ?? [])];
+  for (const [index, absence] of absencesIn(plan).entries()) {
+    const bucket = `properties-absence${index}`;
+    const [before, after] = dice.chance(0.8) ? (['lww', 'siblings'] as const) : (['siblings', 'lww'] as const);
+    const node = (absence.node + dice.whole(1, plan.shape.nodes - 1)) % plan.shape.nodes;
+    all.push(
+      { kind: 'change', bucket, node, atMs: 0, properties: { conflict: before } },
+      { kind: 'change', bucket, node, atMs: absence.fromMs + dice.skewed(0, 2000), properties: { conflict: after } },
+    );
+    for (let number = 0; number < 20; number++) {
+      const visit = drawVisit(dice, plan, absence);
+      const { writers, ...update } = drawUpdate(dice, plan, [bucket], 1000 * (index + 1) + number);
+      const near = writers.map((writer) => (dice.chance(0.7) ? { ...writer, node: visit.node } : writer));
+      all.push({ ...update, ...visit, key: `k${dice.whole(0, 9)}`, writers: near });
+    }
+  }
+  return { ...plan, propertyOperations: all.filter(({ atMs }) => atMs < plan.healMs) };
 }
 
 /** A change to `lww` discards the siblings of all earlier writes, and would hide their loss. So there are few. */

@@ -1,6 +1,7 @@
 import { Dice } from '../chance.ts';
 import type { Plan } from '../plan.ts';
 import { seedOf } from '../swarm.ts';
+import { type Absence, absencesIn, drawVisit } from './absence.ts';
 import { drawQuorums, type Quorums } from './call.ts';
 import { oftenSynchronised } from './clock-bounds.ts';
 
@@ -32,6 +33,41 @@ export function withSessions(plan: Plan): Plan {
     .filter(({ atMs }) => atMs < plan.healMs)
     .map((operation, id) => ({ ...operation, id }));
   return { ...plan, shape: oftenSynchronised(plan), sessionOperations };
+}
+
+/** Adds sessions that begin before a node's absence, and expire or are prolonged during it. */
+export function withSessionsAcrossAbsences(plan: Plan): Plan {
+  const dice = new Dice(seedOf(plan.seed, 'touches') + 1);
+  const added = absencesIn(plan).flatMap((absence, index) =>
+    Array.from({ length: 10 }, (_, number) => drawSessionAcross(dice, plan, absence, `a${index}${number}`)).flat(),
+  );
+  const all = [...(plan.sessionOperations ?? []), ...added].filter(({ atMs }) => atMs < plan.healMs);
+  return { ...plan, sessionOperations: all.map((operation, id) => ({ ...operation, id })) };
+}
+
+function drawSessionAcross(
+  dice: Dice,
+  plan: Plan,
+  absence: Absence,
+  key: string,
+): readonly Omit<SessionOperation, 'id'>[] {
+  const bucket = dice.pick([dice.pick(Object.keys(SESSION_BUCKETS)), `touches-${key}`, 'touches-sets']);
+  const [begin, prolong] = bucket === 'touches-sets' ? (['add', 'add'] as const) : (['put', 'touch'] as const);
+  const ttl = dice.whole(500, 8000);
+  const beginMs = Math.max(0, absence.fromMs - dice.whole(0, 500));
+  const at = (atMs: number) => ({ atMs, node: dice.whole(0, plan.shape.nodes - 1), quorums: drawQuorums(dice) });
+  const visit = () => ({ ...drawVisit(dice, plan, absence), quorums: dice.pick(['one', 'one', 'strict'] as const) });
+  const later = [at(beginMs + ttl * dice.next()), visit(), visit()];
+  return [
+    { ...at(beginMs), bucket, key, kind: begin, ttl },
+    ...later.map((one) => ({
+      ...one,
+      bucket,
+      key,
+      kind: dice.pick([prolong, prolong, 'get'] as const),
+      ttl: MONTH_MS,
+    })),
+  ];
 }
 
 function drawSession(dice: Dice, { shape, healMs }: Plan, number: number): readonly Omit<SessionOperation, 'id'>[] {
