@@ -19,6 +19,8 @@ import {
 } from './call.ts';
 import { DELETED_BUCKETS, type DeletionOperation } from './deletion-plan.ts';
 
+const READ_BACK_MS = 200;
+
 type KeyOperation = Extract<DeletionOperation, { readonly key: string }>;
 
 interface Write extends KeyOperation {
@@ -110,8 +112,17 @@ export class Deletions extends BucketWorkload<DeletionOperation> {
       () => {
         if (this.generationOf(bucket) > 0 && properties.conflict === 'refuse')
           this.simulation.tally.note('a deleted bucket became linearizable');
+        if (!this.simulation.healed) this.useAtOnce(bucket, node);
       },
     );
+  }
+
+  /** As an application does that has set up its bucket. Another one may be doing so with other properties. */
+  private useAtOnce(bucket: string, node: number): void {
+    const id = -1 - this.writes.size;
+    const key = `first${id}`;
+    this.write({ kind: 'put', atMs: this.simulation.sinceReadyMs, id, node, bucket, key, quorums: 'strict' });
+    this.simulation.later(READ_BACK_MS, () => this.read(bucket, key, node, 'strict'));
   }
 
   private write(operation: KeyOperation): void {

@@ -58,8 +58,10 @@ function drawSessionAcross(
   const at = (atMs: number) => ({ atMs, node: dice.whole(0, plan.shape.nodes - 1), quorums: drawQuorums(dice) });
   const visit = () => ({ ...drawVisit(dice, plan, absence), quorums: dice.pick(['one', 'one', 'strict'] as const) });
   const later = [at(beginMs + ttl * dice.next()), visit(), visit()];
+  const first = { ...at(beginMs), bucket, key, kind: begin, ttl };
   return [
-    { ...at(beginMs), bucket, key, kind: begin, ttl },
+    // A set begins with two members, since owners treat the last entry of an expired value differently.
+    ...(begin === 'add' ? [first, first] : [first]),
     ...later.map((one) => ({
       ...one,
       bucket,
