@@ -54,13 +54,8 @@ export const ROUTES: Readonly<Record<string, Coverage>> = {
   cancelDrain: DRAIN,
 };
 
-/** Seeds must commit every other kind of command. */
-const UNDRAWN_COMMANDS: Partial<Record<Command['kind'], string>> = {
-  announce: 'it records the address for clients, and simulated nodes have no HTTP port',
-};
-
 /** The states by which seeds show that they draw all operations. */
 export const OPERATION_STATES: readonly string[] = [
   ...Object.values(ROUTES).filter((coverage) => typeof coverage === 'string'),
-  ...COMMAND_KINDS.filter((kind) => !(kind in UNDRAWN_COMMANDS)).map((kind) => `committed: ${kind}`),
+  ...COMMAND_KINDS.map((kind) => `committed: ${kind}`),
 ];
