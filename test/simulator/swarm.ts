@@ -52,7 +52,7 @@ const FAULTS = {
   move: 0.4,
   fewer: 0.05,
   /** It needs the load of other workloads, which `--with` would switch off for a workload. */
-  backups: 0,
+  backups: 0.15,
   hosts: 0.08,
   'member-changes': 0.15,
   upgrade: 0.2,

@@ -1,3 +1,4 @@
+import { BACKUP_MUTATIONS } from './backup-mutations.ts';
 import { BAD_NODE_MUTATIONS } from './bad-node-mutations.ts';
 import { CAUSALITY_MUTATIONS } from './causality-mutations.ts';
 import { CHURN_MUTATIONS } from './churn-mutations.ts';
@@ -33,6 +34,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...PAXOS_MUTATIONS,
   ...PAGE_MUTATIONS,
   ...REDIS_MUTATIONS,
+  ...BACKUP_MUTATIONS,
   ...FEED_MUTATIONS,
   ...REPAIR_MUTATIONS,
   ...CONTENT_MUTATIONS,

@@ -1,0 +1,43 @@
+import type { Mutation } from './mutation.ts';
+
+const MERGE = { file: 'backup/merged-backups.js', checkers: ['backups'] } as const;
+
+/** Restores of a whole cluster. */
+export const BACKUP_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'a restore keeps a failed linearizable write beside the acknowledged one',
+    rule: 'H5',
+    find: 'tryDecode(() => reduce(siblings, NO_TIMESTAMP)) ?? siblings',
+    replace: 'siblings',
+    features: ['backups', 'linearizable', 'cut'],
+    seedsMax: 100,
+    ...MERGE,
+  },
+  {
+    name: 'a restore brings back the keys of a bucket that was deleted between the backups',
+    rule: 'C15',
+    find: 'causalClock.length === 0 || isDeleted',
+    replace: 'causalClock.length === 0',
+    features: ['backups', 'bucket-deletions'],
+    seedsMax: 100,
+    ...MERGE,
+  },
+  {
+    name: 'a restore keeps values that another backup has replaced',
+    rule: 'H5',
+    find: 'fill(value ? decodeContainer(value) : EMPTY_CONTAINER, causalClock)',
+    replace: '(value ? decodeContainer(value) : EMPTY_CONTAINER)',
+    features: ['backups', 'keys'],
+    seedsMax: 20,
+    ...MERGE,
+  },
+  {
+    name: 'a restore drops values that one of the backups lacks',
+    rule: 'I3',
+    find: 'strip(joined(copies), causalClock)',
+    replace: 'strip(joined(copies.map(({ value }) => ({ value, causalClock }))), causalClock)',
+    features: ['backups', 'crdts'],
+    seedsMax: 20,
+    ...MERGE,
+  },
+];
