@@ -12,6 +12,7 @@ import { type NodeBackup, takeBackup } from './take-backup.ts';
 import { type JournalEntry, journalOf } from './write-journal.ts';
 
 const POLL_MS = 50;
+const RETRY_MS = 1000;
 /** A backup waits for missing pages for 30 s. */
 const FINISH_MS = 40_000;
 
@@ -20,6 +21,8 @@ interface Attempt {
   readonly life: number;
   readonly losses: number;
   backup?: NodeBackup;
+  /** Set if it has failed. */
+  retryMs?: number;
 }
 
 /** An operator who backs up all members among the requests and faults of the run, and later tests these backups. */
@@ -54,10 +57,11 @@ export class Backups implements Workload {
   /** Begins the backups that are due or have failed, until all members have one. */
   private advance(round: BackupRound, attempts: Map<Machine, Attempt>): void {
     const { machines, clusterState, world, sinceReadyMs, healed } = this.simulation;
-    // The manual says not to use the backup of a node that has lost its folder since.
-    for (const [machine, { life, losses, backup }] of attempts)
-      if (losses !== machine.losses || machine.hasLeft || (backup === undefined && life !== machine.lifeNumber))
-        attempts.delete(machine);
+    for (const [machine, { life, losses, backup, retryMs = Infinity }] of attempts) {
+      const hasFailed = backup === undefined && (life !== machine.lifeNumber || retryMs <= world.nowMs);
+      // The manual says not to use the backup of a node that has lost its folder since.
+      if (hasFailed || losses !== machine.losses || machine.hasLeft) attempts.delete(machine);
+    }
     const members = machines.filter(({ id }) =>
       clusterState?.members.some((one) => one.id === id && one.state !== 'down'),
     );
@@ -81,7 +85,8 @@ export class Backups implements Workload {
       const isBrokenOff = error instanceof FatalError && error.message.includes('broken off');
       if (!(error instanceof StoreError || isBrokenOff)) throw error;
       simulation.say(machine.id, `backup ${round.id} fails: ${error.message}`);
-      return void attempts.delete(machine);
+      attempt.retryMs = simulation.world.nowMs + RETRY_MS;
+      return;
     }
     simulation.say(machine.id, `backup ${round.id} is complete ${attempt.backup.metadata.gaps.join('; ')}`);
     if (round.inPlace?.node === machine.index)
