@@ -130,15 +130,24 @@ export class RestoredData {
   }
 
   private checkGone(key: ObjectKey, stored: Container, inClock: readonly JournalEntry[]): void {
-    const excuse = this.restore.cluster.outdated.length > 0 ? 'the restore warned of deleted buckets' : undefined;
     const applied = inClock.filter((write) => !this.restore.original.retirements.isLost(write));
     for (const sibling of this.shown(key, stored.siblings)) {
       const name = formatDot(sibling.dot);
       const later = replacementOf(sibling, applied, this.lwwUntil(key));
       if (later !== undefined) this.report(key, `${name} is back, although ${formatDot(later.dot)} has replaced it`);
       if (!inClock.some(({ added }) => added.some(({ dot }) => sameDot(dot, sibling.dot))))
-        this.report(key, `${name} was not written to the current bucket of that name`, excuse);
+        this.report(key, `${name} was not written to the current bucket of that name`, this.warningOf(key));
     }
+  }
+
+  /** The warning covers only the keys that have a record or a hint in the backup that it names. */
+  private warningOf(key: ObjectKey): Excuse | undefined {
+    const { backups, cluster } = this.restore;
+    const entries = backups
+      .filter(({ identity }) => cluster.outdated.includes(identity.node))
+      .flatMap(({ source }) => [...source.entries()].flat());
+    const isThere = entries.some((entry) => Buffer.from(entry.key).toString().endsWith(key));
+    return isThere ? 'the restore warned of deleted buckets' : undefined;
   }
 
   private checkPages(key: ObjectKey, { siblings }: Container): void {

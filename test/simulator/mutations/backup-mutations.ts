@@ -19,7 +19,7 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     find: 'causalClock.length === 0 || isDeleted',
     replace: 'causalClock.length === 0',
     features: ['backups', 'bucket-deletions'],
-    seedsMax: 100,
+    seedsMax: 300,
     ...MERGE,
   },
   {
