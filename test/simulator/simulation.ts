@@ -23,6 +23,7 @@ import {
   watchLostFolders,
 } from './checkers/at-rest.ts';
 import { CopyWatch } from './checkers/copies.ts';
+import { missingRecount } from './checkers/counts.ts';
 import { arePartsForgotten } from './checkers/data-types.ts';
 import { unlikeReader } from './checkers/listings.ts';
 import { remains } from './checkers/remains.ts';
@@ -386,6 +387,8 @@ export class Simulation {
       whenStored(this.machines, () => this.buckets.areDeletesForgotten && arePartsForgotten(this)),
     );
     await expectLittleOverhead(this);
+    // The pause after a failed scan doubles with each, so it can be as long as the read errors have lasted.
+    await this.until(this.plan.healMs, () => missingRecount(this) === undefined);
     await this.endFeeds();
     await this.rest();
     this.tally.judged('raft', this.raft.leaders);

@@ -40,12 +40,18 @@ export function checkCounts(simulation: Simulation): void {
 
 /** Once all is repaired, no owner is left with stale counts. */
 export function checkRecounts(simulation: Simulation): void {
-  for (const { id, store, node, isLost } of simulation.machines) {
-    if (store === undefined || node === undefined || isLost || simulation.plan.isDense) continue;
+  const missing = simulation.plan.isDense ? undefined : missingRecount(simulation);
+  if (missing !== undefined) simulation.violated('counts', missing);
+}
+
+export function missingRecount({ machines }: Simulation): string | undefined {
+  for (const { id, store, node, isLost } of machines) {
+    if (store === undefined || node === undefined || isLost) continue;
     for (const partition of node.membership.view?.partitionsOf(id) ?? [])
       if (node.replicas.of(partition).hasAllData && store.needsRecount(partition))
-        simulation.violated('counts', `${id} has not recounted partition ${partition}`);
+        return `${id} has not recounted partition ${partition}`;
   }
+  return undefined;
 }
 
 /** Undefined if a record is damaged. */
