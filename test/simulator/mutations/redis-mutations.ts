@@ -54,6 +54,5 @@ export const REDIS_MUTATIONS: readonly Mutation[] = [
     find: 'Math.floor(this.deps.peerClocks.nowMs())',
     replace: 'this.deps.clock.wallMs()',
     features: ['redis', 'clock'],
-    seedsMax: 100,
   },
 ];

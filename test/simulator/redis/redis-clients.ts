@@ -13,6 +13,8 @@ import { type Group, REDIS_BUCKET, type RedisOperation } from './redis-plan.ts';
 
 /** A blocking pop retries for 30 s, and the creation of a bucket has four steps of up to 10 s. */
 const REPLY_MS_MAX = 45_000;
+/** A node that goes by a clock that is ahead would hide this field. */
+const CLOCK_PROBE = ['HSETEX $key EX 60 FIELDS 1 field 1', 'HGETALL $key', 'DEL $key'];
 
 /** Redis clients, which send every command that changes data. */
 export class RedisClients implements Workload {
@@ -51,6 +53,7 @@ export class RedisClients implements Workload {
       const { id, type } = clients.group;
       const machine = simulation.members[id % simulation.members.length] ?? simulation.machine(0);
       const templates = [TEMPLATES[type].read, 'GET $key', 'PERSIST $key', 'DEL $key'];
+      if (simulation.areClocksRight && id < simulation.members.length) templates.push(...CLOCK_PROBE);
       void clients.forEachKey(machine, templates).then((failure) => failure && failures.push(failure));
     }
     await this.awaitReplies();
