@@ -19,7 +19,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
     file: 'coordinator/pages/page-sweeper.js',
     find: 'compareBallots(birth, chosen) < 0',
     replace: 'true',
-    seedsMax: 200,
+    seedsMax: 50,
     ...COMMON,
   },
   {

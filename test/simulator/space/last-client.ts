@@ -1,8 +1,12 @@
+import type { StagedPages } from '../../../src/coordinator/pages/page-access.ts';
 import { objectKey } from '../../../src/core/ids.ts';
+import { invariant } from '../../../src/core/invariant.ts';
 import { StoreError } from '../../../src/errors.ts';
+import { Contents } from '../../../src/redis/procedures/contents.ts';
 import { type RedisCommand, redisUpdate } from '../../support/redis-updates.ts';
 import { Dice } from '../chance.ts';
 import { isStateEverywhere } from '../checkers/at-rest.ts';
+import { expectAllPages } from '../checkers/collections.ts';
 import { expectLittleGarbage, expectNoGarbageIfFull } from '../checkers/space.ts';
 import type { CollectionType } from '../collection-plan.ts';
 import { additionOf, COLLECTIONS_BUCKET, liveBytesOf, membersIn } from '../large-collections.ts';
@@ -13,6 +17,8 @@ import { seedOf } from '../swarm.ts';
 const TIMEOUT_MS = 3000;
 /** A sweep that needs a new ballot takes two grace periods, and an owner that is not the proposer waits for a third. */
 const PATIENCE_MS = 20_000;
+/** The sweeper's grace period, and a tick. */
+const SWEEP_MS = 6000;
 const RETRY_MS = 500;
 /** Nodes have polled their disks and quotas by then, and have sent a heartbeat. */
 const NOTICE_MS = 2000;
@@ -53,7 +59,7 @@ export class LastClient {
   /** Ends with a collection that needs no pages. */
   async run(): Promise<void> {
     await this.add(BALLAST, BALLAST_BYTES);
-    await this.dice.pick([this.shrink, this.shrinkBesideReader, this.leaveFullDisks, this.leaveQuota]).call(this);
+    await this.dice.pick([this.shrinkCopy, this.shrinkBesideReader, this.leaveFullDisks, this.leaveQuota]).call(this);
     await this.send(['DEL']);
   }
 
@@ -65,7 +71,31 @@ export class LastClient {
 
   private async shrink(held?: ReadonlySet<string>): Promise<void> {
     await this.remove(0.8);
+    await this.simulation.until(SWEEP_MS + NOTICE_MS, () => false);
     await this.expectLittleGarbage(held);
+  }
+
+  /** A sweep meets the pages of the copy before any version reaches them, and must keep them (rule L14). */
+  private async shrinkCopy(): Promise<void> {
+    const { simulation, address, dice } = this;
+    await this.ask('a slow copy', async ({ keys }) => {
+      const [found] = (await keys.get({ ...address, paged: true })).siblings;
+      invariant(found !== undefined, 'the collection has its ballast');
+      const { staged, value, contentType, meta } = new Contents(() => `copy${dice.whole(0, 1e9)}`).copyOf(found);
+      async function* slowly(batches: StagedPages['batches']) {
+        yield* batches;
+        await new Promise<void>((resolve) => simulation.onceWithin(NOTICE_MS, resolve));
+      }
+      const write = {
+        change: { kind: 'put', value, contentType, meta },
+        context: undefined,
+        returnValue: false,
+      } as const;
+      await keys.write({ ...address, ...write, staged: staged && { ...staged, batches: slowly(staged.batches) } });
+    });
+    await simulation.until(SWEEP_MS, () => false);
+    await expectAllPages(simulation, [objectKey(COLLECTIONS_BUCKET, this.type)]);
+    await this.shrink();
   }
 
   private async shrinkBesideReader(): Promise<void> {
@@ -90,6 +120,7 @@ export class LastClient {
     await expectNoGarbageIfFull(this.simulation, objectKey(COLLECTIONS_BUCKET, this.type));
     await this.leave('full disks');
     for (const { disk } of machines) disk.unlimit();
+    await this.simulation.until(NOTICE_MS, () => false);
   }
 
   private async leaveQuota(): Promise<void> {
