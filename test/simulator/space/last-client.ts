@@ -19,6 +19,7 @@ const TIMEOUT_MS = 3000;
 const PATIENCE_MS = 20_000;
 /** The sweeper's grace period, and a tick. */
 const SWEEP_MS = 6000;
+const TAKEOVER_MS = 30_000;
 const RETRY_MS = 500;
 /** Nodes have polled their disks and quotas by then, and have sent a heartbeat. */
 const NOTICE_MS = 2000;
@@ -113,10 +114,12 @@ export class LastClient {
 
   private async leaveFullDisks(): Promise<void> {
     const { machines } = this.simulation;
-    // A disk that only its node fills always has room for the next checkpoint.
-    await this.simulation.until(NOTICE_MS, () => false);
+    // A disk that only its node fills always has room for the next checkpoint, so none must be pending. Nor must
+    // a sweep: it would hide that the full disk causes none.
+    await this.simulation.until(TAKEOVER_MS + 2 * SWEEP_MS, () => false);
     for (const { disk } of machines) disk.limit(DISK_BYTES, 0);
-    await this.remove(0.1);
+    await this.simulation.until(NOTICE_MS, () => false);
+    await this.remove(0.05);
     await expectNoGarbageIfFull(this.simulation, objectKey(COLLECTIONS_BUCKET, this.type));
     await this.leave('full disks');
     for (const { disk } of machines) disk.unlimit();
