@@ -135,6 +135,8 @@ export class ContentScan {
 
   private retryLater(partition: Partition): void {
     const last = this.retries.get(partition);
+    // Each restored record starts a scan too. If those doubled the pause, seconds of errors would make it minutes.
+    if (last !== undefined && this.options.clock.monotonicMs() < last.atMs) return;
     const pauseMs = last === undefined ? RETRY_MS : Math.min(RESCAN_MS, 2 * last.pauseMs);
     this.retries.set(partition, { atMs: this.options.clock.monotonicMs() + pauseMs, pauseMs });
   }

@@ -204,4 +204,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker did not look for a write on the second process of a node, which had replaced the first.',
     file: '471944815.json.gz',
   },
+  {
+    name: 'Two seconds of read errors postponed the next scan of a partition by ten minutes.',
+    file: '290.json.gz',
+  },
 ];
