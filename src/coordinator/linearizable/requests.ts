@@ -10,11 +10,13 @@ import { isAbsent } from '../../core/kinds/linearizable.ts';
 import { NO_CONTENT } from '../../core/kinds/version.ts';
 import { isPaged, summaryOfHead } from '../../core/pages/page-format.ts';
 import { mayBeChosenLater } from '../../core/paxos/acceptor.ts';
+import { ballotOf } from '../../core/paxos/ballot.ts';
 import { type LinearizableWrite, lastWriteOf, receiptOf } from '../../core/paxos/linearizable-write.ts';
 import { TOUCH_UPDATE, TOUCHED } from '../../core/paxos/touch-update.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
+import { storeErrorOf } from '../../replica/damaged-records.ts';
 import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
 import { isRejection } from '../../rpc/rejection.ts';
@@ -153,7 +155,15 @@ function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPage
     throw new StoreError('value-too-large', `the value would have more than ${bytesMax} bytes`);
   // The put is checked too, but only after all these pages have taken space.
   if (staged.isShrinking !== true) deps.replicas.quotas.check(key, staged.bytes);
-  return stagePages(deps, deps.partitionOf(key), key, staged, timeoutMs);
+  const readBallot = () =>
+    coordinate(deps, { bucket: request.bucket, key: request.key, timeoutMs }, 'quorum').then(
+      ({ current }) => ballotOf(current),
+      (error: unknown) => {
+        const { code, message, details } = storeErrorOf(error);
+        throw new StoreError(code, message, { ...details, outcome: 'not_applied' });
+      },
+    );
+  return stagePages(deps, deps.partitionOf(key), key, staged, timeoutMs, readBallot);
 }
 
 /** Runs the request's machine. `write` is undefined for a read. */

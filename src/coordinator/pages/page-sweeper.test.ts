@@ -67,6 +67,27 @@ describe('the sweeper of a single node', () => {
     await untilNoPages();
   });
 
+  it('makes a put fail whose staged pages it has taken for garbage, because the time has jumped', async () => {
+    await list.send('n1', ['RPUSH', 'small']);
+    const { pages, ...head } = pagedValue({ type: 'list', items: List.of([itemAt(0)]) }, 'copy', () => 'only');
+    let endStaging = (): void => {};
+    async function* batches() {
+      yield pages;
+      await new Promise<void>((resolve) => {
+        endStaging = resolve;
+      });
+    }
+    const change = { kind: 'put', ...head, meta: [] } as const;
+    const request = put(list.key, '', { bucket: list.bucket, change, staged: { batches: batches(), bytes: 50e6 } });
+    const written = cluster.node('n1').api.keys.write(request);
+    await cluster.pass(100);
+    cluster.wallAheadMs.set('n1', 600_000);
+    await untilNoPages();
+    endStaging();
+    expect((await errorOf(cluster.settle(written))).details.outcome).toBe('not_applied');
+    expect(await list.items('n1')).toEqual(['small']);
+  });
+
   it('deletes the pages that were staged for a put that failed, on a key that stays idle', async () => {
     await list.send('n1', ['RPUSH', 'small']);
     const { pages, ...head } = pagedValue({ type: 'list', items: List.of([itemAt(0)]) }, 'unused', () => 'only');

@@ -1,10 +1,10 @@
 /** Stores pages on a majority of their key's owners, before any version refers to them (rule L13). */
 import { ByteWriter } from '../../core/bytes.ts';
-import { type Timestamp, timestampAt } from '../../core/causality/timestamp.ts';
+import { type Timestamp, timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import type { Page } from '../../core/pages/page.ts';
 import { CLOCK_SKEW_MS_MAX } from '../../core/paxos/acceptor.ts';
-import { type Ballot, ballotAt } from '../../core/paxos/ballot.ts';
+import { type Ballot, ballotAt, NO_BALLOT } from '../../core/paxos/ballot.ts';
 import type { Electorate } from '../../core/paxos/electorate.ts';
 import { messageOf, StoreError } from '../../errors.ts';
 import { type KeyAddress, METHOD, readAddress, writeAddress } from '../../protocol.ts';
@@ -101,7 +101,8 @@ const LEASE_BYTES_PER_MS = 500;
 
 /**
  * At any node: stores pages for a put that is to follow within `putMs`. Its ballot is not known yet, so the pages get a
- * birth in the future, which that ballot cannot exceed. Errors: those of {@link storePages}, deadline-exceeded.
+ * birth in the future, which that ballot must not exceed: a sweep would take them for garbage. Ballots follow the time,
+ * and that can jump, so the key's own is read in the end. Errors: those of {@link storePages}, deadline-exceeded.
  */
 export async function stagePages(
   deps: PageWriterDeps,
@@ -109,17 +110,23 @@ export async function stagePages(
   key: ObjectKey,
   { batches, bytes }: StagedPages,
   putMs: number,
+  readBallot: () => Promise<Ballot>,
 ): Promise<void> {
   const { clock, peerClocks } = deps;
   const leaseMs = LEASE_MS_MIN + bytes / LEASE_BYTES_PER_MS;
   const endMs = clock.monotonicMs() + leaseMs;
-  const birth = timestampAt(peerClocks.nowMs() + leaseMs + putMs + 2 * CLOCK_SKEW_MS_MAX);
+  const latestMs = peerClocks.nowMs() + leaseMs + CLOCK_SKEW_MS_MAX;
+  const birth = timestampAt(latestMs + putMs + CLOCK_SKEW_MS_MAX);
+  const requireInTime = (ballot: Ballot): void => {
+    if (clock.monotonicMs() > endMs || Math.max(peerClocks.nowMs(), timestampMs(ballot.timestamp)) > latestMs)
+      throw new StoreError('deadline-exceeded', 'the value was not stored in time', { outcome: 'not_applied' });
+  };
   for await (const batch of batches)
     for (const pages of inMessages(batch)) {
       await stageAtAnyOwner(deps, partition, key, pages, birth);
-      if (clock.monotonicMs() > endMs)
-        throw new StoreError('deadline-exceeded', 'the value was not stored in time', { outcome: 'not_applied' });
+      requireInTime(NO_BALLOT);
     }
+  requireInTime(await readBallot());
 }
 
 async function stageAtAnyOwner(
