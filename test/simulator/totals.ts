@@ -105,6 +105,7 @@ const REQUIRED_CHECKERS: readonly string[] = [
   'acknowledged writes',
   'acknowledgements',
   'agreement',
+  'backups',
   'blind writes',
   'checkpoints',
   'churn',
