@@ -15,6 +15,7 @@ import { bucketsDeletedSince } from '../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../core/ids.ts';
 import { reduce } from '../core/kinds/reduction.ts';
+import { withSharedTouches } from '../core/kinds/shared-touches.ts';
 import { isPageKey, ownerKeyOf } from '../core/pages/page.ts';
 import { predateBucket } from '../replica/deleted-buckets.ts';
 import { decodeHint, encodeHint, HINTS, parseHintKey } from '../replica/hint-records.ts';
@@ -111,8 +112,9 @@ function merged(
   causalClock: DotSet,
 ): Uint8Array | undefined {
   const { siblings, context } = isPageKey(key) ? anyPage(copies) : strip(joined(copies), causalClock);
+  const isLww = (): boolean => state.buckets.get(bucketOf(key))?.conflict === 'lww';
   // One malformed version must not prevent the restore of all other keys.
-  const reduced = tryDecode(() => reduce(siblings, NO_TIMESTAMP)) ?? siblings;
+  const reduced = tryDecode(() => reduce(withSharedTouches(siblings, siblings, isLww), NO_TIMESTAMP)) ?? siblings;
   const stored = { siblings: predateBucket(state, key, siblings) ? [] : reduced, context };
   return isEmptyContainer(stored) ? undefined : Uint8Array.from(encodeContainer(stored));
 }

@@ -32,7 +32,9 @@ import { isTombstone } from '../core/kinds/encoded-version.ts';
 import { type IsStable, LWW_FOREVER } from '../core/kinds/kind.ts';
 import { tombstonesOfOrphans } from '../core/kinds/orphaned-receipts.ts';
 import { deleteOfLosers } from '../core/kinds/rank.ts';
+import { lacksValueOf, reducedUntil } from '../core/kinds/reduced-container.ts';
 import { hasLosers, masksOlder, rankedValuesIn, reduce, withoutExpired } from '../core/kinds/reduction.ts';
+import { withSharedTouches } from '../core/kinds/shared-touches.ts';
 import { valuesIn } from '../core/kinds/sibling-stats.ts';
 import { floorAfterDrop } from '../core/paxos/acceptor.ts';
 import { StoreError } from '../errors.ts';
@@ -239,17 +241,19 @@ export class PartitionReplica {
   }
 
   /**
-   * Keeps the receipts of the siblings of either side that a merge has dropped, if nothing else has them (H31). Errors:
-   * not-ready, if that takes a write and this node has no incarnation yet. It gets the change from a sync later.
+   * Keeps what a merge would lose of either side: receipts that nothing else has (H31), and the touch of a put's other
+   * copy (C16). Errors: not-ready, if that takes a write and this node has no incarnation yet. A sync brings it later.
    */
-  private withOrphanedReceipts(merged: MergedWrite, mine: Siblings, theirs: Siblings): MergedWrite {
-    const { stored } = merged;
-    const gone = [...valuesIn(mine), ...valuesIn(theirs)].filter(({ dot }) => !hasSibling(stored, dot));
-    const tombstones = tombstonesOfOrphans(gone, stored.siblings, this.deps.nowMs());
-    if (tombstones.length === 0) return merged;
+  private withRemnants(key: ObjectKey, merged: MergedWrite, mine: Siblings, theirs: Siblings): MergedWrite {
+    const { stored, added } = merged;
+    const sides = [...valuesIn(mine), ...valuesIn(theirs)];
+    const siblings = withSharedTouches(stored.siblings, sides, () => this.deps.lwwUntil(key) === LWW_FOREVER);
+    const gone = sides.filter(({ dot }) => !hasSibling(stored, dot));
+    const tombstones = tombstonesOfOrphans(gone, siblings, this.deps.nowMs());
+    if (tombstones.length === 0 && siblings === stored.siblings) return merged;
     const actor = this.deps.safeActor();
     if (actor === undefined) throw new StoreError('not-ready', 'this node has just started', { retryable: true });
-    return this.withOwnDelete(merged, EMPTY_DOTS, tombstones, actor);
+    return this.withOwnDelete({ stored: { ...stored, siblings }, added }, EMPTY_DOTS, tombstones, actor);
   }
 
   /** Adds a write of this owner, which replaces `covered` by tombstones. Changes nothing if it may not write. */
@@ -338,7 +342,7 @@ export class PartitionReplica {
     const isLate = revealsLateTouch(current, arriving, merged, causalClock);
     const ended = isLate ? this.withOwnDelete(merged, EMPTY_DOTS, []) : merged;
     if (change === undefined && ended === merged) return this.deps.store.unflushed(this.partition, key);
-    const kept = this.withOrphanedReceipts(ended, current.siblings, arriving.siblings);
+    const kept = this.withRemnants(key, ended, current.siblings, arriving.siblings);
     const { stored, added } = this.settled(key, kept.stored, kept.added);
     if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, this.withoutLosers(key, stored), claim);
     if (added !== merged.added) this.unsentDeletes.add(key, added.slice(merged.added.length));
@@ -501,7 +505,7 @@ export class PartitionReplica {
     const { causalClock } = this;
     const added = theirs.siblings.map(({ dot }) => dot).filter((dot) => !hasDot(causalClock, dot));
     let kept: MergedWrite = { stored: strip(theirs, causalClock), added };
-    for (const { siblings } of copies) kept = this.withOrphanedReceipts(kept, [], siblings);
+    for (const { siblings } of copies) kept = this.withRemnants(key, kept, [], siblings);
     // The hash contains siblings of the old record, which are not known.
     this.content.invalidate();
     this.apply(key, EMPTY_CONTAINER, this.reduced(key, kept.stored), kept.added);
@@ -588,12 +592,4 @@ export class PartitionReplica {
     this.undecided = (this.undecided ?? new Set<ObjectKey>()).add(key);
     if (!isReduced) this.deps.lwwProof.request('normal');
   }
-}
-
-const lacksValueOf = (before: Container, after: Container): boolean =>
-  rankedValuesIn(before.siblings).some((one) => !isTombstone(one.version) && !after.siblings.includes(one));
-
-function reducedUntil(container: Container, lwwUntil: Timestamp): Container {
-  const siblings = reduce(container.siblings, lwwUntil);
-  return siblings === container.siblings ? container : { ...container, siblings };
 }
