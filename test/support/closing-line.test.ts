@@ -120,7 +120,7 @@ describe('.ci/run', () => {
     ['the runner hides a failure', 'nothing', '3 passed, 1 failed\\n'],
     ['there were no tests', 'nothing', '0 passed, 0 failed\\n'],
     ['the tests did not run to their end', 'nothing', 'all well\\n'],
-    ['the checks fail', 'run lint', '3 passed, 0 failed\\n'],
+    ['the checks fail', 'run check', '3 passed, 0 failed\\n'],
     ['only the longer run fails', 'run test:rest', '3 passed, 0 failed\\n'],
     ['the installation fails', 'ci', '3 passed, 0 failed\\n'],
   ])('fails when %s', (_, failing, output) => {
