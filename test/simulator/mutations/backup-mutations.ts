@@ -7,7 +7,7 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a restore keeps a failed linearizable write beside the acknowledged one',
     rule: 'H5',
-    find: 'tryDecode(() => reduce(siblings, NO_TIMESTAMP)) ?? siblings',
+    find: 'tryDecode(() => reduce(withSharedTouches(siblings, siblings, isLww), NO_TIMESTAMP)) ?? siblings',
     replace: 'siblings',
     features: ['backups', 'linearizable', 'cut'],
     seedsMax: 100,
