@@ -7,7 +7,7 @@
  */
 import { getHeapStatistics } from 'node:v8';
 import type { NodeId } from '../src/core/ids.ts';
-import { METHOD } from '../src/protocol.ts';
+import { METHOD } from '../src/rpc/protocol.ts';
 import { InProcessCluster } from '../test/support/in-process-cluster.ts';
 import { isNotice, requestMethod } from '../test/support/messages.ts';
 import { put } from '../test/support/requests.ts';

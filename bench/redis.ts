@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import type { Command } from 'commander';
-import { messageOf } from '../src/errors.ts';
+import { messageOf } from '../src/contracts/errors.ts';
 import { LocalCluster } from '../src/testing/local-cluster.ts';
 import { checkMachine } from './cluster/machine.ts';
 import { positive, whole } from './command/options.ts';

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { nodeId } from '../src/core/ids.ts';
 import { Calls } from '../src/rpc/calls.ts';
 import type { RequestHandler } from '../src/rpc/incoming.ts';
-import { TcpTransport } from '../src/rpc/tcp-transport.ts';
+import { TcpTransport } from '../src/rpc/transport/tcp-transport.ts';
 import { pinoLogger } from '../src/system/pino-logger.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { systemRandom } from '../src/system/system-random.ts';

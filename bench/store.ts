@@ -7,9 +7,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Durability } from '../src/contracts/ports.ts';
 import { actorOf } from '../src/core/causality/dot.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, type Partition, partition } from '../src/core/ids.ts';
-import type { Durability } from '../src/ports.ts';
 import { openStoreFolder } from '../src/storage/store-folder.ts';
 import { loadHashes } from '../src/system/hash.ts';
 import { systemClock } from '../src/system/system-clock.ts';

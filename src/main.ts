@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { setSignalDefaults } from './cli/process-signals.ts';
-import { productVersion } from './product-version.ts';
+import { productVersion } from './node/product-version.ts';
 
 setSignalDefaults();
 // Loaded after the signal handlers are set, because the other modules take time to load.
@@ -10,6 +10,6 @@ process.exit(
   await runCli(process.argv.slice(2), {
     version: productVersion(),
     // Loaded only when a node runs, because LMDB, HTTP and the rest take time to load.
-    runNode: async (...node) => (await import('./run-node.ts')).runNode(...node),
+    runNode: async (...node) => (await import('./node/run-node.ts')).runNode(...node),
   }),
 );

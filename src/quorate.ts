@@ -16,11 +16,10 @@ export type {
   TokenView,
   TransfersView,
 } from './admin/api.ts';
-export type { HealthView } from './admin/health.ts';
+export type { HealthView } from './admin/health/health.ts';
 export type { NodesView } from './admin/node-states.ts';
 export type { QuorumAim, QuorumRow, QuorumSetting, QuorumsView } from './admin/quorums-view.ts';
 export type { RequestsView } from './admin/request-history.ts';
-export type { BatchItem, BatchResult, FailedResult, WrittenResult } from './client/batch.ts';
 export type { Bucket, BucketChanges } from './client/bucket.ts';
 export type {
   ApplyOptions,
@@ -36,7 +35,6 @@ export type {
   TouchOptions,
   UpdateOptions,
 } from './client/call-options.ts';
-export type { FeedEvent, KeyChange } from './client/change-feed.ts';
 export { ClientError, type ProblemFields } from './client/client-error.ts';
 export type { AskedRights, BucketsOptions, ClusterChange } from './client/cluster-admin.ts';
 export type { Collection, Piece, PieceOptions, ReadPiece } from './client/collection.ts';
@@ -50,7 +48,9 @@ export type {
   OperationOptions,
   TextSet,
 } from './client/crdts.ts';
-export type { ListedEntry, ListPage } from './client/listing.ts';
+export type { BatchItem, BatchResult, FailedResult, WrittenResult } from './client/many-keys/batch.ts';
+export type { FeedEvent, KeyChange } from './client/many-keys/change-feed.ts';
+export type { ListedEntry, ListPage } from './client/many-keys/listing.ts';
 export { QuorateClient } from './client/quorate-client.ts';
 export type {
   AnswerFacts,
@@ -64,6 +64,6 @@ export type {
   WriteResult,
 } from './client/results.ts';
 export type { StoredValue } from './client/stored-value.ts';
+export type { WriteOutcome } from './contracts/errors.ts';
 export type { Accuracy, BucketUsage, UsageOfBucket } from './coordinator/api.ts';
 export type { QuorumLevel } from './core/quorum/quorum-spec.ts';
-export type { WriteOutcome } from './errors.ts';

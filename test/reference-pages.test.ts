@@ -5,7 +5,7 @@ import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
 import { allCommands } from '../src/cli/program.ts';
 import { HttpMetrics } from '../src/http/http-metrics.ts';
-import { registerNodeMetrics } from '../src/node-metrics.ts';
+import { registerNodeMetrics } from '../src/node/node-metrics.ts';
 import { RedisMetrics, registerPubSubMetrics } from '../src/redis/metrics.ts';
 import { InProcessCluster } from './support/in-process-cluster.ts';
 import { projectFile } from './tidy/source-text.ts';

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { SETTING_PATHS } from '../src/config/cluster-config.ts';
 import { LIMIT_SETTINGS, TIMEOUT_SETTINGS } from '../src/config/settings.ts';
-import { ERROR_CODES } from '../src/errors.ts';
+import { ERROR_CODES } from '../src/contracts/errors.ts';
 import {
   brokenLinks,
   citedRules,

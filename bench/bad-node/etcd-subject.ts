@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { messageOf } from '../../src/errors.ts';
+import { messageOf } from '../../src/contracts/errors.ts';
 import { freePorts } from '../../src/testing/free-ports.ts';
 import { withPriority } from '../../src/testing/server-process.ts';
 import { until } from '../../src/testing/until.ts';

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { messageOf } from '../../src/errors.ts';
+import { messageOf } from '../../src/contracts/errors.ts';
 import { removedAtTheEnd } from '../cluster/removed-at-the-end.ts';
 import type { Unavailable } from './subject.ts';
 

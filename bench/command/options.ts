@@ -1,5 +1,5 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { Durability } from '../../src/ports.ts';
+import type { Durability } from '../../src/contracts/ports.ts';
 import { httpAddress, type Peer, parsePeer } from '../stores/peer.ts';
 
 export interface BenchOptions {

@@ -1,4 +1,4 @@
-import { messageOf } from '../../src/errors.ts';
+import { messageOf } from '../../src/contracts/errors.ts';
 import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { settledMetrics } from '../cluster/cluster-metrics.ts';
 import { fill } from '../load/fill.ts';

@@ -4,7 +4,7 @@
  */
 import { appendFileSync, readFileSync } from 'node:fs';
 import { z } from 'zod';
-import { messageOf } from '../../src/errors.ts';
+import { messageOf } from '../../src/contracts/errors.ts';
 import { markdownTable } from './table.ts';
 import { count, duration, NOT_MEASURED } from './units.ts';
 

@@ -1,5 +1,5 @@
-import { credentialsOf } from '../../src/client/credentials.ts';
-import { fetchRing, RingRouter } from '../../src/client/ring-router.ts';
+import { credentialsOf } from '../../src/client/requests/credentials.ts';
+import { fetchRing, RingRouter } from '../../src/client/routing/ring-router.ts';
 import { operatorAt } from '../cluster/operator.ts';
 import { BUCKET } from './quorate.ts';
 import { CONNECTION, type Session, type Store } from './store.ts';

@@ -1,22 +1,22 @@
 /** The API of a node, which serves HTTP and the simulator's clients: keys, monitoring and administration. */
 
 import type { BucketUsage, KeyApi } from '../coordinator/api.ts';
-import type { ChangeFeeds } from '../coordinator/change-feed.ts';
-import type { KeyWatch } from '../coordinator/key-watch.ts';
-import type { ScriptExchange } from '../coordinator/script-exchange.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
 import type { BucketProperties, Consistency } from '../core/cluster/bucket-properties.ts';
 import type { ClientAddress, ClusterSettings, MemberState, StagedChange } from '../core/cluster/cluster-state.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
-import type { Relay } from '../pubsub/relay.ts';
-import type { Trouble } from './findings.ts';
-import type { HealthView } from './health.ts';
+import type { ChangeFeeds } from '../features/feeds/change-feed.ts';
+import type { KeyWatch } from '../features/feeds/key-watch.ts';
+import type { Relay } from '../redis/pubsub/relay.ts';
+import type { ScriptExchange } from '../redis/scripts/script-exchange.ts';
+import type { Trouble } from './health/findings.ts';
+import type { HealthView } from './health/health.ts';
+import type { SharedMachines } from './health/shared-machines.ts';
 import type { NodesView } from './node-states.ts';
 import type { QuorumAim, QuorumsView } from './quorums-view.ts';
 import type { RequestHistory } from './request-history.ts';
 import type { SeenAs } from './seen-members.ts';
-import type { SharedMachines } from './shared-machines.ts';
 import type { SyncView } from './sync-view.ts';
 
 export interface StoreApi {

@@ -1,3 +1,5 @@
+import { StoreError } from '../contracts/errors.ts';
+import type { PeerSecurity, ProcessPort } from '../contracts/ports.ts';
 import type { KeyApi } from '../coordinator/api.ts';
 import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
@@ -21,10 +23,10 @@ import {
   type Partition,
   partition,
 } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
+import { deleteBucket, deletionWaitsFor } from '../features/buckets/delete-bucket.ts';
+import { putLinearizableBucket } from '../features/buckets/linearizable-bucket.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { PeerSecurity, ProcessPort } from '../ports.ts';
 import { mayBeDeleted } from '../replica/deleted-buckets.ts';
 import type {
   AccessView,
@@ -38,21 +40,19 @@ import type {
   RingView,
   StoreApi,
 } from './api.ts';
-import { deleteBucket, deletionWaitsFor } from './delete-bucket.ts';
-import { type HealthView, healthOf } from './health.ts';
-import { putLinearizableBucket } from './linearizable-bucket.ts';
-import { LocalChanges } from './local-changes.ts';
+import { type HealthView, healthOf } from './health/health.ts';
+import { findingsOf, type HealthContext, problemTexts } from './health/problems.ts';
+import { Readiness } from './health/readiness.ts';
+import { sharedMachines } from './health/shared-machines.ts';
 import { type NodesView, ownState, queryStates, type StateSources } from './node-states.ts';
-import { asStaged } from './plan-view.ts';
-import { findingsOf, type HealthContext, problemTexts } from './problems.ts';
+import { LocalChanges } from './plans/local-changes.ts';
+import { asStaged } from './plans/plan-view.ts';
+import type { IncomingTransfer } from './plans/transfers.ts';
 import { QuorumPredictions } from './quorum-predictions.ts';
 import type { QuorumAim, QuorumsView } from './quorums-view.ts';
-import { Readiness } from './readiness.ts';
 import { RequestHistory } from './request-history.ts';
 import { SeenMembers } from './seen-members.ts';
-import { sharedMachines } from './shared-machines.ts';
 import { type SyncView, syncView } from './sync-view.ts';
-import type { IncomingTransfer } from './transfers.ts';
 
 /** The API of this node. Queries about the cluster are served from the node's own view. */
 export class LocalApi implements StoreApi {

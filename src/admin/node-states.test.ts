@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { get, put } from '../../test/support/requests.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD } from '../rpc/protocol.ts';
 
 const UNKNOWN_METHOD = 255;
 

@@ -1,14 +1,14 @@
 import { pack } from 'msgpackr';
 import { z } from 'zod';
+import type { ProcessPort } from '../contracts/ports.ts';
 import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
-import { unpackAs } from '../membership/command-codec.ts';
 import type { Membership } from '../membership/membership.ts';
 import { type CallFailure, queryMembers } from '../membership/query-members.ts';
-import type { ProcessPort } from '../ports.ts';
-import { METHOD } from '../protocol.ts';
+import { unpackAs } from '../membership/raft-group/command-codec.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
+import { METHOD } from '../rpc/protocol.ts';
 import { isLongSilent } from './seen-members.ts';
 import { syncView } from './sync-view.ts';
 

@@ -1,18 +1,18 @@
 /** Predicts staleness and latency for each r and w from measured latencies (PBS, see {@link QuorumSimulation}). */
 import { pack } from 'msgpackr';
 import { z } from 'zod';
+import { sleep } from '../contracts/ports.ts';
 import { type ClusterDeps, type RpcDeps, requireView } from '../coordinator/coordinator-deps.ts';
-import { probeRequest } from '../coordinator/node-distances.ts';
-import type { LatencyKind } from '../coordinator/request-latencies.ts';
+import { probeRequest } from '../coordinator/routing/node-distances.ts';
+import type { LatencyKind } from '../coordinator/routing/request-latencies.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { QuorumSimulation } from '../core/quorum/quorum-simulation.ts';
 import { type NodeLatencies, SAMPLES_MIN, StoreModel } from '../core/quorum/store-model.ts';
-import { unpackAs } from '../membership/command-codec.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type CallFailure, queryMembers } from '../membership/query-members.ts';
-import { sleep } from '../ports.ts';
-import { METHOD } from '../protocol.ts';
+import { unpackAs } from '../membership/raft-group/command-codec.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
+import { METHOD } from '../rpc/protocol.ts';
 import {
   cheapest,
   type Percentiles,

@@ -1,8 +1,9 @@
 /** A time series of client requests: their number, failures and latency for each ten seconds of the last hour. */
+
+import type { Clock } from '../contracts/ports.ts';
 import type { ReadExplanation, WriteExplanation } from '../coordinator/explanation.ts';
 import type { NodeId } from '../core/ids.ts';
-import { RecentSymptom } from '../core/recent-symptom.ts';
-import type { Clock } from '../ports.ts';
+import { RecentSymptom } from './health/recent-symptom.ts';
 
 const STEP_MS = 10_000;
 const STEPS_MAX = 360;

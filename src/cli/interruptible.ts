@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
-import type { Step } from '../backup/backup-transfer.ts';
-import { FatalError } from '../errors.ts';
+import { FatalError } from '../contracts/errors.ts';
+import type { Step } from '../features/backups/backup-transfer.ts';
 import { SIGNALS } from './process-signals.ts';
 import { progressText, readableCount } from './progress.ts';
 import { LiveLines } from './terminal.ts';

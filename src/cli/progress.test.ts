@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Transfer } from '../admin/api.ts';
 import { nodeId, partition } from '../core/ids.ts';
-import { readableSize } from '../core/readable-size.ts';
+import { readableSize } from '../core/text/readable-size.ts';
 import { progressBar, progressLines, progressText, readableCount, readableTime } from './progress.ts';
 
 const MIB = 1024 ** 2;

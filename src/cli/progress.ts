@@ -1,5 +1,5 @@
 import type { Transfer } from '../admin/api.ts';
-import { readableSize } from '../core/readable-size.ts';
+import { readableSize } from '../core/text/readable-size.ts';
 
 export interface Progress {
   readonly done: number;

@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline/promises';
-import { FatalError } from '../errors.ts';
+import { FatalError } from '../contracts/errors.ts';
 import { writeNow } from '../system/log-output.ts';
 import { EXIT } from './exit-codes.ts';
 

@@ -4,7 +4,7 @@ import { type BucketProperties, canonicalConflict } from '../core/cluster/bucket
 import { rejectUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
 import { definedFields } from './defined-fields.ts';
-import { documentOf } from './response.ts';
+import { documentOf } from './requests/response.ts';
 
 /** Null resets a property to the cluster's. Missing properties stay as they are. */
 export type BucketChanges = {

@@ -1,6 +1,6 @@
 import { isDate } from 'node:util/types';
-import { nearestWord } from '../core/nearest-word.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
+import { nearestWord } from '../core/text/nearest-word.ts';
 import { badOption, type ClientError } from './client-error.ts';
 import type { PostResult, ReadResult, Sibling } from './results.ts';
 

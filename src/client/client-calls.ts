@@ -1,14 +1,14 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
+import { messageOf } from '../contracts/errors.ts';
 import { headerBytes } from '../encoding/header-text.ts';
-import { messageOf } from '../errors.ts';
 import { checkOptions, expiryIn, type PutOptions, type SignalOption, type TouchOptions } from './call-options.ts';
 import { ClientError } from './client-error.ts';
 import { isOfLinearizable, sentConditions } from './conditions.ts';
 import { definedEntries } from './defined-fields.ts';
-import { badResponse, type NodeResponse, problemOf, writeProblemOf } from './response.ts';
+import { badResponse, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
+import type { Transport, TransportRequest } from './requests/transport.ts';
 import { bytesOf, type EncodedValue } from './stored-value.ts';
-import type { Transport, TransportRequest } from './transport.ts';
 
 /** How much longer than the server's timeout the client waits for the response that reports it. */
 const GRACE_MS = 1000;

@@ -1,4 +1,4 @@
-import type { WriteOutcome } from '../errors.ts';
+import type { WriteOutcome } from '../contracts/errors.ts';
 
 /** The problem document of a response, or the client's own error in the same shape. */
 export interface ProblemFields {

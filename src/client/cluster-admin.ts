@@ -11,17 +11,17 @@ import type {
   TokensView,
   TransfersView,
 } from '../admin/api.ts';
-import type { HealthView } from '../admin/health.ts';
+import type { HealthView } from '../admin/health/health.ts';
 import type { NodesView } from '../admin/node-states.ts';
 import type { QuorumAim, QuorumsView } from '../admin/quorums-view.ts';
 import type { RequestsView } from '../admin/request-history.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
-import { aimQuery } from './aim-query.ts';
 import type { ApplyOptions, SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
 import { definedFields } from './defined-fields.ts';
-import { documentOf } from './response.ts';
+import { documentOf } from './requests/response.ts';
+import { aimQuery } from './routing/aim-query.ts';
 
 /** A change of membership or ownership. */
 export type ClusterChange = Plain<StagedChange>;

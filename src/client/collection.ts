@@ -1,13 +1,13 @@
 import { checkCall, type PutOptions, type ReadOptions } from './call-options.ts';
 import { type ClientCalls, type KeyTarget, queryString, type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
-import type { Credentials } from './credentials.ts';
-import { whenAborted } from './deadline.ts';
 import { reasonOf } from './http/reason-of.ts';
-import type { NodeOrder } from './node-order.ts';
-import { linesOf, openStream } from './open-stream.ts';
-import { describedProblem, fieldsOf, jsonOf } from './response.ts';
-import { NODE_FAILED } from './round.ts';
+import type { Credentials } from './requests/credentials.ts';
+import { whenAborted } from './requests/deadline.ts';
+import { linesOf, openStream } from './requests/open-stream.ts';
+import { describedProblem, fieldsOf, jsonOf } from './requests/response.ts';
+import { NODE_FAILED } from './requests/round.ts';
+import type { NodeOrder } from './routing/node-order.ts';
 import { encodeValue } from './stored-value.ts';
 
 /** Some members of a collection. */

@@ -1,7 +1,7 @@
 import type { CrdtType } from '../core/kinds/version.ts';
 import type { PutOptions, ReadOptions } from './call-options.ts';
 import { badOption, ClientError } from './client-error.ts';
-import { fieldsOf } from './response.ts';
+import { fieldsOf } from './requests/response.ts';
 import type { ReadResult } from './results.ts';
 import { encodeValue } from './stored-value.ts';
 

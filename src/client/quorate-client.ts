@@ -1,18 +1,5 @@
 import type { CrdtType } from '../core/kinds/version.ts';
-import {
-  type BatchItem,
-  type BatchResult,
-  batchBody,
-  batchResults,
-  checkItems,
-  deleteItem,
-  putItem,
-  type SentItem,
-  sentItem,
-  updateItem,
-} from './batch.ts';
 import { Bucket } from './bucket.ts';
-import { CallBatcher } from './call-batcher.ts';
 import {
   type BatchOptions,
   type ChangesOptions,
@@ -29,20 +16,36 @@ import {
   type TouchOptions,
   type UpdateOptions,
 } from './call-options.ts';
-import { changeFeed, type FeedEvent } from './change-feed.ts';
 import { ClientCalls, type KeyTarget, queryString, type SentOptions, type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
 import { ClusterAdmin } from './cluster-admin.ts';
 import { Collection } from './collection.ts';
 import { isConditional, optionsFor } from './conditions.ts';
 import { Counter, FieldMap, handleName, type MergedKey, TextSet } from './crdts.ts';
-import { type Credentials, credentialsOf } from './credentials.ts';
-import { readyCheck } from './failed-nodes.ts';
-import { Hedging } from './hedging.ts';
 import { keptOptions } from './kept-options.ts';
-import { isLegacyNode } from './legacy-nodes.ts';
-import { allPages, type ListedEntry, type ListedLines, type ListPage, listedLines, listPage } from './listing.ts';
-import { FixedOrder, type KeyUse, type NodeOrder, nodeUrls } from './node-order.ts';
+import {
+  type BatchItem,
+  type BatchResult,
+  batchBody,
+  batchResults,
+  checkItems,
+  deleteItem,
+  putItem,
+  type SentItem,
+  sentItem,
+  updateItem,
+} from './many-keys/batch.ts';
+import { CallBatcher } from './many-keys/call-batcher.ts';
+import { changeFeed, type FeedEvent } from './many-keys/change-feed.ts';
+import {
+  allPages,
+  type ListedEntry,
+  type ListedLines,
+  type ListPage,
+  listedLines,
+  listPage,
+} from './many-keys/listing.ts';
+import { linesInOrder, scan } from './many-keys/scan.ts';
 import {
   batchPath,
   bucketPath,
@@ -53,7 +56,11 @@ import {
   objectPath,
   typePath,
 } from './object-path.ts';
-import { badResponse, type NodeResponse, problemOf, writeProblemOf } from './response.ts';
+import { type Credentials, credentialsOf } from './requests/credentials.ts';
+import { Hedging } from './requests/hedging.ts';
+import { badResponse, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
+import { NODE_FAILED } from './requests/round.ts';
+import { Transport } from './requests/transport.ts';
 import {
   type Content,
   type PostResult,
@@ -63,13 +70,13 @@ import {
   withoutContent,
   writeResult,
 } from './results.ts';
-import { fetchRing, RingRouter } from './ring-router.ts';
-import { NODE_FAILED } from './round.ts';
-import { linesInOrder, scan } from './scan.ts';
+import { readyCheck } from './routing/failed-nodes.ts';
+import { isLegacyNode } from './routing/legacy-nodes.ts';
+import { FixedOrder, type KeyUse, type NodeOrder, nodeUrls } from './routing/node-order.ts';
+import { fetchRing, RingRouter } from './routing/ring-router.ts';
+import { GivenZones, zoneFetcher } from './routing/zones.ts';
 import { encodeValue, hasBytes, type StoredValue } from './stored-value.ts';
-import { Transport } from './transport.ts';
 import { type NextValue, updateKey, valuesOf } from './update-key.ts';
-import { GivenZones, zoneFetcher } from './zones.ts';
 
 const LINES_TYPE = 'application/x-ndjson';
 

@@ -1,10 +1,18 @@
+import { messageOf } from '../contracts/errors.ts';
 import { CRDT_TYPES, type CrdtType } from '../core/kinds/version.ts';
 import { headerText } from '../encoding/header-text.ts';
-import { messageOf } from '../errors.ts';
 import { ClientError } from './client-error.ts';
 import { contextOf, valueContext } from './conditions.ts';
 import { definedFields } from './defined-fields.ts';
-import { badResponse, type Fields, fieldsOf, isNotFound, jsonOf, type NodeResponse, problemOf } from './response.ts';
+import {
+  badResponse,
+  type Fields,
+  fieldsOf,
+  isNotFound,
+  jsonOf,
+  type NodeResponse,
+  problemOf,
+} from './requests/response.ts';
 
 /** Facts about a response, from its headers. */
 export interface AnswerFacts {

@@ -1,6 +1,6 @@
 import { types } from 'node:util';
+import { messageOf } from '../contracts/errors.ts';
 import { isWellFormed } from '../core/bytes.ts';
-import { messageOf } from '../errors.ts';
 import { ClientError } from './client-error.ts';
 
 /**

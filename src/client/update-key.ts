@@ -1,9 +1,9 @@
 import { setTimeout } from 'node:timers/promises';
 import { bufferOf } from '../core/bytes.ts';
-import { backoffMs } from './backoff.ts';
 import { type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError, withOutcome } from './client-error.ts';
 import { isOfLinearizable } from './conditions.ts';
+import { backoffMs } from './requests/backoff.ts';
 import type { Content, ReadResult, Sibling, ValueResult } from './results.ts';
 import { encodeValue, type StoredValue } from './stored-value.ts';
 

@@ -1,11 +1,11 @@
 /** The schema of cluster.yaml. config-checks.ts checks settings against each other. */
 import { isIP } from 'node:net';
 import { z } from 'zod';
-import { httpUrl } from '../core/http-url.ts';
+import type { Durability, PeerAddress } from '../contracts/ports.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { parseLevel, type QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import { isPartitionCount, PARTITIONS_MAX } from '../core/ring/partitioner.ts';
-import type { Durability, PeerAddress } from '../ports.ts';
+import { httpUrl } from '../core/text/http-url.ts';
 import type { ProcessGroup } from './processes.ts';
 import { describeRange, LIMIT_SETTINGS, type NumberSetting, TIMEOUT_SETTINGS } from './settings.ts';
 import { parseBytes, parseDurationMs } from './units.ts';

@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { stringify } from 'yaml';
-import type { PeerAddress } from '../ports.ts';
+import type { PeerAddress } from '../contracts/ports.ts';
 import type { ClusterConfig, NodeConfig } from './cluster-config.ts';
 import { type Environment, INLINE_SECRET } from './environment.ts';
 import { formatSetting, LIMIT_SETTINGS, type NumberSetting, TIMEOUT_SETTINGS } from './settings.ts';

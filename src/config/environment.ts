@@ -5,7 +5,7 @@
  * `limits.valueBytes` is QUORATE_LIMITS_VALUE_BYTES, and `nodes[].data` is QUORATE_DATA. `secret` is
  * QUORATE_SECRET_FILE: QUORATE_SECRET is the secret itself.
  */
-import { editsBetween } from '../core/nearest-word.ts';
+import { editsBetween } from '../core/text/nearest-word.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

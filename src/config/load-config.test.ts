@@ -3,7 +3,7 @@ import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
-import { FatalError } from '../errors.ts';
+import { FatalError } from '../contracts/errors.ts';
 import { SETTING_PATHS } from './cluster-config.ts';
 import { loadConfig, nodeOf, parseConfig } from './load-config.ts';
 import { LIMIT_SETTINGS } from './settings.ts';

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import type { z } from 'zod';
-import { encodingOf } from '../core/text-encoding.ts';
-import { FatalError, messageOf } from '../errors.ts';
+import { FatalError, messageOf } from '../contracts/errors.ts';
+import { encodingOf } from '../core/text/text-encoding.ts';
 import {
   type ClusterConfig,
   CONFIG_SCHEMA,

@@ -1,5 +1,5 @@
 import { parseDocument } from 'yaml';
-import { firstLine, messageOf } from '../errors.ts';
+import { firstLine, messageOf } from '../contracts/errors.ts';
 
 export interface ParsedYaml {
   readonly raw?: unknown;

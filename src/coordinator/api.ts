@@ -1,4 +1,6 @@
 /** Requests for keys and their results, as data. Errors are `StoreError`s. */
+
+import type { Durability } from '../contracts/ports.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { Epoch, NodeId } from '../core/ids.ts';
@@ -6,11 +8,10 @@ import type { KeyChange, Update, Updated } from '../core/key-change.ts';
 import type { KeyBounds } from '../core/key-range.ts';
 import type { SumState } from '../core/kinds/crdt/sum-states.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
-import type { Condition } from '../core/paxos/linearizable-write.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
-import type { Durability } from '../ports.ts';
+import type { PageAccess, StagedPages } from '../features/collections/pages/page-access.ts';
+import type { Condition } from '../features/linearizable/paxos/linearizable-write.ts';
 import type { ReadExplanation, WriteExplanation } from './explanation.ts';
-import type { PageAccess, StagedPages } from './pages/page-access.ts';
 
 export interface KeyApi {
   /** Errors: bad-parameter, not-ready, quorum-impossible, deadline-exceeded, overloaded, storage-failed. */

@@ -4,7 +4,7 @@ import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, valuesOf } from '../../test/support/requests.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD } from '../rpc/protocol.ts';
 import type { GetRequest } from './api.ts';
 
 interface Case {

@@ -1,24 +1,24 @@
+import { StoreError } from '../contracts/errors.ts';
+import type { Clock, Random, Store } from '../contracts/ports.ts';
 import { parseTtl, UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import type { TokenMac } from '../core/kinds/context-token.ts';
 import type { HedgeDelay } from '../core/quorum/hedge-delay.ts';
-import { StoreError } from '../errors.ts';
-import type { FailureDetector } from '../membership/failure-detector.ts';
+import type { FailureDetector } from '../membership/failure-detection/failure-detector.ts';
+import type { PeerClocks } from '../membership/failure-detection/peer-clocks.ts';
+import type { UpgradeObstacle } from '../membership/joining/skipped-release.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { PeerClocks } from '../membership/peer-clocks.ts';
 import type { Permissions } from '../membership/permissions.ts';
-import type { UpgradeObstacle } from '../membership/skipped-release.ts';
-import type { Clock, Random, Store } from '../ports.ts';
-import type { Admit } from '../replica/admission.ts';
-import type { HintStore } from '../replica/hint-store.ts';
+import type { Admit } from '../replica/handlers/admission.ts';
+import type { HintStore } from '../replica/hints/hint-store.ts';
 import type { HybridClock } from '../replica/hybrid-clock.ts';
 import type { Replicas } from '../replica/replicas.ts';
 import type { callBatchers } from '../rpc/call-batcher.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { WriteRequest } from './api.ts';
 import type { Hedges } from './driver/hedges.ts';
-import type { RequestLatencies } from './request-latencies.ts';
-import type { RequestPlans } from './request-plan.ts';
+import type { RequestLatencies } from './routing/request-latencies.ts';
+import type { RequestPlans } from './routing/request-plan.ts';
 import type { SlowLog } from './slow-log.ts';
 
 export interface ClusterDeps {

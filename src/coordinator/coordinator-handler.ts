@@ -1,9 +1,9 @@
+import { StoreError } from '../contracts/errors.ts';
 import { type ByteReader, ByteWriter } from '../core/bytes.ts';
 import type { NodeId } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
-import { Rejection } from '../rpc/rejection.ts';
+import { Rejection } from '../rpc/transport/rejection.ts';
 import type { OutcomeListener } from './api.ts';
 import { type ClusterDeps, requireView } from './coordinator-deps.ts';
 import { writeForwardedError } from './forwarded-messages.ts';

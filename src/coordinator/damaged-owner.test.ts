@@ -5,10 +5,10 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { InProcessCluster, type InProcessOptions } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, inReadOrder, put, remove, valuesOf } from '../../test/support/requests.ts';
+import { StoreError } from '../contracts/errors.ts';
 import { objectKey } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
-import { METHOD } from '../protocol.ts';
-import { objectStateKey } from '../storage/state-format.ts';
+import { METHOD } from '../rpc/protocol.ts';
+import { objectStateKey } from '../storage/state/state-format.ts';
 import type { GetResult, WriteRequest, WriteResult } from './api.ts';
 
 const KEY = 'k';

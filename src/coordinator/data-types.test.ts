@@ -5,7 +5,7 @@ import { errorOf, get, put, remove } from '../../test/support/requests.ts';
 import { CRDT_RULES } from '../core/kinds/crdt/crdt-rules.ts';
 import type { Step } from '../core/kinds/crdt/operation.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../rpc/protocol.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 
 const change = (

@@ -3,7 +3,7 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove } from '../../test/support/requests.ts';
 import { formatDot } from '../core/causality/dot.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD } from '../rpc/protocol.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 import type { ReadExplanation, WriteExplanation } from './explanation.ts';
 

@@ -1,5 +1,5 @@
+import { StoreError } from '../contracts/errors.ts';
 import type { Epoch, NodeId } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 
 /**
  * `owner`: asked from the beginning; `hedge`: asked because the others were slow; `replacement`: asked in place of one

@@ -4,7 +4,7 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { isRaft, requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { nodeId, objectKey } from '../core/ids.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD } from '../rpc/protocol.ts';
 import type { WriteRequest, WriteResult } from './api.ts';
 
 let cluster: InProcessCluster;

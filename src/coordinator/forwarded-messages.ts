@@ -1,10 +1,10 @@
 /** The parts of a coordinator's reply that are the same in all buckets. */
 import { pack } from 'msgpackr';
+import { ERROR_CODES, type ErrorDetails, StoreError } from '../contracts/errors.ts';
 import { type ByteReader, type ByteWriter, DecodeError } from '../core/bytes.ts';
 import { epoch, memberNumber, type NodeId } from '../core/ids.ts';
-import { ERROR_CODES, type ErrorDetails, StoreError } from '../errors.ts';
-import { unpackOrFail } from '../membership/command-codec.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
+import { unpackOrFail } from '../membership/raft-group/command-codec.ts';
 import type { QuorumReport } from './api.ts';
 
 /** The first byte of a coordinator's reply, if an error follows. */

@@ -5,9 +5,9 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { countReadBytes } from '../../test/support/read-bytes.ts';
 import { put, remove } from '../../test/support/requests.ts';
 import { nodeId, objectKey } from '../core/ids.ts';
-import { objectStateKey } from '../storage/state-format.ts';
+import type { FeedStep } from '../features/feeds/change-feed.ts';
+import { objectStateKey } from '../storage/state/state-format.ts';
 import type { ListedEntry, ListKeysRequest } from './api.ts';
-import type { FeedStep } from './change-feed.ts';
 
 const VALUE_BYTES = 20_000;
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f'];

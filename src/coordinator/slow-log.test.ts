@@ -3,7 +3,7 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, inReadOrder, put } from '../../test/support/requests.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD } from '../rpc/protocol.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 import { SlowestRequests, SlowLog } from './slow-log.ts';
 

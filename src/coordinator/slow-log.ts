@@ -1,5 +1,5 @@
-import type { ErrorCode } from '../errors.ts';
-import type { Clock, Logger } from '../ports.ts';
+import type { ErrorCode } from '../contracts/errors.ts';
+import type { Clock, Logger } from '../contracts/ports.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 import type { ReadExplanation, WriteExplanation } from './explanation.ts';
 

@@ -3,7 +3,7 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { get, put, valuesOf } from '../../test/support/requests.ts';
 import { HOLD_MS_MAX } from '../core/quorum/peer-ranking.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD } from '../rpc/protocol.ts';
 import type { WriteRequest, WriteResult } from './api.ts';
 
 const KEY = 'k';

@@ -1,4 +1,4 @@
-import { StoreError } from '../errors.ts';
+import { StoreError } from '../contracts/errors.ts';
 import { rejectConditionalRead, rejectConditionalWrite } from './request/write-condition.ts';
 import { methodNotAllowed, type Route, type Router } from './request-runner.ts';
 

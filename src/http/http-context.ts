@@ -1,10 +1,10 @@
 import type { Registry } from 'prom-client';
 import type { StoreApi } from '../admin/api.ts';
-import type { BackupStream } from '../backup/backup-source.ts';
+import { StoreError } from '../contracts/errors.ts';
+import type { Clock, Logger, Random } from '../contracts/ports.ts';
 import type { NodeId } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
-import type { PauseDetector } from '../membership/heartbeats.ts';
-import type { Clock, Logger, Random } from '../ports.ts';
+import type { BackupStream } from '../features/backups/backup-source.ts';
+import type { PauseDetector } from '../membership/failure-detection/heartbeats.ts';
 import { type AccessOptions, type Bearer, Guard } from '../serving/guard.ts';
 import { BodyBudget, ConcurrencyLimit, Semaphore } from '../serving/load-limits.ts';
 import type { MachineProcess } from '../serving/machine-process.ts';

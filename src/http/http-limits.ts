@@ -1,5 +1,5 @@
 import type { ClusterConfig } from '../config/cluster-config.ts';
-import { FatalError } from '../errors.ts';
+import { FatalError } from '../contracts/errors.ts';
 
 /** The limits of a node's HTTP server. Beyond one, requests fail with a typed error instead of waiting. */
 export interface HttpLimits {

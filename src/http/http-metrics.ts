@@ -1,5 +1,5 @@
 import { Histogram, type Registry } from 'prom-client';
-import type { ErrorCode } from '../errors.ts';
+import type { ErrorCode } from '../contracts/errors.ts';
 import { liveCounter, liveGauge } from '../system/live-metrics.ts';
 
 /** Upper bounds of the latency buckets. One more bucket is unbounded. */

@@ -1,9 +1,9 @@
 import type { RequestKind, RequestOutcome } from '../admin/request-history.ts';
-import { PreconditionFailed } from '../coordinator/linearizable/requests.ts';
+import { StoreError } from '../contracts/errors.ts';
 import type { Permission } from '../core/access/access-rules.ts';
 import { InvariantViolation } from '../core/invariant.ts';
 import { jsonValue } from '../encoding/json-value.ts';
-import { StoreError } from '../errors.ts';
+import { PreconditionFailed } from '../features/linearizable/requests/requests.ts';
 import { fencingHeaders } from './data/kv-response.ts';
 import type { HttpContext } from './http-context.ts';
 import { FEED_HEAD_BYTES_MAX, HEAD_BYTES_MAX } from './http-limits.ts';

@@ -8,8 +8,8 @@ import {
   unstartedServer,
 } from '../../test/support/http-server.ts';
 import { WaitingStore } from '../../test/support/memory-stores.ts';
+import { FatalError, StoreError } from '../contracts/errors.ts';
 import type { GetResult } from '../coordinator/api.ts';
-import { FatalError, StoreError } from '../errors.ts';
 import { MemoryStore } from '../serving/memory-store.ts';
 
 const edges: TestServer[] = [];

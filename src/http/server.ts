@@ -1,6 +1,6 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import { httpUrl } from '../core/http-url.ts';
-import { cannotListen, StoreError } from '../errors.ts';
+import { cannotListen, StoreError } from '../contracts/errors.ts';
+import { httpUrl } from '../core/text/http-url.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
 import { createAdminApp } from './admin/admin-app.ts';
 import { adminHandler } from './admin/admin-handler.ts';

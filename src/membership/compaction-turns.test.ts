@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
-import { FatalError } from '../errors.ts';
-import type { Compaction } from '../ports.ts';
+import { FatalError } from '../contracts/errors.ts';
+import type { Compaction } from '../contracts/ports.ts';
 
 /** A compaction that runs until the test ends it. */
 class HeldCompaction implements Compaction {

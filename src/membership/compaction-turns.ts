@@ -1,7 +1,7 @@
+import type { Clock, Compaction, Store } from '../contracts/ports.ts';
 import type { NodeId } from '../core/ids.ts';
-import { PeriodicTask } from '../periodic-task.ts';
-import type { Clock, Compaction, Store } from '../ports.ts';
-import type { FailureDetector } from './failure-detector.ts';
+import { PeriodicTask } from '../scheduling/periodic-task.ts';
+import type { FailureDetector } from './failure-detection/failure-detector.ts';
 
 export interface CompactionTurnsDeps {
   readonly self: NodeId;

@@ -4,7 +4,7 @@ import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import type { BucketCommand, Command } from '../core/cluster/command.ts';
 import { epoch, type NodeId } from '../core/ids.ts';
 import type { Entry } from '../core/raft/types.ts';
-import { commandIn } from './raft-storage.ts';
+import { commandIn } from './raft-group/raft-storage.ts';
 
 /**
  * Lets a member complete a conversion to linearizable only if the bucket has stayed closed since that member closed it

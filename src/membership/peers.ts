@@ -1,7 +1,7 @@
 import type { ClusterConfig } from '../config/cluster-config.ts';
+import { type Clock, isSameAddress, type PeerAddress, sleep, type Transport } from '../contracts/ports.ts';
 import type { Addresses, ClusterState } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
-import { type Clock, isSameAddress, type PeerAddress, sleep, type Transport } from '../ports.ts';
 
 export interface PeersDeps {
   readonly self: NodeId;

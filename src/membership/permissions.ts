@@ -1,8 +1,8 @@
+import { StoreError } from '../contracts/errors.ts';
 import type { Actor } from '../core/causality/dot.ts';
 import type { Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
-import { StoreError } from '../errors.ts';
-import type { CatchUp } from './catch-up.ts';
+import type { CatchUp } from './joining/catch-up.ts';
 
 /** Why a node does not serve: in its status, at `/readyz` and in errors. */
 export const NO_INCARNATION = 'this node has no grant of the metadata group yet';

@@ -7,7 +7,7 @@ import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import { epoch, logIndex, memberNumber, type ObjectKey, objectKey, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { Permissions } from '../membership/permissions.ts';
-import { HintStore } from '../replica/hint-store.ts';
+import { HintStore } from '../replica/hints/hint-store.ts';
 import { PreviousIncarnations } from './previous-incarnations.ts';
 import { handleRetirement, type RetirementReply } from './retirements.ts';
 

@@ -19,7 +19,7 @@ import { ByteWriter } from '../core/bytes.ts';
 import { decodeContainer, writeContainer } from '../core/causality/container.ts';
 import { dotSetOf, writeDotSet } from '../core/causality/dot-set.ts';
 import { epoch } from '../core/ids.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD } from '../rpc/protocol.ts';
 
 /** Another key of the partition. */
 function neighbour({ cluster, partition, first }: Setting): string {

@@ -1,17 +1,17 @@
+import { StoreError } from '../contracts/errors.ts';
+import type { Clock, Logger, Store } from '../contracts/ports.ts';
 import { ByteWriter, tryDecode } from '../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER, fill } from '../core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS, isSubset, union } from '../core/causality/dot-set.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import { keyOf, type NodeId } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
-import type { FailureDetector } from '../membership/failure-detector.ts';
+import type { FailureDetector } from '../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { Clock, Logger, Store } from '../ports.ts';
-import { METHOD, readHintReply, readReadReply, writeReadRequest } from '../protocol.ts';
-import type { DamagedKey } from '../replica/damaged-records.ts';
-import type { HintStore } from '../replica/hint-store.ts';
+import type { HintStore } from '../replica/hints/hint-store.ts';
+import type { DamagedKey } from '../replica/partition/damaged-records.ts';
 import type { Replicas } from '../replica/replicas.ts';
 import type { CallOutcome, Calls } from '../rpc/calls.ts';
+import { METHOD, readHintReply, readReadReply, writeReadRequest } from '../rpc/protocol.ts';
 
 export interface DamageRepairDeps {
   readonly self: NodeId;

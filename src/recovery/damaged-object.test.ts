@@ -4,8 +4,8 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove } from '../../test/support/requests.ts';
 import { objectKey } from '../core/ids.ts';
-import { METHOD } from '../protocol.ts';
-import { objectStateKey } from '../storage/state-format.ts';
+import { METHOD } from '../rpc/protocol.ts';
+import { objectStateKey } from '../storage/state/state-format.ts';
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `key-${i}`);
 

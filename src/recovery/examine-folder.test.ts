@@ -2,14 +2,14 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { containerOf, dot, dots, floor } from '../../test/support/causality.ts';
 import { createCommand, History, n1 } from '../../test/support/cluster-states.ts';
 import { openTestStore, type TestStore, turn } from '../../test/support/storage.ts';
+import { StoreError } from '../contracts/errors.ts';
 import { encodeContainer } from '../core/causality/container.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, union } from '../core/causality/dot-set.ts';
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { epoch, logIndex, memberNumber, objectKey, type Partition, partition } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
-import { CatchUp } from '../membership/catch-up.ts';
-import { HintStore } from '../replica/hint-store.ts';
+import { CatchUp } from '../membership/joining/catch-up.ts';
+import { HintStore } from '../replica/hints/hint-store.ts';
 import { examineFolder } from './examine-folder.ts';
 import { PreviousIncarnations } from './previous-incarnations.ts';
 

@@ -1,3 +1,5 @@
+import { StoreError } from '../contracts/errors.ts';
+import { type Clock, type Logger, type Store, type StoredObject, sleep } from '../contracts/ports.ts';
 import { encodeContainer, fill } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
@@ -5,13 +7,11 @@ import { mayHaveStrays, type Retirement } from '../core/causality/retirement.ts'
 import { bucketsDeletedSince, mayHideDeletedKeys } from '../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { bucketOf, type NodeId, type ObjectKey, type Partition, partition as partitionAt } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
-import type { CatchUp } from '../membership/catch-up.ts';
+import type { CatchUp } from '../membership/joining/catch-up.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import { type Clock, type Logger, type Store, type StoredObject, sleep } from '../ports.ts';
-import { decodeStored } from '../replica/damaged-records.ts';
 import { keyPrefixesOf } from '../replica/deleted-buckets.ts';
-import type { HintStore } from '../replica/hint-store.ts';
+import type { HintStore } from '../replica/hints/hint-store.ts';
+import { decodeStored } from '../replica/partition/damaged-records.ts';
 import { discardStray } from './previous-incarnations.ts';
 
 export interface FolderDeps {

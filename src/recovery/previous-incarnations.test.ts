@@ -7,7 +7,7 @@ import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import type { Retirement } from '../core/causality/retirement.ts';
 import { epoch, logIndex, type MemberNumber, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import { HintStore } from '../replica/hint-store.ts';
+import { HintStore } from '../replica/hints/hint-store.ts';
 import { hintedDots, PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
 
 const first = memberNumber(1);

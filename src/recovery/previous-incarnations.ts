@@ -1,4 +1,7 @@
 /** The member's side of retiring previous incarnations: which of their writes it still accepts and passes on. */
+
+import { StoreError } from '../contracts/errors.ts';
+import type { Clock, Logger, Sequence, Store } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../core/bytes.ts';
 import { actorIncarnation, actorMember, type Dot, formatDot } from '../core/causality/dot.ts';
 import {
@@ -23,11 +26,9 @@ import {
   writePartitionDots,
 } from '../core/causality/retirement.ts';
 import { type LogIndex, logIndex, type MemberNumber, memberNumber, type NodeId, type Partition } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { Clock, Logger, Sequence, Store } from '../ports.ts';
-import type { ReplicateRequest } from '../protocol.ts';
-import type { HintStore, StoredHint } from '../replica/hint-store.ts';
+import type { HintStore, StoredHint } from '../replica/hints/hint-store.ts';
+import type { ReplicateRequest } from '../rpc/protocol.ts';
 
 const PROMISES = 'ended/';
 const VERSION = 1;

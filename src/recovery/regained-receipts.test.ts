@@ -4,7 +4,7 @@ import { damage, type Setting, started } from '../../test/support/damaged-record
 import { requestMethod } from '../../test/support/messages.ts';
 import { get, put, valuesOf } from '../../test/support/requests.ts';
 import type { WriteRequest } from '../coordinator/api.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD } from '../rpc/protocol.ts';
 
 const COPIES: readonly unknown[] = [
   METHOD.sync,

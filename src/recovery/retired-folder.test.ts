@@ -7,7 +7,7 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, valuesOf } from '../../test/support/requests.ts';
 import { memberNumber, objectKey } from '../core/ids.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD } from '../rpc/protocol.ts';
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `k${i}`);
 

@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { dots } from '../../test/support/causality.ts';
 import { openTestStore, type TestStore } from '../../test/support/storage.ts';
+import type { Store } from '../contracts/ports.ts';
 import { dotsIn } from '../core/causality/dot-set.ts';
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import type { Retirement } from '../core/causality/retirement.ts';
 import { epoch, logIndex, type MemberNumber, memberNumber, objectKey, partition } from '../core/ids.ts';
-import type { Store } from '../ports.ts';
-import { HintStore } from '../replica/hint-store.ts';
+import { HintStore } from '../replica/hints/hint-store.ts';
 import { RetiredHints } from './previous-incarnations.ts';
 
 const first = memberNumber(1);

@@ -3,15 +3,15 @@ import { containerOf } from '../../test/support/causality.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { isRaft, requestMethod, requestOf } from '../../test/support/messages.ts';
 import { get, put, remove, valuesOf } from '../../test/support/requests.ts';
+import { StoreError } from '../contracts/errors.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { actorIncarnation, actorMember, actorOf, type Dot, formatDot } from '../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, floorIncarnation, hasDot, hasFloor } from '../core/causality/dot-set.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { type LogIndex, logIndex, memberNumber, nodeId, objectKey, type Partition, partition } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
-import { METHOD, writeHintRequest, writeReplicateRequest } from '../protocol.ts';
-import { HINTS } from '../replica/hint-records.ts';
+import { HINTS } from '../replica/hints/hint-records.ts';
 import type { CallOutcome } from '../rpc/calls.ts';
+import { METHOD, writeHintRequest, writeReplicateRequest } from '../rpc/protocol.ts';
 import { readRetirementRequest } from './retirements.ts';
 
 const PARTITIONS = 4;

@@ -14,6 +14,9 @@
  * This is maintenance, on which nothing depends. If anything is wrong, above all if a node is unreachable, it is
  * skipped until the next attempt.
  */
+
+import { StoreError } from '../contracts/errors.ts';
+import type { Clock, Logger, Random, Store } from '../contracts/ports.ts';
 import { type ByteReader, ByteWriter, DecodeError, tryDecode } from '../core/bytes.ts';
 import { actorIncarnation } from '../core/causality/dot.ts';
 import { restrictedTo } from '../core/causality/dot-set.ts';
@@ -40,17 +43,15 @@ import {
   type NodeId,
   type Partition,
 } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
-import { COMMAND_BYTES_MAX } from '../membership/command-codec.ts';
-import type { FailureDetector } from '../membership/failure-detector.ts';
+import type { FailureDetector } from '../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import { queryMembers } from '../membership/query-members.ts';
-import { PeriodicTask } from '../periodic-task.ts';
-import type { Clock, Logger, Random, Store } from '../ports.ts';
-import { METHOD } from '../protocol.ts';
-import type { HintStore } from '../replica/hint-store.ts';
+import { COMMAND_BYTES_MAX } from '../membership/raft-group/command-codec.ts';
+import type { HintStore } from '../replica/hints/hint-store.ts';
 import type { Calls } from '../rpc/calls.ts';
+import { METHOD } from '../rpc/protocol.ts';
+import { PeriodicTask } from '../scheduling/periodic-task.ts';
 import { hintedDots, type PreviousIncarnations } from './previous-incarnations.ts';
 
 export interface RetirementRequest {

@@ -1,13 +1,13 @@
+import { FatalError } from '../contracts/errors.ts';
+import type { Random, Store } from '../contracts/ports.ts';
 import { RECOVERIES_KEPT } from '../core/cluster/cluster-identity.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { newRecoveryId, recoveredState } from '../core/cluster/recovery.ts';
 import { type EntryId, foundingState } from '../core/raft/types.ts';
-import { FatalError } from '../errors.ts';
-import { CatchUp } from '../membership/catch-up.ts';
-import { encodeState } from '../membership/command-codec.ts';
-import { foundersRecord, newIdentity, type StoreIdentity, storedIdentity } from '../membership/data-folder.ts';
-import { clusterStateIn, RaftStorage } from '../membership/raft-storage.ts';
-import type { Random, Store } from '../ports.ts';
+import { CatchUp } from '../membership/joining/catch-up.ts';
+import { foundersRecord, newIdentity, type StoreIdentity, storedIdentity } from '../membership/joining/data-folder.ts';
+import { encodeState } from '../membership/raft-group/command-codec.ts';
+import { clusterStateIn, RaftStorage } from '../membership/raft-group/raft-storage.ts';
 
 /**
  * The data folder of a stopped node, from which the metadata group can be bootstrapped again after it has lost its

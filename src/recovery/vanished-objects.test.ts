@@ -5,7 +5,7 @@ import { get, put, valuesOf } from '../../test/support/requests.ts';
 import { runCount } from '../core/causality/dot-set.ts';
 import { objectKey, type Partition, partition } from '../core/ids.ts';
 import { OBJECTS_VANISHED } from '../membership/membership.ts';
-import { objectStateKey } from '../storage/state-format.ts';
+import { objectStateKey } from '../storage/state/state-format.ts';
 
 const only: Partition = partition(0);
 

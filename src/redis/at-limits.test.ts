@@ -9,9 +9,9 @@ import { WaitingClients } from './blocking/waiting-clients.ts';
 import { Buckets } from './buckets.ts';
 import type { KeyCommand } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
-import type { Task } from './key-group.ts';
-import { KeyQueue } from './key-queue.ts';
-import { encodeReply } from './reply.ts';
+import type { Task } from './keys/key-group.ts';
+import { KeyQueue } from './keys/key-queue.ts';
+import { encodeReply } from './protocol/reply.ts';
 
 /** Free space of a test disk, whose reserve is 54 MB. */
 const IN_RESERVE = 40e6;

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { errorOf } from '../../test/support/requests.ts';
-import { StoreError } from '../errors.ts';
+import { StoreError } from '../contracts/errors.ts';
 import { Buckets } from './buckets.ts';
 
 it('opens a bucket in the place of a node that was lost while it did, or says which node that needs', async () => {

@@ -3,10 +3,10 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { isReply, requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get } from '../../test/support/requests.ts';
 import type { WriteRequest } from '../coordinator/api.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD } from '../rpc/protocol.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
-import { encodeReply } from './reply.ts';
-import { decodeReplies, repliesFromSummary, updateOf } from './update.ts';
+import { decodeReplies, repliesFromSummary, updateOf } from './keys/update.ts';
+import { encodeReply } from './protocol/reply.ts';
 
 const IN_REDIS = { bucket: 'redis' };
 

@@ -3,8 +3,8 @@ import { connectRedis } from '../../test/support/cluster-redis.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { partition } from '../core/ids.ts';
-import { isPageKey } from '../core/pages/page.ts';
-import { METHOD } from '../protocol.ts';
+import { isPageKey } from '../features/collections/tree/page.ts';
+import { METHOD } from '../rpc/protocol.ts';
 
 const range = (length: number, from = 0): number[] => Array.from({ length }, (_, index) => from + index);
 const item = (number: number): string => `${number}`.padEnd(100, '.');

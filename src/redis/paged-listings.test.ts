@@ -3,11 +3,11 @@ import { beforeAll, expect, test } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { errorOf, get, put } from '../../test/support/requests.ts';
 import type { ListedEntry, ListKeysRequest } from '../coordinator/api.ts';
-import { CONTENT_TYPES } from '../core/collections/json-form.ts';
 import { nodeId } from '../core/ids.ts';
+import { CONTENT_TYPES } from '../features/collections/types/json-form.ts';
 import type { KeyCommand } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
-import { updateOf } from './update.ts';
+import { updateOf } from './keys/update.ts';
 
 const MIB = 1024 * 1024;
 const cluster = new InProcessCluster({ nodes: 4, partitions: 8 });

@@ -1,14 +1,14 @@
 /** Commands on the connection and the node. They have no key, and reply immediately. */
 
-import { StoreError } from '../errors.ts';
+import { StoreError } from '../contracts/errors.ts';
 import type { Service } from '../serving/service.ts';
 import { cluster } from './cluster-commands.ts';
 import { describeCommands } from './command-list.ts';
 import { CommandError, SYNTAX } from './commands/command.ts';
 import { glob } from './glob.ts';
+import { OK, Pairs, type Reply, Status } from './protocol/reply.ts';
 import { PUBSUB_COMMANDS } from './pubsub/pubsub-commands.ts';
 import { REDIS_VERSION } from './redis-version.ts';
-import { OK, Pairs, type Reply, Status } from './reply.ts';
 import type { Scripts } from './scripts/scripts.ts';
 import type { Sentinel } from './sentinel/sentinel.ts';
 import { type InfoSource, info } from './server-info.ts';

@@ -2,7 +2,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { connectRedis } from '../../test/support/cluster-redis.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
-import { StoreError } from '../errors.ts';
+import { StoreError } from '../contracts/errors.ts';
 
 let cluster: InProcessCluster;
 const send = async (line: string, id = 'n2'): Promise<string> =>

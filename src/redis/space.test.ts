@@ -6,8 +6,8 @@ import { get } from '../../test/support/requests.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { nodeId, objectKey, partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
-import { isPageKey, pageNameIn } from '../core/pages/page.ts';
-import { METHOD } from '../protocol.ts';
+import { isPageKey, pageNameIn } from '../features/collections/tree/page.ts';
+import { METHOD } from '../rpc/protocol.ts';
 
 /** Its reserve is 400 kB. */
 const DISK_BYTES = 8e6;

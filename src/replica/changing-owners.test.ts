@@ -11,9 +11,9 @@ import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import { epoch, type MemberNumber, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
 import { mergedValues } from '../core/kinds/crdt/merged-value.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import type { ForwardedWrite, ReplicateRequest } from '../protocol.ts';
-import { Fallback } from './fallback.ts';
-import { HintStore } from './hint-store.ts';
+import type { ForwardedWrite, ReplicateRequest } from '../rpc/protocol.ts';
+import { Fallback } from './hints/fallback.ts';
+import { HintStore } from './hints/hint-store.ts';
 import { Replicas } from './replicas.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };

@@ -1,15 +1,15 @@
 /** Keeps the data of a deleted bucket from being stored again (rule C15). */
 
+import { StoreError } from '../contracts/errors.ts';
 import type { Siblings } from '../core/causality/sibling-list.ts';
 import { deletionOf, hasDeletionsSince, waitsFor, wasDeletedSince } from '../core/cluster/bucket-deletion.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { bucketOf, type ObjectKey, objectKey } from '../core/ids.ts';
 import { acceptedIn } from '../core/kinds/linearizable.ts';
-import { ownerKeyOf, PAGES_BUCKET } from '../core/pages/page.ts';
-import { StoreError } from '../errors.ts';
+import { ownerKeyOf, PAGES_BUCKET } from '../features/collections/tree/page.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { KeyAddress } from '../protocol.ts';
+import type { KeyAddress } from '../rpc/protocol.ts';
 
 type Origin = Pick<KeyAddress, 'epoch' | 'key'>;
 

@@ -1,6 +1,6 @@
+import type { Sequence, Store } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter, timestampAt, timestampMs } from '../core/causality/timestamp.ts';
-import type { Sequence, Store } from '../ports.ts';
 
 /** Timestamps are reserved on disk this far ahead: a record for each would double the log. */
 const RESERVED_MS = 250;

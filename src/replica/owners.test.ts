@@ -31,9 +31,9 @@ import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { type CrdtType, decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { loadHashes } from '../system/hash.ts';
-import { siblingHash } from './content-hash.ts';
-import { NewVersions } from './new-versions.ts';
+import { siblingHash } from './partition/content-hash.ts';
 import { type LocalWrite, Replicas } from './replicas.ts';
+import { NewVersions } from './writes/new-versions.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };
 const hashes = await loadHashes();

@@ -1,9 +1,9 @@
+import { StoreError } from '../contracts/errors.ts';
+import type { Clock, Durability } from '../contracts/ports.ts';
 import { DecodeError } from '../core/bytes.ts';
 import { type Epoch, type MemberNumber, type NodeId, type Partition, partition as partitionAt } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { Clock, Durability } from '../ports.ts';
-import type { KeyAddress } from '../protocol.ts';
+import type { KeyAddress } from '../rpc/protocol.ts';
 
 /** How long requests from the previous view are served. By then all reachable nodes have the new one. */
 export const GRACE_MS = 1000;

@@ -1,3 +1,4 @@
+import type { Clock, Sequence, Store } from '../contracts/ports.ts';
 import { type Container, type CoordinatedWrite, fill } from '../core/causality/container.ts';
 import type { Actor, Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotCount, dotsIn, EMPTY_DOTS, withoutFloors } from '../core/causality/dot-set.ts';
@@ -12,20 +13,19 @@ import { isTombstone } from '../core/kinds/encoded-version.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { reduce, visible } from '../core/kinds/reduction.ts';
 import { valuesIn } from '../core/kinds/sibling-stats.ts';
+import { SweepBacklog } from '../features/collections/pages/sweep-backlog.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { Clock, Sequence, Store } from '../ports.ts';
-import type { KeyAddress, ReplicateRequest } from '../protocol.ts';
-import { CapacityGuard, isGrowth, type ObjectLimits, valueCount } from './capacity-guard.ts';
-import type { WriteToStore } from './client-write.ts';
-import { DamageTotals } from './damaged-records.ts';
-import { DotLogs, restoreDotLog, storeDotLogs } from './dot-log.ts';
-import { ExpiryIndex } from './expiry-index.ts';
-import type { NewVersions } from './new-versions.ts';
+import type { KeyAddress, ReplicateRequest } from '../rpc/protocol.ts';
+import { ExpiryIndex } from './expiry/expiry-index.ts';
 import { Ownership } from './ownership.ts';
-import { PartitionReplica, type PartitionReplicaDeps } from './partition-replica.ts';
-import { Quotas } from './quotas.ts';
-import { StoredContainers } from './stored-containers.ts';
-import { SweepBacklog } from './sweep-backlog.ts';
+import { DamageTotals } from './partition/damaged-records.ts';
+import { DotLogs, restoreDotLog, storeDotLogs } from './partition/dot-log.ts';
+import { PartitionReplica, type PartitionReplicaDeps } from './partition/partition-replica.ts';
+import { StoredContainers } from './partition/stored-containers.ts';
+import { CapacityGuard, isGrowth, type ObjectLimits, valueCount } from './writes/capacity-guard.ts';
+import type { WriteToStore } from './writes/client-write.ts';
+import type { NewVersions } from './writes/new-versions.ts';
+import { Quotas } from './writes/quotas.ts';
 
 /** One key of this replica. It may be returned once `sequence` is durable (rule C7); 0 means that it already is. */
 export interface ReadSnapshot {

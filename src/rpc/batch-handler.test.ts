@@ -1,8 +1,8 @@
 import { beforeEach, expect, it } from 'vitest';
 import { memoryLogger } from '../../test/support/rpc-ports.ts';
+import { StoreError } from '../contracts/errors.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { epoch, nodeId } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 import { batchHandler, readReply } from './batch-handler.ts';
 import { awaitingEpoch, IncomingRequest, type RequestHandler } from './incoming.ts';
 

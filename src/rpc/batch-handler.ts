@@ -2,9 +2,10 @@
  * Batched requests, several of one kind in a message: see `BATCH_METHODS`. Requests and replies are length-prefixed;
  * for a reply, 0 means that the request was rejected, otherwise it is the length plus 1.
  */
+
+import { type ErrorCode, StoreError } from '../contracts/errors.ts';
+import type { Logger } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
-import { type ErrorCode, StoreError } from '../errors.ts';
-import type { Logger } from '../ports.ts';
 import { readFailure, writeReason } from './envelope.ts';
 import { IncomingRequest, type ReplySender, type RequestHandler, runHandler } from './incoming.ts';
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { StoreError } from '../contracts/errors.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { nodeId } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
-import { METHOD } from '../protocol.ts';
 import { requestsOf, writeReplies } from './batch-handler.ts';
 import { CallBatcher } from './call-batcher.ts';
 import type { CallDone, CallOutcome } from './calls.ts';
+import { METHOD } from './protocol.ts';
 
 const ONE = METHOD.replicate;
 const SEVERAL = METHOD.replicateAll;

@@ -1,8 +1,8 @@
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import type { NodeId } from '../core/ids.ts';
-import { BATCH_METHODS, METHOD } from '../protocol.ts';
 import { readReply } from './batch-handler.ts';
 import type { CallDone, CallOutcome, Calls } from './calls.ts';
+import { BATCH_METHODS, METHOD } from './protocol.ts';
 
 /** The maximum number of requests in a message, and of their bytes. More would block its receiver for long. */
 const REQUESTS_MAX = 256;

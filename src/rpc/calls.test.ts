@@ -3,11 +3,11 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { MemoryNetwork, peersInMemory } from '../../test/support/memory-network.ts';
 import { memoryLogger, seededRandom } from '../../test/support/rpc-ports.ts';
+import { StoreError } from '../contracts/errors.ts';
+import type { Transport, TransportReceiver } from '../contracts/ports.ts';
 import { ByteWriter, DecodeError } from '../core/bytes.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { InvariantViolation, invariant } from '../core/invariant.ts';
-import { StoreError } from '../errors.ts';
-import type { Transport, TransportReceiver } from '../ports.ts';
 import { type CallOutcome, Calls, type CallsOptions } from './calls.ts';
 import type { IncomingRequest, RequestHandler } from './incoming.ts';
 

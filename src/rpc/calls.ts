@@ -1,11 +1,10 @@
+import type { ErrorCode } from '../contracts/errors.ts';
+import type { Clock, Logger, PeerRejection, Random, SendOutcome, Transport } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import type { CallKind, PeerRanking } from '../core/quorum/peer-ranking.ts';
-import type { ErrorCode } from '../errors.ts';
-import type { Clock, Logger, PeerRejection, Random, SendOutcome, Transport } from '../ports.ts';
-import { BATCH_METHODS } from '../protocol.ts';
 import { batchHandler } from './batch-handler.ts';
 import {
   ENVELOPE,
@@ -16,10 +15,11 @@ import {
   writeReply,
   writeRequest,
 } from './envelope.ts';
-import { FRAME_HEADER_BYTES } from './frame.ts';
 import { IncomingRequest, type NoticeHandler, type ReplySender, type RequestHandler, runHandler } from './incoming.ts';
 import { PeerTimes } from './peer-times.ts';
 import { PendingCalls } from './pending-calls.ts';
+import { BATCH_METHODS } from './protocol.ts';
+import { FRAME_HEADER_BYTES } from './transport/frame.ts';
 
 /**
  * `refused`: the peer's handler failed, with its code. `failed`: no reply. With `full` (too many calls in flight) and

@@ -1,9 +1,9 @@
 import { beforeEach, expect, it } from 'vitest';
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { memoryLogger, seededRandom } from '../../test/support/rpc-ports.ts';
+import type { TransportReceiver } from '../contracts/ports.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
-import type { TransportReceiver } from '../ports.ts';
 import { Calls } from './calls.ts';
 import type { RequestHandler } from './incoming.ts';
 

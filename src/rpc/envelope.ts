@@ -13,8 +13,9 @@
  * remains, rounded down, since clocks differ. `deadlineMs` is on the receiver's monotonic clock, for messages that must
  * not take effect late.
  */
+
+import { ERROR_CODES, type ErrorCode } from '../contracts/errors.ts';
 import type { ByteReader, ByteWriter } from '../core/bytes.ts';
-import { ERROR_CODES, type ErrorCode } from '../errors.ts';
 
 export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4 } as const;
 

@@ -1,8 +1,8 @@
+import { type ErrorCode, FatalError, messageOf, StoreError } from '../contracts/errors.ts';
+import type { Logger } from '../contracts/ports.ts';
 import { ByteReader, DecodeError } from '../core/bytes.ts';
 import { type Epoch, epoch as epochOf, type NodeId } from '../core/ids.ts';
 import { InvariantViolation, invariant } from '../core/invariant.ts';
-import { type ErrorCode, FatalError, messageOf, StoreError } from '../errors.ts';
-import type { Logger } from '../ports.ts';
 
 /** `body` is valid during the call only: copy what is kept. If it throws or rejects, the caller gets a failure. */
 export type RequestHandler = (body: ByteReader, request: IncomingRequest) => void | Promise<void>;

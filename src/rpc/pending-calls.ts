@@ -1,5 +1,5 @@
+import type { Clock, Timer } from '../contracts/ports.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { Clock, Timer } from '../ports.ts';
 
 interface PendingCall<Outcome> {
   readonly id: number;

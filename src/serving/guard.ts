@@ -1,7 +1,7 @@
 import * as crypto from 'node:crypto';
+import { StoreError } from '../contracts/errors.ts';
 import { type AccessRules, describePermission, isAllowed, type Permission } from '../core/access/access-rules.ts';
 import type { AccessToken, ClusterAccess } from '../core/cluster/access.ts';
-import { StoreError } from '../errors.ts';
 
 export interface AuthState {
   /** The cluster's access state from which `rules` was derived. */

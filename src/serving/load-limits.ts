@@ -7,8 +7,8 @@
  *
  * `HttpContext#admit` enforces `limits.requests`, and changes-route.ts has a limit for change feeds.
  */
-import { StoreError } from '../errors.ts';
-import type { Clock } from '../ports.ts';
+import { StoreError } from '../contracts/errors.ts';
+import type { Clock } from '../contracts/ports.ts';
 
 /** The interval of checking the delay of the event loop, and the queue. */
 const POLL_MS = 10;

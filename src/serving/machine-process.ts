@@ -3,9 +3,9 @@ import type { Socket } from 'node:net';
 import { AggregatorRegistry, type Registry } from 'prom-client';
 import type { ClusterView } from '../admin/api.ts';
 import type { ProcessGroup } from '../config/processes.ts';
+import { StoreError } from '../contracts/errors.ts';
 import { nodesNamed, processName } from '../core/cluster/processes.ts';
 import type { NodeId } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 
 export type ProcessMessage =
   /** Shows that the event loop runs. `hasStarted`: the node has opened its data folder, and listens. */

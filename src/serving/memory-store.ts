@@ -1,11 +1,11 @@
 import type * as admin from '../admin/api.ts';
-import type { HealthView } from '../admin/health.ts';
+import type { HealthView } from '../admin/health/health.ts';
 import type { NodesView } from '../admin/node-states.ts';
 import type { QuorumAim, QuorumsView } from '../admin/quorums-view.ts';
 import { RequestHistory } from '../admin/request-history.ts';
 import type { SyncView } from '../admin/sync-view.ts';
+import { StoreError } from '../contracts/errors.ts';
 import type * as api from '../coordinator/api.ts';
-import { ScriptExchange } from '../coordinator/script-exchange.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import { actorOf, sameDot } from '../core/causality/dot.ts';
 import { expiryTimeMs, timestampAt } from '../core/causality/timestamp.ts';
@@ -34,10 +34,10 @@ import {
 import type { Put, Update } from '../core/key-change.ts';
 import { keyOrder } from '../core/key-order.ts';
 import { keyRange } from '../core/key-range.ts';
-import { isUnchanged } from '../core/paxos/watched-state.ts';
-import { StoreError } from '../errors.ts';
-import { Relay } from '../pubsub/relay.ts';
-import { ChangeSignal } from '../replica/change-signal.ts';
+import { ChangeSignal } from '../features/feeds/change-signal.ts';
+import { isUnchanged } from '../features/linearizable/paxos/watched-state.ts';
+import { Relay } from '../redis/pubsub/relay.ts';
+import { ScriptExchange } from '../redis/scripts/script-exchange.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { systemRandom } from '../system/system-random.ts';
 

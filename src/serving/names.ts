@@ -1,5 +1,5 @@
+import { StoreError } from '../contracts/errors.ts';
 import { KEY_BYTES_MAX } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
 
 export function isBucket(text: string): boolean {
   return /^[A-Za-z0-9._-]{1,64}$/.test(text) && text !== '.' && text !== '..';

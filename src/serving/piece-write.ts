@@ -1,5 +1,5 @@
 import type { WriteRequest, WriteResult } from '../coordinator/api.ts';
-import type { Collection } from '../core/collections/value.ts';
+import type { Collection } from '../features/collections/types/value.ts';
 import type { Service } from './service.ts';
 
 export interface PieceWrite extends Omit<WriteRequest, 'change'> {

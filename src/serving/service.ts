@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import type { Registry } from 'prom-client';
 import type { StoreApi } from '../admin/api.ts';
+import type { Clock, Logger, Random } from '../contracts/ports.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { Clock, Logger, Random } from '../ports.ts';
 import type { Guard } from './guard.ts';
 import type { BodyBudget, ConcurrencyLimit } from './load-limits.ts';
 import type { SocketBacklog } from './socket-backlog.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../test/support/manual-clock.ts';
-import { PauseDetector } from '../membership/heartbeats.ts';
+import { PauseDetector } from '../membership/failure-detection/heartbeats.ts';
 import { SocketBacklog } from './socket-backlog.ts';
 
 function start() {

@@ -1,5 +1,5 @@
-import { StoreError } from '../errors.ts';
-import type { PauseDetector } from '../membership/heartbeats.ts';
+import { StoreError } from '../contracts/errors.ts';
+import type { PauseDetector } from '../membership/failure-detection/heartbeats.ts';
 
 export interface Source {
   readonly bytesRead: number;

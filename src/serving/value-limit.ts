@@ -1,5 +1,5 @@
 import type { StoreApi } from '../admin/api.ts';
-import { StoreError } from '../errors.ts';
+import { StoreError } from '../contracts/errors.ts';
 import type { Service } from './service.ts';
 
 interface Limited {

@@ -1,3 +1,4 @@
+import type { BucketCounts, BytesListener, CountedBucket, Recount } from '../contracts/ports.ts';
 import { bucketOf, compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import {
   bytesIn,
@@ -9,11 +10,10 @@ import {
   type Weight,
   weightOf,
 } from '../core/kinds/weight.ts';
-import type { BucketCounts, BytesListener, CountedBucket, Recount } from '../ports.ts';
-import { CountTable } from './count-table.ts';
 import type { StateWrite } from './devices.ts';
-import { storedBytes } from './lmdb-file.ts';
-import type { CheckedTable } from './state-format.ts';
+import { CountTable } from './state/count-table.ts';
+import { storedBytes } from './state/lmdb-file.ts';
+import type { CheckedTable } from './state/state-format.ts';
 
 /** The counts of one bucket in one partition. */
 interface Row {

@@ -1,12 +1,12 @@
+import { StoreError } from '../contracts/errors.ts';
+import { type Clock, endsWithin, type Sequence, sleep } from '../contracts/ports.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
-import { type Clock, endsWithin, type Sequence, sleep } from '../ports.ts';
 import type { Contents } from './contents.ts';
 import type { StateWrite } from './devices.ts';
 import { isNoSpace, NO_SPACE_MS } from './disk.ts';
-import { storedBytes } from './lmdb-file.ts';
 import type { Memtable, Region } from './memtable.ts';
+import { storedBytes } from './state/lmdb-file.ts';
 import {
   type CheckedTable,
   clockKey,
@@ -16,7 +16,7 @@ import {
   STORE_KEY,
   storeRecord,
   tombstoneStateKey,
-} from './state-format.ts';
+} from './state/state-format.ts';
 import type { StoreLimits, StoreSettings } from './store-options.ts';
 
 /**

@@ -19,7 +19,7 @@ import { dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import type { ObjectKey } from '../core/ids.ts';
 import { DESCENDING } from '../core/key-order.ts';
 import type { StateEntry } from './devices.ts';
-import { countKey, objectStateKey } from './state-format.ts';
+import { countKey, objectStateKey } from './state/state-format.ts';
 
 /** Counts the entries that are read from it, and its open cursors. */
 class CountedTable extends MemoryStateTable {

@@ -1,17 +1,17 @@
+import { StoreError } from '../contracts/errors.ts';
+import type { Sequence, StoredObject } from '../contracts/ports.ts';
 import { addDots, type DotSet, EMPTY_DOTS, union } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import type { KeyOrder } from '../core/key-order.ts';
 import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
 import { NO_WEIGHT, weightOf } from '../core/kinds/weight.ts';
-import { StoreError } from '../errors.ts';
-import type { Sequence, StoredObject } from '../ports.ts';
 import { StoredCounts } from './bucket-counts.ts';
 import type { StateWrite } from './devices.ts';
-import type { LogRecord, ObjectRecord } from './log-format.ts';
+import type { LogRecord, ObjectRecord } from './log/log-format.ts';
 import { type Footprint, type KeyedEntry, Memtable, type MemtableEntry, mergeSorted, type Region } from './memtable.ts';
-import { Outlines } from './outlines.ts';
 import { spliced, splicesBetween } from './splices.ts';
+import { Outlines } from './state/outlines.ts';
 import {
   ALL_CLOCKS,
   ALL_COUNTS,
@@ -34,7 +34,7 @@ import {
   tombstoneBounds,
   tombstoneStateKey,
   valueBounds,
-} from './state-format.ts';
+} from './state/state-format.ts';
 import type { StoreLimits } from './store-options.ts';
 
 export interface ScanMode {

@@ -14,8 +14,8 @@ import {
   turn,
 } from '../../test/support/storage.ts';
 import { type ContractStore, storeContract } from '../../test/support/store-contract.ts';
-import { StoreError } from '../errors.ts';
-import { metaStateKey, objectStateKey } from './state-format.ts';
+import { StoreError } from '../contracts/errors.ts';
+import { metaStateKey, objectStateKey } from './state/state-format.ts';
 
 function contractStore(world: TestStore): ContractStore {
   const { store, clock, log, state } = world;

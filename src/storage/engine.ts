@@ -1,9 +1,4 @@
-import type { Dot } from '../core/causality/dot.ts';
-import type { DotSet } from '../core/causality/dot-set.ts';
-import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
-import { invariant } from '../core/invariant.ts';
-import { ASCENDING } from '../core/key-order.ts';
-import { messageOf, StoreError } from '../errors.ts';
+import { messageOf, StoreError } from '../contracts/errors.ts';
 import {
   type BucketCounts,
   type Compaction,
@@ -19,16 +14,21 @@ import {
   type StoredObject,
   type StoreStats,
   type Timer,
-} from '../ports.ts';
+} from '../contracts/ports.ts';
+import type { Dot } from '../core/causality/dot.ts';
+import type { DotSet } from '../core/causality/dot-set.ts';
+import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
+import { invariant } from '../core/invariant.ts';
+import { ASCENDING } from '../core/key-order.ts';
 import type { Checkpointer } from './checkpoint.ts';
 import type { Contents, ScanMode } from './contents.ts';
 import { isNoSpace } from './disk.ts';
-import { storedBytes } from './lmdb-file.ts';
-import type { LogRecord } from './log-format.ts';
+import type { LogRecord } from './log/log-format.ts';
+import type { WriteAheadLog } from './log/write-ahead-log.ts';
 import type { LogSpace, SpaceMonitor, WatchedStore } from './space-monitor.ts';
-import { damaged } from './state-format.ts';
+import { storedBytes } from './state/lmdb-file.ts';
+import { damaged } from './state/state-format.ts';
 import type { StoreSettings } from './store-options.ts';
-import type { WriteAheadLog } from './write-ahead-log.ts';
 
 /** Writes each change to the write-ahead log and the memtable at once, and to the state table at a checkpoint. */
 export class StorageEngine implements Store, WatchedStore {

@@ -1,9 +1,9 @@
+import type { Sequence } from '../contracts/ports.ts';
 import { copyInto } from '../core/bytes.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
 import { NO_WEIGHT, type Weight } from '../core/kinds/weight.ts';
-import type { Sequence } from '../ports.ts';
-import { storedBytes } from './lmdb-file.ts';
+import { storedBytes } from './state/lmdb-file.ts';
 
 /**
  * Where the state table has an object. Tombstones follow all values of their partition, so that listings need not skip

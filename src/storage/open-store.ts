@@ -1,16 +1,16 @@
+import { FatalError } from '../contracts/errors.ts';
+import type { LoggedWrite, Sequence } from '../contracts/ports.ts';
 import { DecodeError, tryDecode } from '../core/bytes.ts';
-import { FatalError } from '../errors.ts';
-import type { LoggedWrite, Sequence } from '../ports.ts';
 import { Checkpointer } from './checkpoint.ts';
 import { Contents } from './contents.ts';
 import type { Checksum32, LogSegment } from './devices.ts';
 import { StorageEngine } from './engine.ts';
-import { GROUP_MAGIC, groupAt, groupStartsAt, type LogGroup, type LogRecord, recordsOf } from './log-format.ts';
-import { SegmentRing } from './segment-ring.ts';
+import { GROUP_MAGIC, groupAt, groupStartsAt, type LogGroup, type LogRecord, recordsOf } from './log/log-format.ts';
+import { SegmentRing } from './log/segment-ring.ts';
+import { WriteAheadLog } from './log/write-ahead-log.ts';
 import { SpaceMonitor } from './space-monitor.ts';
-import { CheckedTable, completedOf, generationOf, STORE_KEY, storeRecord } from './state-format.ts';
+import { CheckedTable, completedOf, generationOf, STORE_KEY, storeRecord } from './state/state-format.ts';
 import { type StoreOptions, type StoreSettings, settingsOf } from './store-options.ts';
-import { WriteAheadLog } from './write-ahead-log.ts';
 
 /**
  * Crash recovery: opens the store over its devices, replays the log into the memtable, and continues in a new segment.

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { bytes, checkpointed, dot, key, p1, TestLogger, text } from '../../test/support/storage.ts';
 import { type ContractStore, storeContract } from '../../test/support/store-contract.ts';
-import { FatalError } from '../errors.ts';
+import { FatalError } from '../contracts/errors.ts';
 import { loadHashes } from '../system/hash.ts';
 import type { StorageEngine } from './engine.ts';
 import { openStoreFolder } from './store-folder.ts';

@@ -1,16 +1,16 @@
 import { join } from 'node:path';
-import { FatalError, messageOf, StoreError } from '../errors.ts';
-import { CompactingTable } from './compacting-table.ts';
-import { Compactor } from './compactor.ts';
+import { FatalError, messageOf, StoreError } from '../contracts/errors.ts';
 import type { LogDevice, StateTable } from './devices.ts';
 import { diskSpaceOf, isNoSpace, makeFolder, syncFolder } from './disk.ts';
 import type { StorageEngine } from './engine.ts';
-import { FileLogDevice, removeHalfCreated } from './file-log-device.ts';
 import { lockFolder } from './folder-lock.ts';
-import { LmdbStateTable } from './lmdb-state-table.ts';
+import { FileLogDevice, removeHalfCreated } from './log/file-log-device.ts';
 import { openStore } from './open-store.ts';
-import { removeCopy, StateFiles } from './state-files.ts';
-import { requireFinished } from './state-folders.ts';
+import { CompactingTable } from './state/compacting-table.ts';
+import { Compactor } from './state/compactor.ts';
+import { LmdbStateTable } from './state/lmdb-state-table.ts';
+import { removeCopy, StateFiles } from './state/state-files.ts';
+import { requireFinished } from './state/state-folders.ts';
 import { STORE_LIMITS, type StoreOptions } from './store-options.ts';
 
 /**

@@ -1,5 +1,5 @@
-import type { StoreError } from '../errors.ts';
-import type { Clock, Compaction, Logger } from '../ports.ts';
+import type { StoreError } from '../contracts/errors.ts';
+import type { Clock, Compaction, Logger } from '../contracts/ports.ts';
 import type { Checksum32, LogDevice, StateTable } from './devices.ts';
 import type { DiskSpace } from './disk.ts';
 

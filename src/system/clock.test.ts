@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../test/support/manual-clock.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../contracts/ports.ts';
 import { systemClock } from './system-clock.ts';
 
 interface Subject {

@@ -10,8 +10,8 @@
  */
 import { createHash, hkdfSync, randomBytes } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
-import { FatalError, messageOf } from '../errors.ts';
-import type { Logger, PeerKey } from '../ports.ts';
+import { FatalError, messageOf } from '../contracts/errors.ts';
+import type { Logger, PeerKey } from '../contracts/ports.ts';
 import { type CertificateAuthority, certificateAuthority } from './certificate-authority.ts';
 
 export interface ClusterSecret {

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
-import { FatalError, messageOf } from '../errors.ts';
-import type { Clock, Logger } from '../ports.ts';
+import { FatalError, messageOf } from '../contracts/errors.ts';
+import type { Clock, Logger } from '../contracts/ports.ts';
 import type { Certificate, CertificateAuthority } from './certificate-authority.ts';
 
 /** Returns the current certificate. Call it periodically; the same object means that nothing has changed. */

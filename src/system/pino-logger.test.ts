@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
+import type { Logger } from '../contracts/ports.ts';
 import { nodeId } from '../core/ids.ts';
-import type { Logger } from '../ports.ts';
 import { LINES_MAX, type LogLevel, limitedLogger, pinoLogger } from './pino-logger.ts';
 
 describe('pinoLogger', () => {

@@ -1,6 +1,6 @@
 import { type DestinationStream, pino, stdTimeFunctions } from 'pino';
+import type { Clock, Logger } from '../contracts/ports.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { Clock, Logger } from '../ports.ts';
 import { LogOutput } from './log-output.ts';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';

@@ -1,4 +1,4 @@
-import type { ProcessUsage } from '../ports.ts';
+import type { ProcessUsage } from '../contracts/ports.ts';
 
 const USAGE_EVERY_MS = 5000;
 

@@ -1,7 +1,7 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import type { Registry } from 'prom-client';
-import type { Logger, PeerAddress } from '../ports.ts';
+import type { Logger, PeerAddress } from '../contracts/ports.ts';
 
 const EVERY_MS = 10_000;
 /** Fits into one Ethernet packet with the headers of IPv6 and of most tunnels. */

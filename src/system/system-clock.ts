@@ -1,5 +1,5 @@
 import { uptime } from 'node:os';
-import type { Clock, Timer } from '../ports.ts';
+import type { Clock, Timer } from '../contracts/ports.ts';
 
 /** In running time. The system freezes processes well before a suspension, and resumes them well after it. */
 const COMPARE_MS = 1;

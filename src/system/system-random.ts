@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import type { Random } from '../ports.ts';
+import type { Random } from '../contracts/ports.ts';
 
 const POOL_BYTES = 4096;
 

@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { ClusterView } from '../admin/api.ts';
-import type { HealthView } from '../admin/health.ts';
+import type { HealthView } from '../admin/health/health.ts';
 import { sentence, servedBy, Unreachable } from './api.ts';
 import { BucketsPage } from './buckets/buckets-page.tsx';
 import { ClusterPage } from './cluster/cluster-page.tsx';

@@ -1,5 +1,5 @@
 import type { ClusterView } from '../admin/api.ts';
-import type { HealthView } from '../admin/health.ts';
+import type { HealthView } from '../admin/health/health.ts';
 import type { Polled } from './use-poll.ts';
 
 export interface Overview {

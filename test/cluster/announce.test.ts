@@ -7,7 +7,7 @@ import { connect as connectTls } from 'node:tls';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ClusterView } from '../../src/admin/api.ts';
-import { fetchRing } from '../../src/client/ring-router.ts';
+import { fetchRing } from '../../src/client/routing/ring-router.ts';
 import { newSecret } from '../../src/system/cluster-secret.ts';
 import { TestClient } from '../support/redis-server.ts';
 import { releasedProgram } from '../support/releases.ts';

@@ -1,6 +1,6 @@
 /** Every context, condition and idempotency key that the client accepts takes effect. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { BatchItem } from '../../src/client/batch.ts';
+import type { BatchItem } from '../../src/client/many-keys/batch.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { quorate } from '../support/command-line.ts';
 import { RealCluster } from './real-cluster.ts';

@@ -1,8 +1,8 @@
 /** A program whose own node stutters, freezes and is killed. */
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { WARM_CALLS } from '../../src/client/hedging.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
+import { WARM_CALLS } from '../../src/client/requests/hedging.ts';
 import { RealCluster } from './real-cluster.ts';
 
 let cluster: RealCluster;

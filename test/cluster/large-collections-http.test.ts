@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { CONTENT_TYPES } from '../../src/core/collections/json-form.ts';
+import { CONTENT_TYPES } from '../../src/features/collections/types/json-form.ts';
 import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { quorate } from '../support/command-line.ts';
 import { sharedCluster } from './shared-cluster.ts';

@@ -7,8 +7,8 @@ import { existsSync, readdirSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { nodeId } from '../../src/core/ids.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../src/protocol.ts';
-import { encodeHello, NO_CLUSTER, RUN_ID_BYTES } from '../../src/rpc/handshake.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../src/rpc/protocol.ts';
+import { encodeHello, NO_CLUSTER, RUN_ID_BYTES } from '../../src/rpc/transport/handshake.ts';
 import { eventually, RawConnection, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

@@ -1,16 +1,16 @@
 /** Requests on many keys while one node is sick, in virtual time. The clients use the healthy node n1. */
 
 import { describe, expect, it } from 'vitest';
+import { sleep } from '../../src/contracts/ports.ts';
 import type { ListKeysRequest } from '../../src/coordinator/api.ts';
-import type { FeedRequest, FeedStep } from '../../src/coordinator/change-feed.ts';
-import { sleep } from '../../src/ports.ts';
+import type { FeedRequest, FeedStep } from '../../src/features/feeds/change-feed.ts';
 import { WaitingClients } from '../../src/redis/blocking/waiting-clients.ts';
 import { Buckets } from '../../src/redis/buckets.ts';
 import { Interpreter } from '../../src/redis/interpreter.ts';
-import { KeyQueue } from '../../src/redis/key-queue.ts';
+import { KeyQueue } from '../../src/redis/keys/key-queue.ts';
 import { RedisMetrics } from '../../src/redis/metrics.ts';
+import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import { Subscriptions } from '../../src/redis/pubsub/subscriptions.ts';
-import { encodeReply } from '../../src/redis/reply.ts';
 import { Scripts } from '../../src/redis/scripts/scripts.ts';
 import { Sentinel } from '../../src/redis/sentinel/sentinel.ts';
 import { Session } from '../../src/redis/session.ts';

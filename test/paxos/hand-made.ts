@@ -14,12 +14,16 @@ import {
   floorAfterLoss,
   type PromiseReply,
   prepareNack,
-} from '../../src/core/paxos/acceptor.ts';
-import { type Ballot, ballotOf, NO_BALLOT } from '../../src/core/paxos/ballot.ts';
-import { Electorate } from '../../src/core/paxos/electorate.ts';
-import { KeyHistory } from '../../src/core/paxos/key-history.ts';
-import { GENERATED_PREFIX, type PlainWrite, REQUEST_MS_MAX } from '../../src/core/paxos/linearizable-write.ts';
-import { type ProposedRequest, Proposer, type Step } from '../../src/core/paxos/proposer.ts';
+} from '../../src/features/linearizable/paxos/acceptor.ts';
+import { type Ballot, ballotOf, NO_BALLOT } from '../../src/features/linearizable/paxos/ballot.ts';
+import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
+import { KeyHistory } from '../../src/features/linearizable/paxos/key-history.ts';
+import {
+  GENERATED_PREFIX,
+  type PlainWrite,
+  REQUEST_MS_MAX,
+} from '../../src/features/linearizable/paxos/linearizable-write.ts';
+import { type ProposedRequest, Proposer, type Step } from '../../src/features/linearizable/paxos/proposer.ts';
 import { knowing, versionBy } from '../support/paxos.ts';
 import { swapFor } from './paxos-request.ts';
 

@@ -1,13 +1,18 @@
-/** What `src/replica/acceptors.ts` does. Undefined: the owner does not vote. */
+/** What `src/features/linearizable/acceptor/acceptors.ts` does. Undefined: the owner does not vote. */
 import { mergeRemote } from '../../src/core/causality/container.ts';
 import { addDots, dotSetOf, EMPTY_DOTS } from '../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { reduce } from '../../src/core/kinds/reduction.ts';
-import { acceptNack, type PromiseReply, prepareNack, sameVersion } from '../../src/core/paxos/acceptor.ts';
-import { type Ballot, ballotOf } from '../../src/core/paxos/ballot.ts';
-import type { ReplyAfterFlush } from '../../src/replica/acceptors.ts';
+import type { ReplyAfterFlush } from '../../src/features/linearizable/acceptor/acceptors.ts';
+import {
+  acceptNack,
+  type PromiseReply,
+  prepareNack,
+  sameVersion,
+} from '../../src/features/linearizable/paxos/acceptor.ts';
+import { type Ballot, ballotOf } from '../../src/features/linearizable/paxos/ballot.ts';
 import { type Owner, PARTITION } from './paxos-owner.ts';
 
 export function promise(

@@ -4,16 +4,16 @@ import { type Timestamp, timestampAt } from '../../src/core/causality/timestamp.
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { DELETE, type Delete, type Put } from '../../src/core/key-change.ts';
 import { decodeVersion, headOf } from '../../src/core/kinds/version.ts';
-import { receiptsIn } from '../../src/core/paxos/linearizable-receipts.ts';
+import { receiptsIn } from '../../src/features/linearizable/paxos/linearizable-receipts.ts';
 import {
   GENERATED_PREFIX,
   hasClientKey,
   type LinearizableWrite,
   REQUEST_MS_MAX,
   writeDotOf,
-} from '../../src/core/paxos/linearizable-write.ts';
-import type { RequestResult } from '../../src/core/paxos/proposer.ts';
-import type { ProposedReply } from '../../src/core/paxos/updates.ts';
+} from '../../src/features/linearizable/paxos/linearizable-write.ts';
+import type { RequestResult } from '../../src/features/linearizable/paxos/proposer.ts';
+import type { ProposedReply } from '../../src/features/linearizable/paxos/updates.ts';
 import type { Dice } from '../simulator/chance.ts';
 import type { Held, RegisterInput, RegisterOutput } from '../simulator/linearizability/agreed-register.ts';
 import type { Operation } from '../simulator/linearizability/model.ts';

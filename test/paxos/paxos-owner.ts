@@ -1,14 +1,14 @@
-import { OwnVersions } from '../../src/coordinator/linearizable/own-versions.ts';
+import type { MetaChange, Sequence, Store } from '../../src/contracts/ports.ts';
 import { type Container, EMPTY_CONTAINER, isEmptyContainer } from '../../src/core/causality/container.ts';
 import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, lastCounter } from '../../src/core/causality/dot-set.ts';
 import type { Timestamp } from '../../src/core/causality/timestamp.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, partition } from '../../src/core/ids.ts';
-import { type AcceptorState, floorAfterDrop } from '../../src/core/paxos/acceptor.ts';
-import type { MetaChange, Sequence, Store } from '../../src/ports.ts';
+import { KeyHistories } from '../../src/features/linearizable/acceptor/key-histories.ts';
+import { PromiseStore } from '../../src/features/linearizable/acceptor/promise-store.ts';
+import { type AcceptorState, floorAfterDrop } from '../../src/features/linearizable/paxos/acceptor.ts';
+import { OwnVersions } from '../../src/features/linearizable/proposer/own-versions.ts';
 import { HybridClock } from '../../src/replica/hybrid-clock.ts';
-import { KeyHistories } from '../../src/replica/key-histories.ts';
-import { PromiseStore } from '../../src/replica/promise-store.ts';
 
 /** Both keys are in it. */
 export const PARTITION = partition(0);

@@ -1,13 +1,13 @@
 import type { RequestEvent } from '../../src/coordinator/driver/machine.ts';
-import type { ProposerReply } from '../../src/coordinator/linearizable/key-queues.ts';
+import { timestampAt } from '../../src/core/causality/timestamp.ts';
+import { epoch, nodeId } from '../../src/core/ids.ts';
+import type { ProposerReply } from '../../src/features/linearizable/proposer/key-queues.ts';
 import {
   type Attempt,
   RequestMachine,
   type RequestMessage,
   type RequestReply,
-} from '../../src/coordinator/linearizable/request-machine.ts';
-import { timestampAt } from '../../src/core/causality/timestamp.ts';
-import { epoch, nodeId } from '../../src/core/ids.ts';
+} from '../../src/features/linearizable/requests/request-machine.ts';
 import type { AttemptReport, Client } from './paxos-clients.ts';
 import type { Owner } from './paxos-owner.ts';
 import { outputOf, Request } from './paxos-request.ts';
@@ -72,7 +72,7 @@ export class Sender {
     world.carry(at, () => new Request(world, at, world.roundWith(copy)).start());
   }
 
-  /** As `src/coordinator/linearizable/paxos-round.ts` replies. */
+  /** As `src/features/linearizable/proposer/paxos-round.ts` replies. */
   private eventOf(message: Attempt, { result, hasProposed, nextFence, proposed }: AttemptReport): Event {
     const { verdict } = result;
     const common = { from: message.to, message, ms: 0 };

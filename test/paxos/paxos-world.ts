@@ -1,3 +1,4 @@
+import type { Sequence } from '../../src/contracts/ports.ts';
 import { fill, mergeRemote } from '../../src/core/causality/container.ts';
 import type { Dot } from '../../src/core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot, isSubset, union } from '../../src/core/causality/dot-set.ts';
@@ -5,11 +6,10 @@ import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { reduce, withoutExpired } from '../../src/core/kinds/reduction.ts';
-import { floorAfterLoss } from '../../src/core/paxos/acceptor.ts';
-import { isNack } from '../../src/core/paxos/ballot.ts';
-import { Electorate } from '../../src/core/paxos/electorate.ts';
-import type { Sequence } from '../../src/ports.ts';
-import type { ReplyAfterFlush } from '../../src/replica/acceptors.ts';
+import type { ReplyAfterFlush } from '../../src/features/linearizable/acceptor/acceptors.ts';
+import { floorAfterLoss } from '../../src/features/linearizable/paxos/acceptor.ts';
+import { isNack } from '../../src/features/linearizable/paxos/ballot.ts';
+import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
 import type { Dice } from '../simulator/chance.ts';
 import { type Client, Clients } from './paxos-clients.ts';
 import { KEYS, Owner, type OwnerStore, PARTITION } from './paxos-owner.ts';
@@ -372,7 +372,7 @@ export class PaxosWorld {
     owner.loseDisk(++this.restarts);
   }
 
-  /** What `src/coordinator/linearizable/promise-resolver.ts` does. */
+  /** What `src/features/linearizable/proposer/promise-resolver.ts` does. */
   private endDoubt(owner: Owner): void {
     const { life, promises, stage } = owner;
     promises.onRestart([PARTITION]);

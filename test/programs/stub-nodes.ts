@@ -7,8 +7,8 @@ import { setSignalDefaults } from '../../src/cli/process-signals.ts';
 import { runCli } from '../../src/cli/program.ts';
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
 import { nodeOf } from '../../src/config/load-config.ts';
+import { FatalError } from '../../src/contracts/errors.ts';
 import { invariant } from '../../src/core/invariant.ts';
-import { FatalError } from '../../src/errors.ts';
 import type { ProcessMessage } from '../../src/serving/machine-process.ts';
 import { lockFolder } from '../../src/storage/folder-lock.ts';
 

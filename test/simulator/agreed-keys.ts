@@ -1,10 +1,10 @@
+import { StoreError } from '../../src/contracts/errors.ts';
 import { type Dot, formatDot } from '../../src/core/causality/dot.ts';
 import { bucketOf, keyOf, type ObjectKey } from '../../src/core/ids.ts';
 import { isLinearizable } from '../../src/core/kinds/encoded-version.ts';
-import type { Condition } from '../../src/core/paxos/linearizable-write.ts';
-import { StoreError } from '../../src/errors.ts';
-import { encodeReply } from '../../src/redis/reply.ts';
-import { decodeReplies, repliesFromSummary } from '../../src/redis/update.ts';
+import type { Condition } from '../../src/features/linearizable/paxos/linearizable-write.ts';
+import { decodeReplies, repliesFromSummary } from '../../src/redis/keys/update.ts';
+import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import { redisUpdate } from '../support/redis-updates.ts';
 import { changeTo } from '../support/requests.ts';
 import { Dice } from './chance.ts';

@@ -1,8 +1,8 @@
+import { StoreError } from '../../src/contracts/errors.ts';
 import type { WriteRequest } from '../../src/coordinator/api.ts';
 import { formatDot } from '../../src/core/causality/dot.ts';
 import { bucketOf, type ObjectKey, objectKey } from '../../src/core/ids.ts';
-import type { Condition } from '../../src/core/paxos/linearizable-write.ts';
-import { StoreError } from '../../src/errors.ts';
+import type { Condition } from '../../src/features/linearizable/paxos/linearizable-write.ts';
 import { changeTo } from '../support/requests.ts';
 import { Dice } from './chance.ts';
 import type { WriteEvent } from './history.ts';

@@ -1,3 +1,4 @@
+import { StoreError } from '../../src/contracts/errors.ts';
 import type {
   GetResult,
   KeyApi,
@@ -12,7 +13,6 @@ import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, objectKey } f
 import { DELETE, type Put } from '../../src/core/key-change.ts';
 import { openContext, type TokenMac } from '../../src/core/kinds/context-token.ts';
 import type { CountLevel } from '../../src/core/quorum/quorum-spec.ts';
-import { StoreError } from '../../src/errors.ts';
 import { tokenMacs } from '../../src/system/token-mac.ts';
 import { roll } from './chance.ts';
 import type { Answer, Request, Siblings } from './history.ts';

@@ -1,3 +1,4 @@
+import { StoreError } from '../../src/contracts/errors.ts';
 import type { GetResult, WriteRequest } from '../../src/coordinator/api.ts';
 import { type Dot, formatDot, sameDot } from '../../src/core/causality/dot.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
@@ -9,7 +10,6 @@ import { mergedValues } from '../../src/core/kinds/crdt/merged-value.ts';
 import type { Step } from '../../src/core/kinds/crdt/operation.ts';
 import { visible } from '../../src/core/kinds/reduction.ts';
 import type { CrdtType } from '../../src/core/kinds/version.ts';
-import { StoreError } from '../../src/errors.ts';
 import { roll } from './chance.ts';
 import { awaitExpiredReceipts } from './checkers/receipts.ts';
 import type { Asked, WriteEvent } from './history.ts';

@@ -1,7 +1,7 @@
+import { StoreError } from '../../src/contracts/errors.ts';
 import { decodeContainer, encodeContainer } from '../../src/core/causality/container.ts';
 import { mayOwn } from '../../src/core/cluster/staged-changes.ts';
 import { partition as partitionAt } from '../../src/core/ids.ts';
-import { StoreError } from '../../src/errors.ts';
 import type { MemoryStateTable } from '../support/memory-devices.ts';
 import { roll } from './chance.ts';
 import { Guests } from './guests.ts';

@@ -1,6 +1,6 @@
-import type { FeedStep } from '../../src/coordinator/change-feed.ts';
+import { StoreError } from '../../src/contracts/errors.ts';
 import { formatDot } from '../../src/core/causality/dot.ts';
-import { StoreError } from '../../src/errors.ts';
+import type { FeedStep } from '../../src/features/feeds/change-feed.ts';
 import { roll } from './chance.ts';
 import type { Simulation } from './simulation.ts';
 import { LABEL } from './world.ts';

@@ -1,6 +1,6 @@
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
+import { FatalError } from '../../src/contracts/errors.ts';
 import type { NodeId } from '../../src/core/ids.ts';
-import { FatalError } from '../../src/errors.ts';
 import { mix } from './chance.ts';
 import { Machine, type MachineObserver, settledVoters } from './machine.ts';
 import type { Fault } from './plan.ts';

@@ -1,7 +1,7 @@
+import { StoreError } from '../../src/contracts/errors.ts';
 import type { ClusterState, Member, StagedChange } from '../../src/core/cluster/cluster-state.ts';
 import type { MemberNumber, NodeId } from '../../src/core/ids.ts';
-import { StoreError } from '../../src/errors.ts';
-import type { Node } from '../../src/node.ts';
+import type { Node } from '../../src/node/node.ts';
 import type { Ledger } from './ledger.ts';
 import type { Machine } from './machine.ts';
 import type { Fault } from './plan.ts';

@@ -1,11 +1,4 @@
-import { decodeContainer, EMPTY_CONTAINER, merge } from '../../src/core/causality/container.ts';
-import type { Actor, Dot } from '../../src/core/causality/dot.ts';
-import { formatDot, sameDot } from '../../src/core/causality/dot.ts';
-import type { DotSet } from '../../src/core/causality/dot-set.ts';
-import type { Sibling } from '../../src/core/causality/sibling-list.ts';
-import type { ObjectKey, Partition } from '../../src/core/ids.ts';
-import { isForwardedName } from '../../src/core/kinds/receipts.ts';
-import { StoreError } from '../../src/errors.ts';
+import { StoreError } from '../../src/contracts/errors.ts';
 import type {
   Durability,
   MetaChange,
@@ -14,10 +7,17 @@ import type {
   Store,
   StoredObject,
   StoreStats,
-} from '../../src/ports.ts';
-import type { ClientWrite } from '../../src/replica/client-write.ts';
-import { COUNTERS, decodeCounter } from '../../src/replica/fallback.ts';
-import { decodeHint, HINTS, parseHintKey } from '../../src/replica/hint-records.ts';
+} from '../../src/contracts/ports.ts';
+import { decodeContainer, EMPTY_CONTAINER, merge } from '../../src/core/causality/container.ts';
+import type { Actor, Dot } from '../../src/core/causality/dot.ts';
+import { formatDot, sameDot } from '../../src/core/causality/dot.ts';
+import type { DotSet } from '../../src/core/causality/dot-set.ts';
+import type { Sibling } from '../../src/core/causality/sibling-list.ts';
+import type { ObjectKey, Partition } from '../../src/core/ids.ts';
+import { isForwardedName } from '../../src/core/kinds/receipts.ts';
+import { COUNTERS, decodeCounter } from '../../src/replica/hints/fallback.ts';
+import { decodeHint, HINTS, parseHintKey } from '../../src/replica/hints/hint-records.ts';
+import type { ClientWrite } from '../../src/replica/writes/client-write.ts';
 
 /** A write event as it came into being, at the owner that coordinated it. */
 export interface Minted {

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { messageOf } from '../../src/errors.ts';
+import { messageOf } from '../../src/contracts/errors.ts';
 import type { PlanKind } from './plan-kinds.ts';
 import { FEATURES, type Feature } from './swarm.ts';
 

@@ -1,6 +1,6 @@
 import type { CountLevel, QuorumLevel } from '../../src/core/quorum/quorum-spec.ts';
-import type { MetadataLogLimits } from '../../src/membership/raft-storage.ts';
-import type { SyncLimits } from '../../src/repair/sync-messages.ts';
+import type { MetadataLogLimits } from '../../src/membership/raft-group/raft-storage.ts';
+import type { SyncLimits } from '../../src/repair/anti-entropy/sync-messages.ts';
 import type { LinearizableOperation } from './agreed-keys.ts';
 import type { BackupRound } from './backups/backup-plan.ts';
 import type { BadSpell } from './bad-node-plan.ts';

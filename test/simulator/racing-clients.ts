@@ -1,9 +1,9 @@
+import { StoreError } from '../../src/contracts/errors.ts';
 import type { GetResult, QuorumReport, WriteResult } from '../../src/coordinator/api.ts';
 import { formatDot } from '../../src/core/causality/dot.ts';
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../src/core/ids.ts';
 import { headWithReceipts } from '../../src/core/kinds/version.ts';
 import type { QuorumLevel } from '../../src/core/quorum/quorum-spec.ts';
-import { StoreError } from '../../src/errors.ts';
 import { changeTo } from '../support/requests.ts';
 import { roll } from './chance.ts';
 import type { WriteEvent } from './history.ts';

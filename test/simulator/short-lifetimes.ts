@@ -1,4 +1,4 @@
-import { CLOCK_SKEW_MS_MAX } from '../../src/core/paxos/acceptor.ts';
+import { CLOCK_SKEW_MS_MAX } from '../../src/features/linearizable/paxos/acceptor.ts';
 import { Dice } from './chance.ts';
 import type { Plan } from './plan.ts';
 import { seedOf } from './swarm.ts';

@@ -1,7 +1,7 @@
-import type { Sequence } from '../../src/ports.ts';
+import type { Sequence } from '../../src/contracts/ports.ts';
 import type { StateEntry, StateSpace, StateTable, StateWrite } from '../../src/storage/devices.ts';
 import type { DiskSpace } from '../../src/storage/disk.ts';
-import { ALL_OBJECTS, completedOf, STORE_KEY } from '../../src/storage/state-format.ts';
+import { ALL_OBJECTS, completedOf, STORE_KEY } from '../../src/storage/state/state-format.ts';
 import { DiskCapacity } from '../support/disk-capacity.ts';
 import { type DeviceOperation, MemoryLogDevice, MemoryStateTable, type Settle } from '../support/memory-devices.ts';
 import { roll } from './chance.ts';

@@ -1,14 +1,20 @@
-import { type ClusterIdentity, relationOf } from '../../src/core/cluster/cluster-identity.ts';
-import type { NodeId } from '../../src/core/ids.ts';
 import {
   isSameAddress,
   type PeerAddress,
   type SendOutcome,
   type Transport,
   type TransportReceiver,
-} from '../../src/ports.ts';
-import { checkDuplicate, type Identity, NO_CLUSTER, type Rejected, RUN_ID_BYTES } from '../../src/rpc/handshake.ts';
+} from '../../src/contracts/ports.ts';
+import { type ClusterIdentity, relationOf } from '../../src/core/cluster/cluster-identity.ts';
+import type { NodeId } from '../../src/core/ids.ts';
 import { KEEP_ALIVE_MS } from '../../src/rpc/limits.ts';
+import {
+  checkDuplicate,
+  type Identity,
+  NO_CLUSTER,
+  type Rejected,
+  RUN_ID_BYTES,
+} from '../../src/rpc/transport/handshake.ts';
 import { greet } from '../support/memory-network.ts';
 import { roll } from './chance.ts';
 import { LABEL, type NodeLife, type World } from './world.ts';

@@ -1,4 +1,5 @@
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
+import { FatalError, messageOf } from '../../src/contracts/errors.ts';
 import { formatDot } from '../../src/core/causality/dot.ts';
 import type { ClusterState } from '../../src/core/cluster/cluster-state.ts';
 import { isOwnershipStable } from '../../src/core/cluster/ownership-change.ts';
@@ -6,10 +7,9 @@ import { mayOwn } from '../../src/core/cluster/staged-changes.ts';
 import type { Epoch, NodeId, ObjectKey, Partition } from '../../src/core/ids.ts';
 import { InvariantViolation } from '../../src/core/invariant.ts';
 import { headOf } from '../../src/core/kinds/version.ts';
-import { CLOCK_SKEW_MS_MAX } from '../../src/core/paxos/acceptor.ts';
 import { READS } from '../../src/core/quorum/hedge-delay.ts';
 import { partitioner } from '../../src/core/ring/partitioner.ts';
-import { FatalError, messageOf } from '../../src/errors.ts';
+import { CLOCK_SKEW_MS_MAX } from '../../src/features/linearizable/paxos/acceptor.ts';
 import type { Hashes } from '../../src/system/hash.ts';
 import { LinearizableKeys } from './agreed-keys.ts';
 import { Backups } from './backups/backups.ts';

@@ -1,8 +1,8 @@
+import { StoreError } from '../../src/contracts/errors.ts';
 import type { GetRequest, GetResult, KeyApi, WriteRequest, WriteResult } from '../../src/coordinator/api.ts';
 import { type NodeId, objectKey } from '../../src/core/ids.ts';
-import { StoreError } from '../../src/errors.ts';
-import { encodeReply } from '../../src/redis/reply.ts';
-import { repliesFromSummary } from '../../src/redis/update.ts';
+import { repliesFromSummary } from '../../src/redis/keys/update.ts';
+import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import { isOfLinearizableBucket } from './agreed-keys.ts';
 import type { Simulation } from './simulation.ts';
 

@@ -1,7 +1,7 @@
 import { ByteReader, DecodeError } from '../../src/core/bytes.ts';
 import type { NodeId } from '../../src/core/ids.ts';
-import { METHOD } from '../../src/protocol.ts';
 import { ENVELOPE } from '../../src/rpc/envelope.ts';
+import { METHOD } from '../../src/rpc/protocol.ts';
 import type { Fate } from './simulated-network.ts';
 
 /**

@@ -1,9 +1,9 @@
 /** Test helpers for backups. */
 
-import { BackupTable } from '../../src/backup/backup-table.ts';
-import { foundBackup, receiveBackup, restoreBackup, type Step } from '../../src/backup/backup-transfer.ts';
-import { mergeBackups } from '../../src/backup/merged-backups.ts';
-import { type FoundBackup, restoredCluster } from '../../src/backup/restored-cluster.ts';
+import { BackupTable } from '../../src/features/backups/backup-table.ts';
+import { foundBackup, receiveBackup, restoreBackup, type Step } from '../../src/features/backups/backup-transfer.ts';
+import { mergeBackups } from '../../src/features/backups/merged-backups.ts';
+import { type FoundBackup, restoredCluster } from '../../src/features/backups/restored-cluster.ts';
 import { loadHashes } from '../../src/system/hash.ts';
 import { systemRandom } from '../../src/system/system-random.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';

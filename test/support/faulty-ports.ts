@@ -1,7 +1,15 @@
 /** A node's clock, network and disk in the hands of a test: to be paused, cut, held back, or gone with the power. */
+
+import type {
+  Clock,
+  PeerAddress,
+  SendOutcome,
+  Timer,
+  Transport,
+  TransportReceiver,
+} from '../../src/contracts/ports.ts';
 import type { ClusterIdentity } from '../../src/core/cluster/cluster-identity.ts';
 import type { NodeId } from '../../src/core/ids.ts';
-import type { Clock, PeerAddress, SendOutcome, Timer, Transport, TransportReceiver } from '../../src/ports.ts';
 import type { DiskSpace } from '../../src/storage/disk.ts';
 import type { NodeLife } from '../simulator/world.ts';
 import { DiskCapacity } from './disk-capacity.ts';

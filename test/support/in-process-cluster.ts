@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
+import type { Compaction, Logger, PeerAddress, Store } from '../../src/contracts/ports.ts';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
-import { createNode, type Node } from '../../src/node.ts';
-import type { Compaction, Logger, PeerAddress, Store } from '../../src/ports.ts';
-import type { OwnVersions } from '../../src/rpc/handshake.ts';
+import { createNode, type Node } from '../../src/node/node.ts';
+import type { OwnVersions } from '../../src/rpc/transport/handshake.ts';
 import { openStore } from '../../src/storage/open-store.ts';
 import { loadHashes } from '../../src/system/hash.ts';
 import { tokenMacs } from '../../src/system/token-mac.ts';

@@ -1,8 +1,8 @@
 /** Paged lists in an {@link InProcessCluster}. */
 import { objectKey, partition } from '../../src/core/ids.ts';
-import { isPageKey, ownerKeyOf } from '../../src/core/pages/page.ts';
-import { encodeReply } from '../../src/redis/reply.ts';
-import { decodeReplies } from '../../src/redis/update.ts';
+import { isPageKey, ownerKeyOf } from '../../src/features/collections/tree/page.ts';
+import { decodeReplies } from '../../src/redis/keys/update.ts';
+import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
 import { type RedisCommand, redisUpdate } from './redis-updates.ts';
 import { get, put } from './requests.ts';

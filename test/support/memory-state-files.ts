@@ -1,6 +1,6 @@
-import { FatalError } from '../../src/errors.ts';
+import { FatalError } from '../../src/contracts/errors.ts';
 import type { CountedTable, StateCopy, StateSpace } from '../../src/storage/devices.ts';
-import { EVERYTHING } from '../../src/storage/state-format.ts';
+import { EVERYTHING } from '../../src/storage/state/state-format.ts';
 import { MemoryStateTable } from './memory-devices.ts';
 
 export type FileStep = 'create' | 'commit' | 'commit-copy' | 'rename' | 'sync-name' | 'free' | 'discard';

@@ -6,9 +6,9 @@ import type {
   WriteRequest,
   WriteResult,
 } from '../../src/coordinator/api.ts';
-import type { FeedStep } from '../../src/coordinator/change-feed.ts';
 import { actorOf } from '../../src/core/causality/dot.ts';
 import { logIndex, memberNumber, partition } from '../../src/core/ids.ts';
+import type { FeedStep } from '../../src/features/feeds/change-feed.ts';
 import { MemoryStore } from '../../src/serving/memory-store.ts';
 
 /** A store whose reads wait until they are released, and which reports when one has arrived. */

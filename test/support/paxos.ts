@@ -1,12 +1,12 @@
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
-import type { Ballot } from '../../src/core/paxos/ballot.ts';
-import { Electorate } from '../../src/core/paxos/electorate.ts';
-import { Fences } from '../../src/core/paxos/fences.ts';
-import { KeyHistory } from '../../src/core/paxos/key-history.ts';
-import type { LinearizableWrite, PlainWrite } from '../../src/core/paxos/linearizable-write.ts';
-import { versionAfterWrite } from '../../src/core/paxos/linearizable-write.ts';
-import type { LocalKnowledge, ProposedRequest } from '../../src/core/paxos/proposer.ts';
+import type { Ballot } from '../../src/features/linearizable/paxos/ballot.ts';
+import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
+import { Fences } from '../../src/features/linearizable/paxos/fences.ts';
+import { KeyHistory } from '../../src/features/linearizable/paxos/key-history.ts';
+import type { LinearizableWrite, PlainWrite } from '../../src/features/linearizable/paxos/linearizable-write.ts';
+import { versionAfterWrite } from '../../src/features/linearizable/paxos/linearizable-write.ts';
+import type { LocalKnowledge, ProposedRequest } from '../../src/features/linearizable/paxos/proposer.ts';
 import { actor } from './causality.ts';
 
 /** Values for tests, written short. */

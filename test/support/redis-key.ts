@@ -1,9 +1,9 @@
-import { plainValue } from '../../src/core/collections/json-form.ts';
-import { valueIn } from '../../src/core/collections/stored-value.ts';
-import { type Entry, NEVER } from '../../src/core/collections/value.ts';
+import { plainValue } from '../../src/features/collections/types/json-form.ts';
+import { valueIn } from '../../src/features/collections/types/stored-value.ts';
+import { type Entry, NEVER } from '../../src/features/collections/types/value.ts';
 import { CommandError } from '../../src/redis/commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../../src/redis/commands/table.ts';
-import { entryAt, toStore } from '../../src/redis/hash-expiry.ts';
+import { entryAt, toStore } from '../../src/redis/keys/hash-expiry.ts';
 import {
   BigNumber,
   Double,
@@ -20,7 +20,7 @@ import {
   Rows,
   Status,
   Verbatim,
-} from '../../src/redis/reply.ts';
+} from '../../src/redis/protocol/reply.ts';
 import { LUA_COMMANDS } from '../../src/redis/scripts/lua-command.ts';
 
 /** One key without a store. Its value is serialized and parsed between two commands. */

@@ -3,8 +3,8 @@ import type { TlsOptions } from '../../src/http/connections/tls-port.ts';
 import type { HttpOptions } from '../../src/http/http-context.ts';
 import type { HttpLimits } from '../../src/http/http-limits.ts';
 import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
+import { writePiece } from '../../src/redis/keys/write-piece.ts';
 import { RedisServer } from '../../src/redis/server.ts';
-import { writePiece } from '../../src/redis/write-piece.ts';
 import { MemoryStore } from '../../src/serving/memory-store.ts';
 import { connectTo, httpOptions } from './http-server.ts';
 

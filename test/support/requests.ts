@@ -1,7 +1,8 @@
 /** Requests as the tests write them. */
+
+import { StoreError } from '../../src/contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest } from '../../src/coordinator/api.ts';
 import { DELETE, type KeyChange } from '../../src/core/key-change.ts';
-import { StoreError } from '../../src/errors.ts';
 
 export const put = (key: string, value: string, more: Partial<WriteRequest> = {}): WriteRequest => ({
   ...{ bucket: 'b', key, timeoutMs: 2000, context: undefined, returnValue: false },

@@ -1,8 +1,9 @@
 /** Builders for storage tests: a store over memory devices, whose operations the test controls. */
+
+import type { StoreError } from '../../src/contracts/errors.ts';
+import type { Logger } from '../../src/contracts/ports.ts';
 import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, type Partition, partition } from '../../src/core/ids.ts';
-import type { StoreError } from '../../src/errors.ts';
-import type { Logger } from '../../src/ports.ts';
 import type { StorageEngine } from '../../src/storage/engine.ts';
 import { openStore } from '../../src/storage/open-store.ts';
 import type { DiskOptions, StoreLimits } from '../../src/storage/store-options.ts';

@@ -1,10 +1,10 @@
 /** Builders for tests with real sockets on the loopback interface. */
 
+import type { Clock, Logger, PeerAddress, TransportReceiver } from '../../src/contracts/ports.ts';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
-import type { Clock, Logger, PeerAddress, TransportReceiver } from '../../src/ports.ts';
-import type { OwnVersions } from '../../src/rpc/handshake.ts';
 import type { RpcLimits } from '../../src/rpc/limits.ts';
-import { TcpTransport, type TcpTransportOptions } from '../../src/rpc/tcp-transport.ts';
+import type { OwnVersions } from '../../src/rpc/transport/handshake.ts';
+import { TcpTransport, type TcpTransportOptions } from '../../src/rpc/transport/tcp-transport.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { freePorts } from '../../src/testing/free-ports.ts';
 import { memoryLogger, seededRandom, until } from './rpc-ports.ts';

@@ -24,7 +24,7 @@ const EDGE_AREAS: ReadonlySet<string> = new Set([
   'ui',
   'testing',
 ]);
-const EDGE_FILES: ReadonlySet<string> = new Set(['src/main.ts', 'src/product-version.ts', 'src/run-node.ts']);
+const EDGE_FILES: ReadonlySet<string> = new Set(['src/main.ts', 'src/node/product-version.ts', 'src/node/run-node.ts']);
 
 const AMBIENT = [
   'Date',

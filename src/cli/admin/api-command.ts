@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { credentialsOf } from '../../client/credentials.ts';
-import { nodeUrls } from '../../client/node-order.ts';
-import { openStream } from '../../client/open-stream.ts';
+import { credentialsOf } from '../../client/requests/credentials.ts';
+import { openStream } from '../../client/requests/open-stream.ts';
+import { nodeUrls } from '../../client/routing/node-order.ts';
 import { singleNode } from '../cluster-address.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { remote, type UrlOptions } from '../remote-command.ts';

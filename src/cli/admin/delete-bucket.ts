@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { QuorateClient } from '../../client/quorate-client.ts';
-import { FatalError } from '../../errors.ts';
+import { FatalError } from '../../contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import { clientOf, show, type UrlOptions } from '../remote-command.ts';
 import { confirm, LiveLines, say } from '../terminal.ts';

@@ -1,6 +1,6 @@
 /** Fallbacks for nodes before 0.3.0, which lack some routes. This file can go when `status` no longer supports them. */
 import type { ClusterView, Transfer } from '../../admin/api.ts';
-import type { HealthView } from '../../admin/health.ts';
+import type { HealthView } from '../../admin/health/health.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 

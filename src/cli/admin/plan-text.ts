@@ -1,6 +1,6 @@
 import type { BeforeAndAfter, Holding, PlanView } from '../../admin/api.ts';
 import type { ClusterChange } from '../../client/cluster-admin.ts';
-import { readableSize } from '../../core/readable-size.ts';
+import { readableSize } from '../../core/text/readable-size.ts';
 import { table } from '../terminal.ts';
 
 export function summaryOf({ epoch, changes, moves, bytes }: PlanView, label: 'staged' | 'applied' = 'staged'): string {

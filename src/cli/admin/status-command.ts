@@ -1,11 +1,11 @@
 import { setTimeout } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { AccessView, ClusterView, Transfer } from '../../admin/api.ts';
-import type { HealthView } from '../../admin/health.ts';
+import type { HealthView } from '../../admin/health/health.ts';
 import type { NodesView } from '../../admin/node-states.ts';
 import { ClientError } from '../../client/client-error.ts';
-import { memberUrl, nodeUrls } from '../../client/node-order.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
+import { memberUrl, nodeUrls } from '../../client/routing/node-order.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { durationMs } from '../option-values.ts';

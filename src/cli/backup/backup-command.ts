@@ -1,11 +1,11 @@
 import { join } from 'node:path';
-import { receiveBackup } from '../../backup/backup-transfer.ts';
-import { credentialsOf } from '../../client/credentials.ts';
-import { openStream } from '../../client/open-stream.ts';
-import { FatalError } from '../../errors.ts';
+import { credentialsOf } from '../../client/requests/credentials.ts';
+import { openStream } from '../../client/requests/open-stream.ts';
+import { FatalError } from '../../contracts/errors.ts';
+import { receiveBackup } from '../../features/backups/backup-transfer.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
 import { namesIn } from '../../storage/disk.ts';
-import { makeStateFolders } from '../../storage/state-folders.ts';
+import { makeStateFolders } from '../../storage/state/state-folders.ts';
 import { loadHashes } from '../../system/hash.ts';
 import { EXIT } from '../exit-codes.ts';
 import { interruptible, type TrackProgress } from '../interruptible.ts';

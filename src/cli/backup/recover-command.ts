@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { FatalError } from '../../contracts/errors.ts';
+import type { Logger, PeerKey } from '../../contracts/ports.ts';
 import type { ClusterAccess } from '../../core/cluster/access.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
-import { FatalError } from '../../errors.ts';
-import type { Logger, PeerKey } from '../../ports.ts';
 import { SurvivingFolder } from '../../recovery/surviving-folder.ts';
-import { NO_CLUSTER, RUN_ID_BYTES } from '../../rpc/handshake.ts';
-import { identifyPeer } from '../../rpc/identify-peer.ts';
+import { NO_CLUSTER, RUN_ID_BYTES } from '../../rpc/transport/handshake.ts';
+import { identifyPeer } from '../../rpc/transport/identify-peer.ts';
 import { openStoreFolder, withFolderErrors } from '../../storage/store-folder.ts';
 import { readClusterSecret } from '../../system/cluster-secret.ts';
 import { loadHashes } from '../../system/hash.ts';

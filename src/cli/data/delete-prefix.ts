@@ -1,6 +1,6 @@
 import type { DeleteOptions, ScanOptions } from '../../client/call-options.ts';
-import { checkComplete } from '../../client/listing.ts';
-import { FatalError } from '../../errors.ts';
+import { checkComplete } from '../../client/many-keys/listing.ts';
+import { FatalError } from '../../contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import { countOf, progressText, readableCount } from '../progress.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';

@@ -1,6 +1,6 @@
 import type { Sibling } from '../../client/results.ts';
+import { FatalError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
-import { FatalError } from '../../errors.ts';
 import { writeAtomically } from '../../storage/atomic-file.ts';
 import { EXIT } from '../exit-codes.ts';
 import { exactJson } from '../load/dump-line.ts';

@@ -2,11 +2,11 @@
 import { setTimeout } from 'node:timers/promises';
 import { ClientError } from '../../client/client-error.ts';
 import type { ReadPiece } from '../../client/collection.ts';
-import { NEWLINE } from '../../client/listing.ts';
+import { NEWLINE } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
-import { fieldsOf } from '../../client/response.ts';
+import { fieldsOf } from '../../client/requests/response.ts';
+import { FatalError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
-import { FatalError } from '../../errors.ts';
 import { TRANSIENT } from './key-writer.ts';
 
 /** Values cannot contain this, since their quotes are escaped. The operation of a map can. */

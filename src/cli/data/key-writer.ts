@@ -1,15 +1,15 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
-import { backoffMs } from '../../client/backoff.ts';
 import type { BatchOptions } from '../../client/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { isOfLinearizable } from '../../client/conditions.ts';
-import { checkComplete } from '../../client/listing.ts';
+import { checkComplete } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
+import { backoffMs } from '../../client/requests/backoff.ts';
+import { NODE_FAILED } from '../../client/requests/round.ts';
 import type { Content, ReadResult } from '../../client/results.ts';
-import { NODE_FAILED } from '../../client/round.ts';
+import { FatalError, messageOf } from '../../contracts/errors.ts';
 import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
-import { FatalError, messageOf } from '../../errors.ts';
 import { type Hashes, loadHashes } from '../../system/hash.ts';
 import {
   type DumpedCrdt,

@@ -1,6 +1,6 @@
 import type { ListOptions } from '../../client/call-options.ts';
-import type { FeedEvent } from '../../client/change-feed.ts';
-import type { ListedEntry } from '../../client/listing.ts';
+import type { FeedEvent } from '../../client/many-keys/change-feed.ts';
+import type { ListedEntry } from '../../client/many-keys/listing.ts';
 import type { Sibling } from '../../client/results.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { EXIT } from '../exit-codes.ts';

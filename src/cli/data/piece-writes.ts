@@ -2,9 +2,9 @@ import { randomUUID } from 'node:crypto';
 import type { BatchOptions } from '../../client/call-options.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { bufferOf } from '../../core/bytes.ts';
-import { plainValue, typeOfPlain, valueInPlain } from '../../core/collections/json-form.ts';
-import { keyExpiryOf, pieceAt } from '../../core/collections/pieces.ts';
-import { sizeOf } from '../../core/collections/value.ts';
+import { plainValue, typeOfPlain, valueInPlain } from '../../features/collections/types/json-form.ts';
+import { keyExpiryOf, pieceAt } from '../../features/collections/types/pieces.ts';
+import { sizeOf } from '../../features/collections/types/value.ts';
 import type { DumpedKey, DumpedPiece } from '../load/dump-line.ts';
 
 /**

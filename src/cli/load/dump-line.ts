@@ -1,13 +1,13 @@
 /** Parses lines of NDJSON with a key and its values: those of a dump or a listing, and simple ones written by hand. */
 import { isUtf8 } from 'node:buffer';
 import type { Piece } from '../../client/collection.ts';
-import type { ListedEntry } from '../../client/listing.ts';
+import type { ListedEntry } from '../../client/many-keys/listing.ts';
 import type { StoredValue } from '../../client/stored-value.ts';
+import { messageOf } from '../../contracts/errors.ts';
 import { isWellFormed } from '../../core/bytes.ts';
 import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
 import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
 import { decodeBase64 } from '../../encoding/json-value.ts';
-import { messageOf } from '../../errors.ts';
 
 export interface DumpedKey {
   readonly key: string;

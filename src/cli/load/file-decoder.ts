@@ -1,6 +1,6 @@
 import { TextDecoder } from 'node:util';
-import { encodingOf } from '../../core/text-encoding.ts';
-import { FatalError } from '../../errors.ts';
+import { FatalError } from '../../contracts/errors.ts';
+import { encodingOf } from '../../core/text/text-encoding.ts';
 import { EXIT } from '../exit-codes.ts';
 
 export interface TextReader {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LineSplitter } from '../../core/line-splitter.ts';
+import { LineSplitter } from '../../core/text/line-splitter.ts';
 import { FileDecoder } from './file-decoder.ts';
 import { JsonReader } from './json-reader.ts';
 

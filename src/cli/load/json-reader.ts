@@ -1,4 +1,4 @@
-import type { LineSplitter } from '../../core/line-splitter.ts';
+import type { LineSplitter } from '../../core/text/line-splitter.ts';
 import type { TextReader } from './file-decoder.ts';
 
 /**

@@ -1,5 +1,5 @@
-import { LineSplitter } from '../../core/line-splitter.ts';
-import { FatalError } from '../../errors.ts';
+import { FatalError } from '../../contracts/errors.ts';
+import { LineSplitter } from '../../core/text/line-splitter.ts';
 import { loadHashes } from '../../system/hash.ts';
 import { KeyCount } from '../data/key-count.ts';
 import type { KeyToWrite } from '../data/key-writer.ts';

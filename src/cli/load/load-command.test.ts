@@ -7,8 +7,8 @@ import { CannedServer } from '../../../test/support/canned-server.ts';
 import { quorate } from '../../../test/support/command-line.ts';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import type { WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { StoreError } from '../../errors.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { createReadStream, fstatSync, openSync } from 'node:fs';
 import type { PutOptions } from '../../client/call-options.ts';
 import { bucketPath } from '../../client/object-path.ts';
-import { readableSize } from '../../core/readable-size.ts';
-import { FatalError, messageOf } from '../../errors.ts';
+import { FatalError, messageOf } from '../../contracts/errors.ts';
+import { readableSize } from '../../core/text/readable-size.ts';
 import { type KeyToWrite, KeyWriter } from '../data/key-writer.ts';
 import { EXIT } from '../exit-codes.ts';
 import { countOf, progressText, rateText } from '../progress.ts';

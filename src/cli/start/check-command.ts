@@ -3,8 +3,8 @@ import { type ClusterConfig, type NodeConfig, PATHS_OF_VARIABLES } from '../../c
 import { creationProblem } from '../../config/config-checks.ts';
 import { effectiveSettings } from '../../config/effective-settings.ts';
 import { ID_VARIABLE, INLINE_SECRET, variableOf } from '../../config/environment.ts';
-import { FatalError } from '../../errors.ts';
-import type { Logger } from '../../ports.ts';
+import { FatalError } from '../../contracts/errors.ts';
+import type { Logger } from '../../contracts/ports.ts';
 import { EXPOSED_SECRET, isExposed, readClusterSecret } from '../../system/cluster-secret.ts';
 import { certificateInFiles } from '../../system/node-certificate.ts';
 import { systemClock } from '../../system/system-clock.ts';

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseConfig } from '../../config/load-config.ts';
-import { FatalError } from '../../errors.ts';
+import { FatalError } from '../../contracts/errors.ts';
 import { leftoversOf, writeAtomically } from '../../storage/atomic-file.ts';
 import { newSecret } from '../../system/cluster-secret.ts';
 import { PACKAGED } from '../cluster-file.ts';

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { NodeConfig } from '../../config/cluster-config.ts';
-import { FatalError } from '../../errors.ts';
-import { listenLocally } from '../../rpc/local-socket.ts';
+import { FatalError } from '../../contracts/errors.ts';
+import { listenLocally } from '../../rpc/transport/local-socket.ts';
 import { lockFolder } from '../../storage/folder-lock.ts';
 import { sayNonBlocking } from '../terminal.ts';
 

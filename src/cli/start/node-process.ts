@@ -1,7 +1,7 @@
 import type { ClusterConfig } from '../../config/cluster-config.ts';
 import { nodeOf } from '../../config/load-config.ts';
+import { FatalError } from '../../contracts/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { FatalError } from '../../errors.ts';
 import type { ProcessMessage } from '../../serving/machine-process.ts';
 import { endProcess, isThreadBusy } from '../../system/end-process.ts';
 import type { LogLevel } from '../../system/pino-logger.ts';

@@ -1,8 +1,8 @@
 /** The shared address of a machine's processes. It passes whole connections (40 µs each), so requests cost nothing. */
 import type { ChildProcess } from 'node:child_process';
 import { createServer, type Socket } from 'node:net';
-import { httpUrl } from '../../core/http-url.ts';
-import { cannotListen } from '../../errors.ts';
+import { cannotListen } from '../../contracts/errors.ts';
+import { httpUrl } from '../../core/text/http-url.ts';
 import type { Metrics, ProcessMessage, SupervisorMessage } from '../../serving/machine-process.ts';
 import { sayNonBlocking } from '../terminal.ts';
 import { type Candidate, chooseProcess } from './connection-choice.ts';

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { type ClusterConfig, type NodeConfig, PATHS_OF_VARIABLES } from '../../config/cluster-config.ts';
 import { unknownVariables } from '../../config/environment.ts';
 import { nodeOf } from '../../config/load-config.ts';
-import { FatalError } from '../../errors.ts';
+import { FatalError } from '../../contracts/errors.ts';
 import { localConfig } from '../cluster-file.ts';
 import { localNodes } from '../local-nodes.ts';
 import { ownCommand, say, sayNonBlocking } from '../terminal.ts';

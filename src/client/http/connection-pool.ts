@@ -2,7 +2,7 @@ import http, { type ClientRequest, type RequestOptions } from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import { urlToHttpOptions } from 'node:url';
-import type { Credentials } from '../credentials.ts';
+import type { Credentials } from '../requests/credentials.ts';
 
 export interface HttpMessage {
   readonly method: string;

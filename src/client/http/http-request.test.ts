@@ -7,8 +7,8 @@ import { createServer as createSecureServer } from 'node:tls';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { closedAddress, listenAlone } from '../../../test/support/canned-server.ts';
 import { certificateAuthority } from '../../system/certificate-authority.ts';
-import { openStream } from '../open-stream.ts';
 import { QuorateClient } from '../quorate-client.ts';
+import { openStream } from '../requests/open-stream.ts';
 
 const OK = 'HTTP/1.1 200 OK\r\nCausal-Context: c\r\n';
 const ok = (lines = ''): string => `${OK}${lines}Content-Length: 1\r\n\r\nv`;

@@ -1,4 +1,4 @@
-import { messageOf } from '../../errors.ts';
+import { messageOf } from '../../contracts/errors.ts';
 
 /** `ECONNREFUSED` and the like, otherwise the error's message. */
 export function reasonOf(error: unknown): string {

@@ -1,14 +1,14 @@
+import { type ErrorCode, StoreError } from '../../contracts/errors.ts';
+import type { Clock, Timer } from '../../contracts/ports.ts';
 import { appended } from '../../core/appended.ts';
 import { ByteWriter, DecodeError } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { InvariantViolation, invariant } from '../../core/invariant.ts';
-import { type ErrorCode, StoreError } from '../../errors.ts';
-import type { Clock, Timer } from '../../ports.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
-import { mayHaveBegun, Rejection } from '../../rpc/rejection.ts';
+import { mayHaveBegun, Rejection } from '../../rpc/transport/rejection.ts';
 import type { GetRequest, WriteRequest } from '../api.ts';
 import { explained, type ReadExplanation, type WriteExplanation } from '../explanation.ts';
-import { MALFORMED } from '../request-plan.ts';
+import { MALFORMED } from '../routing/request-plan.ts';
 import type { SlowLog } from '../slow-log.ts';
 import type { Channel, Channels, LocalChannel, LocalListener } from './channel.ts';
 import type { HedgePermit, Hedges } from './hedges.ts';

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/ids.ts';
 import { HedgeBudget } from '../../core/quorum/hedge-budget.ts';
-import type { FailureDetector } from '../../membership/failure-detector.ts';
+import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 
 /** A node that a request waits for, and since when. */
 export interface Awaited {

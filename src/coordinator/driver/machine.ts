@@ -2,8 +2,9 @@
  * A request as a pure state machine: events in, effects out. It has no clock, socket or disk, so a test can play any
  * order of events to it. `./driver.ts` carries out the effects, and turns what happens into events.
  */
+
+import type { ErrorCode, StoreError } from '../../contracts/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import type { ErrorCode, StoreError } from '../../errors.ts';
 
 export interface Machine<Message, Reply, Result> {
   /** Returns the effects of the event, in the order in which they must happen. */

@@ -1,3 +1,4 @@
+import { PAGED_TYPE, summaryOfHead } from '../../features/collections/tree/page-format.ts';
 import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../bytes.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
@@ -16,7 +17,6 @@ import {
   IS_LINEARIZABLE,
   IS_TOMBSTONE,
 } from '../causality/version-flags.ts';
-import { PAGED_TYPE, summaryOfHead } from '../pages/page-format.ts';
 import { withTimestamps } from './legacy-receipts.ts';
 import { type Receipt, type ReceiptBytes, readReceipts, writeReceipts } from './receipt.ts';
 
@@ -37,7 +37,7 @@ export interface VersionHead {
   readonly timestamp: Timestamp;
   /** When the coordinator accepted the client's write, in linearizable buckets. Undefined in all others. */
   readonly written?: Timestamp | undefined;
-  /** In linearizable buckets: encoded `Fences` (`src/core/paxos/fences.ts`), as a view into the version. */
+  /** In linearizable buckets: encoded `Fences` (`src/features/linearizable/paxos/fences.ts`), as a view into the version. */
   readonly fences?: Uint8Array | undefined;
   /** Legacy: false in versions of `FORMAT_1`, whose timestamps are wall time and may contradict causality. */
   readonly isOrdered: boolean;

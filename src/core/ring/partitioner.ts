@@ -1,6 +1,6 @@
+import { ownerKeyOf } from '../../features/collections/tree/page.ts';
 import { type ObjectKey, type Partition, partition } from '../ids.ts';
 import { invariant } from '../invariant.ts';
-import { ownerKeyOf } from '../pages/page.ts';
 
 export const PARTITIONS_MAX = 65_536;
 

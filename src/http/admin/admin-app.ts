@@ -1,7 +1,7 @@
 import { Hono } from 'hono';
 import { createMiddleware } from 'hono/factory';
 import { methodNotAllowed } from 'hono/method-not-allowed';
-import { StoreError } from '../../errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import { serveUi } from '../browser/ui-route.ts';
 import { JSON_TYPE } from '../response/representations.ts';
 import { headerPairs } from '../response/response.ts';

@@ -1,7 +1,7 @@
 /** Middleware that decides whether a request may be served. */
 import type { MiddlewareHandler } from 'hono';
 import { createMiddleware } from 'hono/factory';
-import { StoreError } from '../../errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import type { Environment } from './environment.ts';
 
 /** `access`: to manage tokens. `token`: any valid token. `nothing`: no token. */

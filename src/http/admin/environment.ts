@@ -1,6 +1,6 @@
 import type { Context } from 'hono';
+import type { ErrorCode } from '../../contracts/errors.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
-import type { ErrorCode } from '../../errors.ts';
 import type { Bearer } from '../../serving/guard.ts';
 import type { HttpContext, HttpOptions } from '../http-context.ts';
 

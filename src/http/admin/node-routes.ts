@@ -3,7 +3,7 @@ import { Hono } from 'hono';
 import { createMiddleware } from 'hono/factory';
 import { z } from 'zod';
 import type { RequestsView } from '../../admin/request-history.ts';
-import { StoreError } from '../../errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { DEFAULT_CONTENT_TYPE } from '../response/representations.ts';

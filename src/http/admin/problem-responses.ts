@@ -1,6 +1,6 @@
 import type { Context, ErrorHandler } from 'hono';
 import { createMiddleware } from 'hono/factory';
-import type { StoreError } from '../../errors.ts';
+import type { StoreError } from '../../contracts/errors.ts';
 import { ClientGone } from '../request/request-body.ts';
 import { asStoreError } from '../request-runner.ts';
 import { headerPairs, PROBLEMS, problemHeaders, problemText } from '../response/response.ts';

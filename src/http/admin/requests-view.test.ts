@@ -2,8 +2,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { RequestHistory, type RequestsView } from '../../admin/request-history.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult } from '../../coordinator/api.ts';
-import { StoreError } from '../../errors.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 
 const JSON_TYPE = 'Content-Type: application/json';

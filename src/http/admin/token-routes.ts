@@ -1,6 +1,7 @@
 import { Hono } from 'hono';
 import { z } from 'zod';
 import type { NewToken, TokenRights, TokensView, TokenView } from '../../admin/api.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import {
   type AccessRules,
   ALL_BUCKETS,
@@ -10,7 +11,6 @@ import {
 } from '../../core/access/access-rules.ts';
 import type { AccessToken } from '../../core/cluster/access.ts';
 import { KEY_BYTES_MAX } from '../../core/ids.ts';
-import { StoreError } from '../../errors.ts';
 import { newToken } from '../../serving/guard.ts';
 import { isBucket } from '../../serving/names.ts';
 import { fieldsOnly } from '../request/request-body.ts';

@@ -1,7 +1,7 @@
 /** Middleware that validates a request against zod schemas. Hono's own validators would accept unknown input. */
 import type { Context, MiddlewareHandler } from 'hono';
 import { z } from 'zod';
-import { StoreError } from '../../errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import { badParameter, parseTimeout, readQuery, TIMEOUT_FORMS } from '../request/query-parameters.ts';
 import { checkJsonHeaders, parseJson, validBody } from '../request/request-body.ts';
 import { rejectConditionalRead, rejectConditionalWrite } from '../request/write-condition.ts';

@@ -1,4 +1,5 @@
 import { validateHeaderName, validateHeaderValue } from 'node:http';
+import { type ErrorDetails, messageOf, StoreError } from '../../contracts/errors.ts';
 import { bufferOf, isWellFormed } from '../../core/bytes.ts';
 import { DELETE, type KeyChange, type Operate } from '../../core/key-change.ts';
 import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
@@ -6,7 +7,6 @@ import { encodeOperation } from '../../core/kinds/crdt/operation.ts';
 import { CRDT_TYPES } from '../../core/kinds/version.ts';
 import { headerBytes } from '../../encoding/header-text.ts';
 import { decodeBase64 } from '../../encoding/json-value.ts';
-import { type ErrorDetails, messageOf, StoreError } from '../../errors.ts';
 import { checkKey } from '../../serving/names.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
 import { checkWriteHeaders, putOf } from '../data/kv-routes.ts';

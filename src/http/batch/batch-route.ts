@@ -1,5 +1,5 @@
+import { StoreError } from '../../contracts/errors.ts';
 import { quorumProblem } from '../../core/quorum/quorum-spec.ts';
-import { StoreError } from '../../errors.ts';
 import { defaultTimeoutMs } from '../data/kv-routes.ts';
 import type { HttpContext } from '../http-context.ts';
 import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';

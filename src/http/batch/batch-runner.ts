@@ -1,12 +1,12 @@
+import { StoreError } from '../../contracts/errors.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { PreconditionFailed } from '../../coordinator/linearizable/requests.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { formatDot } from '../../core/causality/dot.ts';
-import type { Condition } from '../../core/paxos/linearizable-write.ts';
 import { shortLived } from '../../core/short-lived.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
-import { StoreError } from '../../errors.ts';
+import type { Condition } from '../../features/linearizable/paxos/linearizable-write.ts';
+import { PreconditionFailed } from '../../features/linearizable/requests/requests.ts';
 import type { Work } from '../../serving/load-limits.ts';
 import { ageOf, permissionOf } from '../data/kv-routes.ts';
 import type { HttpContext } from '../http-context.ts';

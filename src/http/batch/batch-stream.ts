@@ -1,5 +1,5 @@
-import { LineSplitter } from '../../core/line-splitter.ts';
-import { StoreError } from '../../errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import { LineSplitter } from '../../core/text/line-splitter.ts';
 import { defaultTimeoutMs } from '../data/kv-routes.ts';
 import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
 import { ClientGone, parseJson } from '../request/request-body.ts';

@@ -2,8 +2,8 @@ import { pack, unpack } from 'msgpackr';
 import { afterEach, describe, expect, test } from 'vitest';
 import { httpOptions, startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { StoreError } from '../../errors.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 import { createHttpServer } from '../server.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../ports.ts';
+import type { Clock, Timer } from '../../contracts/ports.ts';
 import { Semaphore, type Work } from '../../serving/load-limits.ts';
 
 /** About 10 ms of writes, and as many as share one message to another node. */

@@ -1,4 +1,4 @@
-import type { Clock } from '../../ports.ts';
+import type { Clock } from '../../contracts/ports.ts';
 
 /** The longest time for which one reading of the rate holds: the end of a checkpoint lifts the limit at once. */
 const INTERVAL_MS_MAX = 100;

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { StoreError } from '../../errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
 import { UI_PATH } from './ui-files.ts';

@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { StoreError } from '../../contracts/errors.ts';
 import { invariant } from '../../core/invariant.ts';
-import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import { PARSED_HEAD_BYTES_MAX } from '../http-limits.ts';
 import { RequestContext } from '../request/request-context.ts';

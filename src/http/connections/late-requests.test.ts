@@ -11,7 +11,7 @@ import {
 } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { WaitingStore } from '../../../test/support/memory-stores.ts';
-import { PauseDetector } from '../../membership/heartbeats.ts';
+import { PauseDetector } from '../../membership/failure-detection/heartbeats.ts';
 import { DEFAULT_HTTP_LIMITS } from '../http-limits.ts';
 import { createHttpServer, type HttpServer } from '../server.ts';
 

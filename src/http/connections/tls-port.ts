@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type SecureContextOptions, type Server as TlsServer } from 'node:tls';
-import { StoreError } from '../../errors.ts';
-import type { Logger } from '../../ports.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import type { Logger } from '../../contracts/ports.ts';
 import type { OtherProtocol } from '../../serving/service.ts';
 import type { Certificate } from '../../system/certificate-authority.ts';
 import type { CertificateSource } from '../../system/node-certificate.ts';

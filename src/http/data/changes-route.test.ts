@@ -2,8 +2,8 @@ import type { Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { connectTo, readUntil, requestBytes, startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import type { FeedRequest, FeedStep } from '../../coordinator/change-feed.ts';
-import { StoreError } from '../../errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import type { FeedRequest, FeedStep } from '../../features/feeds/change-feed.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 
 const edges: TestServer[] = [];

@@ -1,9 +1,9 @@
 /** The change feed of a bucket: an endless response. */
 import { z } from 'zod';
-import type { FeedEvent, FeedRequest, FeedStep } from '../../coordinator/change-feed.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import { sleep } from '../../contracts/ports.ts';
 import { KEY_BYTES_MAX } from '../../core/ids.ts';
-import { StoreError } from '../../errors.ts';
-import { sleep } from '../../ports.ts';
+import type { FeedEvent, FeedRequest, FeedStep } from '../../features/feeds/change-feed.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import type { HttpContext } from '../http-context.ts';
 import { badParameter, parseBoolean, readQuery } from '../request/query-parameters.ts';

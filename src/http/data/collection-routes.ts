@@ -1,12 +1,13 @@
 /** Redis collections of any size, in pieces: every path below `/v1/collections/`. */
+
+import { StoreError } from '../../contracts/errors.ts';
+import { sleep } from '../../contracts/ports.ts';
 import type { SiblingView } from '../../coordinator/api.ts';
 import { bufferOf } from '../../core/bytes.ts';
-import { CONTENT_TYPES, plainValue, typeOfPlain, valueInPlain } from '../../core/collections/json-form.ts';
-import { keyExpiryOf, pieceAt } from '../../core/collections/pieces.ts';
-import { valueIn } from '../../core/collections/stored-value.ts';
-import { type Collection, type StoredValue, sizeOf } from '../../core/collections/value.ts';
-import { StoreError } from '../../errors.ts';
-import { sleep } from '../../ports.ts';
+import { CONTENT_TYPES, plainValue, typeOfPlain, valueInPlain } from '../../features/collections/types/json-form.ts';
+import { keyExpiryOf, pieceAt } from '../../features/collections/types/pieces.ts';
+import { valueIn } from '../../features/collections/types/stored-value.ts';
+import { type Collection, type StoredValue, sizeOf } from '../../features/collections/types/value.ts';
 import type { HttpContext } from '../http-context.ts';
 import { batchBytesMax } from '../http-limits.ts';
 import { badParameter, writeParameters } from '../request/query-parameters.ts';

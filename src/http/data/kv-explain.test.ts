@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import type { ReadExplanation, WriteExplanation } from '../../coordinator/explanation.ts';
 import { epoch, nodeId } from '../../core/ids.ts';
-import { StoreError } from '../../errors.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 
 const READ: ReadExplanation = {

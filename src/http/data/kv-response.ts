@@ -1,5 +1,5 @@
+import { StoreError } from '../../contracts/errors.ts';
 import type { GetResult, QuorumReport, SiblingView, WriteResult } from '../../coordinator/api.ts';
-import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import {

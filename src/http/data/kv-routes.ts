@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
+import { StoreError } from '../../contracts/errors.ts';
+import type { Clock, Random } from '../../contracts/ports.ts';
 import type { GetRequest, WriteRequest } from '../../coordinator/api.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
 import { DELETE, type KeyChange, type Put, TOUCH } from '../../core/key-change.ts';
-import type { Condition } from '../../core/paxos/linearizable-write.ts';
-import { StoreError } from '../../errors.ts';
-import type { Clock, Random } from '../../ports.ts';
+import type { Condition } from '../../features/linearizable/paxos/linearizable-write.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
 import type { HttpContext } from '../http-context.ts';
 import { CONTENT_TYPE_BYTES_MAX, CONTEXT_CHARS_MAX, IDEMPOTENCY_KEY_BYTES_MAX } from '../http-limits.ts';

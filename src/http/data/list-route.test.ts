@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import type { ListKeysRequest, ListKeysResult } from '../../coordinator/api.ts';
-import { StoreError } from '../../errors.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 
 /** Records the requests, and serves no more than `pages` listings. */

@@ -1,6 +1,6 @@
+import { StoreError } from '../../contracts/errors.ts';
 import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../coordinator/api.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
-import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import { LIST_LIMIT_MAX, listParameters } from '../request/query-parameters.ts';
 import type { RequestContext } from '../request/request-context.ts';

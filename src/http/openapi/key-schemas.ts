@@ -1,8 +1,8 @@
 /** The bodies of the routes of keys, and problem documents. Tests compare them with the parsers and real responses. */
 import { z } from 'zod';
-import { CONTENT_TYPES } from '../../core/collections/json-form.ts';
+import { ERROR_CODES } from '../../contracts/errors.ts';
 import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
-import { ERROR_CODES } from '../../errors.ts';
+import { CONTENT_TYPES } from '../../features/collections/types/json-form.ts';
 import { BATCH_ITEMS_MAX } from '../http-limits.ts';
 import { EXPLANATION } from './explanation-schemas.ts';
 

@@ -4,7 +4,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { startHttp } from '../../../test/support/http-server.ts';
 import { type DescribedOperation, Description } from '../../../test/support/openapi.ts';
 import { isTest, typescriptFiles } from '../../../test/tidy/source-text.ts';
-import { StoreError } from '../../errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import { createAdminApp } from '../admin/admin-app.ts';
 import { readItem } from '../batch/batch-items.ts';
 import { isKnownHeader } from '../request/request-headers.ts';

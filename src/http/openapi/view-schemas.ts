@@ -19,7 +19,7 @@ import type {
   TokenView,
   TransfersView,
 } from '../../admin/api.ts';
-import type { HealthView } from '../../admin/health.ts';
+import type { HealthView } from '../../admin/health/health.ts';
 import type { NodeState, NodesView } from '../../admin/node-states.ts';
 import type { Percentiles, QuorumRow, QuorumsView } from '../../admin/quorums-view.ts';
 import type { RequestSteps, RequestsView } from '../../admin/request-history.ts';

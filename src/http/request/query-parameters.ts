@@ -1,10 +1,10 @@
 import { z } from 'zod';
+import { StoreError } from '../../contracts/errors.ts';
 import { type Dot, parseDot } from '../../core/causality/dot.ts';
 import { isAbsoluteExpiry } from '../../core/causality/timestamp.ts';
 import { parseTtl, TTL_FORMS, UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import { KEY_BYTES_MAX } from '../../core/ids.ts';
 import { type CountLevel, LEVEL_NAMES, parseLevel, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
-import { StoreError } from '../../errors.ts';
 import { decodeQueryText } from './request-target.ts';
 
 const READ_NAMES = ['r', 'pr', 'sloppy', 'timeout', 'dot', 'explain'];

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
+import { StoreError } from '../../contracts/errors.ts';
 import { shortLived } from '../../core/short-lived.ts';
-import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import { JSON_BYTES_MAX } from '../http-limits.ts';
 import type { RequestContext } from './request-context.ts';

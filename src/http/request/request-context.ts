@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { StoreError } from '../../contracts/errors.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
-import type { StoreError } from '../../errors.ts';
 import type { AuthState } from '../../serving/guard.ts';
 import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
 import { splitTarget } from './request-target.ts';

@@ -1,4 +1,4 @@
-import { StoreError } from '../../errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import { FEED_HEAD_BYTES_MAX, HEAD_BYTES_MAX, META_BYTES_MAX } from '../http-limits.ts';
 
 const FIELD_OF = {

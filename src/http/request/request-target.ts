@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { StoreError } from '../../errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import { badKey, checkKey, isBucket } from '../../serving/names.ts';
 
 export interface ObjectAddress {

@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { httpOptions } from '../../../test/support/http-server.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import { parseDot } from '../../core/causality/dot.ts';
-import type { Condition } from '../../core/paxos/linearizable-write.ts';
-import { StoreError } from '../../errors.ts';
+import type { Condition } from '../../features/linearizable/paxos/linearizable-write.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 import { HttpContext } from '../http-context.ts';
 import { noHeaders } from './request-headers.ts';

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { ERROR_CODES, StoreError } from '../../contracts/errors.ts';
 import type { SiblingView } from '../../coordinator/api.ts';
 import { actorOf } from '../../core/causality/dot.ts';
 import { logIndex, memberNumber } from '../../core/ids.ts';
-import { ERROR_CODES, StoreError } from '../../errors.ts';
 import { serverKey } from '../data/kv-routes.ts';
 import { decodeKey, kvAddress, kvPath } from '../request/request-target.ts';
 import { creationTag, etagOf, isoDate, preferredType, siblingsJson, siblingsMultipart } from './representations.ts';

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
-import { StoreError } from '../../errors.ts';
-import type { Clock } from '../../ports.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import type { Clock } from '../../contracts/ports.ts';
 import { SMALL_BYTES } from '../../serving/load-limits.ts';
 import type { HttpContext } from '../http-context.ts';
 import { ClientGone } from '../request/request-body.ts';

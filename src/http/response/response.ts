@@ -1,6 +1,6 @@
 import { STATUS_CODES } from 'node:http';
+import type { ErrorCode, StoreError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
-import type { ErrorCode, StoreError } from '../../errors.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { FEED_PREFIX } from '../request/request-target.ts';
 import { EVENTS_TYPE, feedType, httpDate, JSON_TYPE } from './representations.ts';

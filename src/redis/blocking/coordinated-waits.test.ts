@@ -9,8 +9,8 @@ import type { Service } from '../../serving/service.ts';
 import { Buckets } from '../buckets.ts';
 import { blockingCallOf } from '../commands/blocking-call.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
-import { encodeReply } from '../reply.ts';
-import { updateOf } from '../update.ts';
+import { updateOf } from '../keys/update.ts';
+import { encodeReply } from '../protocol/reply.ts';
 import type { Waiter } from './waiter.ts';
 import { WaitingClients } from './waiting-clients.ts';
 

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { runs } from '../../../test/support/times.ts';
-import { List } from '../../core/collections/list.ts';
-import { SortedSet } from '../../core/collections/sorted-set.ts';
-import { type Entry, NEVER } from '../../core/collections/value.ts';
+import { List } from '../../features/collections/types/list.ts';
+import { SortedSet } from '../../features/collections/types/sorted-set.ts';
+import { type Entry, NEVER } from '../../features/collections/types/value.ts';
 import { type End, fingerprintOf, type Item, itemsFrom, putBack, TAKE, takenIn } from './take.ts';
 
 const env = { nowMs: 0, seed: 0, bytesMax: 1000 };

@@ -1,12 +1,12 @@
 /** Takes previously seen items for blocked clients, with one conditional update at the key's coordinator. */
 import { createHash } from 'node:crypto';
-import { List } from '../../core/collections/list.ts';
-import { SortedSet } from '../../core/collections/sorted-set.ts';
-import type { Entry } from '../../core/collections/value.ts';
+import { List } from '../../features/collections/types/list.ts';
+import { SortedSet } from '../../features/collections/types/sorted-set.ts';
+import type { Entry } from '../../features/collections/types/value.ts';
 import { ANY_NUMBER, type Call, CommandError, type KeyCommand, type Outcome } from '../commands/command.ts';
 import { fromSide } from '../commands/sorted-sets.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
-import { Double, Failure, formatDouble, type Reply } from '../reply.ts';
+import { Double, Failure, formatDouble, type Reply } from '../protocol/reply.ts';
 
 export interface PopCommand {
   readonly name: string;

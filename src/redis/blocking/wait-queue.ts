@@ -1,17 +1,17 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { sleep, type Timer } from '../../contracts/ports.ts';
 import type { WriteRequest } from '../../coordinator/api.ts';
-import { type Entry, sizeOf } from '../../core/collections/value.ts';
 import type { Epoch } from '../../core/ids.ts';
-import { StoreError } from '../../errors.ts';
-import { sleep, type Timer } from '../../ports.ts';
+import { type Entry, sizeOf } from '../../features/collections/types/value.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand, Step } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
-import { failureOf } from '../errors.ts';
-import { bytesOf, type GroupDeps, type Target } from '../key-group.ts';
-import { Encoded, encodeReply, Failure } from '../reply.ts';
-import { withEntries } from '../stored-reads.ts';
-import { decodeReplies, repliesFromSummary, updateOf } from '../update.ts';
+import { bytesOf, type GroupDeps, type Target } from '../keys/key-group.ts';
+import { withEntries } from '../keys/stored-reads.ts';
+import { decodeReplies, repliesFromSummary, updateOf } from '../keys/update.ts';
+import { failureOf } from '../protocol/errors.ts';
+import { Encoded, encodeReply, Failure } from '../protocol/reply.ts';
 import {
   attempt,
   countOf,

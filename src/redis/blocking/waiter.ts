@@ -1,7 +1,7 @@
-import { StoreError } from '../../errors.ts';
-import type { Clock, Timer } from '../../ports.ts';
-import { failureOf } from '../errors.ts';
-import { Failure, NULL_ARRAY, type Reply } from '../reply.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import type { Clock, Timer } from '../../contracts/ports.ts';
+import { failureOf } from '../protocol/errors.ts';
+import { Failure, NULL_ARRAY, type Reply } from '../protocol/reply.ts';
 
 export interface Queue {
   changed(): void;

@@ -1,7 +1,7 @@
 /** Commands on bits and bit fields of strings. Bit 0 is the highest bit of the first byte. */
 
-import type { Entry } from '../../core/collections/value.ts';
-import { Failure } from '../reply.ts';
+import type { Entry } from '../../features/collections/types/value.ts';
+import { Failure } from '../protocol/reply.ts';
 import {
   ANY_NUMBER,
   type Call,

@@ -1,7 +1,7 @@
-import type { Dictionary } from '../../core/collections/dictionary.ts';
-import { mapWithPages } from '../../core/pages/page.ts';
+import { mapWithPages } from '../../features/collections/tree/page.ts';
+import type { Dictionary } from '../../features/collections/types/dictionary.ts';
 import { glob } from '../glob.ts';
-import { LongReply, type Reply } from '../reply.ts';
+import { LongReply, type Reply } from '../protocol/reply.ts';
 import { type Call, CommandError, numberIn, Options, SYNTAX } from './command.ts';
 
 /** Redis rejects larger counts, since it could not reply to them. */

@@ -10,8 +10,8 @@ import {
   sizeOf,
   type Value,
   type ValueType,
-} from '../../core/collections/value.ts';
-import { Failure, type Reply } from '../reply.ts';
+} from '../../features/collections/types/value.ts';
+import { Failure, type Reply } from '../protocol/reply.ts';
 
 export interface Call {
   /** Byte strings, without the command's name and key. */

@@ -1,5 +1,5 @@
-import { type Entry, NEVER } from '../../core/collections/value.ts';
-import type { Reply } from '../reply.ts';
+import { type Entry, NEVER } from '../../features/collections/types/value.ts';
+import type { Reply } from '../protocol/reply.ts';
 import { type Apply, type Call, CommandError, inRange, integerIn, type KeyCommands, put, read } from './command.ts';
 
 export type TimeUnit = 'EX' | 'PX' | 'EXAT' | 'PXAT';

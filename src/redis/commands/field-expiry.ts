@@ -1,6 +1,6 @@
-import { SortedSet } from '../../core/collections/sorted-set.ts';
-import { type Entry, NEVER } from '../../core/collections/value.ts';
-import type { Reply } from '../reply.ts';
+import { SortedSet } from '../../features/collections/types/sorted-set.ts';
+import { type Entry, NEVER } from '../../features/collections/types/value.ts';
+import type { Reply } from '../protocol/reply.ts';
 import {
   ANY_NUMBER,
   type Apply,

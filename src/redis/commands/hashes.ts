@@ -1,9 +1,10 @@
 /** Commands on hashes. A hash without fields does not exist. */
-import { Dictionary, type Named } from '../../core/collections/dictionary.ts';
-import type { Entry, Hash } from '../../core/collections/value.ts';
-import { mapWithPages } from '../../core/pages/page.ts';
-import { expiredIn, hashOf, isExpiredIn, liveCountOf } from '../hash-expiry.ts';
-import { Failure, OK, Pairs, type Reply, Rows } from '../reply.ts';
+
+import { mapWithPages } from '../../features/collections/tree/page.ts';
+import { Dictionary, type Named } from '../../features/collections/types/dictionary.ts';
+import type { Entry, Hash } from '../../features/collections/types/value.ts';
+import { expiredIn, hashOf, isExpiredIn, liveCountOf } from '../keys/hash-expiry.ts';
+import { Failure, OK, Pairs, type Reply, Rows } from '../protocol/reply.ts';
 import { rangeReply, sample, scanReply } from './collections.ts';
 import {
   ANY_NUMBER,

@@ -1,7 +1,7 @@
-import { plainValue } from '../../core/collections/json-form.ts';
-import { isLarge } from '../../core/collections/stored-value.ts';
-import { contentBytesOfValue, type Entry, type Value } from '../../core/collections/value.ts';
-import { Status } from '../reply.ts';
+import { plainValue } from '../../features/collections/types/json-form.ts';
+import { isLarge } from '../../features/collections/types/stored-value.ts';
+import { contentBytesOfValue, type Entry, type Value } from '../../features/collections/types/value.ts';
+import { Status } from '../protocol/reply.ts';
 import { type Apply, asType, type Call, CommandError, type KeyCommands, put, read, SYNTAX, write } from './command.ts';
 
 const remove: Apply = (before) => [before === undefined ? 0 : 1, undefined];

@@ -1,7 +1,7 @@
 /** Commands on lists. A list without items does not exist. */
-import { List, type ListEnd } from '../../core/collections/list.ts';
-import type { Entry } from '../../core/collections/value.ts';
-import { NULL_ARRAY, OK, type Reply } from '../reply.ts';
+import { List, type ListEnd } from '../../features/collections/types/list.ts';
+import type { Entry } from '../../features/collections/types/value.ts';
+import { NULL_ARRAY, OK, type Reply } from '../protocol/reply.ts';
 import { rangeReply } from './collections.ts';
 import {
   ANY_NUMBER,

@@ -1,5 +1,5 @@
 /** The ranges of a sorted set that commands name by rank, score or text. */
-import type { Ranked, SortedSet } from '../../core/collections/sorted-set.ts';
+import type { Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';
 import { CommandError, floatIn, numberIn, Options, rangeOf, SYNTAX } from './command.ts';
 
 type Ranks = readonly [from: number, to: number];

@@ -1,8 +1,9 @@
 /** Commands on sets. A set without members does not exist. */
-import { Dictionary } from '../../core/collections/dictionary.ts';
-import type { Entry } from '../../core/collections/value.ts';
-import { mapWithPages } from '../../core/pages/page.ts';
-import { Members, type Reply } from '../reply.ts';
+
+import { mapWithPages } from '../../features/collections/tree/page.ts';
+import { Dictionary } from '../../features/collections/types/dictionary.ts';
+import type { Entry } from '../../features/collections/types/value.ts';
+import { Members, type Reply } from '../protocol/reply.ts';
 import { rangeReply, sample, scanReply } from './collections.ts';
 import {
   ANY_NUMBER,

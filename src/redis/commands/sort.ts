@@ -1,5 +1,5 @@
 /** `SORT`, without patterns that refer to other keys. */
-import { contentBytesOfValue, type Entry } from '../../core/collections/value.ts';
+import { contentBytesOfValue, type Entry } from '../../features/collections/types/value.ts';
 import { REPEATED_BYTES_MAX } from './collections.ts';
 import {
   ANY_NUMBER,

@@ -1,8 +1,9 @@
 /** Commands on sorted sets, whose members are ordered by score, then by their bytes. */
-import { type Ranked, SortedSet } from '../../core/collections/sorted-set.ts';
-import type { Entry } from '../../core/collections/value.ts';
-import { mapWithPages } from '../../core/pages/page.ts';
-import { Double, formatDouble, NULL_ARRAY, type Reply, Rows } from '../reply.ts';
+
+import { mapWithPages } from '../../features/collections/tree/page.ts';
+import { type Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';
+import type { Entry } from '../../features/collections/types/value.ts';
+import { Double, formatDouble, NULL_ARRAY, type Reply, Rows } from '../protocol/reply.ts';
 import { rangeReply, sample, scanReply } from './collections.ts';
 import {
   ANY_NUMBER,

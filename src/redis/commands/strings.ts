@@ -1,5 +1,5 @@
-import { type Entry, NEVER } from '../../core/collections/value.ts';
-import { OK } from '../reply.ts';
+import { type Entry, NEVER } from '../../features/collections/types/value.ts';
+import { OK } from '../protocol/reply.ts';
 import {
   ANY_NUMBER,
   type Apply,

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { TestKey } from '../../../test/support/redis-key.ts';
 import { runs } from '../../../test/support/times.ts';
-import { plainValue, valueInPlain } from '../../core/collections/json-form.ts';
+import { plainValue, valueInPlain } from '../../features/collections/types/json-form.ts';
 import { COMMANDS_ON_KEYS } from './table.ts';
 
 const SEEDS = [

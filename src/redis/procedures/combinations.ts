@@ -1,16 +1,17 @@
 /** Commands that compute a value from several keys. Each key is read separately, without a common snapshot. */
-import { Dictionary, SMALL_MEMBERS_MAX } from '../../core/collections/dictionary.ts';
-import { List } from '../../core/collections/list.ts';
-import { type Ranked, SortedSet } from '../../core/collections/sorted-set.ts';
-import { type Entry, sizeOf, type Value } from '../../core/collections/value.ts';
-import { mapWithPages } from '../../core/pages/page.ts';
+
+import { mapWithPages } from '../../features/collections/tree/page.ts';
+import { Dictionary, SMALL_MEMBERS_MAX } from '../../features/collections/types/dictionary.ts';
+import { List } from '../../features/collections/types/list.ts';
+import { type Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';
+import { type Entry, sizeOf, type Value } from '../../features/collections/types/value.ts';
 import { asType, CommandError, floatIn, numberIn, Options, SYNTAX, wrongArity } from '../commands/command.ts';
 import { inRange } from '../commands/score-ranges.ts';
 import { sort } from '../commands/sort.ts';
 import { rankedReply, scoresOf as sortedSetOf } from '../commands/sorted-sets.ts';
-import { Members, type Reply } from '../reply.ts';
-import { withEntries } from '../stored-reads.ts';
-import { sameValue } from '../watched-key.ts';
+import { withEntries } from '../keys/stored-reads.ts';
+import { sameValue } from '../keys/watched-key.ts';
+import { Members, type Reply } from '../protocol/reply.ts';
 import type { Procedure, ProcedureOf } from './procedure.ts';
 
 type Combine = (entries: readonly (Entry | undefined)[]) => Value | undefined;

@@ -1,11 +1,16 @@
 /** What a procedure writes to a key: a value that it has computed, or a copy of another key's. */
 import type { SiblingView, WriteRequest } from '../../coordinator/api.ts';
 import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
-import { plainValue } from '../../core/collections/json-form.ts';
-import { isLarge, pagedValue } from '../../core/collections/stored-value.ts';
-import type { StoredValue, Value } from '../../core/collections/value.ts';
-import { NO_PAGES } from '../../core/pages/page.ts';
-import { decodeHead, encodeHead, nameInGeneration, summaryOfHead } from '../../core/pages/page-format.ts';
+import { NO_PAGES } from '../../features/collections/tree/page.ts';
+import {
+  decodeHead,
+  encodeHead,
+  nameInGeneration,
+  summaryOfHead,
+} from '../../features/collections/tree/page-format.ts';
+import { plainValue } from '../../features/collections/types/json-form.ts';
+import { isLarge, pagedValue } from '../../features/collections/types/stored-value.ts';
+import type { StoredValue, Value } from '../../features/collections/types/value.ts';
 
 export interface Content extends StoredValue, Pick<WriteRequest, 'staged' | 'ttlMs'> {
   readonly meta: SiblingView['meta'];

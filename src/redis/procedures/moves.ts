@@ -1,12 +1,12 @@
 /** Commands that move or copy a value or member between keys. A moving one is briefly in both, never in neither. */
 import type { SiblingView } from '../../coordinator/api.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
-import { Dictionary } from '../../core/collections/dictionary.ts';
-import type { Condition } from '../../core/paxos/linearizable-write.ts';
+import { Dictionary } from '../../features/collections/types/dictionary.ts';
+import type { Condition } from '../../features/linearizable/paxos/linearizable-write.ts';
 import { asType, CommandError, SYNTAX, wrongArity } from '../commands/command.ts';
-import { Failure, OK, type Reply } from '../reply.ts';
-import { withEntries } from '../stored-reads.ts';
-import { sameValue } from '../watched-key.ts';
+import { withEntries } from '../keys/stored-reads.ts';
+import { sameValue } from '../keys/watched-key.ts';
+import { Failure, OK, type Reply } from '../protocol/reply.ts';
 import type { Content, Contents } from './contents.ts';
 import type { KeyAccess, ProcedureOf } from './procedure.ts';
 

@@ -3,20 +3,20 @@
  * other clients may see intermediate states. The connection executes nothing else meanwhile.
  */
 
+import { StoreError } from '../../contracts/errors.ts';
+import { sleep } from '../../contracts/ports.ts';
 import type { SiblingView, WriteResult } from '../../coordinator/api.ts';
 import type { Epoch } from '../../core/ids.ts';
 import { DELETE } from '../../core/key-change.ts';
-import { pageIdGenerator } from '../../core/pages/page.ts';
-import type { Condition } from '../../core/paxos/linearizable-write.ts';
-import { StoreError } from '../../errors.ts';
-import { sleep } from '../../ports.ts';
+import { pageIdGenerator } from '../../features/collections/tree/page.ts';
+import type { Condition } from '../../features/linearizable/paxos/linearizable-write.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import { CommandError, tooLong } from '../commands/command.ts';
-import { failureOf, wrongBucket } from '../errors.ts';
-import type { GroupDeps, Target } from '../key-group.ts';
-import type { Failure, Reply } from '../reply.ts';
+import type { GroupDeps, Target } from '../keys/key-group.ts';
+import { failureOf, wrongBucket } from '../protocol/errors.ts';
+import type { Failure, Reply } from '../protocol/reply.ts';
 import { type Content, Contents } from './contents.ts';
 
 export interface Procedure {

@@ -1,10 +1,11 @@
 /** `PUBSUB`. It counts the subscribers of all nodes, which together act as one Redis. */
-import type { CensusQuery, SubscriptionKind } from '../../pubsub/messages.ts';
+
 import type { Service } from '../../serving/service.ts';
 import { CommandError, wrongArity } from '../commands/command.ts';
 import { glob } from '../glob.ts';
-import type { Reply } from '../reply.ts';
+import type { Reply } from '../protocol/reply.ts';
 import { type ChannelUser, checkChannel } from './channel-rights.ts';
+import type { CensusQuery, SubscriptionKind } from './messages.ts';
 
 /** Checks the command, and returns its work. Errors: {@link CommandError}; `unauthorized`, `forbidden`. */
 export function introspection(

@@ -1,8 +1,8 @@
 /** Messages that are published once a script or a transaction has taken effect. */
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
-import { type Publication, readPublication, writePublication } from '../../pubsub/messages.ts';
 import { CommandError, wrongArity } from '../commands/command.ts';
-import { Publishing, type Reply } from '../reply.ts';
+import { Publishing, type Reply } from '../protocol/reply.ts';
+import { type Publication, readPublication, writePublication } from './messages.ts';
 
 const KINDS: ReadonlyMap<string, Publication['kind']> = new Map([
   ['PUBLISH', 'channel'],

@@ -1,8 +1,8 @@
-import type { Publication } from '../../pubsub/messages.ts';
 import type { Service } from '../../serving/service.ts';
-import type { KeyQueue } from '../key-queue.ts';
-import { Failure, Publishing, type Reply } from '../reply.ts';
+import type { KeyQueue } from '../keys/key-queue.ts';
+import { Failure, Publishing, type Reply } from '../protocol/reply.ts';
 import { type ChannelUser, checkChannel } from './channel-rights.ts';
+import type { Publication } from './messages.ts';
 
 type Done = (reply: Reply) => void;
 

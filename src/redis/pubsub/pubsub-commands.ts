@@ -1,12 +1,12 @@
-import type { Publication, SubscriptionKind } from '../../pubsub/messages.ts';
 import type { Service } from '../../serving/service.ts';
 import type { CommandGate } from '../command-gate.ts';
 import { CommandError, wrongArity } from '../commands/command.ts';
-import type { KeyQueue } from '../key-queue.ts';
-import { type Failure, Publishing, type Reply } from '../reply.ts';
+import type { KeyQueue } from '../keys/key-queue.ts';
+import { type Failure, Publishing, type Reply } from '../protocol/reply.ts';
 import type { Session } from '../session.ts';
 import { channelUserOf, checkChannel } from './channel-rights.ts';
 import { introspection } from './introspection.ts';
+import type { Publication, SubscriptionKind } from './messages.ts';
 import { isPublish, publicationOf } from './publications.ts';
 import { hasPublications, Publisher } from './publisher.ts';
 import { type PushTarget, Subscriber } from './subscriber.ts';

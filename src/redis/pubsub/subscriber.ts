@@ -1,12 +1,12 @@
-import { StoreError } from '../../errors.ts';
-import { SUBSCRIPTION_KINDS, type SubscriptionKind } from '../../pubsub/messages.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import type { Service } from '../../serving/service.ts';
 import { CommandError } from '../commands/command.ts';
 import { glob } from '../glob.ts';
-import { Encoded, encodeReply, Push, type Reply, type RespVersion } from '../reply.ts';
+import { Encoded, encodeReply, Push, type Reply, type RespVersion } from '../protocol/reply.ts';
 import { isSentinelChannel } from '../sentinel/events.ts';
 import type { Session } from '../session.ts';
 import { type ChannelUser, channelUserOf, checkChannel } from './channel-rights.ts';
+import { SUBSCRIPTION_KINDS, type SubscriptionKind } from './messages.ts';
 import type { Receiver, Subscriptions } from './subscriptions.ts';
 
 /** The connection, as far as subscriptions need it. */

@@ -1,9 +1,9 @@
-import { StoreError } from '../../errors.ts';
-import type { Census, CensusQuery, Publication, SubscriptionKind } from '../../pubsub/messages.ts';
-import type { LocalSubscribers } from '../../pubsub/relay.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import { CommandError } from '../commands/command.ts';
 import { type Glob, glob } from '../glob.ts';
-import { encodeReply, Push, type RespVersion } from '../reply.ts';
+import { encodeReply, Push, type RespVersion } from '../protocol/reply.ts';
+import type { Census, CensusQuery, Publication, SubscriptionKind } from './messages.ts';
+import type { LocalSubscribers } from './relay.ts';
 
 export interface Receiver {
   /** Returns false if it takes no messages any more. */

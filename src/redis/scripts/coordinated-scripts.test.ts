@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import { InProcessCluster } from '../../../test/support/in-process-cluster.ts';
 import { isReply } from '../../../test/support/messages.ts';
 import { get } from '../../../test/support/requests.ts';
-import { encodeReply } from '../reply.ts';
-import { decodeReplies, repliesFromSummary, updateOf } from '../update.ts';
+import { decodeReplies, repliesFromSummary, updateOf } from '../keys/update.ts';
+import { encodeReply } from '../protocol/reply.ts';
 import { EVAL } from './lua-command.ts';
 
 async function startedWith(cluster: InProcessCluster): Promise<void> {

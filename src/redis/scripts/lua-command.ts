@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
-import { SMALL_MEMBERS_MAX } from '../../core/collections/dictionary.ts';
-import { type Entry, NEVER, sizeOf } from '../../core/collections/value.ts';
-import { MissingPages } from '../../core/pages/page.ts';
-import type { Publication } from '../../pubsub/messages.ts';
+import { MissingPages } from '../../features/collections/tree/page.ts';
+import { SMALL_MEMBERS_MAX } from '../../features/collections/types/dictionary.ts';
+import { type Entry, NEVER, sizeOf } from '../../features/collections/types/value.ts';
 import { RuntimeError } from '../../system/web-assembly.ts';
 import { randomFrom } from '../commands/collections.ts';
 import {
@@ -15,10 +14,11 @@ import {
   withExpiry,
   wrongArity,
 } from '../commands/command.ts';
-import { applyCommand } from '../hash-expiry.ts';
-import { type KeyStep, planOf } from '../key-plan.ts';
+import { applyCommand } from '../keys/hash-expiry.ts';
+import { type KeyStep, planOf } from '../keys/key-plan.ts';
+import { Failure, LongReply, Members, Pairs, Publishing, type Reply, Rows, Status } from '../protocol/reply.ts';
+import type { Publication } from '../pubsub/messages.ts';
 import { isPublish, publicationOf } from '../pubsub/publications.ts';
-import { Failure, LongReply, Members, Pairs, Publishing, type Reply, Rows, Status } from '../reply.ts';
 import { timeReply } from '../time-reply.ts';
 import { type LuaHost, type LuaMachine, loadLua, OutOfSteps, Panic } from './lua-machine.ts';
 import { RUN } from './lua-prelude.ts';

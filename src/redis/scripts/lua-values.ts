@@ -16,7 +16,7 @@ import {
   Rows,
   Status,
   Verbatim,
-} from '../reply.ts';
+} from '../protocol/reply.ts';
 
 const KIND = {
   null: 0,

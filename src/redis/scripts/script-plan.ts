@@ -1,6 +1,6 @@
 import { CROSS_SLOT } from '../commands/blocking-call.ts';
 import { CommandError, numberIn, wrongArity } from '../commands/command.ts';
-import type { KeyPlan } from '../key-plan.ts';
+import type { KeyPlan } from '../keys/key-plan.ts';
 import { EVAL, EVAL_RO } from './lua-command.ts';
 import type { Scripts } from './scripts.ts';
 

@@ -1,8 +1,8 @@
-import type { LocalScripts } from '../../coordinator/script-exchange.ts';
 import type { Service } from '../../serving/service.ts';
 import { CommandError } from '../commands/command.ts';
-import type { Reply } from '../reply.ts';
+import type { Reply } from '../protocol/reply.ts';
 import { problemOf, runScript, sha1 } from './lua-command.ts';
+import type { LocalScripts } from './script-exchange.ts';
 
 /** Maximum memory for all texts. Most programs have a few, of some hundred bytes. */
 const BYTES_MAX = 16 * 1024 * 1024;

@@ -1,11 +1,11 @@
 /** Every node acts as a Redis Sentinel: it names the master, and tells its own subscribers when that changes. */
 import type { ClientNode } from '../../admin/api.ts';
-import { StoreError } from '../../errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import type { Service } from '../../serving/service.ts';
 import { addressing, byAddress, nameOf, nodesFor, requireReady } from '../client-nodes.ts';
 import { CommandError } from '../commands/command.ts';
+import { Pairs, type Reply } from '../protocol/reply.ts';
 import type { Subscriber } from '../pubsub/subscriber.ts';
-import { Pairs, type Reply } from '../reply.ts';
 import type { Session } from '../session.ts';
 import { failoverEvents } from './events.ts';
 import { MasterChoice } from './master-choice.ts';

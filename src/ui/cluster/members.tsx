@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ClusterView, RingView } from '../../admin/api.ts';
-import type { Trouble } from '../../admin/findings.ts';
+import type { Trouble } from '../../admin/health/findings.ts';
 import type { NodeState, NodesView } from '../../admin/node-states.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
 import { bytes, count, digits, seconds } from '../format.ts';

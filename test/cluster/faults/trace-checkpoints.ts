@@ -5,8 +5,8 @@
  */
 import { writeSync } from 'node:fs';
 import { runCli } from '../../../src/cli/program.ts';
-import { productVersion } from '../../../src/product-version.ts';
-import { runNode } from '../../../src/run-node.ts';
+import { productVersion } from '../../../src/node/product-version.ts';
+import { runNode } from '../../../src/node/run-node.ts';
 import { Checkpointer } from '../../../src/storage/checkpoint.ts';
 
 const { run } = Checkpointer.prototype;

@@ -1,5 +1,5 @@
-import { restoreBackup } from '../../../src/backup/backup-transfer.ts';
-import { FatalError, StoreError } from '../../../src/errors.ts';
+import { FatalError, StoreError } from '../../../src/contracts/errors.ts';
+import { restoreBackup } from '../../../src/features/backups/backup-transfer.ts';
 import { MemoryStateTable } from '../../support/memory-devices.ts';
 import { roll } from '../chance.ts';
 import type { Machine } from '../machine.ts';

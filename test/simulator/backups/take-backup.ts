@@ -1,12 +1,12 @@
-import { BackupTable } from '../../../src/backup/backup-table.ts';
-import { foundBackup, receiveBackup } from '../../../src/backup/backup-transfer.ts';
-import type { FoundBackup } from '../../../src/backup/restored-cluster.ts';
+import type { Store } from '../../../src/contracts/ports.ts';
 import { type DotSet, EMPTY_DOTS, isSubset, union } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { invariant } from '../../../src/core/invariant.ts';
-import type { Node } from '../../../src/node.ts';
-import type { Store } from '../../../src/ports.ts';
+import { BackupTable } from '../../../src/features/backups/backup-table.ts';
+import { foundBackup, receiveBackup } from '../../../src/features/backups/backup-transfer.ts';
+import type { FoundBackup } from '../../../src/features/backups/restored-cluster.ts';
+import type { Node } from '../../../src/node/node.ts';
 import { MemoryStateTable } from '../../support/memory-devices.ts';
 import { hintsOf, type Machine } from '../machine.ts';
 import { siblingsOf } from '../observed-store.ts';

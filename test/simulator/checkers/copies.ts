@@ -1,11 +1,11 @@
+import type { Store } from '../../../src/contracts/ports.ts';
 import type { QuorumReport } from '../../../src/coordinator/api.ts';
 import { type Container, decodeContainer, EMPTY_CONTAINER } from '../../../src/core/causality/container.ts';
 import { hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import type { Partition } from '../../../src/core/ids.ts';
 import { isLinearizable } from '../../../src/core/kinds/encoded-version.ts';
-import { ballotOf, compareBallots } from '../../../src/core/paxos/ballot.ts';
-import type { Store } from '../../../src/ports.ts';
+import { ballotOf, compareBallots } from '../../../src/features/linearizable/paxos/ballot.ts';
 import type { WriteEvent } from '../history.ts';
 import { hintsOf, type Machine } from '../machine.ts';
 import type { Simulation } from '../simulation.ts';

@@ -1,12 +1,12 @@
+import type { Store } from '../../../src/contracts/ports.ts';
 import { decodeContainer, encodeContainer } from '../../../src/core/causality/container.ts';
 import { EMPTY_DOTS } from '../../../src/core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../../src/core/causality/timestamp.ts';
 import { bucketOf, type Partition, partition as partitionOf } from '../../../src/core/ids.ts';
 import { visible } from '../../../src/core/kinds/reduction.ts';
 import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
-import { isPageKey, NO_PAGES } from '../../../src/core/pages/page.ts';
-import { decodeHead } from '../../../src/core/pages/page-format.ts';
-import type { Store } from '../../../src/ports.ts';
+import { isPageKey, NO_PAGES } from '../../../src/features/collections/tree/page.ts';
+import { decodeHead } from '../../../src/features/collections/tree/page-format.ts';
 import type { Simulation } from '../simulation.ts';
 
 /**

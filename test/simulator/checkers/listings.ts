@@ -1,6 +1,6 @@
+import { StoreError } from '../../../src/contracts/errors.ts';
 import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../../src/coordinator/api.ts';
 import { keyOf, objectKey } from '../../../src/core/ids.ts';
-import { StoreError } from '../../../src/errors.ts';
 import { type FeedReader, valuesIn } from '../feed-readers.ts';
 import type { WriteEvent } from '../history.ts';
 import type { Listing } from '../listings.ts';

@@ -1,7 +1,7 @@
 import { versionBytes } from '../../../src/core/causality/container.ts';
 import { olderMember } from '../../../src/core/cluster/member-status.ts';
 import { receiptPagesIn } from '../../../src/core/kinds/crdt/entries.ts';
-import { PROTOCOL_VERSION } from '../../../src/protocol.ts';
+import { PROTOCOL_VERSION } from '../../../src/rpc/protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import { whenStored } from '../when-stored.ts';
 import { ownedContainers } from './stored-data.ts';

@@ -1,3 +1,4 @@
+import type { Store } from '../../../src/contracts/ports.ts';
 import { type Container, decodeContainer } from '../../../src/core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS, subtract, union } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
@@ -13,9 +14,8 @@ import {
 import { hasCrdtEntries } from '../../../src/core/kinds/encoded-version.ts';
 import { visible } from '../../../src/core/kinds/reduction.ts';
 import { headOf } from '../../../src/core/kinds/version.ts';
-import type { Store } from '../../../src/ports.ts';
-import { type DueKey, ExpiryIndex } from '../../../src/replica/expiry-index.ts';
-import { HINTS } from '../../../src/replica/hint-records.ts';
+import { type DueKey, ExpiryIndex } from '../../../src/replica/expiry/expiry-index.ts';
+import { HINTS } from '../../../src/replica/hints/hint-records.ts';
 import { isChurned } from '../churn.ts';
 import { isTyped } from '../data-types.ts';
 import type { Simulation } from '../simulation.ts';

@@ -1,8 +1,8 @@
 /** Once the faults are over, stored bytes are within a constant factor of the live data. */
 import type { ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
-import { isPageKey, ownerKeyOf, pageNameIn } from '../../../src/core/pages/page.ts';
-import { summaryOfHead } from '../../../src/core/pages/page-format.ts';
+import { isPageKey, ownerKeyOf, pageNameIn } from '../../../src/features/collections/tree/page.ts';
+import { summaryOfHead } from '../../../src/features/collections/tree/page-format.ts';
 import type { Machine } from '../machine.ts';
 import { operationsOf } from '../plan.ts';
 import type { Simulation } from '../simulation.ts';

@@ -1,6 +1,6 @@
 import type { Mutation } from './mutation.ts';
 
-const MERGE = { file: 'backup/merged-backups.js', checkers: ['backups'] } as const;
+const MERGE = { file: 'features/backups/merged-backups.js', checkers: ['backups'] } as const;
 
 /** Restores of a whole cluster. */
 export const BACKUP_MUTATIONS: readonly Mutation[] = [

@@ -66,7 +66,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
     rule: 'H2',
     checkers: ['clocks', 'resurrection', 'siblings', 'acknowledgements', 'convergence'],
     seedsMax: 5,
-    file: 'replica/new-versions.js',
+    file: 'replica/writes/new-versions.js',
     find: 'coordinateWrite(container, causalClock, dot, version, context)',
     replace: 'coordinateWrite(container, causalClock, dot, version, write.isBlind ? [] : context)',
   },
@@ -119,7 +119,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'every start of a node writes as the same actor',
     rule: 'H1',
-    file: 'membership/incarnation.js',
+    file: 'membership/joining/incarnation.js',
     find: 'actorOf(member.number, result.grant)',
     replace: 'actorOf(member.number, 1)',
     checkers: [

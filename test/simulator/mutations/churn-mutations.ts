@@ -27,7 +27,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the time at which a value would have ended outlives the value',
     rule: 'I5',
-    file: 'replica/expiry-index.js',
+    file: 'replica/expiry/expiry-index.js',
     find: '...[...obsolete].map((dueMs) => ({ dueMs, value: undefined })),',
     replace: '',
     checkers: ['remains'],
@@ -37,7 +37,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a promise outlives the version that it was given for',
     rule: 'L2',
-    file: 'replica/promise-store.js',
+    file: 'features/linearizable/acceptor/promise-store.js',
     find: 'this.open.delete(record);\n        if',
     replace: 'if',
     checkers: ['remains'],

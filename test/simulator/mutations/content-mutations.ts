@@ -26,7 +26,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the hash of the contents misses objects that go',
     rule: 'C10',
-    file: 'replica/partition-replica.js',
+    file: 'replica/partition/partition-replica.js',
     find: 'this.content.changed(key, before, after, changed);',
     replace: 'if (after.siblings.length > 0) this.content.changed(key, before, after, changed);',
     checkers: ['contents'],
@@ -35,7 +35,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'keys that a count has not come to are counted when they change',
     rule: 'C10',
-    file: 'replica/content-hash.js',
+    file: 'replica/partition/content-hash.js',
     find: 'return lastKey !== undefined && compareKeys(key, lastKey) <= 0;',
     replace: 'return true;',
     checkers: ['contents'],
@@ -45,7 +45,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'contents are compared that reflect more than the clock',
     rule: 'C10',
-    file: 'replica/content-hash.js',
+    file: 'replica/partition/content-hash.js',
     find: '!isSubset(this.ahead, causalClock)',
     replace: 'false',
     checkers: ['contents'],
@@ -55,7 +55,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'contents are not compared where clocks are equal',
     rule: 'C10',
-    file: 'repair/content-repair.js',
+    file: 'repair/anti-entropy/content-repair.js',
     find: 'compared(peer, partition, isSame) {',
     replace: 'compared(peer, partition, isSame) { isSame = true;',
     checkers: ['contents', 'clocks', 'convergence'],
@@ -65,7 +65,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'what differs under equal clocks is merged as usual',
     rule: 'C10',
-    file: 'repair/sync-session.js',
+    file: 'repair/anti-entropy/sync-session.js',
     find: 'await new ContentRepair(this.options, view, peer, partition).run();',
     replace: 'await new PartitionPull(this.options, view, peer, partition, this.pulled).compare();',
     checkers: ['clocks', 'acknowledged writes'],
@@ -85,7 +85,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'checksums of what is stored are not looked at',
     rule: 'H1',
-    file: 'storage/state-format.js',
+    file: 'storage/state/state-format.js',
     find: 'checksum >>> 0 === value.readUInt32LE(length)',
     replace: 'true',
     checkers: ['contents', 'unreadable', 'crash', 'invariant', 'phantom', 'clocks', 'convergence', 'damage'],
@@ -135,7 +135,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'damaged records are not restored',
     rule: 'H1',
-    file: 'repair/anti-entropy.js',
+    file: 'repair/anti-entropy/anti-entropy.js',
     find: 'await recovery.restoreDamaged();',
     replace: '',
     checkers: ['damage', 'convergence', 'liveness'],

@@ -104,7 +104,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a deleted key leaves a sum that has grown since as it was',
     rule: 'H32',
-    file: 'replica/crdt-operations.js',
+    file: 'replica/writes/crdt-operations.js',
     find: 'if (states.length === 0)',
     replace: '',
     checkers: ['data types'],
@@ -155,7 +155,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a fold drops the receipts of duplicates without subtracting them',
     rule: 'C18',
-    file: 'replica/receipt-limits.js',
+    file: 'replica/expiry/receipt-limits.js',
     find: 'fold.covered, [fold.version]',
     replace: 'fold.covered, []',
     checkers: ['data types'],
@@ -165,7 +165,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the receipts of duplicate increments stay for ever',
     rule: 'C18',
-    file: 'replica/receipt-limits.js',
+    file: 'replica/expiry/receipt-limits.js',
     find: 'if (areMany(final))',
     replace: 'if (false)',
     checkers: ['receipts'],

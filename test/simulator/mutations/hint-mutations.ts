@@ -15,7 +15,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'hints are forgotten when a process ends',
     rule: 'H16',
-    file: 'replica/hint-store.js',
+    file: 'replica/hints/hint-store.js',
     find: '        this.load();',
     replace: '',
     checkers: ['remains', 'hints', 'acknowledged writes', 'shown values'],
@@ -25,7 +25,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'where there is no room the oldest hints go',
     rule: 'H18',
-    file: 'replica/hint-store.js',
+    file: 'replica/hints/hint-store.js',
     find: `            this.rejected++;
             return undefined;`,
     replace: `            for (const [other, { entries }] of [...this.targets])
@@ -37,7 +37,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'hints expire',
     rule: 'H18',
-    file: 'replica/hint-store.js',
+    file: 'replica/hints/hint-store.js',
     find: `    totals() {
 `,
     replace: `    totals() {
@@ -52,7 +52,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a merge overwrites what the hint held',
     rule: 'C6',
-    file: 'replica/hint-store.js',
+    file: 'replica/hints/hint-store.js',
     find: 'before === undefined ? writes : mergeHinted(before, writes)',
     replace: 'writes',
     checkers: ['copies', 'retirement', 'hints', 'acknowledged writes', 'shown values'],
@@ -72,7 +72,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a fallback fills from what it has ever minted',
     rule: 'C6',
-    file: 'replica/fallback.js',
+    file: 'replica/hints/fallback.js',
     find: 'dot, before, EMPTY_DOTS',
     replace: 'dot, before, dot.counter === 1 ? [] : [{ actor, runs: [1, dot.counter - 1] }]',
     checkers: ['hints', 'acknowledged writes', 'shown values', 'clocks', 'contexts', 'strict quorum'],
@@ -102,7 +102,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a strict write takes fallbacks too',
     rule: 'H9',
-    file: 'coordinator/request-plan.js',
+    file: 'coordinator/routing/request-plan.js',
     find: '!this.isSloppy || missed.length === 0',
     replace: 'missed.length === 0',
     checkers: ['quorums'],
@@ -112,7 +112,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'hints for who was away are never delivered',
     rule: 'H16',
-    file: 'repair/hinted-handoff.js',
+    file: 'repair/hinted-handoff/hinted-handoff.js',
     find: 'target.notBeforeMs = nowMs + START_SPREAD_MS * random.next();',
     replace: 'target.notBeforeMs = Number.POSITIVE_INFINITY;',
     checkers: ['hints'],
@@ -122,7 +122,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a hint is deleted though its delivery failed',
     rule: 'H17',
-    file: 'repair/hinted-handoff.js',
+    file: 'repair/hinted-handoff/hinted-handoff.js',
     find: 'if ((await Promise.all(sent)).some((failure) => failure !== undefined))',
     replace: 'if ((await Promise.all(sent)).length === 0)',
     checkers: ['copies', 'hints', 'acknowledged writes', 'convergence'],
@@ -132,7 +132,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: "a hint is deleted before the target's acknowledgement",
     rule: 'H17',
-    file: 'repair/hinted-handoff.js',
+    file: 'repair/hinted-handoff/hinted-handoff.js',
     find: 'if ((await Promise.all(sent)).some((failure) => failure !== undefined))',
     replace: 'if (hints.delivered(hint) && (await Promise.all(sent)).some((failure) => failure !== undefined))',
     checkers: ['copies', 'hints', 'acknowledged writes', 'convergence'],
@@ -142,7 +142,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a hint is deleted though it has changed since it was sent',
     rule: 'H17',
-    file: 'replica/hint-store.js',
+    file: 'replica/hints/hint-store.js',
     find: '|| entry.sequence !== sequence',
     replace: '',
     checkers: ['hints', 'acknowledged writes', 'convergence'],
@@ -152,7 +152,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: "a delivery adds only the siblings' dots to the clock",
     rule: 'C6',
-    file: 'repair/hinted-handoff.js',
+    file: 'repair/hinted-handoff/hinted-handoff.js',
     find: 'const dots of piecesOf(hint.dots)',
     replace: 'const dots of [[]]',
     checkers: ['copies', 'hints', 'convergence'],
@@ -162,7 +162,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: "a fallback's counter goes with the hint",
     rule: 'C6',
-    file: 'replica/fallback.js',
+    file: 'replica/hints/fallback.js',
     find: 'const dot = this.nextDot(partition, actor);',
     replace: `this.storedCounter = () => undefined;
         if (hints.mergedHint(key) === undefined) replicas.of(partition).ownDots.lastOutsideClock = undefined;
@@ -174,7 +174,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a hint is acknowledged before its flush',
     rule: 'W',
-    file: 'replica/fallback.js',
+    file: 'replica/hints/fallback.js',
     find: 'const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));',
     replace: 'const flush = undefined;',
     checkers: ['copies', 'acknowledged writes', 'hints'],
@@ -184,7 +184,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner that did not acknowledge a write in time gets no hint',
     rule: 'H14',
-    file: 'coordinator/eventual/replication-machine.js',
+    file: 'coordinator/write/replication-machine.js',
     find: 'if (unserved.length === 0)',
     replace: 'if (true)',
     checkers: ['hints', 'convergence'],
@@ -194,7 +194,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a fallback shows what its hints hold before their flush',
     rule: 'C7',
-    file: 'replica/fallback.js',
+    file: 'replica/hints/fallback.js',
     find: 'if (hint !== undefined && hint.sequence !== 0)',
     replace: 'if (false)',
     checkers: ['shown values', 'acknowledged writes'],
@@ -204,7 +204,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a fallback that coordinates a read takes its own hints before their flush',
     rule: 'C7',
-    file: 'coordinator/eventual/read-channels.js',
+    file: 'coordinator/read/read-channels.js',
     find: 'if (sequence === 0)',
     replace: 'if (true)',
     checkers: ['shown values', 'acknowledged writes'],

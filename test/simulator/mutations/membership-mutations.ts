@@ -15,7 +15,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'who lost its folder is served before it has caught up',
     rule: 'C8',
-    file: 'membership/catch-up.js',
+    file: 'membership/joining/catch-up.js',
     find: 'return (all && !closed.includes(partition)) || lost.includes(partition);',
     replace: 'return false;',
     checkers: ['siblings', 'strict quorum', 'monotonic reads', 'acknowledgements', 'contexts'],
@@ -58,7 +58,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a start is announced before the folder knows it',
     rule: 'H1',
-    file: 'membership/data-folder.js',
+    file: 'membership/joining/data-folder.js',
     find: '[...earlier.slice(0, 1), ...earlier.slice(1).slice(2 - ATTEMPTS_MAX), start]',
     replace: 'earlier',
     checkers: ['lost folders'],
@@ -88,7 +88,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the second process of a node takes the place of the first',
     rule: 'H7',
-    file: 'rpc/handshake.js',
+    file: 'rpc/transport/handshake.js',
     find: 'if (there === undefined || Buffer.compare(there.runId, runId) === 0)',
     replace: 'if (true)',
     checkers: ['guests'],
@@ -118,7 +118,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'zones are not looked at when owners are chosen',
     rule: 'H26',
-    file: 'membership/join-cluster.js',
+    file: 'membership/joining/join-cluster.js',
     find: '...locationOf({ ...member, machine }) }',
     replace: "...locationOf({ ...member, machine }), zone: '' }",
     checkers: ['placement', 'convergence'],
@@ -128,7 +128,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'machines are not looked at when owners are chosen',
     rule: 'H26',
-    file: 'membership/join-cluster.js',
+    file: 'membership/joining/join-cluster.js',
     find: '...locationOf({ ...member, machine }) }',
     replace: '...locationOf({ ...member, machine }), machine: member.id }',
     checkers: ['placement'],

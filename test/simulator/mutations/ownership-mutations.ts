@@ -48,7 +48,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'old and new owners count as one set',
     rule: 'H23',
-    file: 'coordinator/eventual/store-here.js',
+    file: 'coordinator/write/store-here.js',
     find: 'others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)]',
     replace: 'requirementsOf(quorum, plan.owners, zone)',
     checkers: LOSSES,
@@ -58,7 +58,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a new owner forgets what it has written as a fallback',
     rule: 'H1',
-    file: 'replica/partition-replica.js',
+    file: 'replica/partition/partition-replica.js',
     find: 'return lastOutsideClock?.actor === actor ? Math.max(inClock, lastOutsideClock.counter) : inClock;',
     replace: 'return inClock;',
     checkers: ['contents', 'minting', 'lost folders', ...LOSSES],

@@ -7,7 +7,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a head is proposed while only its proposer has the new pages',
     rule: 'L13',
-    file: 'coordinator/pages/page-writer.js',
+    file: 'features/collections/pages/page-writer.js',
     find: 'await replicatePages(deps, deps.pageStore.create(address, some, birth, claim), electorate);',
     replace: 'deps.pageStore.create(address, some, birth, claim);',
     seedsMax: 5,
@@ -16,7 +16,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'pages are deleted although a later proposal may refer to them',
     rule: 'L14',
-    file: 'coordinator/pages/page-sweeper.js',
+    file: 'features/collections/pages/page-sweeper.js',
     find: 'compareBallots(birth, chosen) < 0',
     replace: 'true',
     seedsMax: 50,
@@ -25,7 +25,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'pages that nothing reaches stay',
     rule: 'L14',
-    file: 'coordinator/pages/page-sweeper.js',
+    file: 'features/collections/pages/page-sweeper.js',
     find: 'if (names.length > 0)',
     replace: 'if (false)',
     seedsMax: 5,
@@ -34,7 +34,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a reader keeps all garbage of its key',
     rule: 'L15',
-    file: 'coordinator/pages/page-sweeper.js',
+    file: 'features/collections/pages/page-sweeper.js',
     find: 'some(({ head }) => head === undefined)',
     replace: 'length > 0',
     seedsMax: 30,
@@ -43,7 +43,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a sweep deletes the pages that a reader holds',
     rule: 'L15',
-    file: 'coordinator/pages/page-sweeper.js',
+    file: 'features/collections/pages/page-sweeper.js',
     find: 'this.deps.pageHolds.of(key)',
     replace: '[]',
     seedsMax: 30,
@@ -52,7 +52,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'removed members stay in their pages for as long as their edits are small',
     rule: 'L15',
-    file: 'core/pages/tree-balance.js',
+    file: 'features/collections/tree/tree-balance.js',
     find: 'removed > REMOVED_SHARE * bytes',
     replace: 'false',
     seedsMax: 30,
@@ -61,7 +61,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full disk keeps garbage that is a small share of its key',
     rule: 'L15',
-    file: 'coordinator/pages/page-sweeper.js',
+    file: 'features/collections/pages/page-sweeper.js',
     find: 'this.isFull ? 0 : GARBAGE_SHARE * keptBytes',
     replace: 'GARBAGE_SHARE * keptBytes',
     seedsMax: 30,
@@ -70,7 +70,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'replaced pages count for the quota',
     rule: 'L15',
-    file: 'replica/quotas.js',
+    file: 'replica/writes/quotas.js',
     find: 'localBytes += counts.of(partition, bucket).bytes;',
     replace: `localBytes += this.deps.store.scan(partition, undefined, Infinity)
       .reduce((sum, { key, object }) => sum + (key.includes(bucket) ? (object?.length ?? 0) : 0), 0);`,

@@ -7,7 +7,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'one owner less than a majority agrees',
     rule: 'L1',
-    file: 'core/paxos/electorate.js',
+    file: 'features/linearizable/paxos/electorate.js',
     find: 'if (count < owners)',
     replace: 'if (count < owners - 1)',
     seedsMax: 5,
@@ -16,7 +16,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner votes in spite of its promise',
     rule: 'L2',
-    file: 'core/paxos/acceptor.js',
+    file: 'features/linearizable/paxos/acceptor.js',
     find: 'isAllowed && ballot.timestamp > floor',
     replace: 'ballot.timestamp > floor',
     seedsMax: 200,
@@ -25,7 +25,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner does not keep the promise that lies in its vote',
     rule: 'L2',
-    file: 'core/paxos/acceptor.js',
+    file: 'features/linearizable/paxos/acceptor.js',
     find: 'maxBallot(promised, nextBallot(accepted))',
     replace: 'maxBallot(promised, ballotOf(accepted))',
     seedsMax: 1,
@@ -34,7 +34,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner that has crashed votes as if it had promised nothing',
     rule: 'L2',
-    file: 'replica/promise-store.js',
+    file: 'features/linearizable/acceptor/promise-store.js',
     find: 'if (store.meta(DIRTY_MARKER) !== undefined)',
     replace: 'if (false)',
     seedsMax: 800,
@@ -43,7 +43,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a vote for one key ends the promise for another',
     rule: 'L2',
-    file: 'replica/promise-store.js',
+    file: 'features/linearizable/acceptor/promise-store.js',
     find: '`${PROMISE}${partition}/${key}`',
     replace: '`${PROMISE}${partition}/`',
     ...COMMON,
@@ -52,7 +52,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a coordinator that was cut off goes on from versions that nobody else has',
     rule: 'L2',
-    file: 'coordinator/linearizable/own-versions.js',
+    file: 'features/linearizable/proposer/own-versions.js',
     find: ' && sameDot(latest, version)',
     replace: '',
     seedsMax: 400,
@@ -61,7 +61,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the coordinator counts votes without its own',
     rule: 'L3',
-    file: 'core/paxos/proposer.js',
+    file: 'features/linearizable/paxos/proposer.js',
     find: 'return voters.includes(this.self) &&',
     replace: 'return true &&',
     seedsMax: 1,
@@ -70,7 +70,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a request is answered from a version that only a minority has',
     rule: 'L4',
-    file: 'core/paxos/proposer.js',
+    file: 'features/linearizable/paxos/proposer.js',
     find: 'const canSkipAccept = isChosen && ',
     replace: 'const canSkipAccept = ',
     seedsMax: 200,
@@ -79,7 +79,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a later promise does not unsettle a version',
     rule: 'L4',
-    file: 'core/paxos/electorate.js',
+    file: 'features/linearizable/paxos/electorate.js',
     find: ' && compareBallots(promised, ballot) <= 0',
     replace: '',
     seedsMax: 1,
@@ -88,7 +88,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a repeated write does not look for its receipt',
     rule: 'L5',
-    file: 'core/paxos/linearizable-write.js',
+    file: 'features/linearizable/paxos/linearizable-write.js',
     find: 'if (receipt !== undefined)',
     replace: 'if (false)',
     seedsMax: 50,
@@ -97,7 +97,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write whose receipt may be gone counts as not carried out',
     rule: 'L5',
-    file: 'core/paxos/proposer.js',
+    file: 'features/linearizable/paxos/proposer.js',
     find: 'return this.history.isCompleteSince(base.current);',
     replace: 'return true;',
     seedsMax: 1,
@@ -106,7 +106,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write that its client has also sent elsewhere is done twice',
     rule: 'L5',
-    file: 'core/paxos/key-history.js',
+    file: 'features/linearizable/paxos/key-history.js',
     find: 'return (this.completeAfter === NO_TIMESTAMP || !isClockSane ||',
     replace: 'return (true ||',
     seedsMax: 1,
@@ -115,7 +115,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'writes that have lost count as carried out',
     rule: 'L5',
-    file: 'core/paxos/key-history.js',
+    file: 'features/linearizable/paxos/key-history.js',
     find: 'if (isBehind)',
     replace: 'if (false)',
     seedsMax: 1,
@@ -124,7 +124,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write is applied although the horizon is past its fence',
     rule: 'L5',
-    file: 'core/paxos/proposer.js',
+    file: 'features/linearizable/paxos/proposer.js',
     find: 'this.history.horizon > fence',
     replace: 'false',
     seedsMax: 400,
@@ -133,7 +133,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a first attempt ignores the horizon',
     rule: 'L5',
-    file: 'core/paxos/proposer.js',
+    file: 'features/linearizable/paxos/proposer.js',
     find: 'const isFenced = this.isBehindHorizon(fence, fences) ||',
     replace:
       'const isFenced = ((request.isHedge || this.hasProposed(index)) && this.isBehindHorizon(fence, fences)) ||',
@@ -143,7 +143,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a key without a version has no horizon',
     rule: 'L5',
-    file: 'core/paxos/proposer.js',
+    file: 'features/linearizable/paxos/proposer.js',
     find: 'const isFenced = this.isBehindHorizon(fence, fences) ||',
     replace: 'const isFenced = (this.past.current !== undefined && this.isBehindHorizon(fence, fences)) ||',
     seedsMax: 400,
@@ -152,7 +152,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a hedge that changes nothing leaves its fence valid',
     rule: 'L5',
-    file: 'core/paxos/version-chain.js',
+    file: 'features/linearizable/paxos/version-chain.js',
     find: 'this.fences = this.fences.withCancelled(fence);',
     replace: '',
     seedsMax: 400,
@@ -161,7 +161,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a receipt may be earlier than its fence',
     rule: 'L5',
-    file: 'core/paxos/linearizable-write.js',
+    file: 'features/linearizable/paxos/linearizable-write.js',
     find: ', fence + 1)',
     replace: ')',
     seedsMax: 400,
@@ -170,7 +170,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a failed condition is believed while another attempt may apply the write',
     rule: 'L5',
-    file: 'coordinator/linearizable/request-machine.js',
+    file: 'features/linearizable/requests/request-machine.js',
     find: 'outcome.isCancelled === true || !this.mayBeApplied',
     replace: 'true',
     ...COMMON,
@@ -179,7 +179,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write gets a new fence while another attempt may apply it',
     rule: 'L5',
-    file: 'coordinator/linearizable/request-machine.js',
+    file: 'features/linearizable/requests/request-machine.js',
     find: '!this.mayBeApplied && this.nextFence !== undefined',
     replace: 'this.nextFence !== undefined',
     seedsMax: 400,
@@ -188,7 +188,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'nothing stands for what an owner has forgotten',
     rule: 'L6',
-    file: 'core/paxos/acceptor.js',
+    file: 'features/linearizable/paxos/acceptor.js',
     find: 'isAllowed && ballot.timestamp > floor',
     replace: 'isAllowed',
     seedsMax: 1,
@@ -197,7 +197,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a delete is forgotten while a request from before it goes on',
     rule: 'L6',
-    file: 'core/paxos/linearizable-write.js',
+    file: 'features/linearizable/paxos/linearizable-write.js',
     find: 'REQUEST_MS_MAX + 2 * CLOCK_SKEW_MS_MAX',
     replace: '0',
     ...COMMON,
@@ -206,7 +206,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner that has lost its data votes as if it had promised nothing',
     rule: 'L7',
-    file: 'core/paxos/acceptor.js',
+    file: 'features/linearizable/paxos/acceptor.js',
     find: 'timestampAt(Math.max(timestampMs(last), nowMs) + CLOCK_SKEW_MS_MAX)',
     replace: 'timestampAt(0)',
     seedsMax: 1,
@@ -215,7 +215,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an expired value is gone without agreement',
     rule: 'L8',
-    file: 'core/paxos/proposer.js',
+    file: 'features/linearizable/paxos/proposer.js',
     find: ' && !hasExpired(present, nowMs);',
     replace: ';',
     seedsMax: 1,
@@ -224,7 +224,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the writes of a round share a dot',
     rule: 'L11',
-    file: 'core/paxos/version-chain.js',
+    file: 'features/linearizable/paxos/version-chain.js',
     find: 'counter: this.first.counter + this.length',
     replace: 'counter: this.first.counter',
     ...COMMON,
@@ -233,7 +233,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an update has the answer of an attempt that came to nothing',
     rule: 'L12',
-    file: 'core/paxos/updates.js',
+    file: 'features/linearizable/paxos/updates.js',
     find: 'one.update === update && sameDot(one.dot, dot)',
     replace: 'one.update === update',
     seedsMax: 1,
@@ -242,7 +242,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'others compare their versions with one that is not on the disk yet',
     rule: 'L10',
-    file: 'core/paxos/acceptor.js',
+    file: 'features/linearizable/paxos/acceptor.js',
     find: 'return isDurable ? held : undefined;',
     replace: 'return held;',
     seedsMax: 1,

@@ -25,7 +25,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a blind write gets its timestamp after its read',
     rule: 'C13',
-    file: 'coordinator/eventual/write-machine.js',
+    file: 'coordinator/write/write-machine.js',
     find: 'fixedBy(write, summary, ',
     replace: 'fixedBy(write, { ...summary, timestamp: undefined }, ',
     checkers: ['lost'],
@@ -35,7 +35,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a put with w=1 reads one owner, and counts as checked',
     rule: 'C13',
-    file: 'coordinator/eventual/write-machine.js',
+    file: 'coordinator/write/write-machine.js',
     find: 'LOCAL_MAJORITY : MAJORITY, zone)',
     replace: 'LOCAL_MAJORITY : { ...MAJORITY, total: write.w }, zone)',
     checkers: ['lost', 'empty'],
@@ -45,7 +45,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner reads its own copy again after the others have replied',
     rule: 'C13',
-    file: 'coordinator/eventual/write-machine.js',
+    file: 'coordinator/write/write-machine.js',
     find: 'const { summary, spec } = read;',
     replace: `const { self } = this.queries;
         if (view.owns(self, write.partition)) read.replied(self, this.queries.summaries.of(read.message.request));
@@ -57,7 +57,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a keyed write does not read a second time',
     rule: 'H31',
-    file: 'coordinator/eventual/write-machine.js',
+    file: 'coordinator/write/write-machine.js',
     find: 'mayBeRetry(write, isLww) && isMajority && spec.majority.total > 1',
     replace: 'false',
     checkers: ['lost'],
@@ -67,7 +67,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a put counts as checked without a majority',
     rule: 'C13',
-    file: 'coordinator/eventual/write-machine.js',
+    file: 'coordinator/write/write-machine.js',
     find: 'isMajority ? checkedIn : undefined',
     replace: 'checkedIn',
     checkers: ['lost', 'empty'],
@@ -77,7 +77,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a keyed put replaces values without a majority',
     rule: 'H31',
-    file: 'coordinator/eventual/fixed-write.js',
+    file: 'coordinator/write/fixed-write.js',
     find: 'isRanked && checkedIn === undefined && write.idempotencyKey !== undefined',
     replace: 'false',
     checkers: ['lost'],
@@ -138,7 +138,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a keyed write with a context ranks by its timestamp',
     rule: 'C14',
-    file: 'coordinator/eventual/fixed-write.js',
+    file: 'coordinator/write/fixed-write.js',
     find: "idempotencyKey === undefined || isLww || change.kind === 'operate'",
     replace: 'true',
     checkers: ['back'],
@@ -148,7 +148,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'losers are dropped without a write',
     rule: 'C14',
-    file: 'replica/partition-replica.js',
+    file: 'replica/partition/partition-replica.js',
     find: 'return { stored: { siblings, context: stored.context }, added: [...added, ...dots] };',
     replace:
       'return { stored: { siblings: siblings.filter((one) => !tombstones.includes(one)), context: stored.context }, added };',
@@ -159,7 +159,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'losers stay hidden until the next write to their key',
     rule: 'C14',
-    file: 'replica/partition-replica.js',
+    file: 'replica/partition/partition-replica.js',
     find: 'this.settled(key, kept.stored, kept.added)',
     replace: '{ stored: this.reduced(key, merged.stored), added: merged.added }',
     checkers: ['flips'],
@@ -189,7 +189,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'each owner gives a forwarded write a new timestamp',
     rule: 'H3',
-    file: 'coordinator/eventual/store-handler.js',
+    file: 'coordinator/write/store-handler.js',
     find: "{ kind: 'store', write, mode,",
     replace: "{ kind: 'store', write: { ...write, timestamp: undefined }, mode,",
     checkers: ['lost', 'back', 'flips', 'empty'],
@@ -199,7 +199,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a forwarded put has no name',
     rule: 'H3',
-    file: 'coordinator/eventual/write-machine.js',
+    file: 'coordinator/write/write-machine.js',
     find: "write.idempotencyKey === undefined && write.change.kind === 'put' && !isLww",
     replace: 'false',
     checkers: ['twice', 'back'],

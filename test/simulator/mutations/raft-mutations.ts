@@ -5,7 +5,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'Raft sends before what it promises is flushed',
     rule: 'R1',
-    file: 'membership/metadata-group.js',
+    file: 'membership/raft-group/metadata-group.js',
     find: 'if (ready.mustFlush)',
     replace: 'if (false)',
     checkers: ['lost folders', 'raft', 'invariant', 'crash', 'liveness', 'metadata'],

@@ -1,4 +1,4 @@
-import { messageOf } from '../../../src/errors.ts';
+import { messageOf } from '../../../src/contracts/errors.ts';
 import { type ChaosStep, RaftChaos } from '../../raft/raft-chaos.ts';
 import { Dice } from '../chance.ts';
 import type { Violation } from '../simulation.ts';

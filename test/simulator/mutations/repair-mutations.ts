@@ -14,7 +14,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'owners never exchange their clocks',
     rule: 'I4',
-    file: 'repair/sync-session.js',
+    file: 'repair/anti-entropy/sync-session.js',
     find: 'if (common.length === 0)',
     replace: 'if (common.length >= 0)',
     // New owners get what they lack by exchanges, too.
@@ -24,7 +24,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'owners that once had the same are not compared again',
     rule: 'I4',
-    file: 'repair/in-sync-peers.js',
+    file: 'repair/anti-entropy/in-sync-peers.js',
     find: 'a.sequence === b.sequence',
     replace: 'a.sequence <= b.sequence',
     checkers: ['remains', 'convergence', 'moves'],
@@ -33,7 +33,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an exchange is taken in without a look at what the other clock covers',
     rule: 'I5',
-    file: 'replica/partition-replica.js',
+    file: 'replica/partition/partition-replica.js',
     find: 'fillForKey(theirs, theirClock, mine, dots)',
     replace: 'fillForKey(theirs, [], mine, dots)',
     checkers: ['contents', 'convergence', 'acknowledgements', 'clocks'],
@@ -42,7 +42,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an exchange leaves out keys of which nothing is left',
     rule: 'I4',
-    file: 'repair/sync-handlers.js',
+    file: 'repair/anti-entropy/sync-handlers.js',
     find: 'yield { key, dots, object: copy.bytesOf(key) };',
     replace: 'if (copy.bytesOf(key) !== undefined) yield { key, dots, object: copy.bytesOf(key) };',
     checkers: ['convergence'],
@@ -52,7 +52,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a dot whose key was forgotten is passed over',
     rule: 'I3',
-    file: 'replica/dot-log.js',
+    file: 'replica/partition/dot-log.js',
     find: 'if (key === undefined)\n            return undefined;',
     replace: 'if (key === undefined)\n            continue;',
     // A new owner never has all of its partition, then.
@@ -62,7 +62,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison leaves out what the other owner does not have',
     rule: 'C4',
-    file: 'repair/partition-pull.js',
+    file: 'repair/anti-entropy/partition-pull.js',
     find: 'if (!there.has(key))',
     replace: 'if (false)',
     checkers: ['contents', 'convergence', 'acknowledgements', 'clocks'],
@@ -72,7 +72,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison goes on with a later life of the other owner',
     rule: 'C1',
-    file: 'repair/partition-pull.js',
+    file: 'repair/anti-entropy/partition-pull.js',
     find: 'if (page === undefined || page.runId !== first.runId)',
     replace: 'if (page === undefined)',
     checkers: ['contents', 'clocks', 'acknowledgements', 'acknowledged writes', 'strict quorum', 'convergence'],
@@ -82,7 +82,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison brings a value without what that has overwritten',
     rule: 'C2',
-    file: 'replica/partition-replica.js',
+    file: 'replica/partition/partition-replica.js',
     find: 'const isNew = dots.length === 0 && ',
     replace: 'const isNew = false && ',
     checkers: ['contents', 'clocks', 'convergence', 'resurrection', 'siblings'],
@@ -92,7 +92,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison takes in the clock after its first piece',
     rule: 'C2',
-    file: 'repair/partition-pull.js',
+    file: 'repair/anti-entropy/partition-pull.js',
     find: 'comparison.lastKey = bound;',
     replace: '{ comparison.lastKey = bound; this.replica.mergeClock(comparison.startClock); }',
     checkers: ['contents', 'clocks', 'acknowledgements', 'convergence', 'acknowledged writes', 'strict quorum'],
@@ -102,7 +102,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison takes in the clock of its last piece',
     rule: 'C2',
-    file: 'repair/partition-pull.js',
+    file: 'repair/anti-entropy/partition-pull.js',
     find: 'if (await this.compareAll(first, comparison))\n                this.replica.mergeClock(first.causalClock);',
     replace:
       'if (await this.compareAll(first, comparison))\n                this.replica.mergeClock((await this.requestCompare(undefined)).causalClock);',
@@ -113,7 +113,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'late copies come back to keys that a full comparison has passed',
     rule: 'C2',
-    file: 'replica/partition-replica.js',
+    file: 'replica/partition/partition-replica.js',
     find: 'comparison !== undefined && hasScanned(comparison, key)',
     replace: 'false',
     checkers: ['contents', 'convergence', 'resurrection', 'acknowledgements', 'siblings'],
@@ -123,7 +123,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison leaves out keys that have a context and no value',
     rule: 'C4',
-    file: 'repair/partition-pull.js',
+    file: 'repair/anti-entropy/partition-pull.js',
     find: 'for (const { key, dots, theirs, bytes } of keys) {',
     replace:
       'for (const { key, dots, theirs, bytes } of keys) {\n            if (dots.length === 0 && theirs.siblings.length === 0) continue;',
@@ -134,7 +134,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison leaves out what contexts say beyond the clock',
     rule: 'C4',
-    file: 'repair/partition-pull.js',
+    file: 'repair/anti-entropy/partition-pull.js',
     find: 'theirs, theirClock, dots);',
     replace: 'dots.length === 0 ? { ...theirs, context: [] } : theirs, theirClock, dots);',
     checkers: ['contents', 'convergence', 'resurrection', 'acknowledgements', 'siblings'],
@@ -144,7 +144,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison leaves out versions that the other owner lacks',
     rule: 'C4',
-    file: 'repair/sync-handlers.js',
+    file: 'repair/anti-entropy/sync-handlers.js',
     find: 'const seen = isWhole ? undefined : copy.peer(request.from).theirs;',
     replace: 'const seen = causalClock;',
     checkers: ['contents', 'convergence', 'clocks'],
@@ -154,7 +154,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an exchange tells of what is not flushed',
     rule: 'C3',
-    file: 'repair/sync-handlers.js',
+    file: 'repair/anti-entropy/sync-handlers.js',
     find: 'export function syncHandlers(deps) {',
     replace: `export function syncHandlers(given) {
     const deps = { ...given, store: Object.create(given.store, { durable: { value: async () => {} } }) };`,
@@ -165,7 +165,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a stored context is dropped before the clock has it',
     rule: 'I5',
-    file: 'replica/partition-replica.js',
+    file: 'replica/partition/partition-replica.js',
     find: 'const stripped = strip(stored, causalClock);',
     replace: 'const stripped = strip(stored, stored.context);',
     checkers: ['clocks', 'resurrection', 'siblings', 'acknowledgements', 'convergence'],
@@ -175,7 +175,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'stored contexts are never stripped again',
     rule: 'I5',
-    file: 'repair/anti-entropy.js',
+    file: 'repair/anti-entropy/anti-entropy.js',
     find: 'this.strip(partition)',
     replace: 'undefined',
     checkers: ['remains'],
@@ -184,7 +184,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a key of which nothing is left keeps an empty record',
     rule: 'I5',
-    file: 'replica/stored-containers.js',
+    file: 'replica/partition/stored-containers.js',
     find: 'isEmptyContainer(after) ? undefined : encodeContainer(after)',
     replace: 'encodeContainer(after)',
     checkers: ['remains'],

@@ -5,7 +5,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write is acknowledged by w - 1 owners',
     rule: 'I6',
-    file: 'coordinator/eventual/store-here.js',
+    file: 'coordinator/write/store-here.js',
     find: 'const requirements = plan.requirementsOf(quorum, zone);',
     replace:
       'const requirements = plan.requirementsOf(quorum, zone).map(({ of, total }) => ({ of, total: Math.max(1, total - 1), owners: 0 }));',
@@ -15,7 +15,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read is answered by r - 1 owners',
     rule: 'I6',
-    file: 'coordinator/eventual/eventual-reads.js',
+    file: 'coordinator/read/eventual-reads.js',
     find: 'const requirements = plan.requirementsOf(quorum, zone);',
     replace:
       'const requirements = plan.requirementsOf(quorum, zone).map(({ of, total }) => ({ of, total: Math.max(1, total - 1), owners: 0 }));',
@@ -34,7 +34,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner that failed counts as one that has the write',
     rule: 'I6',
-    file: 'coordinator/eventual/replication-machine.js',
+    file: 'coordinator/write/replication-machine.js',
     find: 'this.onFailure(contact, event.reason)',
     replace: 'this.onAck(contact, 0)',
     checkers: ['copies', 'quorums', 'strict quorum', 'convergence'],
@@ -44,7 +44,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a coordinator counts itself before its own flush',
     rule: 'W',
-    file: 'coordinator/eventual/write-channels.js',
+    file: 'coordinator/write/write-channels.js',
     find: 'deps.store.durable(sequence, durability).then(',
     replace: 'Promise.resolve().then(',
     checkers: [
@@ -94,7 +94,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write that an owner has already is acknowledged before its flush',
     rule: 'C7',
-    file: 'replica/partition-replica.js',
+    file: 'replica/partition/partition-replica.js',
     find: 'return this.deps.store.unflushed(this.partition, key);',
     replace: 'return 0;',
     checkers: ['monotonic reads', 'shown values', 'strict quorum', 'convergence'],
@@ -104,7 +104,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: "a replica answers a read before the flush of the key's last change",
     rule: 'C7',
-    file: 'replica/read-handler.js',
+    file: 'replica/handlers/read-handler.js',
     find: 'if (snapshot.sequence !== 0)',
     replace: 'if (false)',
     checkers: ['shown values', 'strict quorum', 'contexts', 'convergence'],
@@ -114,7 +114,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read takes what the replicas hold without what their clocks say',
     rule: 'I5',
-    file: 'coordinator/eventual/read-channels.js',
+    file: 'coordinator/read/read-channels.js',
     find: 'fill(stored ?? EMPTY_CONTAINER, causalClock)',
     replace: '(stored ?? EMPTY_CONTAINER)',
     checkers: ['repairs at rest', 'resurrection', 'siblings', 'strict quorum', 'convergence'],
@@ -123,7 +123,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read shows what is on fewer owners than must answer',
     rule: 'H11',
-    file: 'coordinator/eventual/read-machine.js',
+    file: 'coordinator/read/read-machine.js',
     find: "if (owners.tally.outcome === 'met')",
     replace: 'if (true)',
     checkers: ['monotonic reads', 'convergence'],
@@ -133,7 +133,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read is answered while its result is still being written back',
     rule: 'H11',
-    file: 'coordinator/eventual/read-machine.js',
+    file: 'coordinator/read/read-machine.js',
     find: 'return [...sendAll(owners.begin(), message), this.hedge(message)];',
     replace: 'return [...sendAll(owners.begin(), message), ...this.respond(replies.container)];',
     checkers: ['monotonic reads', 'convergence'],
@@ -172,7 +172,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a repair names every write that its context covers',
     rule: 'I3',
-    file: 'coordinator/eventual/read-machine.js',
+    file: 'coordinator/read/read-machine.js',
     find: 'dots: keyDots,',
     replace:
       'dots: container.context.filter(({ runs }) => runs[0] > 0).flatMap(({ actor, runs }) => Array.from({ length: runs[1] - runs[0] + 1 }, (_, i) => ({ actor, counter: runs[0] + i }))),',
@@ -190,7 +190,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write that missed its quorum is said not to be applied',
     rule: 'H10',
-    file: 'coordinator/eventual/replication-machine.js',
+    file: 'coordinator/write/replication-machine.js',
     find: "outcome: 'unknown'",
     replace: "outcome: 'not_applied'",
     checkers: ['replacements', 'refusals', 'convergence'],
@@ -211,7 +211,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an operation without an Idempotency-Key is forwarded to a second owner',
     rule: 'H3',
-    file: 'coordinator/eventual/write-machine.js',
+    file: 'coordinator/write/write-machine.js',
     find: '(!this.isRepeatable && coordinators.mayHaveStored)',
     replace: 'false',
     checkers: ['data types'],
@@ -259,7 +259,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a damaged or made-up context is taken for an empty one',
     rule: 'H4',
-    file: 'coordinator/eventual/eventual-writes.js',
+    file: 'coordinator/write/eventual-writes.js',
     find: 'const opened = openContext(key, token, deps.tokenMac(view));',
     replace: 'const opened = openContext(key, token, deps.tokenMac(view)) ?? { context: [], timestamp: 0 };',
     checkers: ['refusals', 'convergence'],
@@ -277,7 +277,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a context of another key is accepted',
     rule: 'H4',
-    file: 'coordinator/eventual/eventual-writes.js',
+    file: 'coordinator/write/eventual-writes.js',
     find: 'const opened = openContext(key, token, deps.tokenMac(view));',
     replace: `const keys = [key, ...Array.from({ length: 100 }, (_, i) => key.replace(/[0-9]+$/, String(i)))];
         const opened = keys.map((other) => openContext(other, token, deps.tokenMac(view))).find((one) => one !== undefined);`,
@@ -297,7 +297,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a forwarded write is begun however long it was under way',
     rule: 'H33',
-    file: 'wiring/rpc-layer.js',
+    file: 'node/wiring/rpc-layer.js',
     find: 'deadlineMethods: [METHOD.store, ',
     replace: 'deadlineMethods: [',
     checkers: ['deadlines'],

@@ -47,7 +47,7 @@ export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a folder that is put back folds retired actors before it is looked through',
     rule: 'C9',
-    file: 'repair/anti-entropy.js',
+    file: 'repair/anti-entropy/anti-entropy.js',
     find: 'if (!this.hasIncarnation)\n            return;',
     replace: ';',
     checkers: ['contents', 'clocks', 'acknowledged writes', 'strict quorum', 'convergence'],

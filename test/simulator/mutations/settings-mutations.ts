@@ -5,7 +5,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'expired values are dropped by settings that no majority has confirmed',
     rule: 'C18',
-    file: 'replica/expiry.js',
+    file: 'replica/expiry/expiry.js',
     find: 'this.deps.confirmView((isConfirmed) => {',
     replace: '((done) => done(true))((isConfirmed) => {',
     checkers: ['touches', 'contents'],
@@ -25,7 +25,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'one owner shows an expired linearizable value',
     rule: 'L8',
-    file: 'coordinator/linearizable/fast-read-machine.js',
+    file: 'features/linearizable/proposer/fast-read-machine.js',
     find: 'isExpired ? undefined : current',
     replace: 'current',
     checkers: ['touches'],
@@ -45,7 +45,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'losers of lww are dropped without a proof of the settings',
     rule: 'C18',
-    file: 'replica/partition-replica.js',
+    file: 'replica/partition/partition-replica.js',
     find: 'this.deps.lwwProof.until(key)',
     replace: 'this.deps.lwwUntil(key)',
     checkers: ['properties', 'contents'],
@@ -65,7 +65,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'under an outdated lww, a put takes the receipts of concurrent values',
     rule: 'C18',
-    file: 'replica/new-versions.js',
+    file: 'replica/writes/new-versions.js',
     find: '(isLww && headOf(one.version).isTombstone)',
     replace: 'isLww',
     checkers: ['properties'],
@@ -75,7 +75,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an old heartbeat proves that its sender has no hints',
     rule: 'C18',
-    file: 'membership/failure-detector.js',
+    file: 'membership/failure-detection/failure-detector.js',
     find: 'peer.sentAfterMs <= afterMs',
     replace: 'false',
     checkers: ['hint reports'],

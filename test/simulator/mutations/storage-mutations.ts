@@ -15,7 +15,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a change is called durable once it is written, flushed or not',
     rule: 'W',
-    file: 'storage/write-ahead-log.js',
+    file: 'storage/log/write-ahead-log.js',
     find: "if (level === 'os')",
     replace: 'if (true)',
     checkers: [
@@ -36,7 +36,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'who comes during a flush is told at its end',
     rule: 'W',
-    file: 'storage/write-ahead-log.js',
+    file: 'storage/log/write-ahead-log.js',
     find: 'if (sequence <= this.target) {',
     replace: 'if (this.current !== undefined || sequence <= this.target) {',
     checkers: [
@@ -158,7 +158,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a torn tail of the log is taken for whole',
     rule: 'W',
-    file: 'storage/log-format.js',
+    file: 'storage/log/log-format.js',
     find: 'if (checksum32(checked) >>> 0 !== bytes.readUInt32LE(offset + CHECKSUM_AT))',
     replace: 'if (false)',
     checkers: [
@@ -180,7 +180,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read error is taken for an absence',
     rule: 'H1',
-    file: 'storage/state-format.js',
+    file: 'storage/state/state-format.js',
     find: 'stored = this.table.get(key);',
     replace: 'try { stored = this.table.get(key); } catch {}',
     checkers: [

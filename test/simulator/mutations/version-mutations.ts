@@ -15,7 +15,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'expired values stay on the disk',
     rule: 'H28',
-    file: 'replica/expiry-index.js',
+    file: 'replica/expiry/expiry-index.js',
     find: '...dueTimesOf(changed.added).map((dueMs) => ({ dueMs, value: NO_VALUE })),',
     replace: '',
     checkers: ['expiry', 'last write'],
@@ -35,7 +35,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write that comes again is carried out again',
     rule: 'H31',
-    file: 'replica/new-versions.js',
+    file: 'replica/writes/new-versions.js',
     find: 'return receipt?.dots;',
     replace: 'return undefined;',
     checkers: ['repeated writes'],

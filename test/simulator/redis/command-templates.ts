@@ -2,7 +2,7 @@
  * The commands that seeds draw. `A|B` is one of these words, which may be empty. `$key` and `$other` are two keys of a
  * group, `$member` is one of a few, and `$new` is unique. See `redis-plan.ts` for the other placeholders.
  */
-import type { ValueType } from '../../../src/core/collections/value.ts';
+import type { ValueType } from '../../../src/features/collections/types/value.ts';
 
 export interface Templates {
   /** Gives a key enough members to be paged, if they are padded. */

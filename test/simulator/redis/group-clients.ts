@@ -1,5 +1,5 @@
-import { CLOCK_SKEW_MS_MAX } from '../../../src/core/paxos/acceptor.ts';
-import { StoreError } from '../../../src/errors.ts';
+import { StoreError } from '../../../src/contracts/errors.ts';
+import { CLOCK_SKEW_MS_MAX } from '../../../src/features/linearizable/paxos/acceptor.ts';
 import { partitionBy } from '../linearizability/model.ts';
 import type { Machine } from '../machine.ts';
 import type { Simulation } from '../simulation.ts';

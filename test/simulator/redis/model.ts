@@ -1,6 +1,7 @@
 /** What docs/redis.md promises, as the atomic steps that each command may take. A command on one key takes one. */
-import type { Entry } from '../../../src/core/collections/value.ts';
+
 import { invariant } from '../../../src/core/invariant.ts';
+import type { Entry } from '../../../src/features/collections/types/value.ts';
 import {
   type End,
   endOf,
@@ -15,8 +16,8 @@ import {
 import { type BlockingCall, blockingCallOf } from '../../../src/redis/commands/blocking-call.ts';
 import { CommandError, type Step, WRONG_TYPE } from '../../../src/redis/commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
-import { type KeyPlan, type KeyStep, planOf } from '../../../src/redis/key-plan.ts';
-import { encodeReply, Failure, OK, type Reply } from '../../../src/redis/reply.ts';
+import { type KeyPlan, type KeyStep, planOf } from '../../../src/redis/keys/key-plan.ts';
+import { encodeReply, Failure, OK, type Reply } from '../../../src/redis/protocol/reply.ts';
 import { EVAL } from '../../../src/redis/scripts/lua-command.ts';
 import { areReads, SCRIPT } from './command-templates.ts';
 import { type Phase, searchInterleavings, type Verdict } from './interleavings.ts';

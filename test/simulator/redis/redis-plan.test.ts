@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { describeCommands } from '../../../src/redis/command-list.ts';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
-import { KEYSPACE_COMMANDS } from '../../../src/redis/key-space.ts';
+import { KEYSPACE_COMMANDS } from '../../../src/redis/keys/key-space.ts';
 import { COMBINATIONS } from '../../../src/redis/procedures/combinations.ts';
 import { MOVES } from '../../../src/redis/procedures/moves.ts';
 import { SCRIPT_NAMES } from '../../../src/redis/scripts/script-plan.ts';

@@ -1,4 +1,4 @@
-import type { ValueType } from '../../../src/core/collections/value.ts';
+import type { ValueType } from '../../../src/features/collections/types/value.ts';
 import { sha1 } from '../../../src/redis/scripts/lua-command.ts';
 import { Dice } from '../chance.ts';
 import { shapeForPages } from '../collection-plan.ts';

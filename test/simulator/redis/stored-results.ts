@@ -1,8 +1,8 @@
 /** What `COPY` and the `STORE` commands compute, in the forms of `command-templates.ts`. */
-import { Dictionary } from '../../../src/core/collections/dictionary.ts';
-import { List } from '../../../src/core/collections/list.ts';
-import { type Ranked, SortedSet } from '../../../src/core/collections/sorted-set.ts';
-import { type Entry, NEVER, sizeOf, type Value } from '../../../src/core/collections/value.ts';
+import { Dictionary } from '../../../src/features/collections/types/dictionary.ts';
+import { List } from '../../../src/features/collections/types/list.ts';
+import { type Ranked, SortedSet } from '../../../src/features/collections/types/sorted-set.ts';
+import { type Entry, NEVER, sizeOf, type Value } from '../../../src/features/collections/types/value.ts';
 import { asType, type Outcome } from '../../../src/redis/commands/command.ts';
 import type { Words } from './redis-plan.ts';
 

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { StoreApi } from '../../../src/admin/api.ts';
-import { StoreError } from '../../../src/errors.ts';
+import { StoreError } from '../../../src/contracts/errors.ts';
 import { checkLinearizable, describeViolation } from '../linearizability/check-linearizable.ts';
 import type { Model, Operation } from '../linearizability/model.ts';
 import type { Serving } from '../machine.ts';

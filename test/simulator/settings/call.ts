@@ -1,6 +1,6 @@
+import { StoreError } from '../../../src/contracts/errors.ts';
 import type { GetResult } from '../../../src/coordinator/api.ts';
 import type { KeyChange } from '../../../src/core/key-change.ts';
-import { StoreError } from '../../../src/errors.ts';
 import { get } from '../../support/requests.ts';
 import type { Dice } from '../chance.ts';
 import type { Machine, Serving } from '../machine.ts';

@@ -3,7 +3,7 @@ import { UNLIMITED } from '../../../src/core/cluster/bucket-properties.ts';
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../../src/core/ids.ts';
 import { TOUCH } from '../../../src/core/key-change.ts';
 import { isLinearizable, isTombstone } from '../../../src/core/kinds/encoded-version.ts';
-import { SKEW_MS_MAX } from '../../../src/membership/peer-clocks.ts';
+import { SKEW_MS_MAX } from '../../../src/membership/failure-detection/peer-clocks.ts';
 import { changeTo, put } from '../../support/requests.ts';
 import { ownedContainers } from '../checkers/stored-data.ts';
 import type { Simulation } from '../simulation.ts';

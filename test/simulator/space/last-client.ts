@@ -1,7 +1,7 @@
-import type { StagedPages } from '../../../src/coordinator/pages/page-access.ts';
+import { StoreError } from '../../../src/contracts/errors.ts';
 import { objectKey } from '../../../src/core/ids.ts';
 import { invariant } from '../../../src/core/invariant.ts';
-import { StoreError } from '../../../src/errors.ts';
+import type { StagedPages } from '../../../src/features/collections/pages/page-access.ts';
 import { Contents } from '../../../src/redis/procedures/contents.ts';
 import { type RedisCommand, redisUpdate } from '../../support/redis-updates.ts';
 import { Dice } from '../chance.ts';

@@ -1,0 +1,211 @@
+/** Whether clients can be served through this node, what it has to catch up with, and the cost of stopping it. */
+
+import { StoreError } from '../../contracts/errors.ts';
+import { requireView } from '../../coordinator/coordinator-deps.ts';
+import type { ClusterState, Member } from '../../core/cluster/cluster-state.ts';
+import { byEntry } from '../../core/cluster/processes.ts';
+import { type NodeId, partition } from '../../core/ids.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import { CATCHING_UP, NO_INCARNATION } from '../../membership/permissions.ts';
+import type { CatchUpView, DrainView, HintsView } from '../api.ts';
+import { byNumber, defaultLevels, hasQuorum, named, type Reachability } from '../seen-members.ts';
+import { type HealthContext, problemTexts } from './problems.ts';
+
+export class Readiness {
+  private hasBeenReady = false;
+
+  constructor(private readonly context: HealthContext) {}
+
+  notReady(): string | undefined {
+    if (this.context.membership.isDraining) return 'the node is draining';
+    if (this.hasBeenReady) return undefined;
+    const missing = this.missing();
+    this.hasBeenReady = missing === undefined;
+    if (missing === undefined) return undefined;
+    return [missing, problemTexts(this.context).join('; ')].filter((text) => text !== '').join(': ');
+  }
+
+  /**
+   * A node becomes ready once it has the cluster state, its incarnation, all data that it had lost, and the default
+   * quorums of every partition. A write may be forwarded to any owner, which rejects it unless it sees a quorum itself.
+   *
+   * Others could serve the data that this node still has to fetch. But a rolling replacement of nodes relies on
+   * readiness, and the next node may have the last other replica.
+   */
+  private missing(): string | undefined {
+    const { node, membership, members } = this.context;
+    const view = node.currentView();
+    if (view === undefined) return membership.whyNoView;
+    if (!membership.permissions.mayRead) return NO_INCARNATION;
+    if (view.partitionsOf(node.self).some((partition) => membership.catchUp.isPending(partition)))
+      return `this node ${CATCHING_UP}`;
+    const index = this.partitionWithoutQuorum(view);
+    if (index !== undefined) return `the default quorum of partition ${index} has not been reachable yet`;
+    // A node of another zone coordinates writes with the quorum of its own zone.
+    const isLocal = [view.state.settings.r, view.state.settings.w].includes('local_quorum');
+    for (const index of view.state.ownership.keys()) {
+      const coordinators = view.readersOf(partition(index)).filter(({ id }) => members.mayCoordinate(id));
+      if (coordinators.length === 0) return `no owner of partition ${index} may coordinate writes yet`;
+      const blind = coordinators.find(
+        ({ id, zone }) => node.detector.conditionOf(id).lacksQuorums && (!isLocal || zone === members.zone),
+      );
+      if (blind !== undefined) return `${blind.id} coordinates writes, and has not seen the default quorums yet`;
+    }
+    return undefined;
+  }
+
+  /** Whether every partition has its default quorums now, as seen by this node. */
+  get seesQuorums(): boolean {
+    const view = this.context.node.currentView();
+    return view !== undefined && this.partitionWithoutQuorum(view) === undefined;
+  }
+
+  private partitionWithoutQuorum(view: MembershipView): number | undefined {
+    const { members } = this.context;
+    const { settings, ownership } = view.state;
+    const { zone } = members;
+    const isUnavailable = ({ id }: Member): boolean => !members.mayRead(id);
+    // Owners that have lost data accept writes, but do not answer reads yet.
+    const lacksData = ({ id }: Member): boolean => this.context.node.detector.conditionOf(id).isCatchingUp === true;
+    const isWithout = (_: unknown, index: number): boolean => {
+      const owners = view.readersOf(partition(index));
+      return (
+        !hasQuorum(settings.w, owners, { zone, isUnavailable }) ||
+        !hasQuorum(settings.r, owners, { zone, isUnavailable: (owner) => isUnavailable(owner) || lacksData(owner) })
+      );
+    };
+    const index = ownership.findIndex(isWithout);
+    return index < 0 ? undefined : index;
+  }
+
+  catchUp(): CatchUpView {
+    const { node, membership } = this.context;
+    const view = requireView(node);
+    const { catchUp } = membership;
+    const { self } = node;
+    const partitions = view
+      .partitionsOf(self)
+      .filter((partition) => catchUp.isPending(partition))
+      .map((partition) => ({
+        partition,
+        waitsFor: membership.waitsFor(view, partition).map(({ id }) => id),
+      }));
+    const numbers = new Set([...catchUp.excepted, ...node.replicas.damaged.excepted]);
+    // Some may have been removed from the cluster.
+    const excepted = view.state.members.filter(({ number }) => numbers.has(number)).map(({ id }) => id);
+    return { node: self, partitions, excepted };
+  }
+
+  /** Stops waiting for an owner that will never come back. Errors: bad-body, conflict. */
+  async exceptOwner(owner: string): Promise<CatchUpView> {
+    const { node, membership, members } = this.context;
+    const { catchUp } = membership;
+    const { damaged } = node.replicas;
+    const member = requireView(node).state.members.find(({ id }) => id === owner);
+    if (member === undefined || member.id === node.self)
+      throw new StoreError('bad-body', `except: expected another member's id, got ${owner}`, { field: 'except' });
+    if (catchUp.isDone && damaged.count === 0) {
+      const detail = 'this node is not catching up, and no record of it is damaged';
+      throw new StoreError('conflict', detail, { retryable: false });
+    }
+    if (members.statusOf(member.id) !== 'down')
+      throw new StoreError('conflict', `${owner} is connected, so this node resyncs with it`, { retryable: false });
+    membership.logger.warn(
+      { owner },
+      'an operator excepts an owner: writes that it alone holds may be missed by reads',
+    );
+    if (damaged.count > 0) damaged.excepted.add(member.number);
+    if (!catchUp.isDone) await node.store.durable(catchUp.except(member.number), 'flush');
+    return this.catchUp();
+  }
+
+  draining({ targets }: HintsView): DrainView {
+    const { node, membership, members } = this.context;
+    const { self } = node;
+    const { state } = requireView(node);
+    const isLeader = membership.leader === self && state.metadata.voters.length > 1;
+    const { waitsFor, withoutQuorum } = costsOfStop(self, this.drainingProcesses(state), state, members);
+    const hints = targets.map(({ target, count }) => {
+      const why = members.statusOf(target) === 'down' ? ', which is down' : '';
+      return `${target}${why}, to accept ${count} ${count === 1 ? 'hint' : 'hints'}`;
+    });
+    return {
+      node: self,
+      draining: membership.isDraining,
+      waitsFor: [...(isLeader ? ['another node to lead the metadata group'] : []), ...waitsFor, ...hints],
+      ...(withoutQuorum === 0 ? {} : { withoutQuorum }),
+    };
+  }
+
+  /** This node, and the other processes of its entry that are draining too. They stop together. */
+  private drainingProcesses(state: ClusterState): readonly Member[] {
+    const { node, members } = this.context;
+    const entry = byEntry(state.members).find((processes) => processes.some(({ id }) => id === node.self)) ?? [];
+    return entry.filter((member) => {
+      const { isUp, hasIncarnation, condition } = members.see(member);
+      return member.id === node.self || (isUp && hasIncarnation && !condition.isCatchingUp && !condition.mayCoordinate);
+    });
+  }
+}
+
+interface StopCosts {
+  /** Unreachable members that could keep a quorum, with what depends on them, as text. */
+  readonly waitsFor: readonly string[];
+  /**
+   * Partitions with too few owners to keep the cluster's own levels without this node, whichever nodes are back. Of the
+   * processes that stop together, only one counts a partition.
+   */
+  readonly withoutQuorum: number;
+}
+
+/** The quorums that would be lost without the `stopping` nodes, so that an operator can wait for others first. */
+function costsOfStop(self: NodeId, stopping: readonly Member[], state: ClusterState, reach: Reachability): StopCosts {
+  const isSelf = ({ id }: Member): boolean => id === self;
+  const stops = (member: Member): boolean => stopping.includes(member);
+  const now: Reachability = {
+    zone: reach.zone,
+    isUnavailable: (member) => stops(member) || reach.isUnavailable(member),
+  };
+  const atBest: Reachability = { zone: reach.zone, isUnavailable: stops };
+
+  const levels = [...defaultLevels(state)];
+  const sides = ownedSides(state, isSelf);
+  const lost = sides
+    .map((each) =>
+      each.filter((owners) => levels.some((one) => hasQuorum(one, owners, atBest) && !hasQuorum(one, owners, now))),
+    )
+    .filter((each) => each.length > 0);
+  const voters = state.members.filter(({ raft }) => state.metadata.voters.includes(raft));
+  const isLeaderless = hasMajority(voters, atBest) && !hasMajority(voters, now);
+
+  const lacksQuorum = (owners: readonly Member[]): boolean =>
+    [state.settings.r, state.settings.w].some((level) => !hasQuorum(level, owners, atBest));
+  const waitFor = (those: readonly Member[], what: string): string => {
+    const unavailable = new Set(
+      those.filter((member) => !stops(member) && reach.isUnavailable(member)).map(({ id }) => id),
+    );
+    return `${[...unavailable].join(' and ')} to be back: without ${self}, ${what} until then`;
+  };
+  return {
+    waitsFor: [
+      ...(lost.length === 0 ? [] : [waitFor(lost.flat(2), `${lost.length} partitions have no quorum`)]),
+      ...(isLeaderless ? [waitFor(voters, 'the metadata group has no majority')] : []),
+    ],
+    withoutQuorum: sides.filter((each) => each.some(lacksQuorum) && each.flat().find(stops)?.id === self).length,
+  };
+}
+
+/** For each partition of the node, the owners on its sides of an ownership change: each side needs a quorum. */
+function ownedSides(
+  { ownership, members }: ClusterState,
+  isSelf: (member: Member) => boolean,
+): readonly (readonly (readonly Member[])[])[] {
+  const known = new Map(members.map(byNumber));
+  return ownership.map(({ owners, change }) =>
+    [owners, change?.others ?? []].map((side) => named(side, known)).filter((side) => side.some(isSelf)),
+  );
+}
+
+function hasMajority(voters: readonly Member[], { isUnavailable }: Reachability): boolean {
+  return voters.filter((voter) => !isUnavailable(voter)).length > voters.length / 2;
+}

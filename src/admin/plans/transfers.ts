@@ -1,0 +1,216 @@
+import { pack } from 'msgpackr';
+import { z } from 'zod';
+import type { Clock, Store } from '../../contracts/ports.ts';
+import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
+import type { ClusterState, Member, PartitionOwners } from '../../core/cluster/cluster-state.ts';
+import { type MemberNumber, type NodeId, nodeId, type Partition, partition as partitionAt } from '../../core/ids.ts';
+import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import { queryMembers } from '../../membership/query-members.ts';
+import { unpackAs } from '../../membership/raft-group/command-codec.ts';
+import type { OwnershipSteps } from '../../repair/rebalancing/ownership-steps.ts';
+import type { Replicas } from '../../replica/replicas.ts';
+import type { RequestHandler } from '../../rpc/incoming.ts';
+import { METHOD } from '../../rpc/protocol.ts';
+import type { Transfer } from '../api.ts';
+
+/** A partition that this node fetches to become its owner. */
+export interface IncomingTransfer {
+  readonly partition: Partition;
+  /** Null while no node is sending. */
+  readonly from: NodeId | null;
+  readonly receivedBytes: number;
+  /** The average since the transfer started. */
+  readonly bytesPerSecond: number;
+  /** What the transfer waits for, as human-readable text such as `n1, which is down`. Null while it makes progress. */
+  readonly waitsFor: string | null;
+}
+
+export interface IncomingTransfersDeps {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly store: Pick<Store, 'partitionBytes' | 'hasSpaceFor'>;
+  readonly replicas: Replicas;
+  readonly detector: FailureDetector;
+  readonly currentView: () => MembershipView | undefined;
+  readonly steps: Pick<OwnershipSteps, 'waitsFor'>;
+}
+
+export function incomingTransfers(deps: IncomingTransfersDeps): readonly IncomingTransfer[] {
+  const { self, store, currentView } = deps;
+  const view = currentView();
+  if (view === undefined) return [];
+  const bytes = store.partitionBytes();
+  return view.partitionsHeldBy(self).flatMap((partition) => {
+    if (!view.isFetching(self, partition)) return [];
+    return [{ partition, receivedBytes: bytes.get(partition) ?? 0, ...progressHere(deps, view, partition) }];
+  });
+}
+
+function progressHere(
+  { self, clock, store, replicas, detector, steps }: IncomingTransfersDeps,
+  view: MembershipView,
+  partition: Partition,
+): Pick<IncomingTransfer, 'from' | 'bytesPerSecond' | 'waitsFor'> {
+  if (!store.hasSpaceFor(1, view.mayPostponeFetch(self, partition) ? 'moving' : 'growing'))
+    return { from: null, bytesPerSecond: 0, waitsFor: `room on the disk of ${self}` };
+  const nowMs = clock.monotonicMs();
+  const { pull } = replicas.of(partition);
+  if (pull !== undefined) {
+    const bytesPerSecond = Math.round((1000 * pull.receivedBytes) / Math.max(1, nowMs - pull.begunMs));
+    return { from: pull.peer, bytesPerSecond, waitsFor: null };
+  }
+  const unavailable = steps.waitsFor(view, partition).find(({ id }) => !detector.isUp(id, nowMs));
+  return {
+    from: null,
+    bytesPerSecond: 0,
+    waitsFor: unavailable === undefined ? null : `${unavailable.id}, which is down`,
+  };
+}
+
+export interface NodeReport {
+  /** The approximate size of each partition on the node's disk. Partitions without objects may be missing. */
+  readonly bytes: ReadonlyMap<Partition, number>;
+  readonly incoming: readonly IncomingTransfer[];
+  /** As in the store's statistics. Absent if they are unknown, and from nodes of release 0.6.0. */
+  readonly diskBytes?: number | undefined;
+  readonly bytesForMoves?: number | undefined;
+}
+
+export type NodeReports = ReadonlyMap<NodeId, NodeReport>;
+
+const natural = z.int().min(0);
+const REPORT = z.object({
+  bytes: z.array(z.tuple([natural.transform(partitionAt), natural])).transform((all) => new Map(all)),
+  incoming: z.array(
+    z.object({
+      partition: natural.transform(partitionAt),
+      from: z.string().transform(nodeId).nullable(),
+      receivedBytes: z.number(),
+      bytesPerSecond: z.number(),
+      waitsFor: z.string().nullable(),
+    }),
+  ),
+  diskBytes: z.number().optional(),
+  bytesForMoves: z.number().optional(),
+});
+
+export interface ReportOptions {
+  readonly store: Store;
+  readonly incoming: () => readonly IncomingTransfer[];
+}
+
+export function reportHandler(options: ReportOptions): RequestHandler {
+  return (_body, request) => {
+    const { bytes, ...rest } = ownReport(options);
+    request.reply(pack({ bytes: [...bytes], ...rest }));
+  };
+}
+
+/** Members that do not answer within a second are omitted. */
+export async function queryReports(
+  options: ReportOptions & Pick<CoordinatorDeps, 'self' | 'calls'>,
+  members: readonly Member[],
+): Promise<NodeReports> {
+  const replies = await queryMembers(options, members, {
+    method: METHOD.report,
+    withinMs: 1000,
+    own: () => ownReport(options),
+    read: (body) => unpackAs(REPORT, body),
+  });
+  return new Map(replies.flatMap((one) => ('reply' in one ? [[one.node, one.reply] as const] : [])));
+}
+
+function ownReport({ store, incoming }: ReportOptions): NodeReport {
+  const { diskBytes, bytesForMoves } = store.stats();
+  return { bytes: store.partitionBytes(), incoming: incoming(), diskBytes, bytesForMoves };
+}
+
+export function sizesIn(state: ClusterState, reports: NodeReports): (partition: Partition) => number | undefined {
+  const ids = new Map(state.members.map(({ number, id }) => [number, id]));
+  return (partition) => {
+    const sizes = (state.ownership[partition]?.owners ?? []).flatMap((owner) => {
+      const report = reports.get(ids.get(owner) ?? ('' as NodeId));
+      return report === undefined ? [] : [report.bytes.get(partition) ?? 0];
+    });
+    return sizes.length === 0 ? undefined : Math.max(...sizes);
+  };
+}
+
+const NAMED_MAX = 2;
+
+/** `bytesOf`: the size of one replica, or undefined if it is unknown. */
+export function transfersOf(
+  state: ClusterState,
+  reports: NodeReports,
+  bytesOf: (partition: Partition) => number | undefined,
+): readonly Transfer[] {
+  const ids = new Map(state.members.map(({ number, id }) => [number, id]));
+  const named = (members: readonly MemberNumber[]): readonly NodeId[] => members.flatMap((one) => ids.get(one) ?? []);
+  const absent = state.members
+    .filter(({ state, grant: incarnation }) => state === 'joining' && incarnation === 0)
+    .map(({ id }) => id);
+  const lost = state.members.filter((member) => member.state === 'down').map(({ number }) => number);
+  return state.ownership.flatMap((owners, index) => {
+    const partition = partitionAt(index);
+    const bytes = bytesOf(partition) ?? null;
+    const idle = { partition, from: null, to: null, bytes, doneBytes: 0, bytesPerSecond: 0, waitsFor: null };
+    const wanted = owners.change === undefined ? state.target?.ownership[index] : undefined;
+    return [
+      ...copying(owners, lost, named, idle, reports),
+      ...named(without(wanted ?? [], owners.owners)).map((to) => ({
+        ...idle,
+        to,
+        waitsFor: absent.includes(to) ? `${to} to start` : 'others to be done first',
+      })),
+      ...named(owners.former ?? []).map((from) => {
+        return { ...idle, from, bytes: 0, waitsFor: `${from}, which drops its copy once the owners have all of it` };
+      }),
+    ];
+  });
+}
+
+/** The ownership change in progress. If no replica has to be fetched, it still has one entry until it is complete. */
+function copying(
+  { owners, change }: PartitionOwners,
+  lost: readonly MemberNumber[],
+  named: (members: readonly MemberNumber[]) => readonly NodeId[],
+  idle: Transfer,
+  reports: NodeReports,
+): readonly Transfer[] {
+  if (change === undefined) return [];
+  const { stage, others, done } = change;
+  const isCopied = stage === 'switched';
+  const next = isCopied ? owners : others;
+  const previous = isCopied ? others : owners;
+  const needed = isCopied ? [...new Set([...owners, ...others])] : others;
+  const late = named(without(needed, [...done, ...lost]).toSorted((a, b) => a - b));
+  // Owners confirm the change only once they have heard from every other owner.
+  const open = without([...new Set([...owners, ...others])], [...done, ...lost]);
+  const silent = named(open).filter((id) => !reports.has(id));
+  const [whom, why] = silent.length === 0 ? [late, ' to confirm the change'] : [silent, ', which does not answer'];
+  // Nearly every partition has different owners, so listing them would yield a separate reason for each.
+  const rest = late.length === 0 ? null : `${whom.length > NAMED_MAX ? `${whom.length} nodes` : whom.join(', ')}${why}`;
+  const fetching = without(next, previous);
+  if (fetching.length === 0)
+    return [{ ...idle, from: named(without(previous, next))[0] ?? null, bytes: 0, waitsFor: rest }];
+  const confirmed = named(fetching.filter((member) => isCopied || done.includes(member)));
+  return named(fetching).map((to) => {
+    if (confirmed.includes(to)) return { ...idle, to, doneBytes: idle.bytes ?? 0, waitsFor: rest };
+    return { ...idle, to, ...progressOf(to, idle, reports) };
+  });
+}
+
+function progressOf(to: NodeId, { partition, bytes }: Transfer, reports: NodeReports): Partial<Transfer> {
+  const report = reports.get(to);
+  if (report === undefined) return { waitsFor: `${to}, which does not answer` };
+  const incoming = report.incoming.find((one) => one.partition === partition);
+  if (incoming === undefined) return { waitsFor: `${to} to begin` };
+  const { from, receivedBytes, bytesPerSecond, waitsFor } = incoming;
+  // The size is an estimate.
+  const known = bytes === null ? null : Math.max(bytes, receivedBytes);
+  return { from, bytes: known, doneBytes: receivedBytes, bytesPerSecond, waitsFor };
+}
+
+const without = (members: readonly MemberNumber[], others: readonly MemberNumber[]): readonly MemberNumber[] =>
+  members.filter((member) => !others.includes(member));

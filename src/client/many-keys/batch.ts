@@ -1,0 +1,186 @@
+import { unpack } from 'msgpackr';
+import type { CrdtType } from '../../core/kinds/version.ts';
+import { packDocument } from '../../encoding/message-pack.ts';
+import {
+  checkConditions,
+  expiryIn,
+  type FieldsOf as NamesOf,
+  type PutOptions,
+  RESULT_FIELDS,
+  rejectUnknown,
+} from '../call-options.ts';
+import { badOption, ClientError } from '../client-error.ts';
+import { contextOf, optionsFor, sentConditions, valueContext } from '../conditions.ts';
+import { definedFields } from '../defined-fields.ts';
+import { checkBucketAndKey } from '../object-path.ts';
+import { badResponse, type Fields, fieldsOf, type NodeResponse, outcomeOf } from '../requests/response.ts';
+import {
+  contentOf,
+  factsOf,
+  type ReadResult,
+  siblingOf,
+  type WriteResult,
+  withContent,
+  withoutContent,
+} from '../results.ts';
+import { bytesOf, type EncodedBytes, encodeValue, hasBytes, type StoredValue } from '../stored-value.ts';
+
+export type BatchItem =
+  | { readonly op: 'get'; readonly key: string }
+  | ({ readonly op: 'put'; readonly key: string; readonly value: StoredValue } & VersionOptions)
+  | ({ readonly op: 'delete'; readonly key: string } & Pick<PutOptions, 'context' | 'ifMatch' | 'idempotencyKey'>)
+  | (CrdtOperation & { readonly op: 'update'; readonly key: string } & Omit<
+        VersionOptions,
+        'contentType' | 'meta' | 'ifMatch' | 'ifAbsent'
+      >);
+
+/** The change of a CRDT, in the server's form: `{ increment: 5 }`. */
+interface CrdtOperation {
+  readonly type: CrdtType;
+  readonly operation: object;
+}
+
+type VersionOptions = Pick<
+  PutOptions,
+  'context' | 'ifMatch' | 'ifAbsent' | 'idempotencyKey' | 'contentType' | 'meta' | 'ttl' | 'expires'
+>;
+
+/**
+ * The result of an item: that of `get`, the acknowledgement of a write, or the error that a single call would have
+ * thrown.
+ */
+export type BatchResult = ReadResult | WrittenResult | FailedResult;
+
+export interface WrittenResult extends WriteResult {
+  readonly kind: 'written';
+}
+
+export interface FailedResult {
+  readonly kind: 'failed';
+  readonly error: ClientError;
+}
+
+export interface SentItem extends Partial<CrdtOperation>, Pick<VersionOptions, 'idempotencyKey'> {
+  readonly op: BatchItem['op'];
+  readonly key: string;
+  /** Missing in a put whose bytes are read later, such as a `Blob`: it cannot be in a batch. */
+  readonly value?: Uint8Array;
+}
+
+/** The fields of all kinds of items: programs may convert one kind into another. */
+const ITEM_FIELDS = Object.keys({
+  op: true,
+  key: true,
+  value: true,
+  type: true,
+  operation: true,
+  ifMatch: true,
+  ifAbsent: true,
+  context: true,
+  idempotencyKey: true,
+  contentType: true,
+  meta: true,
+  ttl: true,
+  expires: true,
+} satisfies Record<NamesOf<BatchItem>, true>);
+
+const OPS = Object.keys({ get: true, put: true, delete: true, update: true } satisfies Record<BatchItem['op'], true>);
+
+/** Errors: {@link ClientError} `bad-parameter` if it is not a list of items, or a field is unknown. */
+export function checkItems(items: readonly BatchItem[]): void {
+  if (!Array.isArray(items)) throw badOption(`expected a list of items, not ${typeof items}`);
+  for (const item of items) {
+    rejectUnknown(item, ITEM_FIELDS, RESULT_FIELDS);
+    if (!OPS.includes(item.op)) throw badOption(`op: expected ${OPS.join(', ')}, not ${String(item.op)}`);
+    checkConditions(item, item.op === 'get' ? 'read' : 'write');
+  }
+}
+
+/** Returns a promise only if the value has yet to be read. Errors: `bad-key`, `bad-bucket`, `bad-body`. */
+export function sentItem(bucket: string, item: BatchItem): SentItem | Promise<SentItem> {
+  const { op, key } = item;
+  checkBucketAndKey(bucket, key);
+  if (op === 'get') return { op, key };
+  if (op === 'delete') return deleteItem(key, item);
+  if (op === 'update') return updateItem(key, item, item);
+  const encoded = encodeValue(item.value);
+  const put = (bytes: EncodedBytes): SentItem => putItem(key, bytes, optionsFor(`${bucket}/${key}`, item));
+  return hasBytes(encoded) ? put(encoded) : bytesOf(encoded).then(put);
+}
+
+export function deleteItem(key: string, options: VersionOptions): SentItem {
+  return { op: 'delete', key, ...writeFields(options) };
+}
+
+export function updateItem(key: string, { type, operation }: CrdtOperation, options: VersionOptions): SentItem {
+  const expiry = definedFields({ ttl: options.ttl, expires: expiryIn(options) });
+  return { op: 'update', key, type, operation, ...writeFields(options), ...expiry };
+}
+
+export function putItem(key: string, { body: value, contentType }: EncodedBytes, options: VersionOptions): SentItem {
+  const { meta, ttl } = options;
+  // JavaScript callers pass null for missing options.
+  const type = options.contentType ?? contentType;
+  const ofValue = definedFields({ meta, contentType: type, ttl, expires: expiryIn(options) });
+  return { op: 'put', key, value, ...writeFields(options), ...ofValue };
+}
+
+const writeFields = (options: VersionOptions) =>
+  definedFields({ ...sentConditions(options), idempotencyKey: options.idempotencyKey });
+
+export const batchBody = (items: readonly SentItem[]): Uint8Array => packDocument({ items });
+
+export function batchResults(
+  response: NodeResponse,
+  bucket: string,
+  items: readonly SentItem[],
+): readonly BatchResult[] {
+  const results = fieldsOf(unpackOr(response)).items;
+  if (!Array.isArray(results) || results.length !== items.length)
+    throw badResponse(response, 'not an answer for each item');
+  const facts = factsOf(response);
+  return items.map(({ key }, index) => resultOf(fieldsOf(results[index]), facts, response, `${bucket}/${key}`));
+}
+
+function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeResponse, path: string): BatchResult {
+  const { status, siblings, lastModified, expires } = fields;
+  const context = contextOf(fields.context, fields.etag);
+  const { etag, fence } = fields;
+  const names = definedFields({
+    etag: typeof etag === 'string' ? etag : undefined,
+    fence: typeof fence === 'number' || typeof fence === 'bigint' ? Number(fence) : undefined,
+  });
+  const common = { context, ...names, facts };
+  if (status === 204) return { kind: 'written', ...common };
+  if (status === 200) {
+    const content = contentOf(fields, response);
+    const dates = definedFields({ lastModified: httpDateOf(lastModified), expires: httpDateOf(expires) });
+    return withContent(
+      { kind: 'value' as const, ...content, ...dates, ...common, context: valueContext(context, path) },
+      path,
+    );
+  }
+  if (status === 300 && Array.isArray(siblings)) {
+    const read = siblings.map((one) => siblingOf(one, response, path));
+    return withoutContent({ kind: 'siblings', siblings: read, ...common }, path);
+  }
+  const { code, detail, outcome } = fieldsOf(fields.error);
+  if (typeof status !== 'number' || typeof code !== 'string')
+    throw badResponse(response, 'an item without status or code');
+  if (code === 'not-found') return withoutContent({ kind: 'missing', ...common }, path);
+  const title = `${code.charAt(0).toUpperCase()}${code.slice(1).replaceAll('-', ' ')}`;
+  const writeOutcome = definedFields({ outcome: outcomeOf(outcome) });
+  const error = new ClientError({ code, title, detail: String(detail ?? ''), status, ...writeOutcome });
+  return { kind: 'failed', error };
+}
+
+const httpDateOf = (date: unknown): string | undefined =>
+  typeof date === 'string' ? new Date(date).toUTCString() : undefined;
+
+function unpackOr(response: NodeResponse): unknown {
+  try {
+    return unpack(response.body);
+  } catch {
+    throw badResponse(response, 'no MessagePack');
+  }
+}

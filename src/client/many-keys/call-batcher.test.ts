@@ -1,0 +1,132 @@
+import { expect, it } from 'vitest';
+import type { BatchOptions } from '../call-options.ts';
+import { ClientError, type ProblemFields } from '../client-error.ts';
+import type { FailedResult, SentItem } from './batch.ts';
+import { CallBatcher } from './call-batcher.ts';
+
+const WRITTEN = { kind: 'written', context: 'C', facts: {} } as const;
+
+function failed(code: string, status: number, more: Partial<ProblemFields> = {}): ClientError {
+  return new ClientError({ code, title: code, detail: '', status, ...more });
+}
+
+type NodeResponse = (item: SentItem) => typeof WRITTEN | FailedResult;
+
+/**
+ * Gathers the calls of one event-loop tick, and responds to their batches. `sizes`: of all batches, and 1 for each call
+ * that was made alone.
+ */
+function gathering(
+  response: (items: readonly SentItem[], options: BatchOptions, sizes: readonly number[]) => NodeResponse,
+) {
+  const sizes: number[] = [];
+  const order: string[] = [];
+  const batcher = new CallBatcher(async (_bucket, items, options) => {
+    sizes.push(items.length);
+    const results = items.map(response(items, options, sizes));
+    for (const [i, { key }] of items.entries()) if (results[i]?.kind !== 'failed') order.push(key);
+    return results;
+  }, 60_000);
+  const alone = async (key: string): Promise<typeof WRITTEN> => {
+    sizes.push(1);
+    if (key.startsWith('bad')) throw failed('value-too-large', 413, { outcome: 'not_applied' });
+    order.push(key);
+    return WRITTEN;
+  };
+  const call = (op: 'get' | 'put', key: string, options: BatchOptions = {}) =>
+    batcher.add({ bucket: 'b', item: { op, key }, options, alone: () => alone(key) });
+  const put = (key: string) => {
+    const item = { op: 'put', key, value: new Uint8Array(1) } as const;
+    return batcher.add({ bucket: 'b', item, options: {}, alone: () => alone(key) });
+  };
+  return { sizes, order, call, put };
+}
+
+const keys = (count: number): readonly string[] => Array.from({ length: count }, (_, i) => `k${i}`);
+const errorsOf = async (calls: readonly Promise<unknown>[]): Promise<readonly string[]> =>
+  (await Promise.allSettled(calls)).flatMap((one) => (one.status === 'rejected' ? [one.reason.code] : []));
+const serve: NodeResponse = () => WRITTEN;
+
+it('a batch that is refused is the answer to all of its calls', async () => {
+  const { sizes, put } = gathering(() => {
+    throw failed('overloaded', 429, { outcome: 'not_applied' });
+  });
+  expect(await errorsOf(keys(1000).map(put))).toEqual(Array(1000).fill('overloaded'));
+  expect(sizes).toEqual([1000]);
+});
+
+it('calls that a node could not serve are sent again together, and end with its error if nobody can', async () => {
+  const batchFailed: FailedResult = {
+    kind: 'failed',
+    error: failed('quorum-impossible', 503, { outcome: 'not_applied' }),
+  };
+  const { sizes, put } = gathering(
+    (_items, _options, { length }) =>
+      ({ key }) =>
+        length > 2 || key === 'k0' ? WRITTEN : batchFailed,
+  );
+  expect(await errorsOf(keys(100).map(put))).toEqual([]);
+  expect(sizes).toEqual([100, 99, 99]);
+  const never = gathering(() => () => batchFailed);
+  expect(await errorsOf(keys(100).map(never.put))).toEqual(Array(100).fill('quorum-impossible'));
+  expect(never.sizes).toEqual([100, 100, 100, 100]);
+});
+
+it('a wrong call has its own error, the others go on together and in order, and many wrong ones do not make many batches', async () => {
+  const rejectWrong = (items: readonly SentItem[]): NodeResponse => {
+    const at = items.findIndex(({ key }) => key.startsWith('bad'));
+    if (at >= 0) throw failed('bad-body', 400, { detail: `items.${at}.value: the value is over 10 bytes` });
+    return serve;
+  };
+  const one = gathering(rejectWrong);
+  expect(await errorsOf(['a', 'b', 'bad', 'c', 'd', 'e'].map(one.put))).toEqual(['value-too-large']);
+  expect(one.sizes).toEqual([6, 2, 1, 3]);
+  expect(one.order).toEqual(['a', 'b', 'c', 'd', 'e']);
+  const all = gathering(rejectWrong);
+  expect(await errorsOf(keys(1000).map((key) => all.put(`bad-${key}`)))).toHaveLength(1000);
+  expect(all.sizes.filter((size) => size > 1).length).toBeLessThan(11);
+});
+
+it('a batch that is too large for something on the way is halved', async () => {
+  const { sizes, put } = gathering((items) => {
+    if (items.length > 30) throw failed('bad-answer', 413);
+    return serve;
+  });
+  expect(await errorsOf(keys(100).map(put))).toEqual([]);
+  expect(sizes).toEqual([100, 50, 25, 25, 50, 25, 25]);
+});
+
+it('a wrong parameter of reads is no error of writes', async () => {
+  const { sizes, call, put } = gathering((_items, { r }) => {
+    if (r !== undefined) throw failed('bad-parameter', 400, { detail: 'r: expected 1..3' });
+    return serve;
+  });
+  const calls = [call('get', 'a', { r: 9 }), put('b'), call('get', 'c', { r: 9 }), put('d')];
+  expect(await errorsOf(calls)).toEqual(['bad-parameter', 'bad-parameter']);
+  expect(sizes).toEqual([4, 2]);
+});
+
+it('reads in a batch whose answer was lost are sent again together, writes are not', async () => {
+  const { sizes, call, put } = gathering((_items, _options, { length }) => {
+    if (length === 1) throw failed('no-answer', 0, { outcome: 'unknown' });
+    return serve;
+  });
+  expect(await errorsOf([call('get', 'a'), put('b'), call('get', 'c')])).toEqual(['no-answer']);
+  expect(sizes).toEqual([3, 2]);
+});
+
+it('calls whose keys have different nodes go out in different batches, and those of one key in order', async () => {
+  const batches: string[][] = [];
+  const send = async (_: string, items: readonly SentItem[]) => {
+    batches.push(items.map(({ key }) => key));
+    return items.map(() => WRITTEN);
+  };
+  const batcher = new CallBatcher(send, 60_000, (_, key) => `n${key.length}`);
+  const put = (key: string) =>
+    batcher.add({ bucket: 'b', item: { op: 'delete', key }, options: {}, alone: async () => WRITTEN });
+  await Promise.all(['a', 'bb', 'c', 'dd', 'a'].map(put));
+  expect(batches).toEqual([
+    ['a', 'c', 'a'],
+    ['bb', 'dd'],
+  ]);
+});

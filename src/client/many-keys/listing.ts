@@ -1,0 +1,102 @@
+import type { ListOptions } from '../call-options.ts';
+import { ClientError } from '../client-error.ts';
+import { contextOf } from '../conditions.ts';
+import { badResponse, fieldsOf, jsonOf, type NodeResponse } from '../requests/response.ts';
+import { type Sibling, siblingsOf } from '../results.ts';
+
+/** Some keys of a bucket, in byte order of their UTF-8, or with `reverse` in the opposite order. */
+export interface ListPage {
+  readonly keys: readonly string[];
+  /** The keys with their values. Empty without the option `values`. */
+  readonly entries: readonly ListedEntry[];
+  /** The cursor of the next page; missing on the last one. Even a short or empty page may have one. */
+  readonly cursor?: string;
+  /** False: the keys of some partitions are missing, because none of their owners responded. */
+  readonly complete: boolean;
+  /** Without `r`: fewer owners responded than the bucket's `r`, so recent writes may be missing. */
+  readonly degraded?: true;
+}
+
+export interface ListedEntry {
+  readonly key: string;
+  /** The causal context of `siblings`: a write with it replaces exactly these values. */
+  readonly context: string;
+  /** The version of the value, for `ifMatch`. Only in linearizable buckets. */
+  readonly etag?: string;
+  /** One value, or several concurrent ones. */
+  readonly siblings: readonly Sibling[];
+}
+
+/** Entries of a bucket as the server writes them: newline-delimited JSON. */
+export interface ListedLines {
+  readonly lines: Uint8Array;
+  readonly count: number;
+  readonly cursor?: string;
+  readonly complete: boolean;
+  readonly degraded?: true;
+}
+
+export const NEWLINE = 0x0a;
+
+export function listedLines(response: NodeResponse): ListedLines {
+  const { body } = response;
+  // The last line has the end of the listing.
+  const end = body.lastIndexOf(NEWLINE, -2) + 1;
+  const { cursor, complete, degraded } = fieldsOf(jsonOf({ body: body.subarray(end) }));
+  if (typeof complete !== 'boolean') throw badResponse(response, 'no lines of a listing');
+  const lines = body.subarray(0, end);
+  let count = 0;
+  for (let at = lines.indexOf(NEWLINE); at >= 0; at = lines.indexOf(NEWLINE, at + 1)) count++;
+  return {
+    lines,
+    count,
+    ...(typeof cursor === 'string' ? { cursor } : {}),
+    complete,
+    ...(degraded === true && { degraded }),
+  };
+}
+
+export function listPage(response: NodeResponse, bucket: string): ListPage {
+  const { keys, items = [], cursor, complete, degraded } = fieldsOf(jsonOf(response));
+  if (!Array.isArray(items) || typeof complete !== 'boolean') throw badResponse(response, 'no page of a listing');
+  const entries = items.map((item) => entryOf(item, response, bucket));
+  return {
+    keys: Array.isArray(keys) ? keys.map(String) : entries.map(({ key }) => key),
+    entries,
+    ...(typeof cursor === 'string' ? { cursor } : {}),
+    complete,
+    ...(degraded === true && { degraded }),
+  };
+}
+
+function entryOf(item: unknown, response: NodeResponse, bucket: string): ListedEntry {
+  const { key, context, etag, siblings } = fieldsOf(item);
+  if (typeof key !== 'string' || typeof context !== 'string')
+    throw badResponse(response, 'an item without key or context');
+  return {
+    key,
+    context: contextOf(context, etag, true),
+    ...(typeof etag === 'string' && { etag }),
+    siblings: siblingsOf(siblings, response, `${bucket}/${key}`),
+  };
+}
+
+/** Errors: {@link ClientError} `incomplete` for a page with missing keys, unless `partial` allows them. */
+export async function* allPages(
+  list: (options: ListOptions) => Promise<ListPage>,
+  { partial = false, ...options }: ListOptions & { readonly partial?: boolean | undefined },
+): AsyncGenerator<ListPage, void> {
+  let cursor: string | undefined;
+  do {
+    const page = await list({ ...options, cursor });
+    if (!partial) checkComplete(page);
+    yield page;
+    cursor = page.cursor;
+  } while (cursor !== undefined);
+}
+
+export function checkComplete({ complete }: Pick<ListPage, 'complete'>): void {
+  if (complete) return;
+  const detail = 'too few owners of some partitions responded, and keys of these may be missing';
+  throw new ClientError({ code: 'incomplete', title: 'Incomplete listing', detail, retryable: true });
+}

@@ -1,0 +1,40 @@
+import { ConnectionPool } from '../http/connection-pool.ts';
+import { HealthProbe } from '../routing/health-probe.ts';
+import type { Credentials } from './credentials.ts';
+import { RequestSemaphore, type Waiter } from './request-semaphore.ts';
+
+/** Why a request should turn to another node. */
+export interface Alarms {
+  /** The node has left an earlier request unanswered, which another node has served. */
+  late(): void;
+  /** The node is silent, and does not respond to probes either. May be called repeatedly. */
+  hangs(): void;
+}
+
+/** The state that all requests to one node share. Those that wait for a connection have no timers of their own. */
+export class HttpNode {
+  readonly connections: ConnectionPool;
+  readonly probe: HealthProbe;
+  readonly permits = new RequestSemaphore<Waiter & { readonly alarms: Alarms }>();
+  private lateMs = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    readonly url: string,
+    credentials?: Credentials,
+  ) {
+    this.connections = new ConnectionPool(url, credentials);
+    this.probe = new HealthProbe(this.connections, () => this.raise('hangs'));
+  }
+
+  /** Another node has served a request that this one got at `sentMs`. Alarms the queue once for each silence. */
+  overtaken(sentMs: number): void {
+    const { heardMs } = this.probe;
+    if (heardMs >= sentMs || heardMs < this.lateMs) return;
+    this.lateMs = performance.now();
+    this.raise('late');
+  }
+
+  private raise(alarm: keyof Alarms): void {
+    for (const { alarms } of this.permits.waiting) alarms[alarm]();
+  }
+}

@@ -1,0 +1,93 @@
+import type { WriteOutcome } from '../../contracts/errors.ts';
+import { bufferOf } from '../../core/bytes.ts';
+import { ClientError, type ProblemFields, withOutcome } from '../client-error.ts';
+import { definedFields } from '../defined-fields.ts';
+import type { HttpResponse } from '../http/http-response.ts';
+
+export interface NodeResponse extends HttpResponse {
+  readonly url: string;
+  readonly isWrite: boolean;
+}
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** The response's document, which must have these fields. */
+export function documentOf<View>(response: NodeResponse, ...required: readonly (keyof View & string)[]): View {
+  const fields = fieldsOf(jsonOf(response));
+  const missing = required.find((name) => fields[name] === undefined);
+  if (missing !== undefined) throw badResponse(response, `a document without "${missing}"`);
+  return fields as View;
+}
+
+/** A missing key is an ordinary result of a read. This avoids an error for it, whose stack trace is expensive. */
+export const isNotFound = (response: NodeResponse): boolean =>
+  response.status === 404 && fieldsOf(jsonOf(response)).code === 'not-found';
+
+/** Converts the problem document into an error. Never fails: a response without one is described by its status. */
+export function problemOf(response: NodeResponse): ClientError {
+  const isProblem = response.headers.get('content-type')?.toLowerCase().startsWith('application/problem+json');
+  return describedProblem(isProblem ? fieldsOf(jsonOf(response)) : {}, response);
+}
+
+/** A node states no outcome if it rejects a request before it knows that it is a write, as for a head that is too large. */
+export function writeProblemOf(response: NodeResponse): ClientError {
+  const error = problemOf(response);
+  return withOutcome(error, error.outcome ?? (response.status < 500 ? 'not_applied' : 'unknown'));
+}
+
+export function describedProblem(fields: Fields, response: NodeResponse): ClientError {
+  const { status, headers } = response;
+  const { code, title, detail, outcome, retryable, epoch, required, acked, failed, pending } = fields;
+  if (typeof code !== 'string') return badResponse(response, `status ${status} without a problem document`);
+  const retryAfterS = Number(headers.get('retry-after') ?? Number.NaN);
+  const problem: ProblemFields = {
+    code,
+    title: typeof title === 'string' ? title : `Status ${status}`,
+    detail: typeof detail === 'string' ? detail : '',
+    status,
+    ...definedFields({
+      outcome: outcomeOf(outcome),
+      retryable: typeof retryable === 'boolean' ? retryable : undefined,
+      epoch: typeof epoch === 'number' ? epoch : undefined,
+      required: typeof required === 'number' ? required : undefined,
+      acked: Array.isArray(acked) ? acked.map(String) : undefined,
+      pending: Array.isArray(pending) ? pending.map(String) : undefined,
+      failed: Array.isArray(failed) ? failed.map(failureOf) : undefined,
+      retryAfterS: Number.isFinite(retryAfterS) ? retryAfterS : undefined,
+    }),
+  };
+  return new ClientError(problem);
+}
+
+export function outcomeOf(outcome: unknown): WriteOutcome | undefined {
+  return outcome === 'not_applied' || outcome === 'unknown' ? outcome : undefined;
+}
+
+function failureOf(failure: unknown): { node: string; reason: string } {
+  const { node, reason } = fieldsOf(failure);
+  return { node: String(node), reason: String(reason) };
+}
+
+/** For a response that is not from Quorate. Its sender may have forwarded a write, so the outcome is unknown. */
+export function badResponse({ status, isWrite }: NodeResponse, what: string): ClientError {
+  const outcome = isWrite ? ({ outcome: 'unknown' } as const) : {};
+  return new ClientError({
+    code: 'bad-answer',
+    title: 'Not a response from Quorate',
+    detail: what,
+    status,
+    ...outcome,
+  });
+}
+
+export function fieldsOf(value: unknown): Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value) ? { ...value } : {};
+}
+
+export function jsonOf({ body }: Pick<NodeResponse, 'body'>): unknown {
+  try {
+    return JSON.parse(bufferOf(body).toString('utf8'));
+  } catch {
+    return undefined;
+  }
+}

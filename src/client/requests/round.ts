@@ -1,0 +1,279 @@
+/**
+ * One round of a call: it asks the nodes in order, until one gives a final response.
+ *
+ * 1. The next node is asked when all earlier ones have failed or hang. One more is asked as a *hedge* when a node is
+ *    late, if it is a peer of that node: one whose response the program could not tell apart.
+ * 2. Several nodes may have the handshake of a write, but only the first that responds gets the write. Another gets it
+ *    too only if the first has rejected it, or has failed or hangs with an idempotent one.
+ * 3. The first success ends the round. An error waits for the other attempts, which may still succeed. If one of them
+ *    hangs with a write, the outcome is unknown.
+ */
+import { invariant } from '../../core/invariant.ts';
+import { ClientError } from '../client-error.ts';
+import type { KeyUse, NodeFacts, NodeOrder } from '../routing/node-order.ts';
+import { Attempt, type AttemptResult, type NodeRequest, type Step } from './attempt.ts';
+import { backoffMs } from './backoff.ts';
+import type { Deadline } from './deadline.ts';
+import type { HedgedRequest, Hedging, WaitKind } from './hedging.ts';
+import type { HttpNode } from './http-node.ts';
+import { isNotFound, type NodeResponse, problemOf } from './response.ts';
+
+export interface RoundRequest extends NodeRequest {
+  /** Without it, the request is about the node itself, and is not hedged. */
+  readonly use?: KeyUse | undefined;
+  /** Default: only the handshake of a write is hedged. */
+  readonly hedgeAs?: HedgedRequest | undefined;
+  readonly firstSentMs: number;
+}
+
+export interface RoundNodes {
+  readonly order: NodeOrder;
+  /** Undefined: turned off. */
+  readonly hedging: Hedging | undefined;
+  node(url: string): HttpNode;
+}
+
+export interface RoundResult {
+  readonly result: AttemptResult;
+  /** If no node served the request: the pause after which all may be asked again. Undefined: they may not. */
+  readonly pauseMs: number | undefined;
+}
+
+/** Errors that concern only the node that was asked, and not the others. */
+export const NODE_FAILED: ReadonlySet<string> = new Set([
+  'unreachable',
+  'no-answer',
+  'not-ready',
+  'overloaded',
+  'quorum-impossible',
+]);
+
+/**
+ * The pause between two rounds over all nodes. Heartbeats come every 300 ms: by then the nodes know that one is back.
+ * The server still has its whole timeout, since the client waits a second longer than that.
+ */
+const PAUSE_MS = 400;
+/** A write of at least this age is sent with `Idempotency-Age`. */
+const NEW_MS = 10;
+
+interface Running {
+  readonly attempt: Attempt;
+  isHung: boolean;
+  /** Its node has responded to the handshake, but another one had the write. */
+  isSecond: boolean;
+  /** The step that is being timed. */
+  wait: { readonly kind: WaitKind; readonly end: (hasResponded: boolean) => void } | undefined;
+}
+
+export class Round {
+  /** The nodes that are yet to be asked. */
+  private readonly urls: string[];
+  private readonly peers: readonly string[];
+  private readonly hedging: Hedging | undefined;
+  private readonly running = new Set<Running>();
+  /** The attempt that has the write, while no other may get it. */
+  private writer: Running | undefined;
+  private hedge: Running | undefined;
+  /** The call's own wait, from the first attempt that begins a step to the first that ends it. */
+  private wait: { readonly kind: WaitKind; readonly sinceMs: number; timer?: NodeJS.Timeout } | undefined;
+  private error: AttemptResult | undefined;
+  /** The error is the result, unless a running attempt succeeds. */
+  private isFinal = false;
+  private pauseMs: number | undefined = PAUSE_MS;
+
+  constructor(
+    private readonly nodes: RoundNodes,
+    private readonly request: RoundRequest,
+    private readonly deadline: Deadline,
+    private readonly resolve: (result: RoundResult) => void,
+  ) {
+    const { use } = request;
+    const urls = nodes.order.urlsFor(use);
+    this.hedging = use && urls.length > 1 ? nodes.hedging : undefined;
+    this.peers = use && this.hedging?.isWarm ? this.hedging.ranked(nodes.order.peersAmong(urls, use)) : [];
+    this.urls = [...this.peers, ...urls.filter((url) => !this.peers.includes(url))];
+  }
+
+  /** Asks the next node if no attempt is promising, or ends the round if none is left. */
+  advance(): void {
+    if (this.isFinal) this.dropHopeless();
+    const isStuck = this.writer === undefined && [...this.running].every(({ isHung }) => isHung);
+    if (isStuck && this.mayAsk()) this.askNext();
+    else if (this.running.size === 0) {
+      invariant(this.error !== undefined, 'there is a node to ask');
+      this.finish(this.error, this.isFinal || this.deadline.isExpired ? undefined : this.pauseMs);
+    }
+  }
+
+  private mayAsk(): boolean {
+    const isTooLate = this.deadline.isExpired && (this.error !== undefined || this.running.size > 0);
+    return this.urls.length > 0 && !this.isFinal && !isTooLate;
+  }
+
+  private askNext(): Running {
+    const url = this.urls.shift();
+    invariant(url !== undefined, 'there is a node to ask');
+    const listener = {
+      waits: (step: Step) => this.waits(running, step),
+      responded: () => this.responded(running),
+      maySend: () => this.maySend(running),
+      late: () => this.hedgeFor(running),
+      hangs: () => this.hangs(running),
+      ended: (result: AttemptResult) => this.ended(running, result),
+    };
+    const hasOthers = this.urls.length > 0 || this.running.size > 0;
+    const attempt = new Attempt(this.nodes.node(url), withAge(this.request), this.deadline, listener, hasOthers);
+    const running: Running = { attempt, isHung: false, isSecond: false, wait: undefined };
+    this.running.add(running);
+    attempt.begin();
+    return running;
+  }
+
+  private waits(running: Running, step: Step): void {
+    const { hedging } = this;
+    const kind = step === 'handshake' ? step : this.request.hedgeAs;
+    if (hedging === undefined || kind === undefined) return;
+    running.wait = { kind, end: hedging.time(kind, running.attempt.node.url) };
+    if (this.wait !== undefined) return;
+    this.wait = { kind, sinceMs: performance.now() };
+    const { wait } = this;
+    const delayMs = this.peers.length > 1 ? hedging.delayMs(kind) : undefined;
+    if (delayMs === undefined) return;
+    const hedgeIfLate = (): void => {
+      if (this.wait === wait) this.hedgeFor(running);
+    };
+    // A response that has arrived while this process was busy is read first.
+    wait.timer = setTimeout(() => setImmediate(hedgeIfLate), Math.ceil(delayMs));
+  }
+
+  private responded(running: Running): void {
+    const { wait } = running;
+    running.isHung = false;
+    running.wait = undefined;
+    if (wait === undefined) return;
+    wait.end(true);
+    if (wait.kind !== this.wait?.kind) return;
+    this.hedging?.record(wait.kind, performance.now() - this.wait.sinceMs);
+    this.endWait();
+  }
+
+  private endWait(): void {
+    clearTimeout(this.wait?.timer);
+    this.wait = undefined;
+  }
+
+  private maySend(running: Running): boolean {
+    running.isSecond = this.writer !== undefined || !this.running.has(running);
+    if (running.isSecond) return false;
+    this.writer = running;
+    running.isHung = false;
+    return true;
+  }
+
+  private hedgeFor(late: Running): void {
+    if (!this.running.has(late) || this.writer !== undefined) return;
+    if (this.hedge !== undefined && this.hedge !== late && this.running.has(this.hedge)) return;
+    if (this.mayAsk() && this.peers.includes(this.urls[0] ?? '') && this.hedging?.spend()) this.hedge = this.askNext();
+  }
+
+  private hangs(running: Running): void {
+    if (running.isHung || !this.running.has(running)) return;
+    running.isHung = true;
+    this.nodes.order.failed(running.attempt.node.url);
+    if (this.writer === running && this.request.isIdempotent) this.writer = undefined;
+    this.advance();
+  }
+
+  private ended(running: Running, result: AttemptResult): void {
+    running.wait?.end(false);
+    if (!this.running.delete(running)) return;
+    if (this.writer === running) this.writer = undefined;
+    if (this.running.size === 0) this.endWait();
+    const { url } = running.attempt.node;
+    const isMissing = this.request.isRead && !(result instanceof ClientError) && isNotFound(result);
+    const problem = isMissing ? undefined : problemIn(result);
+    if (running.isSecond) this.urls.unshift(url);
+    else if (problem !== undefined && isNodeFailure(this.request, problem)) this.nodeFailed(running, result, problem);
+    else {
+      if (!(result instanceof ClientError)) this.served(result);
+      if (problem === undefined) return this.finish(result, undefined);
+      if (!isUnknown(this.error) && (!this.isFinal || isUnknown(result))) this.error = result;
+      this.isFinal = true;
+    }
+    this.advance();
+  }
+
+  private served(response: NodeResponse): void {
+    // A node that is about to stop closes its connections, each with a response, while it still serves.
+    if (response.headers.get('connection') === 'close') this.nodes.order.failed(response.url);
+    else this.nodes.order.served(response.url, factsIn(response));
+  }
+
+  private nodeFailed(running: Running, result: AttemptResult, problem: ClientError): void {
+    this.nodes.order.failed(running.attempt.node.url);
+    if (problem.code === 'overloaded') this.pauseMs = overloadPauseMs(this.pauseMs, problem.problem.retryAfterS);
+    // Keeps the most informative error: an unknown outcome, then a final error, then any response, then `unreachable`.
+    const isBetter = problem.outcome === 'unknown' || (!this.isFinal && problem.code !== 'unreachable');
+    if (this.error === undefined || (isBetter && !isUnknown(this.error))) this.error = result;
+    // A write that may have been applied is treated as applied.
+    if (problem.outcome === 'unknown' && !this.request.isIdempotent) this.isFinal = true;
+    const [late] = this.running;
+    if (running === this.hedge && late !== undefined && !late.isHung) this.hedgeFor(late);
+  }
+
+  /** After a final error, only attempts whose node has the request and does not hang are worth waiting for. */
+  private dropHopeless(): void {
+    for (const running of this.running) {
+      const { attempt, isHung } = running;
+      if (attempt.isSent && !isHung) continue;
+      // Its error will say that the outcome is unknown.
+      if (attempt.isSent && !this.request.isRead) attempt.cancel();
+      else this.abandon(running);
+    }
+  }
+
+  private abandon(running: Running): void {
+    this.running.delete(running);
+    running.attempt.abandon();
+  }
+
+  private finish(result: AttemptResult, pauseMs: number | undefined): void {
+    this.endWait();
+    for (const running of this.running) this.abandon(running);
+    this.resolve({ result, pauseMs });
+  }
+}
+
+/** Adds the age of a retry. A node that does not remember writes for that long must not apply it again. */
+function withAge(request: RoundRequest): NodeRequest {
+  const ageMs = Math.ceil(performance.now() - request.firstSentMs);
+  if (request.isRead || !request.isIdempotent || ageMs < NEW_MS) return request;
+  return { ...request, headers: { ...request.headers, 'idempotency-age': String(ageMs) } };
+}
+
+/** `Retry-After` with jitter. Undefined if some overloaded node has not sent one. */
+function overloadPauseMs(pauseMs: number | undefined, retryAfterS: number | undefined): number | undefined {
+  if (pauseMs === undefined || retryAfterS === undefined) return undefined;
+  return Math.max(pauseMs, backoffMs({ firstMs: retryAfterS * 1000, jitter: [1, 2] }));
+}
+
+export function problemIn(result: AttemptResult): ClientError | undefined {
+  if (result instanceof ClientError) return result;
+  return result.status < 400 ? undefined : problemOf(result);
+}
+
+export function isUnknown(result: AttemptResult | undefined): boolean {
+  return result !== undefined && problemIn(result)?.outcome === 'unknown';
+}
+
+/** Whether another node may serve what this one has not. */
+function isNodeFailure({ isRead }: NodeRequest, { problem }: ClientError): boolean {
+  const { code, status = 0, outcome } = problem;
+  if (NODE_FAILED.has(code)) return true;
+  return status >= 500 && status !== 504 && (isRead || outcome === 'not_applied');
+}
+
+function factsIn({ headers }: NodeResponse): NodeFacts {
+  const epoch = headers.get('quorate-epoch');
+  return { node: headers.get('quorate-node'), epoch: epoch === undefined ? undefined : Number(epoch) };
+}

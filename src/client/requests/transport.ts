@@ -1,0 +1,107 @@
+import { ClientError } from '../client-error.ts';
+import { reasonOf } from '../http/reason-of.ts';
+import type { NodeOrder } from '../routing/node-order.ts';
+import { type AttemptResult, abortedError, type NodeRequest } from './attempt.ts';
+import type { Credentials } from './credentials.ts';
+import { Deadline } from './deadline.ts';
+import type { Hedging } from './hedging.ts';
+import { HttpNode } from './http-node.ts';
+import type { NodeResponse } from './response.ts';
+import { isUnknown, problemIn, Round, type RoundNodes, type RoundRequest, type RoundResult } from './round.ts';
+
+export interface TransportRequest extends Omit<RoundRequest, 'isRead' | 'isIdempotent' | 'firstSentMs'> {
+  /** The timeout, from the call to the last byte of the response. */
+  readonly deadlineMs: number;
+  /** Aborts the call. */
+  readonly signal?: AbortSignal | undefined;
+  /** Whether the request has no effect. Default: true for GET alone. */
+  readonly isRead?: boolean | undefined;
+  /** Whether every change in it has an `Idempotency-Key`. */
+  readonly hasIdempotencyKey?: boolean | undefined;
+  /** When it was first sent, by `performance.now()`. Default: no node can have applied it yet. */
+  readonly firstSentMs?: number | undefined;
+}
+
+/** How long starting nodes may take until they listen, if none does. */
+const LISTENING_MS = 5000;
+
+export class Transport implements RoundNodes {
+  private readonly nodes = new Map<string, HttpNode>();
+
+  constructor(
+    readonly order: NodeOrder,
+    private readonly credentials?: Credentials,
+    readonly hedging: Hedging | undefined = undefined,
+  ) {}
+
+  /**
+   * Returns the response, whatever its status. The next node is asked only if the request is idempotent or cannot have
+   * had an effect. If no node served it, all are tried once more after a pause, which overloaded nodes choose; and
+   * repeatedly while the cluster starts. Errors: {@link ClientError} `unreachable`, `no-answer` or `aborted`.
+   */
+  async send(call: TransportRequest): Promise<NodeResponse> {
+    const { deadlineMs, signal, firstSentMs } = call;
+    let request = roundRequestOf(call);
+    const deadline = new Deadline(deadlineMs, signal);
+    const silentUntilMs = performance.now() + LISTENING_MS;
+    try {
+      let { result, pauseMs } = await this.tryNodes(request, deadline);
+      for (
+        let round = 1;
+        pauseMs !== undefined && (round === 1 || isStarting(result, request, silentUntilMs));
+        round++
+      ) {
+        if (!(await deadline.pause(pauseMs))) {
+          if (deadline.isAborted) throw abortedError(deadline, request.isRead, isUnknown(result));
+          break;
+        }
+        // A write that all have rejected is new again. Restarted owners can decide about it sooner than an old one.
+        if (firstSentMs === undefined && !isUnknown(result)) request = roundRequestOf(call);
+        const next = await this.tryNodes(request, deadline);
+        result = combined(result, next.result);
+        pauseMs = next.pauseMs;
+      }
+      if (result instanceof ClientError) throw result;
+      return result;
+    } finally {
+      deadline.end();
+    }
+  }
+
+  avoid({ url }: NodeResponse): void {
+    this.order.failed(url);
+  }
+
+  private tryNodes(request: RoundRequest, deadline: Deadline): Promise<RoundResult> {
+    return new Promise((resolve) => new Round(this, request, deadline, resolve).advance());
+  }
+
+  node(url: string): HttpNode {
+    const known = this.nodes.get(url);
+    if (known !== undefined) return known;
+    const node = new HttpNode(url, this.credentials);
+    this.nodes.set(url, node);
+    return node;
+  }
+}
+
+/** Names each field: on the path of every call, spreads and rest properties cost microseconds each (Node 20). */
+function roundRequestOf(call: TransportRequest): RoundRequest {
+  const { method, target, headers, body, timeoutMs, use, hedgeAs } = call;
+  const { isRead = method === 'GET', hasIdempotencyKey = false, firstSentMs = performance.now() } = call;
+  const isIdempotent = isRead || hasIdempotencyKey;
+  return { method, target, headers, body, timeoutMs, use, hedgeAs, isRead, isIdempotent, firstSentMs };
+}
+
+/** If the earlier round may have applied a write, an error of the later one does not change that. */
+function combined(earlier: AttemptResult, later: AttemptResult): AttemptResult {
+  return isUnknown(earlier) && problemIn(later) !== undefined ? earlier : later;
+}
+
+/** Requests for data wait for a starting cluster. Those about the cluster itself report `not-ready` at once. */
+function isStarting(result: AttemptResult, { target }: NodeRequest, silentUntilMs: number): boolean {
+  if (target.startsWith('/v1/cluster')) return false;
+  const problem = problemIn(result);
+  const isSilent = problem?.code === 'unreachable' && reasonOf(problem.cause) === 'ECONNREFUSED';
+  return problem?.code === 'not-ready' || (isSilent && performance.now() < silentUntilMs);
+}

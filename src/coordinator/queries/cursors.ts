@@ -1,0 +1,147 @@
+/**
+ * Cursors: `base64url( kind byte, content, 16 bytes of MAC )`. They are stateless, so any node can continue from one.
+ * The MAC is that of a context token for the bucket's empty key, which never has a value. Without it, a damaged or
+ * foreign cursor would silently skip keys or changes.
+ */
+import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
+import { readActor, writeActor } from '../../core/causality/dot.ts';
+import { type ActorDots, readDotSet } from '../../core/causality/dot-set.ts';
+import { ALL_COUNTERS, isAll, type Runs, readRuns, writeRuns } from '../../core/causality/runs.ts';
+import { decodedObjectKey, type ObjectKey, objectKey } from '../../core/ids.ts';
+import type { KeyOrder } from '../../core/key-order.ts';
+import { TOKEN_MAC_BYTES, type TokenMac } from '../../core/kinds/context-token.ts';
+import { type Clocks, readCompressed, runsByActor, writeCompressed } from '../../features/feeds/compressed-clocks.ts';
+
+/** `body` starts with the kind. */
+function seal(bucket: string, body: Uint8Array, macOf: TokenMac): string {
+  return Buffer.concat([body, macFor(bucket, body, macOf)]).toString('base64url');
+}
+
+/** Returns the body. Undefined if the cursor was not issued by this bucket, or is of another kind. */
+function unseal(bucket: string, cursor: string, kind: number, macOf: TokenMac): Buffer | undefined {
+  const bytes = Buffer.from(cursor, 'base64url');
+  const body = bytes.subarray(0, -TOKEN_MAC_BYTES);
+  const isWellFormed = body[0] === kind && bytes.toString('base64url') === cursor;
+  return isWellFormed && macFor(bucket, body, macOf).equals(bytes.subarray(-TOKEN_MAC_BYTES)) ? body : undefined;
+}
+
+const macFor = (bucket: string, body: Uint8Array, macOf: TokenMac): Buffer =>
+  Buffer.from(macOf(objectKey(bucket, ''), body), 'latin1');
+
+/** The kinds of listing cursors, which hold the boundary before the next page. Context tokens have other kinds. */
+const LISTING = 0x43;
+const REVERSE_LISTING = 0x52;
+
+const listingKind = ({ isReverse }: KeyOrder): number => (isReverse ? REVERSE_LISTING : LISTING);
+
+export const sealListCursor = (bucket: string, next: ObjectKey, order: KeyOrder, macOf: TokenMac): string =>
+  seal(bucket, Buffer.concat([Buffer.of(listingKind(order)), Buffer.from(next)]), macOf);
+
+/** Undefined if the cursor was not issued by this bucket, or for the other order. */
+export function openListCursor(
+  bucket: string,
+  cursor: string,
+  order: KeyOrder,
+  macOf: TokenMac,
+): ObjectKey | undefined {
+  const body = unseal(bucket, cursor, listingKind(order), macOf);
+  return body && decodedObjectKey(body.toString('utf8', 1));
+}
+
+/** Legacy: the kind of feed cursors of release 0.3.0. It can go once stored cursors of that release may be rejected. */
+const FEED_BY_PARTITION = 0x46;
+/**
+ * The kind of short feed cursors. Most partitions have the same actors, so each actor is stored once, with its
+ * counters in all partitions. This takes a third of the length. Browsers send the cursor in a header, and proxies limit
+ * all of it to 8 KiB.
+ *
+ * ```
+ * [u8 kind][partitions][the known partitions][actors]
+ * and for each actor [actor][u8 form][its partitions] and for each of these its runs
+ * ```
+ */
+const FEED_BY_ACTOR = 0x53;
+
+/** Encodings of an actor's runs. */
+const FORM = { all: 0, upTo: 1, runs: 2 } as const;
+
+/** The kind of long feed cursors: see `compressed-clocks.ts`. */
+const FEED_COMPRESSED = 0x5a;
+/** The first protocol version whose nodes read {@link FEED_COMPRESSED}. */
+export const FIRST_WITH_COMPRESSED_CURSORS = 18;
+/** About 4,000 characters. Shorter cursors fit any header, take less time to write, and stay valid after a downgrade. */
+const UNCOMPRESSED_BYTES_MAX = 3000;
+
+const FEED_READERS = [
+  [FEED_BY_ACTOR, readByActor],
+  [FEED_COMPRESSED, readCompressed],
+  [FEED_BY_PARTITION, readByPartition],
+] as const;
+
+/** `mayCompress`: all members read compressed cursors. The reader may resume at any of them. */
+export function sealFeedCursor(bucket: string, clocks: Clocks, macOf: TokenMac, mayCompress: boolean): string {
+  const encode = (kind: number, write: typeof writeByActor): Uint8Array => {
+    const out = new ByteWriter().u8(kind);
+    write(out, clocks);
+    return out.view();
+  };
+  const plain = encode(FEED_BY_ACTOR, writeByActor);
+  if (!mayCompress || plain.length <= UNCOMPRESSED_BYTES_MAX) return seal(bucket, plain, macOf);
+  const compressed = encode(FEED_COMPRESSED, writeCompressed);
+  return seal(bucket, compressed.length < plain.length ? compressed : plain, macOf);
+}
+
+/** Undefined if the cursor was not issued by this bucket. */
+export function openFeedCursor(bucket: string, cursor: string, macOf: TokenMac): Clocks | undefined {
+  for (const [kind, read] of FEED_READERS) {
+    const body = unseal(bucket, cursor, kind, macOf);
+    if (body !== undefined) return tryDecode(() => read(new ByteReader(body.subarray(1))));
+  }
+  return undefined;
+}
+
+function readByPartition(source: ByteReader): Clocks {
+  return Array.from({ length: source.varint() }, () => (source.u8() === 0 ? undefined : readDotSet(source)));
+}
+
+function writeByActor(out: ByteWriter, clocks: Clocks): void {
+  const actors = runsByActor(clocks);
+  writeBitmap(out.varint(clocks.length), clocks);
+  out.varint(actors.length);
+  for (const [actor, byPartition] of actors) {
+    const all = byPartition.filter((runs) => runs !== undefined);
+    const isUpTo = all.every((runs) => runs.length === 2 && runs[0] === 1 && !isAll(runs));
+    const form = all.every(isAll) ? FORM.all : isUpTo ? FORM.upTo : FORM.runs;
+    writeActor(out, actor);
+    writeBitmap(out.u8(form), byPartition);
+    if (form === FORM.upTo) for (const [, last = 0] of all) out.varint(last);
+    if (form === FORM.runs) for (const runs of all) writeRuns(out, runs);
+  }
+}
+
+function readByActor(source: ByteReader): Clocks {
+  const partitionCount = source.varint();
+  const clocks = readBitmap(source, partitionCount).map((isKnown): ActorDots[] | undefined =>
+    isKnown ? [] : undefined,
+  );
+  for (let actors = source.varint(); actors > 0; actors--) {
+    const actor = readActor(source);
+    const form = source.u8();
+    const read = (): Runs =>
+      form === FORM.all ? ALL_COUNTERS : form === FORM.upTo ? [1, source.varint()] : readRuns(source);
+    for (const [partition, isThere] of readBitmap(source, partitionCount).entries())
+      if (isThere) clocks[partition]?.push({ actor, runs: read() });
+  }
+  return clocks;
+}
+
+/** One bit for each item: whether it is defined. */
+function writeBitmap(out: ByteWriter, items: readonly unknown[]): void {
+  for (let from = 0; from < items.length; from += 8)
+    out.u8(items.slice(from, from + 8).reduce((bits: number, one, at) => bits | (one === undefined ? 0 : 1 << at), 0));
+}
+
+function readBitmap(source: ByteReader, count: number): readonly boolean[] {
+  const bytes = source.raw(Math.ceil(count / 8));
+  return Array.from({ length: count }, (_, at) => (((bytes[at >> 3] ?? 0) >> (at & 7)) & 1) === 1);
+}

@@ -1,0 +1,101 @@
+/** The entry of an eventual read: plans it, has the driver run its machine, and turns the outcome into a result. */
+
+import { StoreError } from '../../contracts/errors.ts';
+import { type Container, dotsOf } from '../../core/causality/container.ts';
+import { type Dot, sameDot } from '../../core/causality/dot.ts';
+import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, without } from '../../core/causality/dot-set.ts';
+import { objectKey } from '../../core/ids.ts';
+import type { ReadRepairs } from '../../repair/read-repair/read-repairs.ts';
+import type { GetRequest, GetResult, SiblingView } from '../api.ts';
+import { type CoordinatorDeps, localZone, requireView } from '../coordinator-deps.ts';
+import type { Channels } from '../driver/channel.ts';
+import { type DrivenRequest, drive, type Exchange } from '../driver/driver.ts';
+import type { ReadExplanation } from '../explanation.ts';
+import { requireQuorum } from '../routing/request-plan.ts';
+import { contextOfRead, visibleSiblings } from '../visible-siblings.ts';
+import { explainRead } from './explain-read.ts';
+import { readChannels } from './read-channels.ts';
+import { ReadMachine, type ReadOutcome } from './read-machine.ts';
+import type { PlannedRead, ReadMessage, ReadReply } from './read-messages.ts';
+
+export interface ReadDeps extends CoordinatorDeps {
+  readonly readRepairs: ReadRepairs;
+}
+
+export function readEventual(deps: ReadDeps, request: GetRequest): Promise<GetResult> {
+  return new Promise((resolve, reject) => drive(deps, new ClientRead(deps, request, resolve, reject)));
+}
+
+/** Errors: not-ready, bad-parameter. */
+function planRead(deps: ReadDeps, request: GetRequest): PlannedRead {
+  const view = requireView(deps);
+  const key = objectKey(request.bucket, request.key);
+  const partition = deps.partitionOf(key);
+  const quorum = requireQuorum(view, 'r', request.bucket, request.r, request.pr);
+  const plan = deps.plans.plan(view, partition, request.sloppy ?? true);
+  const zone = localZone(deps, view);
+  const requirements = plan.requirementsOf(quorum, zone);
+  return { epoch: view.epoch, partition, key, self: deps.self, zone, view, plan, quorum, requirements };
+}
+
+const channelsByNode = new WeakMap<ReadRepairs, Channels<ReadMessage, ReadReply>>();
+
+function channelsOf(deps: ReadDeps): Channels<ReadMessage, ReadReply> {
+  let channels = channelsByNode.get(deps.readRepairs);
+  if (channels === undefined) {
+    channels = readChannels(deps, deps.readRepairs);
+    channelsByNode.set(deps.readRepairs, channels);
+  }
+  return channels;
+}
+
+class ClientRead implements DrivenRequest<ReadMessage, ReadReply, ReadOutcome, ReadExplanation> {
+  readonly machine: ReadMachine;
+  readonly channels: Channels<ReadMessage, ReadReply>;
+  readonly timeoutMs: number;
+  private readonly read: PlannedRead;
+
+  constructor(
+    private readonly deps: ReadDeps,
+    readonly request: GetRequest,
+    private readonly resolve: (result: GetResult) => void,
+    readonly failed: (error: unknown) => void,
+  ) {
+    this.read = planRead(deps, request);
+    this.machine = new ReadMachine(this.read);
+    this.channels = channelsOf(deps);
+    this.timeoutMs = request.timeoutMs;
+  }
+
+  explain(exchanges: readonly Exchange<ReadMessage, ReadReply>[], outcome: ReadOutcome | StoreError): ReadExplanation {
+    const result = outcome instanceof StoreError ? undefined : outcome.container;
+    return explainRead(this.read, exchanges, this.machine.quorumMs, result);
+  }
+
+  done(outcome: ReadOutcome, explanation: ReadExplanation | undefined): void {
+    const result = resultOf(this.deps, this.read, this.request.dot, outcome);
+    this.resolve(explanation === undefined ? result : { ...result, explanation });
+  }
+}
+
+/** With `dot`, the client has asked for only that sibling. */
+function resultOf(
+  deps: ReadDeps,
+  { view, key }: PlannedRead,
+  dot: Dot | undefined,
+  { container, quorum }: ReadOutcome,
+): GetResult {
+  const all = visibleSiblings(deps, key, container.siblings);
+  const siblings = dot === undefined ? all : all.filter((one) => sameDot(one.dot, dot));
+  const seen = dot === undefined ? container : { ...container, context: contextOfSibling(dot, siblings, container) };
+  return { siblings, context: contextOfRead(deps, view, key, seen, siblings), quorum };
+}
+
+/**
+ * Covers the sibling or its CRDT entries, also if it was deleted. Other deleted dots may be copies of a sibling that the
+ * client has not read, and a write that covers one copy replaces all (C14).
+ */
+function contextOfSibling(asked: Dot, returned: readonly SiblingView[], container: Container): DotSet {
+  if (returned.length > 0) return dotSetOf(returned.flatMap(({ dot, merged }) => merged?.dots ?? [dot]));
+  return hasDot(container.context, asked) ? without(dotSetOf([asked]), dotsOf(container)) : EMPTY_DOTS;
+}

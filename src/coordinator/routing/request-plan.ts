@@ -1,0 +1,355 @@
+import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
+import type { Clock, Store } from '../../contracts/ports.ts';
+import type { Member } from '../../core/cluster/cluster-state.ts';
+import type { MemberNumber, NodeId, Partition } from '../../core/ids.ts';
+import {
+  type Quorum,
+  type QuorumLevel,
+  type QuorumRequirement,
+  quorumProblem,
+  requirementsOn,
+} from '../../core/quorum/quorum-spec.ts';
+import type { ReplyTally } from '../../core/quorum/reply-tally.ts';
+import { uncoveredFirst } from '../../core/ring/preference-list.ts';
+import type { FailureDetector, PeerState } from '../../membership/failure-detection/failure-detector.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import type { Permissions } from '../../membership/permissions.ts';
+import type { ForwardedWrite } from '../../rpc/protocol.ts';
+import type { NodeDistances } from './node-distances.ts';
+
+/** Failure reasons, as clients see them. */
+export const NO_SPACE = 'no space left on the disk';
+export const MALFORMED = 'malformed answer';
+
+type PlannedWrite = Pick<ForwardedWrite, 'change'>;
+
+/** A node in its role for one request: an owner, or a fallback for one. */
+export interface Contact {
+  readonly node: Member;
+  /** The node itself, or the owner that it replaces. */
+  readonly owner: Member;
+  /** The owner's state; `full`: it has no space for the write. Unless it is `up`, it gets a fallback from the start. */
+  readonly status: PeerState | 'full';
+}
+
+export const failureReason = (status: Contact['status']): string => (status === 'full' ? NO_SPACE : status);
+
+export const isOwner = ({ node, owner }: Contact): boolean => node === owner;
+
+const ownerOf = ({ owner }: Contact): Member => owner;
+
+const isUnreachable = ({ status }: Contact): boolean => status === 'suspect' || status === 'down';
+
+/** The quorum of the request, else of its bucket or the cluster (H13). Errors: bad-parameter if it exceeds N. */
+export function requireQuorum(
+  { state }: MembershipView,
+  kind: 'r' | 'w',
+  bucket: string,
+  total: QuorumLevel | undefined,
+  owners: QuorumLevel = 0,
+): Quorum {
+  const quorum = { total: total ?? state.buckets.get(bucket)?.[kind] ?? state.settings[kind], owners };
+  const problem = quorumProblem(quorum, state.n);
+  if (problem === undefined) return quorum;
+  const field = problem.part === 'total' ? kind : `p${kind}`;
+  throw new StoreError('bad-parameter', `${field}: ${problem.reason}`, { field });
+}
+
+/**
+ * Checks the quorum of a forwarded request. Errors: conflict if one of the two nodes has an outdated `n`. Otherwise
+ * fewer replicas than requested would pass for all of them.
+ */
+export function requireKnownQuorum({ state }: MembershipView, quorum: Quorum): void {
+  if (quorumProblem(quorum, state.n) === undefined) return;
+  throw new StoreError('conflict', `this node knows of ${state.n} replicas, but the request asks for more`);
+}
+
+/** `zone` is that of the node that received the client's request. */
+export function requirementsOf(
+  quorum: Quorum,
+  owners: readonly Member[],
+  zone: string,
+): readonly QuorumRequirement<Member>[] {
+  return requirementsOn(quorum, owners, zoneOf, zone);
+}
+
+const zoneOf = ({ zone }: Member): string => zone;
+
+export interface PlanDeps {
+  readonly self: NodeId;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly store: Pick<Store, 'stalled'>;
+  readonly permissions: Pick<Permissions, 'actor' | 'actorOf' | 'isReadable'>;
+  readonly detector: FailureDetector;
+  readonly distances: Pick<NodeDistances, 'of'>;
+}
+
+/**
+ * The preference list of one request, as this node sees it. A read takes nodes in order, a write goes to all at once:
+ *
+ * 1. steady owners. This node comes first, then its zone, then near nodes;
+ * 2. owners that are flapping, slow or stalled, the slowest last;
+ * 3. fallbacks, one for each owner that is unreachable, stalled or full (Dynamo 4.6, only with a sloppy quorum), and
+ *    none that would put the replicas on fewer machines (H34);
+ * 4. owners that are suspected, have no incarnation yet, or are resyncing: they may reject or delay the request.
+ *
+ * While the partition changes its owners, writes go to those of both sides, and one that serves reads coordinates them.
+ */
+export class RequestPlan {
+  /** In order of preference. */
+  readonly owners: readonly Member[];
+  /** The owners that serve reads. */
+  private readonly readers: readonly Member[];
+  private lastRequirements:
+    | { quorum: Quorum; zone: string; requirements: readonly QuorumRequirement<Member>[] }
+    | undefined;
+  readonly contacts: readonly Contact[];
+  /** This node's own role, if it has one. */
+  readonly local: Contact | undefined;
+  /**
+   * The order for a read of several owners. While the partition changes its owners, steady members of both sides come
+   * first: what they have needs no write-back to the other side.
+   */
+  readonly quorumContacts: readonly Contact[];
+  /** Candidates to coordinate a write, best first. A fallback is one only if its owner is unreachable. */
+  readonly coordinators: readonly Contact[];
+  /** Owners that are down or full. */
+  readonly skipped: readonly Contact[];
+
+  constructor(
+    private readonly deps: PlanDeps,
+    private readonly view: MembershipView,
+    private readonly partition: Partition,
+    private readonly isSloppy: boolean,
+    write: PlannedWrite | undefined,
+  ) {
+    const readers = view.readersOf(partition);
+    this.readers = readers;
+    this.owners = write === undefined ? readers : view.allOwnersOf(partition);
+    const nowMs = deps.clock.monotonicMs();
+    const all = this.owners.map(
+      (owner): Contact => ({ node: owner, owner, status: this.statusOf(owner, write, nowMs) }),
+    );
+    const reachable = all.filter(({ status }) => status !== 'down' && status !== 'full');
+    const eligible = reachable.filter(
+      ({ owner, status }) => status !== 'suspect' && this.mayServe(owner, write, nowMs),
+    );
+    const steady = eligible.filter(({ owner }) => this.isSteady(owner, write, nowMs));
+    const { zone, number = 0 } = view.member(deps.self) ?? {};
+    const prefersLocal = isLocalFirst(deps, write);
+    const inOrder = (contacts: readonly Contact[]): readonly Contact[] => {
+      const local = prefersLocal ? contacts.filter(({ node }) => node.id === deps.self) : [];
+      return [...local, ...without(contacts, local)];
+    };
+    const distanceOf = ({ node }: Contact): number => (node.zone === zone ? -1 : deps.distances.of(node.id));
+    // Of equally near peers, reads go to the next by member number, whatever the partition. So the requests of one tick
+    // share their frames and flushes in all later steps. Forwarded writes of a key still meet at its first owner.
+    const turnOf = ({ node }: Contact): number => node.number + (node.number < number ? view.state.lastNumber : 0);
+    const inTurn = steady.toSorted((a, b) => turnOf(a) - turnOf(b));
+    const nearestFirst = (contacts: readonly Contact[]): readonly Contact[] =>
+      prefersLocal ? inOrder(contacts.toSorted((a, b) => distanceOf(a) - distanceOf(b))) : steady;
+    const rankOf = ({ node, status }: Contact): number =>
+      status === 'up' ? deps.detector.ranking.slownessOf(node.id, nowMs) : 2;
+    const unsteady = without(eligible, steady).toSorted((a, b) => rankOf(a) - rankOf(b));
+    const eligibleInOrder = [...nearestFirst(inTurn), ...unsteady];
+    const fallbacks = inOrder(this.assignFallbacks(all.filter(({ status }) => status !== 'up')));
+    this.contacts = [...eligibleInOrder, ...fallbacks, ...without(reachable, eligible)];
+    this.local = this.contacts.find(({ node }) => node.id === deps.self);
+    const others = write === undefined ? view.transitionOwnersOf(partition) : [];
+    const onBothSides = eligibleInOrder.filter((contact) => steady.includes(contact) && others.includes(contact.owner));
+    this.quorumContacts =
+      onBothSides.length === 0 ? this.contacts : [...onBothSides, ...without(this.contacts, onBothSides)];
+    this.coordinators = [...nearestFirst(steady), ...unsteady, ...fallbacks.filter(isUnreachable)].filter(({ owner }) =>
+      readers.includes(owner),
+    );
+    this.skipped = without(all, reachable);
+  }
+
+  /** The requirements on the readers. The last result is cached, as most requests have the same quorum. */
+  requirementsOf(quorum: Quorum, zone: string): readonly QuorumRequirement<Member>[] {
+    const last = this.lastRequirements;
+    if (last?.zone === zone && last.quorum.total === quorum.total && last.quorum.owners === quorum.owners)
+      return last.requirements;
+    const requirements = requirementsOf(quorum, this.readers, zone);
+    this.lastRequirements = { quorum, zone, requirements };
+    return requirements;
+  }
+
+  /** If so, this plan is valid for any request. `partition` may be another one with the same owners. */
+  isAllHealthy(write: PlannedWrite | undefined, partition = this.partition): boolean {
+    const nowMs = this.deps.clock.monotonicMs();
+    for (const owner of this.owners)
+      if (!this.isSteady(owner, write, nowMs) || !this.mayServe(owner, write, nowMs, partition)) return false;
+    return true;
+  }
+
+  /**
+   * The next fallback for a lost owner or fallback. Call it before the tally learns of the loss. Undefined if none is
+   * left, or if the owner had a fallback from the start.
+   */
+  replacement(lost: Contact, tally: ReplyTally<Member>): Contact | undefined {
+    if (!this.isSloppy || (isOwner(lost) && lost.status !== 'up')) return undefined;
+    const placement = this.view.fallbackPlacementOf(this.partition);
+    const [next] = placement.assign([lost.owner], this.fallbacks(), tally.substitutions);
+    if (next === undefined) return undefined;
+    tally.addFallback(next.fallback, lost.owner);
+    return { ...lost, node: next.fallback };
+  }
+
+  /** Unreachable owners get theirs first. */
+  private assignFallbacks(missed: readonly Contact[]): readonly Contact[] {
+    if (!this.isSloppy || missed.length === 0) return [];
+    const unreachable = missed.filter(isUnreachable);
+    const impaired = without(missed, unreachable);
+    const fallbacks = this.fallbacks();
+    const placement = this.view.fallbackPlacementOf(this.partition);
+    const first = placement.assign(unreachable.map(ownerOf), fallbacks);
+    const all = [...first, ...placement.assign(impaired.map(ownerOf), fallbacks, first)];
+    return [...unreachable, ...impaired].flatMap((contact) => {
+      const node = all.find(({ owner }) => owner === contact.owner)?.fallback;
+      return node === undefined ? [] : [{ ...contact, node }];
+    });
+  }
+
+  /** Best first: those in the zones of unreachable owners, other steady ones, then flapping or stalled ones. */
+  private fallbacks(): readonly Member[] {
+    const { view } = this;
+    const { self, detector, clock, store, permissions } = this.deps;
+    const nowMs = clock.monotonicMs();
+    const list = view.preferenceOf(this.partition);
+    const nameOf = (number: MemberNumber): NodeId => view.withNumber(number).id;
+    // Only nodes with an incarnation keep hints.
+    const eligible = list.fallbacks.filter((number) => {
+      const id = nameOf(number);
+      return id === self ? permissions.actor !== undefined : detector.mayCoordinate(id, nowMs);
+    });
+    const steady = eligible.filter((number) => {
+      const id = nameOf(number);
+      return id === self ? !store.stalled : detector.isPreferred(id, nowMs);
+    });
+    const owners = [...list.owners, ...list.otherSide];
+    const reachable = owners.filter((number) => nameOf(number) === self || detector.isUp(nameOf(number), nowMs));
+    const nearest = uncoveredFirst(steady.length > 0 ? steady : eligible, reachable, view.ring);
+    const inOrder = new Set([...nearest.slice(0, owners.length - reachable.length), ...steady, ...eligible]);
+    return Array.from(inOrder, (number) => view.withNumber(number));
+  }
+
+  private statusOf({ id, state }: Member, write: PlannedWrite | undefined, nowMs: number): Contact['status'] {
+    const { self, store, detector } = this.deps;
+    // A read does not wait for this node's disk.
+    if (id === self) return write !== undefined && store.stalled ? 'stalled' : 'up';
+    const found = detector.seenAs(id, nowMs);
+    // A joining member's first heartbeat may be in flight. Writes need it already, and it counts if it replies.
+    const status = found === 'suspect' && state === 'joining' ? 'stalled' : found;
+    return status !== 'down' && write !== undefined && write.change.kind !== 'delete' && detector.isFull(id)
+      ? 'full'
+      : status;
+  }
+
+  private isSteady(owner: Member, write: PlannedWrite | undefined, nowMs: number): boolean {
+    const { self, detector } = this.deps;
+    if (this.statusOf(owner, write, nowMs) !== 'up') return false;
+    if (owner.id === self) return true;
+    // Only reads probe a slow node, since some writes cannot be hedged.
+    const isSlow =
+      write === undefined ? detector.ranking.avoids(owner.id, nowMs) : detector.ranking.isSlow(owner.id, nowMs);
+    return !isSlow && !detector.isFlapping(owner.id, nowMs);
+  }
+
+  /** Whether the node has an incarnation, and is not resyncing. */
+  private mayServe(
+    { id }: Member,
+    write: PlannedWrite | undefined,
+    nowMs: number,
+    partition = this.partition,
+  ): boolean {
+    const { self, permissions, detector } = this.deps;
+    if (id !== self) return detector.mayCoordinate(id, nowMs);
+    return write === undefined ? permissions.isReadable(partition) : permissions.actorOf(partition) !== undefined;
+  }
+}
+
+/**
+ * Plans requests. While all owners are healthy, partitions with the same owners share a cached plan. Validating it
+ * takes 0.2 us with three owners; a new plan takes 0.9 us and 1 KB.
+ */
+export class RequestPlans {
+  private view: MembershipView | undefined;
+  private healthyPlans: RequestPlan[] = [];
+  /** The first partition with each list of owners. */
+  private firstPartitions = new Map<readonly Member[], Partition>();
+
+  constructor(private readonly deps: PlanDeps) {}
+
+  /** Call this when the distances of nodes have changed. */
+  invalidate(): void {
+    this.healthyPlans = [];
+  }
+
+  /** `write` is undefined for a read. */
+  plan(view: MembershipView, partition: Partition, isSloppy: boolean, write?: PlannedWrite): RequestPlan {
+    if (view !== this.view) {
+      this.view = view;
+      this.healthyPlans = [];
+      this.firstPartitions = new Map();
+    }
+    const index =
+      this.cacheSlotOf(view, partition) * 8 +
+      Number(write !== undefined && view.transitionOwnersOf(partition).length > 0) * 4 +
+      Number(isSloppy) * 2 +
+      Number(isLocalFirst(this.deps, write));
+    const cached = this.healthyPlans[index];
+    if (cached?.isAllHealthy(write, partition)) return cached;
+    const plan = new RequestPlan(this.deps, view, partition, isSloppy, write);
+    if (cached === undefined && plan.isAllHealthy(write)) this.healthyPlans[index] = plan;
+    return plan;
+  }
+
+  /** If all nodes are owners, there are no fallbacks. Then a plan depends only on the owners and their order. */
+  private cacheSlotOf(view: MembershipView, partition: Partition): Partition {
+    const owners = view.readersOf(partition);
+    if (owners.length < view.state.members.length || view.transitionOwnersOf(partition).length > 0) return partition;
+    const slot = this.firstPartitions.get(owners) ?? partition;
+    if (slot === partition) this.firstPartitions.set(owners, partition);
+    return slot;
+  }
+}
+
+const isLocalFirst = ({ store }: PlanDeps, write: PlannedWrite | undefined): boolean =>
+  write === undefined || !store.stalled;
+
+function without(contacts: readonly Contact[], others: readonly Contact[]): readonly Contact[] {
+  return contacts.filter((contact) => !others.includes(contact));
+}
+
+/**
+ * Explains why a request missed its quorum, without times, so that equal errors can be counted. There may be enough
+ * replies in all, but from the wrong zones, from fallbacks, or from one side of a change of owners.
+ */
+export function describeShortfall(
+  tally: ReplyTally<Member>,
+  required: number,
+  what: 'responses' | 'acknowledgements',
+): string {
+  const { acked } = tally.report();
+  const { unmet } = tally;
+  if (acked.length < required || unmet === undefined) return `${acked.length} of ${required} required ${what}`;
+  const { of, total, owners } = unmet;
+  const names = of.map(({ id }) => id).join(', ');
+  const from =
+    owners > 0
+      ? `${owners} must come from ${names}, not from fallbacks`
+      : `${total} must come from ${names} or their fallbacks`;
+  return `${acked.length} ${what}, but ${from}`;
+}
+
+export function quorumDetails(view: MembershipView, required: number, tally: ReplyTally<Member>): ErrorDetails {
+  const { acked, failed, pending } = tally.report();
+  return {
+    required,
+    acked: acked.map(({ id }) => id),
+    failed: failed.map(({ node, reason }) => ({ node: node.id, reason })),
+    pending: pending.map(({ id }) => id),
+    epoch: view.epoch,
+  };
+}

@@ -1,0 +1,191 @@
+/** A client's write to an eventual bucket (siblings or LWW): checks the request, runs its machine, makes the result. */
+
+import { StoreError } from '../../contracts/errors.ts';
+import { sleep } from '../../contracts/ports.ts';
+import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
+import { olderMember } from '../../core/cluster/member-status.ts';
+import { type ObjectKey, objectKey } from '../../core/ids.ts';
+import { NO_FACTS } from '../../core/kinds/context-facts.ts';
+import { type OpenedContext, openContext, sealContext } from '../../core/kinds/context-token.ts';
+import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
+import { LWW_FOREVER } from '../../core/kinds/kind.ts';
+import type { Receipt } from '../../core/kinds/receipt.ts';
+import { requiredBy } from '../../core/quorum/quorum-spec.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import { PROOF_DELAY_MS } from '../../replica/expiry/lww-proof.ts';
+import type { WriteToStore } from '../../replica/writes/client-write.ts';
+import type { NewVersions } from '../../replica/writes/new-versions.ts';
+import type { WriteRequest, WriteResult } from '../api.ts';
+import { localZone, requireView, ttlMsOf } from '../coordinator-deps.ts';
+import { drive } from '../driver/driver.ts';
+import type { WriteExplanation } from '../explanation.ts';
+import type { ReadDeps } from '../read/eventual-reads.ts';
+import { requirementsOf, requireQuorum } from '../routing/request-plan.ts';
+import { visibleSiblings } from '../visible-siblings.ts';
+import { explainWrite } from './explain-write.ts';
+import { rankOf } from './fixed-write.ts';
+import type { StoreDeps } from './store-here.ts';
+import type { TouchedBuckets } from './touched-buckets.ts';
+import type { WriteChannels } from './write-channels.ts';
+import { WriteMachine, type WriteTask } from './write-machine.ts';
+import type { AppliedWrite } from './write-messages.ts';
+
+export interface EventualDeps extends ReadDeps, StoreDeps {
+  readonly versions: Pick<NewVersions, 'digest'>;
+  readonly writeChannels: WriteChannels;
+  readonly unique: () => string;
+  readonly counts: WriteCounts;
+  readonly touchedBuckets: TouchedBuckets;
+}
+
+export interface WriteCounts {
+  /** Writes that went on without the summaries of a majority. */
+  unchecked: number;
+  /** Forwards to a further coordinator, because the others were slow. */
+  hedged: number;
+}
+
+export function writeEventual(deps: EventualDeps, request: WriteRequest, batchSize: number): Promise<WriteResult> {
+  try {
+    const task = taskOf(deps, request, batchSize);
+    return (task.isLww ? runLwwWrite : runWrite)(deps, request, task, batchSize);
+  } catch (error) {
+    return Promise.reject(error);
+  }
+}
+
+const LWW_RETRY_MS_MIN = 2 * PROOF_DELAY_MS.urgent;
+
+/**
+ * Under LWW, a key reaches the limit of siblings only with losers that wait for a proof (rule C18). Its owner has asked
+ * the metadata leader for one, so the write is tried again.
+ */
+function runLwwWrite(
+  deps: EventualDeps,
+  request: WriteRequest,
+  task: WriteTask,
+  batchSize: number,
+): Promise<WriteResult> {
+  const { clock } = deps;
+  const endMs = clock.monotonicMs() + request.timeoutMs;
+  return runWrite(deps, request, task, batchSize).catch(async (error: unknown) => {
+    const isFull =
+      error instanceof StoreError && error.code === 'sibling-limit' && error.details.outcome === 'not_applied';
+    if (!isFull) throw error;
+    // The pauses grow with the time waited, since there may be no leader.
+    const leftMs = endMs - clock.monotonicMs();
+    await sleep(clock, Math.max(0, Math.min(leftMs, Math.max(LWW_RETRY_MS_MIN, (task.timeoutMs - leftMs) / 4))));
+    const timeoutMs = Math.floor(endMs - clock.monotonicMs());
+    if (timeoutMs < LWW_RETRY_MS_MIN) throw error;
+    return runLwwWrite(deps, { ...request, timeoutMs }, { ...task, isBatched: false }, 0);
+  });
+}
+
+export function runWrite(
+  deps: EventualDeps,
+  request: WriteRequest,
+  task: WriteTask,
+  batchSize: number,
+): Promise<WriteResult> {
+  return new Promise((resolve, reject) => {
+    const machine = new WriteMachine(deps, task);
+    drive(deps, {
+      machine,
+      channels: deps.writeChannels,
+      timeoutMs: request.timeoutMs,
+      batchSize,
+      request,
+      explain: (exchanges, outcome) => explainWrite(...explanationHead(task), exchanges, outcome),
+      done(applied, explanation) {
+        deps.counts.unchecked += Number(machine.isUnchecked);
+        deps.counts.hedged += machine.hedges;
+        resolve(resultOf(deps, task.view, machine.write, applied, explanation));
+      },
+      failed: reject,
+    });
+  });
+}
+
+/** Errors: not-ready, wrong-type, not-supported, bad-parameter, bad-context. */
+export function taskOf(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
+  const view = requireView(deps);
+  const { bucket, change, returnValue, timeoutMs } = request;
+  if (change.kind === 'update') {
+    const detail = `${bucket} is not linearizable: set its property conflict to refuse before its first use`;
+    throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });
+  }
+  const older = change.kind === 'operate' && olderMember(view.state, CRDT_RULES[change.operation.type].since);
+  if (older) {
+    const detail = `${older.id} has yet to be upgraded: it does not know the type ${change.operation.type}`;
+    throw new StoreError('not-supported', detail, { outcome: 'not_applied' });
+  }
+  const key = objectKey(bucket, request.key);
+  const quorum = requireQuorum(view, 'w', bucket, request.w, request.pw);
+  const opened = request.context === undefined ? undefined : openToken(deps, view, key, request.context);
+  const isLww = lwwUntil(view.state, key) === LWW_FOREVER;
+  const write: WriteToStore = {
+    epoch: view.epoch,
+    partition: deps.partitionOf(key),
+    key,
+    w: quorum.total,
+    pw: quorum.owners,
+    sloppy: request.sloppy ?? true,
+    returnValue,
+    context: opened?.context,
+    change,
+    ttlMs: ttlMsOf(view, request),
+    idempotencyKey: request.idempotencyKey,
+    receipts: opened?.receipts,
+    sums: opened?.sums,
+    timestamp: undefined,
+    rank: opened && rankOf(request, opened.timestamp, isLww),
+    checkedIn: undefined,
+    isBlind: false,
+  };
+  // Returned values may be large: each has a message of its own.
+  const isBatched = batchSize > 0 && !returnValue;
+  return { write, view, zone: localZone(deps, view), isBatched, isLww, readAt: opened?.timestamp, timeoutMs };
+}
+
+function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, token: string): OpenedContext {
+  const opened = openContext(key, token, deps.tokenMac(view));
+  if (opened !== undefined) {
+    deps.hlc.observe(opened.timestamp);
+    return opened;
+  }
+  const detail = 'Causal-Context: expected an unchanged token that this cluster issued for this key';
+  throw new StoreError('bad-context', detail, { field: 'Causal-Context' });
+}
+
+function resultOf(
+  deps: EventualDeps,
+  view: MembershipView,
+  write: WriteToStore,
+  applied: AppliedWrite,
+  explanation: WriteExplanation | undefined,
+): WriteResult {
+  const { durable, quorum, container, sums } = applied;
+  const facts = { receipts: receiptsAfter(deps, write, applied), sums };
+  const context = sealContext(write.key, applied.context, deps.hlc.last, [applied], deps.tokenMac(view), facts);
+  if (explanation !== undefined) return { context, durable, quorum, explanation };
+  if (!write.returnValue) return { context, durable, quorum };
+  return { context, durable, quorum, siblings: visibleSiblings(deps, write.key, container.siblings) };
+}
+
+/** The receipts of this write and of those that it has replaced, in case the next coordinator has yet to get them. */
+function receiptsAfter(
+  { versions, hlc }: EventualDeps,
+  write: WriteToStore,
+  { dot }: AppliedWrite,
+): readonly Receipt[] {
+  const { idempotencyKey, change, receipts = NO_FACTS.receipts, timestamp = hlc.last } = write;
+  if (idempotencyKey === undefined || change.kind === 'operate') return receipts;
+  const others = receipts.filter((one) => one.idempotencyKey !== idempotencyKey);
+  return [{ idempotencyKey, digest: versions.digest(write), dot, timestamp }, ...others];
+}
+
+function explanationHead({ write, view, zone }: WriteTask) {
+  const requirements = requirementsOf({ total: write.w, owners: write.pw }, view.readersOf(write.partition), zone);
+  const owners = view.allOwnersOf(write.partition).map(({ id }) => id);
+  return [{ epoch: view.epoch, required: requiredBy(requirements) }, owners] as const;
+}

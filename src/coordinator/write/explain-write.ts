@@ -1,0 +1,60 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { formatDot } from '../../core/causality/dot.ts';
+import type { Epoch, NodeId } from '../../core/ids.ts';
+import type { Exchange } from '../driver/driver.ts';
+import {
+  type AskedCoordinator,
+  type AskedForSummary,
+  roundedMs,
+  type WriteExplanation,
+  type WrittenReplica,
+} from '../explanation.ts';
+import type { AppliedWrite, WriteMessage, WriteReply } from './write-messages.ts';
+
+type WriteExchange = Exchange<WriteMessage, WriteReply>;
+
+/** `owners` are listed even if nothing is known of them. */
+export function explainWrite(
+  head: { readonly epoch: Epoch; readonly required: number },
+  owners: readonly NodeId[],
+  exchanges: readonly WriteExchange[],
+  outcome: AppliedWrite | StoreError,
+): WriteExplanation {
+  const read = exchanges.filter(({ message }) => message.kind === 'summary').map(askedForSummary);
+  const stores = exchanges.filter(({ message }) => message.kind === 'store');
+  const lastMs = Math.max(...exchanges.map(({ sentMs, outcome }) => outcome?.ms ?? sentMs));
+  const coordinators = stores.map((store) => askedCoordinator(store, lastMs));
+  const report = { kind: 'write', ...head, read, coordinators, replicas: writtenReplicas(owners, outcome) } as const;
+  return outcome instanceof StoreError ? report : { ...report, dot: formatDot(outcome.dot) };
+}
+
+function askedForSummary({ to: node, sentMs, outcome }: WriteExchange): AskedForSummary {
+  const asked = { node, askedMs: roundedMs(sentMs) };
+  if (outcome === undefined) return asked;
+  return outcome.kind === 'reply'
+    ? { ...asked, answeredMs: roundedMs(outcome.ms) }
+    : { ...asked, failed: outcome.reason };
+}
+
+/** If this node has stored the write, its attempt lasts until the last acknowledgement, at `lastMs`. */
+function askedCoordinator({ to: node, sentMs, outcome }: WriteExchange, lastMs: number): AskedCoordinator {
+  const asked = { node, askedMs: roundedMs(sentMs) };
+  if (outcome === undefined) return asked;
+  const ended = { ...asked, endedMs: roundedMs(outcome.ms) };
+  if (outcome.kind === 'failure') return outcome.error === undefined ? { ...ended, refused: outcome.reason } : ended;
+  if (outcome.reply.kind === 'summary') return { ...ended, refused: 'the write must read first' };
+  return outcome.reply.kind === 'stored' ? { ...asked, endedMs: roundedMs(lastMs) } : ended;
+}
+
+function writtenReplicas(owners: readonly NodeId[], outcome: AppliedWrite | StoreError): readonly WrittenReplica[] {
+  const replicas = new Map<string, WrittenReplica>(owners.map((node) => [node, { node }]));
+  const note = (node: string, fields: Partial<WrittenReplica>): void => {
+    replicas.set(node, { ...(replicas.get(node) ?? { node, fallback: true }), ...fields });
+  };
+  if (outcome instanceof StoreError) {
+    const { acked = [], failed = [] } = outcome.details;
+    for (const node of acked) note(node, { acked: true });
+    for (const { node, reason } of failed) note(node, { failed: reason });
+  } else for (const { node, ms } of outcome.quorum.timings) note(node, { durableMs: roundedMs(ms) });
+  return [...replicas.values()];
+}

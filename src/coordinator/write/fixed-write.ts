@@ -1,0 +1,92 @@
+/**
+ * What a write must read, and how that fixes its place among the key's writes (rules C13 and H31). Once fixed, a write
+ * replaces the same values wherever and however late it is stored.
+ */
+import { EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
+import type { Timestamp } from '../../core/causality/timestamp.ts';
+import { invariant } from '../../core/invariant.ts';
+import type { KeyChange } from '../../core/key-change.ts';
+import { NO_FACTS } from '../../core/kinds/context-facts.ts';
+import { TOKEN_LATEST_RECEIPTS } from '../../core/kinds/context-token.ts';
+import type { KeySummary } from '../../core/kinds/key-summary.ts';
+import { LOWEST_RANK } from '../../core/kinds/rank.ts';
+import { latestReceipts } from '../../core/kinds/receipts.ts';
+import type { SummaryRequest } from '../../replica/handlers/key-summaries.ts';
+import type { WriteToStore } from '../../replica/writes/client-write.ts';
+import type { WriteRequest } from '../api.ts';
+
+/**
+ * Whether the write replaces values that its client has not read. Under LWW, a put does so by its timestamp alone, so
+ * it reads only to learn whether it is a retry.
+ */
+export function needsRead({ change, context, idempotencyKey }: WriteToStore, isLww: boolean): boolean {
+  if (change.kind === 'operate')
+    return context === undefined && change.operation.steps.some(({ kind }) => kind === 'remove' || kind === 'assign');
+  if (!isLww) return context === undefined;
+  return idempotencyKey !== undefined || (context === undefined && change.kind === 'delete');
+}
+
+export function purposeOf(change: KeyChange): SummaryRequest['purpose'] {
+  invariant(change.kind !== 'touch', 'a touch reads values, not summaries');
+  if (change.kind !== 'operate') return change.kind;
+  const removesField = change.operation.steps.some((step) => step.kind === 'remove' && step.member === undefined);
+  return removesField ? 'remove field' : 'operate';
+}
+
+/** Whether the client's token may have omitted receipts that the write must inherit. */
+export const mayLackReceipts = ({ receipts = NO_FACTS.receipts }: WriteToStore): boolean =>
+  receipts.length >= TOKEN_LATEST_RECEIPTS;
+
+/** Whether the write must find out by a read that it was applied before. */
+export const mayBeRetry = (write: WriteToStore, isLww: boolean): boolean =>
+  write.idempotencyKey !== undefined && needsRead(write, isLww);
+
+/**
+ * A write with a context inherits only the receipts that this covers. Others must go before summaries are merged: the
+ * merge keeps one receipt for each write, which might be that of a copy that the client has not seen.
+ */
+export function asSeenBy({ context }: WriteToStore, summary: KeySummary): KeySummary {
+  if (context === undefined) return summary;
+  return { ...summary, receipts: summary.receipts.filter(({ dot }) => hasDot(context, dot)) };
+}
+
+/** Whether a retry would replace later values if the read missed the first attempt. A put with siblings can just add. */
+export const isRetryDestructive = (write: WriteToStore, isLww: boolean): boolean =>
+  mayBeRetry(write, isLww) && (isLww || write.change.kind !== 'put');
+
+/** A keyed write ranks just above what its client has read. Then a late retry cannot outrank the write's successor. */
+export function rankOf(
+  { change, idempotencyKey }: Pick<WriteRequest, 'change' | 'idempotencyKey'>,
+  read: Timestamp,
+  isLww: boolean,
+): Timestamp | undefined {
+  return idempotencyKey === undefined || isLww || change.kind === 'operate' ? undefined : ((read + 1) as Timestamp);
+}
+
+/** `checkedIn`: the zone whose majority the summary is of. Undefined if it is of fewer owners. */
+export function fixedBy(
+  write: WriteToStore,
+  { context, timestamp, receipts, sums }: KeySummary,
+  checkedIn: string | undefined,
+  isLww: boolean,
+): WriteToStore {
+  if (write.context !== undefined) {
+    const inherited = latestReceipts([write.receipts ?? NO_FACTS.receipts, receipts]);
+    return changed(write, { receipts: inherited, timestamp: isLww ? timestamp : write.timestamp });
+  }
+  const isRanked = write.change.kind === 'put' && !isLww;
+  if (isRanked && checkedIn === undefined && write.idempotencyKey !== undefined)
+    return changed(write, { context: EMPTY_DOTS, timestamp, rank: LOWEST_RANK, isBlind: true });
+  return changed(write, {
+    context,
+    timestamp,
+    receipts,
+    sums,
+    isBlind: true,
+    checkedIn: isRanked ? checkedIn : undefined,
+  });
+}
+
+/** Every write has all fields from the start, so a changed copy keeps its shape. */
+export const changed = (write: WriteToStore, fields: Partial<WriteToStore>): WriteToStore =>
+  Object.assign({ ...write }, fields);

@@ -1,0 +1,172 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { appended } from '../../core/appended.ts';
+import { addDots, dotSetOf } from '../../core/causality/dot-set.ts';
+import { hintedWrites } from '../../core/causality/hinted-writes.ts';
+import type { Member } from '../../core/cluster/cluster-state.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { invariant } from '../../core/invariant.ts';
+import { requiredBy } from '../../core/quorum/quorum-spec.ts';
+import type { ReplyTally } from '../../core/quorum/reply-tally.ts';
+import type { LocalWrite } from '../../replica/replicas.ts';
+import type { ReplicateRequest } from '../../rpc/protocol.ts';
+import type { QuorumReport } from '../api.ts';
+import { type Machine, NO_EFFECTS } from '../driver/machine.ts';
+import { type Contact, describeShortfall, isOwner, quorumDetails, type RequestPlan } from '../routing/request-plan.ts';
+import type {
+  AppliedWrite,
+  StoredHere,
+  StoreMessage,
+  WriteEffects,
+  WriteEvent,
+  WriteMessage,
+  WriteReply,
+} from './write-messages.ts';
+
+/**
+ * A write that this node has stored, until every owner has it or a hint for it.
+ *
+ * - `collecting`: the write goes to all others in the plan during the local flush. Hinted handoff: a fallback keeps it
+ *   for each owner that is unreachable or fails meanwhile. The client gets its response once enough nodes have the
+ *   write durably; with `returnValue`, this node must be one of them (C7). There is no rollback: a write that missed
+ *   its quorum may have been applied, and the response says so (H10).
+ * - `responded`: after the last reply or timeout, this node keeps hints for the owners that still lack the write (H14).
+ */
+export class ReplicationMachine implements Machine<WriteMessage, WriteReply, AppliedWrite> {
+  private state: 'collecting' | 'responded' = 'collecting';
+  private readonly written: LocalWrite;
+  private readonly plan: RequestPlan;
+  private readonly tally: ReplyTally<Member>;
+  private readonly local: Contact;
+  /** Those of the plan, and the fallbacks of nodes that have failed since. */
+  private contacts: readonly Contact[];
+  /** Owners that have the write, or for which a node keeps a hint. */
+  private readonly served: Member[];
+  private timings: QuorumReport['timings'] = [];
+  private inFlight = 0;
+  private isDurableLocally = false;
+
+  /** `startMs`: when the write was stored, on the time scale of the events. */
+  constructor(
+    private readonly task: StoreMessage,
+    { written, plan, tally }: StoredHere,
+    private readonly startMs: number,
+  ) {
+    invariant(plan.local !== undefined, 'a coordinator is an owner or a fallback');
+    this.written = written;
+    this.plan = plan;
+    this.tally = tally;
+    this.local = plan.local;
+    this.contacts = plan.contacts;
+    this.served = [plan.local.owner];
+  }
+
+  step(event: WriteEvent): WriteEffects {
+    if (event.kind === 'start') return this.start();
+    if (event.kind === 'deadline') return this.fail('in time');
+    if (event.kind === 'timer') return NO_EFFECTS;
+    const { kind } = event.message;
+    if (kind !== 'replicate' && kind !== 'hint' && kind !== 'flush') return NO_EFFECTS;
+    const contact = this.contactOf(event.from);
+    if (event.kind === 'reply' && event.reply.kind === 'behind')
+      return [{ kind: 'send', to: event.from, message: { kind: 'replicate', request: this.request(false) } }];
+    const effects = event.kind === 'reply' ? this.onAck(contact, event.ms) : this.onFailure(contact, event.reason);
+    return kind !== 'flush' && --this.inFlight === 0 ? [...effects, ...this.keepHints()] : effects;
+  }
+
+  private start(): WriteEffects {
+    const { local, written } = this;
+    const message = { kind: 'replicate', request: this.request(true) } as const;
+    const sends: WriteEffects[number][] = [];
+    for (const contact of this.contacts) {
+      if (contact === local) continue;
+      sends.push(isOwner(contact) ? { kind: 'send', to: contact.node.id, message } : this.hintTo(contact));
+    }
+    this.inFlight = sends.length;
+    const { durability } = this.task.view.state.settings;
+    const flush = { kind: 'flush', sequence: written.sequence, durability, asOwner: isOwner(local) } as const;
+    sends.push({ kind: 'send', to: local.node.id, message: flush });
+    return this.inFlight === 0 ? [...sends, ...this.keepHints()] : sends;
+  }
+
+  private onAck(contact: Contact, ms: number): WriteEffects {
+    const { tally, written } = this;
+    this.served.push(contact.owner);
+    if (this.state === 'responded') return NO_EFFECTS;
+    this.timings = appended(this.timings, { node: contact.node.id, ms: ms - this.startMs });
+    this.isDurableLocally ||= contact === this.local;
+    if (tally.acked(contact.node) !== 'met' || (this.task.write.returnValue && !this.isDurableLocally))
+      return NO_EFFECTS;
+    this.state = 'responded';
+    const { settings, epoch } = this.task.view.state;
+    const { required, timings } = this;
+    const quorum = { required, owners: tally.owners, fallbacks: tally.fallbacks, hedged: 0, epoch, timings };
+    const { dot, dots, sums, covered, filled: container } = written;
+    const result = { dot, context: addDots(covered, dots), sums, container, durable: settings.durability, quorum };
+    return [{ kind: 'respond', result }];
+  }
+
+  private onFailure(contact: Contact, reason: string): WriteEffects {
+    if (this.state === 'responded') return NO_EFFECTS;
+    const fallback = this.plan.replacement(contact, this.tally);
+    if (this.tally.failed(contact.node, reason) === 'failed') return this.fail('before too many nodes were lost');
+    if (fallback === undefined) return NO_EFFECTS;
+    this.contacts = [...this.contacts, fallback];
+    this.inFlight++;
+    return [this.hintTo(fallback)];
+  }
+
+  private fail(when: string): WriteEffects {
+    const { tally, required } = this;
+    this.state = 'responded';
+    const details = { ...quorumDetails(this.task.view, required, tally), outcome: 'unknown', retryable: true } as const;
+    const detail = `${describeShortfall(tally, required, 'acknowledgements')} ${when}`;
+    return [{ kind: 'fail', error: new StoreError('quorum-not-met', detail, details) }];
+  }
+
+  private keepHints(): WriteEffects {
+    const unserved = this.plan.owners.filter((owner) => !this.served.includes(owner));
+    if (unserved.length === 0) return NO_EFFECTS;
+    this.served.push(...unserved);
+    const writes = hintedWrites(this.written.filled, dotSetOf(this.written.sentDots));
+    const address = this.task.write;
+    return unserved.map(({ number: owner }) => {
+      return { kind: 'send', to: this.local.node.id, message: { kind: 'keep', owner, address, writes } };
+    });
+  }
+
+  private hintTo({ node, owner }: Contact): WriteEffects[number] {
+    return {
+      kind: 'send',
+      to: node.id,
+      message: { kind: 'hint', request: { ...this.request(false), target: owner.number } },
+    };
+  }
+
+  /** Has the epoch of this node's view, which may differ from that of the forwarding node (H23). */
+  private request(mayBeDelta: boolean): ReplicateRequest {
+    const { view, write } = this.task;
+    const { sentDots: dots, filled } = this.written;
+    const delta = mayBeDelta ? this.written.delta : undefined;
+    const deltaClock = delta && filled.context;
+    return {
+      epoch: view.epoch,
+      partition: write.partition,
+      key: write.key,
+      dots,
+      container: delta ?? filled,
+      deltaClock,
+    };
+  }
+
+  private contactOf(node: NodeId): Contact {
+    const contact = this.contacts.find((one) => one.node.id === node);
+    invariant(contact !== undefined, 'only a contact replies');
+    return contact;
+  }
+
+  /** How many readers must acknowledge. During a change of owners, as many on the other side must too. */
+  private get required(): number {
+    const { write, zone } = this.task;
+    return requiredBy(this.plan.requirementsOf({ total: write.w, owners: write.pw }, zone));
+  }
+}

@@ -1,0 +1,176 @@
+/** The step in which a coordinator stores a write: as an owner, or as a fallback in a hint. It is synchronous. */
+
+import { StoreError } from '../../contracts/errors.ts';
+import { EMPTY_CONTAINER } from '../../core/causality/container.ts';
+import type { Actor } from '../../core/causality/dot.ts';
+import { hasDot } from '../../core/causality/dot-set.ts';
+import { timestampMs } from '../../core/causality/timestamp.ts';
+import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
+import type { Member } from '../../core/cluster/cluster-state.ts';
+import { invariant } from '../../core/invariant.ts';
+import { DELETE } from '../../core/key-change.ts';
+import { TOKEN_LATEST_RECEIPTS } from '../../core/kinds/context-token.ts';
+import { LWW_FOREVER } from '../../core/kinds/kind.ts';
+import { lastTimestamp } from '../../core/kinds/reduction.ts';
+import { requiredBy } from '../../core/quorum/quorum-spec.ts';
+import { ReplyTally } from '../../core/quorum/reply-tally.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
+import { checkBackpressure, checkEventualAllowed } from '../../replica/handlers/admission.ts';
+import type { KeySummaries } from '../../replica/handlers/key-summaries.ts';
+import type { Fallback } from '../../replica/hints/fallback.ts';
+import type { LocalWrite } from '../../replica/replicas.ts';
+import type { WriteToStore } from '../../replica/writes/client-write.ts';
+import { notApplied, Rejection } from '../../rpc/transport/rejection.ts';
+import type { CoordinatorDeps } from '../coordinator-deps.ts';
+import {
+  type Contact,
+  failureReason,
+  isOwner,
+  NO_SPACE,
+  quorumDetails,
+  type RequestPlan,
+  requirementsOf,
+} from '../routing/request-plan.ts';
+import { mayLackReceipts, purposeOf } from './fixed-write.ts';
+import { type StoreMessage, TOO_LATE, type WriteReply } from './write-messages.ts';
+
+export interface StoreDeps extends CoordinatorDeps {
+  readonly fallback: Fallback;
+  readonly summaries: KeySummaries;
+}
+
+/**
+ * An LWW tombstone is dropped once no older write can arrive, so none may be stored this long after its timestamp.
+ * Together with the skew of two clocks, it is the time after which `repair/anti-entropy/causal-stability.ts` counts on that.
+ */
+const LWW_AGE_MS_MAX = 1000;
+
+/**
+ * Errors: Rejection if another node may coordinate the write; StoreError if none can. Nothing was stored.
+ *
+ * If its disk is overloaded, this node fails the write instead of delegating it: it would get it back as replication.
+ */
+export function storeHere(deps: StoreDeps, message: StoreMessage): Extract<WriteReply, { kind: 'stored' | 'summary' }> {
+  const { view, write, mode } = message;
+  const plan = planWrite(deps, view, write);
+  const { local } = plan;
+  if (mode !== 'repeat') requireActor(deps, message, local);
+  checkBackpressure(deps.store);
+  const tally = tallyOf(plan, message);
+  if (local === undefined) throw new Rejection('conflict', 'no owner is away for whom this node would stand in');
+  if (write.change.kind === 'touch' && !isOwner(local)) throw new Rejection('conflict', 'a touch needs an owner');
+  return asOneStep(deps, () => {
+    // Since the request began, the partition may have moved, or its bucket may be linearizable or deleted.
+    checkNotDeleted(deps.currentView(), write);
+    checkEventualAllowed(deps.currentView(), { key: write.key, container: EMPTY_CONTAINER });
+    const { epoch } = view;
+    const { partition, key } = write;
+    deps.replicas.ownership.check({ epoch, partition }, isOwner(local) ? 'owner' : 'fallback');
+    if (mode !== 'tentative' || write.change.kind === 'touch' || !mustObject(deps, message, local))
+      return { kind: 'stored', written: store(deps, message, local), plan, tally };
+    const purpose = purposeOf(write.change);
+    const summary = deps.summaries.of({ epoch, partition, key, purpose, name: undefined, ofHints: !isOwner(local) });
+    return { kind: 'summary', summary };
+  });
+}
+
+function store(deps: StoreDeps, message: StoreMessage, local: Contact): LocalWrite {
+  const { replicas, fallback } = deps;
+  const { write, mode } = message;
+  if (mode === 'repeat' || isStale(deps, message)) {
+    const repeated = (isOwner(local) ? replicas : fallback).repeat(write);
+    if (repeated !== undefined) return repeated;
+    throw new Rejection('not-ready', mode === 'repeat' ? 'this node lacks the first attempt' : TOO_LATE);
+  }
+  const actor = requireActor(deps, message, local);
+  return isOwner(local) ? replicas.coordinate(write, actor) : fallback.coordinate(write, local.owner.number, actor);
+}
+
+function requireActor({ permissions, peerClocks }: StoreDeps, { view, write }: StoreMessage, local?: Contact): Actor {
+  const actor = local !== undefined && isOwner(local) ? permissions.actorOf(write.partition) : permissions.actor;
+  if (actor === undefined) throw new Rejection('not-ready', permissions.notReadyReason(write.partition));
+  if (!peerClocks.isAhead || lwwUntil(view.state, write.key) !== LWW_FOREVER) return actor;
+  throw new Rejection(
+    'clock-skew',
+    `the clock of this node is ${Math.round(peerClocks.skewMs)} ms ahead of most others`,
+  );
+}
+
+/**
+ * Whether a write that has read nothing would lose to an LWW write that came before it, or would drop receipts: those
+ * of the writes that its client has seen, and that this owner has missed.
+ */
+function mustObject(deps: StoreDeps, message: StoreMessage, local: Contact): boolean {
+  const { view, write } = message;
+  const { timestamp, receipts = [] } = write;
+  if (isStale(deps, message)) return true;
+  if (!isOwner(local)) return false;
+  const replica = deps.replicas.of(write.partition);
+  const latest = receipts.slice(0, TOKEN_LATEST_RECEIPTS);
+  if (mayLackReceipts(write) && latest.every(({ dot }) => !hasDot(replica.causalClock, dot))) return true;
+  if (timestamp === undefined || lwwUntil(view.state, write.key) !== LWW_FOREVER) return false;
+  return timestamp < lastTimestamp(replica.container(write.key).siblings);
+}
+
+function isStale({ peerClocks }: StoreDeps, { view, write }: StoreMessage): boolean {
+  const { timestamp, key, change } = write;
+  if (change.kind === 'operate' || change.kind === 'touch') return false;
+  if (timestamp === undefined || timestamp > lwwUntil(view.state, key)) return false;
+  return timestampMs(timestamp) < peerClocks.nowMs() - LWW_AGE_MS_MAX;
+}
+
+/**
+ * Plans a write like a delete if it adds no data to the local replica, so that it also goes to full owners. Errors:
+ * Rejection if it adds data and this node is full too (another owner may have more of the key); those of
+ * `Replicas.coordinate`.
+ */
+function planWrite(
+  deps: CoordinatorDeps,
+  view: MembershipView,
+  write: WriteToStore,
+  plan = deps.plans.plan(view, write.partition, write.sloppy, write),
+): RequestPlan {
+  const { permissions, replicas, store, plans } = deps;
+  if (!plan.skipped.some(({ status }) => status === 'full')) return plan;
+  const actor = permissions.actorOf(write.partition);
+  if (plan.local === undefined || !isOwner(plan.local) || actor === undefined) return plan;
+  const addsNothing = asOneStep(deps, () => {
+    replicas.ownership.check({ epoch: view.epoch, partition: write.partition });
+    return !replicas.wouldGrow(write, actor);
+  });
+  if (addsNothing) return plans.plan(view, write.partition, write.sloppy, { change: DELETE });
+  if (store.hasSpaceFor(1)) return plan;
+  throw new Rejection('disk-full', NO_SPACE);
+}
+
+/** Errors: quorum-impossible, disk-full, if the write's quorum is known to be out of reach. */
+function tallyOf(plan: RequestPlan, { view, write, zone }: StoreMessage): ReplyTally<Member> {
+  const quorum = { total: write.w, owners: write.pw };
+  const requirements = plan.requirementsOf(quorum, zone);
+  const others = view.transitionOwnersOf(write.partition);
+  const all = others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)];
+  const tally = new ReplyTally(plan.owners, all, 'queried', view.readersOf(write.partition).length);
+  for (const contact of plan.contacts) if (!isOwner(contact)) tally.addFallback(contact.node, contact.owner);
+  for (const { owner, status } of plan.skipped) tally.failed(owner, failureReason(status));
+  // A suspected owner is sent the write too, but counts as lost. A stalled one counts if it responds.
+  for (const { owner, status } of plan.contacts) if (status === 'suspect') tally.failed(owner, status);
+  if (tally.outcome !== 'failed') return tally;
+  const reported = quorumDetails(view, requiredBy(requirements), tally);
+  const details = { ...reported, pending: [], outcome: 'not_applied', retryable: true } as const;
+  throw plan.skipped.some(({ status }) => status === 'full')
+    ? new StoreError('disk-full', 'too few owners have free disk space; nothing was stored', details)
+    : new StoreError('quorum-impossible', 'too few owners are reachable; nothing was stored', details);
+}
+
+/** If the step fails because of what this node holds, another node may coordinate the write. */
+function asOneStep<T>({ store }: Pick<CoordinatorDeps, 'store'>, step: () => T): T {
+  const before = store.lastSequence;
+  try {
+    return step();
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+    invariant(store.lastSequence === before, 'a step that fails stores nothing');
+    throw notApplied(error);
+  }
+}

@@ -1,0 +1,117 @@
+/** How the messages of a write reach this node and others. */
+
+import { messageOf, StoreError } from '../../contracts/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { invariant } from '../../core/invariant.ts';
+import { readSummary } from '../../core/kinds/key-summary.ts';
+import { HedgeDelay, WRITES } from '../../core/quorum/hedge-delay.ts';
+import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
+import { writeSummaryRequest } from '../../replica/handlers/key-summaries.ts';
+import { readLackingWrites, writeHintRequest, writeReplicateRequest } from '../../rpc/protocol.ts';
+import { Rejection } from '../../rpc/transport/rejection.ts';
+import type { Channel, Channels, LocalChannel } from '../driver/channel.ts';
+import { readStoreReply, writeStoreRequest } from './store-codec.ts';
+import { type StoreDeps, storeHere } from './store-here.ts';
+import type { WriteMessage, WriteReply } from './write-messages.ts';
+
+type ChannelOf<Kind> = Channel<Extract<WriteMessage, { kind: Kind }>, WriteReply>;
+type LocalChannelOf<Kind> = LocalChannel<Extract<WriteMessage, { kind: Kind }>, WriteReply>;
+export type WriteChannels = Channels<WriteMessage, WriteReply>;
+
+const ACK: WriteReply = { kind: 'ack' };
+const BEHIND: WriteReply = { kind: 'behind' };
+/** Batches and values above this size take longer, so they have a hedge delay of their own. */
+const BULK_BYTES = 64 * 1024;
+
+export function writeChannels(deps: StoreDeps): WriteChannels {
+  const channels = {
+    summary: summaryChannel(deps),
+    store: storeChannel(deps),
+    replicate: replicateChannel(deps),
+    hint: hintChannel(deps),
+    flush: flushChannel(deps),
+    keep: keepChannel(deps),
+  };
+  const bulk = storeChannel(deps);
+  return (message) => (isBulk(message) ? bulk : channels[message.kind]);
+}
+
+function isBulk(message: WriteMessage): boolean {
+  if (message.kind !== 'store') return false;
+  const { change } = message.write;
+  return message.isBatched || (change.kind === 'put' && change.value.length > BULK_BYTES);
+}
+
+const summaryChannel = ({ summaries, batched }: StoreDeps): ChannelOf<'summary'> => ({
+  hedge: new HedgeDelay(WRITES),
+  local: ({ request }, _, listener) => listener.done({ kind: 'summary', summary: summaries.of(request) }),
+  encode: (out, { request }) => writeSummaryRequest(out, request),
+  call: (to, body, timeoutMs, done) => batched.summary.call(to, body, timeoutMs, done),
+  decode: (body) => ({ kind: 'summary', summary: readSummary(body) }),
+});
+
+const storeChannel = (deps: StoreDeps): ChannelOf<'store'> => ({
+  hedge: new HedgeDelay(WRITES),
+  local(message, timeoutMs, listener) {
+    // After a pause of the process, replies may be handled before timers (H33).
+    if (timeoutMs < 1) throw new Rejection('not-ready', 'the write timed out before it began');
+    if (deps.calls.isStopped) throw new Rejection('not-ready', 'this node is stopping');
+    listener.done(storeHere(deps, message));
+  },
+  encode: writeStoreRequest,
+  call: (to, body, timeoutMs, done, { isBatched }) =>
+    deps.batched.store[isBatched ? 'call' : 'callAlone'](to, body, timeoutMs, done),
+  decode: (body, { view }) => readStoreReply(body, view),
+});
+
+const replicateChannel = (deps: StoreDeps): ChannelOf<'replicate'> => ({
+  local: notToSelf,
+  encode: (out, { request }) => writeReplicateRequest(out, request),
+  call(to, body, timeoutMs, done) {
+    const sentMs = deps.clock.monotonicMs();
+    deps.batched.replicate.call(to, body, timeoutMs, (outcome) => {
+      if (outcome.kind === 'reply') recordLatency(deps, to, sentMs);
+      done(outcome);
+    });
+  },
+  // An owner that got a delta names the writes that it lacks.
+  decode: (body, { request }) =>
+    body.remaining > 0 && deps.replicas.mayTouchKey(request, readLackingWrites(body)) ? BEHIND : ACK,
+});
+
+const hintChannel = ({ batched }: StoreDeps): ChannelOf<'hint'> => ({
+  local: notToSelf,
+  encode: (out, { request }) => writeHintRequest(out, request),
+  call: (to, body, timeoutMs, done) => batched.hint.call(to, body, timeoutMs, done),
+  decode: () => ACK,
+});
+
+const flushChannel = (deps: StoreDeps): LocalChannelOf<'flush'> => ({
+  local({ sequence, durability, asOwner }, _, listener) {
+    const begunMs = deps.clock.monotonicMs();
+    deps.store.durable(sequence, durability).then(
+      () => {
+        if (asOwner) recordLatency(deps, deps.self, begunMs);
+        listener.done(ACK);
+      },
+      (error: unknown) => listener.failed(new StoreError('storage-failed', messageOf(error))),
+    );
+  },
+});
+
+const keepChannel = ({ hints, currentView }: StoreDeps): LocalChannelOf<'keep'> => ({
+  local({ owner, address, writes }, _, listener) {
+    if (!mayBeDeleted(currentView(), address)) hints.addOptional(owner, address, writes);
+    listener.done(ACK);
+  },
+});
+
+/** Continues after the quorum is met, to include the slow nodes. */
+function recordLatency({ clock, latencies }: StoreDeps, node: NodeId, sinceMs: number): void {
+  const nowMs = clock.monotonicMs();
+  latencies.record('writes', node, nowMs - sinceMs, nowMs);
+}
+
+function notToSelf(): never {
+  invariant(false, 'a coordinator has the write already');
+}

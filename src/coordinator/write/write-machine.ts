@@ -1,0 +1,306 @@
+import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { invariant } from '../../core/invariant.ts';
+import type { KeySummary } from '../../core/kinds/key-summary.ts';
+import { forwardedName } from '../../core/kinds/receipts.ts';
+import { ALL_ZONES } from '../../core/kinds/version.ts';
+import { requiredBy } from '../../core/quorum/quorum-spec.ts';
+import type { KeySummaries } from '../../replica/handlers/key-summaries.ts';
+import type { WriteToStore } from '../../replica/writes/client-write.ts';
+import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
+import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
+import { Coordinators } from './coordinators.ts';
+import {
+  asSeenBy,
+  changed,
+  fixedBy,
+  isRetryDestructive,
+  mayBeRetry,
+  mayLackReceipts,
+  needsRead,
+  purposeOf,
+} from './fixed-write.ts';
+import { ReplicationMachine } from './replication-machine.ts';
+import { SummaryRead } from './summary-read.ts';
+import {
+  type AppliedWrite,
+  type StoreMessage,
+  TOO_LATE,
+  type WriteEffects,
+  type WriteEvent,
+  type WriteMessage,
+  type WriteReply,
+} from './write-messages.ts';
+
+/** What the machine may ask of its node. */
+export interface WriteQueries {
+  readonly self: NodeId;
+  readonly plans: Pick<RequestPlans, 'plan'>;
+  readonly summaries: Pick<KeySummaries, 'timestampAfter'>;
+  /** Returns a text that no node has returned before. */
+  readonly unique: () => string;
+}
+
+export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' | 'isBatched'> {
+  readonly isLww: boolean;
+  /** The timestamp in the client's `Causal-Context`. */
+  readonly readAt: Timestamp | undefined;
+  readonly timeoutMs: number;
+}
+
+type State =
+  | { readonly name: 'reading'; readonly read: SummaryRead }
+  | { readonly name: 'confirming'; readonly read: SummaryRead }
+  | { readonly name: 'storing'; readonly mode: StoreMessage['mode'] }
+  | { readonly name: 'replicating'; readonly replication: ReplicationMachine }
+  | { readonly name: 'ended' };
+
+const ENDED: State = { name: 'ended' };
+const MAJORITY = { total: 'quorum', owners: 0 } as const;
+const LOCAL_MAJORITY = { total: 'local_quorum', owners: 0 } as const;
+
+/**
+ * A PUT, DELETE or CRDT operation at the node that has received it. It waits for one particular node only if it cannot
+ * be hedged: see `isRepeatable` and `isHedged`.
+ *
+ * - `reading`: a write that replaces values which its client has not read gets them from a majority's summaries, as in
+ *   ABD (C13). That fixes its context and timestamp. A summary with its receipt shows that it is a retry (H31).
+ * - `confirming`: a keyed write reads once more, for its receipt alone. Its first attempt may have reached a majority
+ *   between two replies, and the later reply may show a write that has followed that attempt.
+ * - `storing`: an owner stores the write itself. Another node forwards it, and after the hedge delay to the next owner
+ *   too: all copies have one context, timestamp and name, so they count as one write (H3).
+ * - `replicating`: this node has stored it, and {@link ReplicationMachine} does the rest.
+ */
+export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWrite> {
+  private state: State = { name: 'storing', mode: 'tentative' };
+  /** As far as it is fixed. */
+  write: WriteToStore;
+  private readonly coordinators = new Coordinators();
+  /** The write needs a second read, unless this node stores it: that looks for the receipt again, too. */
+  private isUnconfirmed = false;
+  /** An LWW write took so long to travel that its timestamp was too old. One owner stamps it on arrival instead. */
+  private isTimedByOwner = false;
+  /** The write went on without the summaries of a majority. */
+  isUnchecked = false;
+  hedges = 0;
+
+  constructor(
+    private readonly queries: WriteQueries,
+    private readonly task: WriteTask,
+  ) {
+    this.write = task.write;
+  }
+
+  step(event: WriteEvent): WriteEffects {
+    const { state } = this;
+    if (state.name === 'ended') return NO_EFFECTS;
+    if (state.name === 'replicating') return state.replication.step(event);
+    switch (event.kind) {
+      case 'start':
+        return needsRead(this.write, this.task.isLww) ? this.read('reading') : this.store('tentative');
+      case 'reply':
+        return this.onReply(event);
+      case 'failure':
+        return this.onFailure(event);
+      case 'timer':
+        return state.name === 'storing' ? this.hedgeStore(state.mode) : this.hedgeRead(state.read);
+      case 'deadline':
+        return this.fail();
+    }
+  }
+
+  private onReply({ from, message, reply, ms }: Replied<WriteMessage, WriteReply>): WriteEffects {
+    if (reply.kind === 'applied') {
+      this.state = ENDED;
+      return [{ kind: 'respond', result: reply.applied }];
+    }
+    if (reply.kind === 'stored' && message.kind === 'store') {
+      const replication = new ReplicationMachine(message, reply, ms);
+      this.state = { name: 'replicating', replication };
+      return replication.step({ kind: 'start' });
+    }
+    invariant(reply.kind === 'summary', 'only a replication is acknowledged');
+    if (message.kind === 'store') return this.onObjection(from, reply.summary);
+    const read = this.readOf(message);
+    if (read === undefined) return NO_EFFECTS;
+    if (reply.summary.hasWrite) return this.store('repeat', from);
+    read.replied(from, asSeenBy(this.task.write, reply.summary));
+    return this.continueRead(read);
+  }
+
+  private onFailure(failure: Failed<WriteMessage>): WriteEffects {
+    const { state, coordinators } = this;
+    if (failure.message.kind !== 'store') {
+      const read = this.readOf(failure.message);
+      read?.failed(failure.from, failure.reason);
+      return read === undefined ? NO_EFFECTS : this.continueRead(read);
+    }
+    coordinators.failed(failure.from, failure);
+    if (failure.reason === TOO_LATE && this.write.idempotencyKey === undefined && !coordinators.mayHaveStored) {
+      this.isTimedByOwner = true;
+      this.write = changed(this.write, { timestamp: undefined });
+      coordinators.forget(failure.from);
+      return this.store('final');
+    }
+    return state.name === 'storing' ? this.store(state.mode) : NO_EFFECTS;
+  }
+
+  private read(name: 'reading' | 'confirming'): WriteEffects {
+    const { write, zone, isLww } = this.task;
+    const { epoch, partition, key, change, idempotencyKey } = write;
+    const plan = this.readPlan;
+    const [majority] = plan.requirementsOf(write.w === 'local_quorum' ? LOCAL_MAJORITY : MAJORITY, zone);
+    invariant(majority !== undefined, 'a majority is one requirement');
+    const { quorum } = this;
+    const isImpatient = requiredBy(quorum) === 1 && !mayBeRetry(write, isLww);
+    const read = new SummaryRead(
+      { majority, quorum, isImpatient, acceptsPartial: !isRetryDestructive(write, isLww) },
+      { epoch, partition, key, purpose: purposeOf(change), name: idempotencyKey, ofHints: false },
+    );
+    this.state = { name, read };
+    return this.continueRead(read, true, plan);
+  }
+
+  private hedgeRead(read: SummaryRead): WriteEffects {
+    read.hedge();
+    return this.continueRead(read, true);
+  }
+
+  private continueRead(read: SummaryRead, setsTimer = false, plan = this.readPlan): WriteEffects {
+    const outcome = read.outcome(plan);
+    if (outcome === 'failed') return this.fail();
+    if (outcome !== 'pending') return this.onRead(read, outcome === 'majority');
+    const sends = read.next(plan);
+    return setsTimer ? [...sends, read.timer] : sends;
+  }
+
+  private onRead(read: SummaryRead, isMajority: boolean): WriteEffects {
+    const { write, view, zone, isLww } = this.task;
+    const { summary, spec } = read;
+    const { summaries } = this.queries;
+    invariant(summary !== undefined, 'a read ends with a reply');
+    this.isUnconfirmed = false;
+    if (this.state.name === 'confirming' && isMajority) return this.store('final');
+    this.isUnchecked = !isMajority;
+    const checkedIn = spec.majority.of.length === view.readersOf(write.partition).length ? ALL_ZONES : zone;
+    // The wait for a majority may have taken long.
+    const found = isMajority
+      ? summary
+      : { ...summary, timestamp: summaries.timestampAfter(write.key, summary.timestamp) };
+    const fixed = fixedBy(write, found, isMajority ? checkedIn : undefined, isLww);
+    // A copy that was forwarded before the read keeps its place.
+    this.write = this.coordinators.mayHaveStored ? changed(this.write, { receipts: fixed.receipts }) : fixed;
+    this.isUnconfirmed = mayBeRetry(write, isLww) && isMajority && spec.majority.total > 1;
+    return this.isUnconfirmed && read.remoteReplies(this.queries.self) > 1
+      ? this.read('confirming')
+      : this.store('final');
+  }
+
+  /** An owner has found that a write which has read nothing would lose receipts, or lose to an earlier LWW write. */
+  private onObjection(from: NodeId, summary: KeySummary): WriteEffects {
+    const { state, coordinators } = this;
+    coordinators.forget(from);
+    if (state.name !== 'storing') return NO_EFFECTS;
+    if (state.mode !== 'tentative') return this.store(state.mode);
+    if (mayLackReceipts(this.write)) return this.read('reading');
+    if (!coordinators.mayHaveStored) this.write = changed(this.write, { timestamp: summary.timestamp });
+    return this.store('final');
+  }
+
+  private hedgeStore(mode: StoreMessage['mode']): WriteEffects {
+    const to = this.isHedged && this.coordinators.silent.length > 0 ? this.nextCoordinator() : undefined;
+    if (to === undefined) return NO_EFFECTS;
+    this.hedges++;
+    return this.store(mode, to);
+  }
+
+  private store(mode: StoreMessage['mode'], to = this.nextCoordinator()): WriteEffects {
+    const { view, zone, isBatched } = this.task;
+    this.state = { name: 'storing', mode };
+    if (to === undefined) return this.coordinators.silent.length > 0 ? NO_EFFECTS : this.fail();
+    const isForwarded = to !== this.queries.self;
+    if (isForwarded && this.isUnconfirmed && mode === 'final') return this.read('confirming');
+    if (isForwarded) this.write = this.forwarded();
+    this.coordinators.asked(to);
+    const message: StoreMessage = { kind: 'store', write: this.write, mode, view, zone, isBatched };
+    const send = { kind: 'send', to, message } as const;
+    // The receipts of a duplicate increment stay long after their expiry, so hiccups must not cause one.
+    const isCostly = this.write.change.kind === 'operate' && this.write.change.operation.type === 'counter';
+    return isForwarded ? [send, { kind: 'hedge', message, earlier: this.hedges, isCostly }] : [send];
+  }
+
+  private nextCoordinator(): NodeId | undefined {
+    const { coordinators, write } = this;
+    if (coordinators.decision !== undefined || (!this.isRepeatable && coordinators.mayHaveStored)) return undefined;
+    return coordinators.next(this.writePlan, this.task.view.readersOf(write.partition));
+  }
+
+  /** Gives all copies one timestamp, and a put a name. Copies of a delete or an LWW put are harmless without one. */
+  private forwarded(): WriteToStore {
+    const { write, queries } = this;
+    const { isLww, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
+    if (write.change.kind === 'operate' || this.isTimedByOwner) return write;
+    const needsName = write.idempotencyKey === undefined && write.change.kind === 'put' && !isLww;
+    return changed(write, {
+      timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt),
+      idempotencyKey: needsName ? forwardedName(queries.unique(), timeoutMs) : write.idempotencyKey,
+    });
+  }
+
+  /**
+   * Whether several coordinators may get the write. Of CRDT operations, that holds only for keyed ones that count or
+   * remove: a late copy of another one would restore an element or a field that was removed in between.
+   */
+  private get isRepeatable(): boolean {
+    const { change, idempotencyKey } = this.write;
+    if (change.kind !== 'operate') return !this.isTimedByOwner;
+    const { type, steps } = change.operation;
+    return idempotencyKey !== undefined && (type === 'counter' || steps.every(({ kind }) => kind === 'remove'));
+  }
+
+  /** A write that needs every owner, or every zone, is as slow at any coordinator. */
+  private get isHedged(): boolean {
+    const { w, partition } = this.write;
+    const owners = this.task.view.readersOf(partition).length;
+    return w !== 'each_quorum' && requiredBy(this.quorum) < owners;
+  }
+
+  private fail(): WriteEffects {
+    const { state, coordinators } = this;
+    const { epoch } = this.task.view;
+    const details: ErrorDetails = { required: requiredBy(this.quorum), acked: [], retryable: true, epoch };
+    this.state = ENDED;
+    if (!('read' in state) || coordinators.mayHaveStored) {
+      const isRepeat = state.name === 'storing' && state.mode === 'repeat';
+      return [{ kind: 'fail', error: coordinators.error(this.writePlan, isRepeat, details) }];
+    }
+    const plan = this.readPlan;
+    const problem = state.read.outcome(plan) === 'failed' ? 'are reachable' : 'have responded in time';
+    const all = { ...details, ...state.read.shortfall(plan), outcome: 'not_applied' } as const;
+    const error = new StoreError('quorum-impossible', `too few owners ${problem}; nothing was stored`, all);
+    return [{ kind: 'fail', error }];
+  }
+
+  /** The running read, unless the message is of an earlier one. */
+  private readOf(message: WriteMessage): SummaryRead | undefined {
+    const { state } = this;
+    return 'read' in state && state.read.hasSent(message) ? state.read : undefined;
+  }
+
+  private get quorum(): ReturnType<typeof requirementsOf> {
+    const { write, view, zone } = this.task;
+    return requirementsOf({ total: write.w, owners: write.pw }, view.readersOf(write.partition), zone);
+  }
+
+  /** Planned anew each time: the last message may have shown which nodes are unreachable. */
+  private get readPlan(): RequestPlan {
+    const { write, view } = this.task;
+    return this.queries.plans.plan(view, write.partition, write.sloppy);
+  }
+
+  private get writePlan(): RequestPlan {
+    const { write, view } = this.task;
+    return this.queries.plans.plan(view, write.partition, write.sloppy, write);
+  }
+}

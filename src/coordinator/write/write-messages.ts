@@ -1,0 +1,95 @@
+/** The messages of a write to an eventual bucket, as its machines see them. */
+
+import type { Durability, Sequence } from '../../contracts/ports.ts';
+import type { Container } from '../../core/causality/container.ts';
+import type { Dot } from '../../core/causality/dot.ts';
+import type { DotSet } from '../../core/causality/dot-set.ts';
+import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
+import type { Member } from '../../core/cluster/cluster-state.ts';
+import type { MemberNumber } from '../../core/ids.ts';
+import type { SumState } from '../../core/kinds/crdt/sum-states.ts';
+import type { KeySummary } from '../../core/kinds/key-summary.ts';
+import type { ReplyTally } from '../../core/quorum/reply-tally.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import type { SummaryRequest } from '../../replica/handlers/key-summaries.ts';
+import type { LocalWrite } from '../../replica/replicas.ts';
+import type { WriteToStore } from '../../replica/writes/client-write.ts';
+import type { HintRequest, KeyAddress, ReplicateRequest } from '../../rpc/protocol.ts';
+import type { QuorumReport } from '../api.ts';
+import type { Effect, RequestEvent } from '../driver/machine.ts';
+import type { RequestPlan } from '../routing/request-plan.ts';
+
+export type WriteMessage =
+  | SummaryMessage
+  | StoreMessage
+  | { readonly kind: 'replicate'; readonly request: ReplicateRequest }
+  | { readonly kind: 'hint'; readonly request: HintRequest }
+  /** Only to this node: waits until its own copy is durable. */
+  | { readonly kind: 'flush'; readonly sequence: Sequence; readonly durability: Durability; readonly asOwner: boolean }
+  /** Only to this node: keeps the write for an owner that has not acknowledged it, if there is space. */
+  | {
+      readonly kind: 'keep';
+      readonly owner: MemberNumber;
+      readonly address: KeyAddress;
+      readonly writes: HintedWrites;
+    };
+
+export interface SummaryMessage {
+  readonly kind: 'summary';
+  readonly request: SummaryRequest;
+}
+
+/** The index of a mode is its number in a message. */
+export const STORE_MODES = ['final', 'tentative', 'repeat'] as const;
+
+/** Asks a node to coordinate the write: to store it, and to replicate it. */
+export interface StoreMessage {
+  readonly kind: 'store';
+  readonly write: WriteToStore;
+  /**
+   * - `tentative`: nothing was read for the write. An owner replies with its summary instead if that was too little.
+   * - `repeat`: the write was applied before. Only a node that has its receipt goes on, and stores nothing new.
+   */
+  readonly mode: (typeof STORE_MODES)[number];
+  readonly view: MembershipView;
+  /** The zone of the node that received the client's request. */
+  readonly zone: string;
+  /** Whether the write may share its messages with others of a batch. */
+  readonly isBatched: boolean;
+}
+
+/** Why an owner rejects an LWW write whose timestamp is too old. */
+export const TOO_LATE = 'the write came too late';
+
+export type WriteReply =
+  | { readonly kind: 'summary'; readonly summary: KeySummary }
+  | StoredHere
+  /** Another node has coordinated the write, and its quorum is met. */
+  | { readonly kind: 'applied'; readonly applied: AppliedWrite }
+  | { readonly kind: 'ack' }
+  /** The owner cannot apply a delta, because it has missed earlier writes to the key. */
+  | { readonly kind: 'behind' };
+
+/** This node has stored the write, and has yet to replicate it. */
+export interface StoredHere {
+  readonly kind: 'stored';
+  readonly written: LocalWrite;
+  readonly plan: RequestPlan;
+  /** Counts the owners that are known to be lost already. */
+  readonly tally: ReplyTally<Member>;
+}
+
+export interface AppliedWrite {
+  readonly dot: Dot;
+  /** The dots that the write's context covered, and its own: the `Causal-Context` of the response. */
+  readonly context: DotSet;
+  /** The states of sums that the client has seen. */
+  readonly sums: readonly SumState[];
+  /** The siblings that the coordinator held after the write. */
+  readonly container: Container;
+  readonly durable: Durability;
+  readonly quorum: QuorumReport;
+}
+
+export type WriteEvent = RequestEvent<WriteMessage, WriteReply>;
+export type WriteEffects = readonly Effect<WriteMessage, AppliedWrite>[];

@@ -1,0 +1,294 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { type Clock, type Logger, type MetaChange, type Store, sleep } from '../../contracts/ports.ts';
+import { bucketsDeletedSince, type CopyEpochs } from '../../core/cluster/bucket-deletion.ts';
+import {
+  bucketOf,
+  compareKeys,
+  type Epoch,
+  epoch,
+  keyOf,
+  type NodeId,
+  type ObjectKey,
+  type Partition,
+  partition,
+} from '../../core/ids.ts';
+import { CatchUp } from '../../membership/joining/catch-up.ts';
+import { BACKUP, foundersRecord, identityRecord, storedIdentity } from '../../membership/joining/data-folder.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import type { Permissions } from '../../membership/permissions.ts';
+import { hintKey } from '../../replica/hints/hint-records.ts';
+import type { HintStore } from '../../replica/hints/hint-store.ts';
+import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
+import type { Checksum32 } from '../../storage/devices.ts';
+import type { LogRecord, ObjectRecord } from '../../storage/log/log-format.ts';
+import { encodeMetadata, FrameWriter } from './backup-stream.ts';
+import { PageAudit } from './page-audit.ts';
+
+export interface BackupDeps {
+  readonly store: Store;
+  readonly hints: HintStore;
+  readonly catchUp: CatchUp;
+  readonly permissions: Permissions;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly checksum32: Checksum32;
+  readonly currentView: () => MembershipView | undefined;
+  readonly appliedIndex: () => number;
+}
+
+export interface BackupStream {
+  readonly objects: number;
+  /** See `backup-stream.ts`. */
+  readonly frames: AsyncIterable<Uint8Array>;
+}
+
+const KEYS_PER_STEP = 200;
+const STEP_BYTES = 1 << 18;
+/** The fixed cost of reading a key, in bytes, so that small objects fill a step as well. */
+const KEY_BYTES = STEP_BYTES / KEYS_PER_STEP;
+/** The pause after a step, as a multiple of its duration: most of the time is left to requests ... */
+const RESTS_FOR_WORK = 3;
+/** ... and so is most of the bandwidth. */
+const BYTES_PER_MS = 64_000;
+/** The limit of keys that changed after they were sent. Only a receiver slower than the writes reaches it. */
+const CHANGED_MAX = 100_000;
+/** How often, and how long each time, a whole backup waits for anti-entropy to bring missing pages. */
+const REPAIR_WAITS_MAX = 60;
+const REPAIR_WAIT_MS = 500;
+const NAMED_KEYS_MAX = 20;
+
+type Step = readonly LogRecord[] | 'awaiting-repair';
+
+/** Sent in a step without records, so that the connection is never idle for long. */
+const NO_CHANGE: LogRecord = { kind: 'meta', changes: [] };
+
+/** The paged values that one backup could not copy with all their pages. */
+class IncompleteValues {
+  waitsLeft = REPAIR_WAITS_MAX;
+  private readonly named: ObjectKey[] = [];
+  private others = 0;
+
+  add(key: ObjectKey): void {
+    if (this.named.length < NAMED_KEYS_MAX) this.named.push(key);
+    else this.others++;
+  }
+
+  get gaps(): readonly string[] {
+    const names = this.named.map((key) => `the collection ${JSON.stringify(keyOf(key))} in bucket ${bucketOf(key)}`);
+    if (this.others > 0) names.push(`each of ${this.others} more collections`);
+    return names.map((name) => `${name} is incomplete on this node: other owners may have the rest`);
+  }
+}
+
+/**
+ * Takes an online backup: streams a consistent snapshot of this node's store while it serves requests. One backup at a
+ * time.
+ *
+ * Each partition is copied as of one moment, objects and clock alike, so the backup equals an older copy of the data
+ * folder. The method is iterative pre-copy, as in the live migration of virtual machines: one pass sends all keys, and
+ * keys that change behind it are noted and sent again. The clock is sent in the same event-loop tick in which the pass
+ * is complete and no noted key is left. At that moment the last record sent of every key is its current value. No read
+ * transaction stays open between two steps, and only the names of the noted keys are kept in memory.
+ *
+ * That moment is put off until each paged value has all its pages ({@link PageAudit}), but only for a limited time.
+ */
+export class BackupSource {
+  private isRunning = false;
+  private isStopped = false;
+
+  constructor(private readonly deps: BackupDeps) {}
+
+  /** The frames must be read to the end, or the iteration ended early. Errors: not-ready, overloaded. */
+  begin(): BackupStream {
+    if (this.isRunning)
+      throw new StoreError('overloaded', 'a backup of this node is being taken', { retryAfterS: RETRY_S });
+    this.requireExamined();
+    this.isRunning = true;
+    return { objects: this.deps.store.stats().objects, frames: this.frames() };
+  }
+
+  /** Aborts a backup in progress, because the node is about to stop. */
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  private async *frames(): AsyncGenerator<Uint8Array, void> {
+    const { store, clock, permissions, checksum32, logger } = this.deps;
+    const writer = new FrameWriter(checksum32);
+    const { actor } = permissions;
+    const incomplete = new IncompleteValues();
+    try {
+      const copiedIn = { hints: this.epoch, partitions: [], areUpperBounds: actor === undefined };
+      let beganMs = clock.monotonicMs();
+      for (const step of this.steps(incomplete, copiedIn)) {
+        const isWaiting = step === 'awaiting-repair';
+        const frame = writer.frame(isWaiting || step.length === 0 ? [NO_CHANGE] : step);
+        const tookMs = clock.monotonicMs() - beganMs;
+        yield frame;
+        await sleep(clock, isWaiting ? REPAIR_WAIT_MS : Math.max(RESTS_FOR_WORK * tookMs, frame.length / BYTES_PER_MS));
+        if (this.isStopped) throw new StoreError('not-ready', 'the node stops');
+        beganMs = clock.monotonicMs();
+      }
+      // Writes that a power cut could still take back must not be in a backup.
+      await store.durable(store.lastSequence, 'flush');
+      this.requireExamined();
+      if (permissions.actor !== actor) throw new StoreError('not-ready', 'the node has joined its cluster meanwhile');
+      yield writer.end(this.mark(incomplete, copiedIn));
+    } catch (error) {
+      const failure = storeErrorOf(error);
+      logger.warn({ reason: failure.message }, 'a backup was broken off');
+      yield writer.failure(failure.message);
+    } finally {
+      this.isRunning = false;
+    }
+  }
+
+  private *steps(incomplete: IncompleteValues, copiedIn: { hints: Epoch; partitions: Epoch[] }): Generator<Step, void> {
+    yield* this.hints(copiedIn.hints);
+    for (let index = 0; index < this.view.state.ownership.length; index++)
+      copiedIn.partitions.push(yield* this.partition(partition(index), incomplete));
+  }
+
+  /** Sends the hints that exist now, except those that are delivered before they are read. */
+  private *hints(since: Epoch): Generator<readonly LogRecord[], void> {
+    const { store, hints } = this.deps;
+    let changes: MetaChange[] = [];
+    let bytes = 0;
+    for (const { target, count } of hints.totals()) {
+      let left = count;
+      for (const key of hints.keysFor(target)) {
+        // Newer ones are behind these, and may arrive faster than they can be sent.
+        if (left-- === 0) break;
+        // This hint belongs to a new bucket, but a restore would take it for one of the deleted bucket.
+        if (bucketsDeletedSince(this.view.state, since).has(bucketOf(key))) continue;
+        const name = hintKey(target, key);
+        const value = store.meta(name);
+        changes.push({ key: name, value });
+        bytes += value?.length ?? 0;
+        if (changes.length < KEYS_PER_STEP && bytes < STEP_BYTES) continue;
+        yield [{ kind: 'meta', changes }];
+        changes = [];
+        bytes = 0;
+      }
+    }
+    if (changes.length > 0) yield [{ kind: 'meta', changes }];
+  }
+
+  /** Returns the epoch of the moment that the copy shows. */
+  private *partition(partitionId: Partition, incomplete: IncompleteValues): Generator<Step, Epoch> {
+    const { store } = this.deps;
+    const audit = new PageAudit(store, partitionId);
+    const changed = new Set<ObjectKey>();
+    let passed: ObjectKey | undefined;
+    let isPassed = false;
+    const unwatch = store.watch(partitionId, (key) => {
+      if (isPassed || (passed !== undefined && compareKeys(key, passed) <= 0)) changed.add(key);
+      audit.onChanged(key);
+    });
+    try {
+      // After the pass each step may read twice as much as the one before, so this converges however fast keys change.
+      for (let bytesMax = STEP_BYTES; ; bytesMax *= isPassed ? 2 : 1) {
+        const records = this.readAgain(partitionId, changed, bytesMax);
+        if (!isPassed) {
+          const found = store.scan(partitionId, passed, KEYS_PER_STEP, STEP_BYTES);
+          for (const { key, object } of found) records.push(objectRecord(partitionId, key, object));
+          passed = found.at(-1)?.key ?? passed;
+          isPassed = found.length === 0;
+        }
+        for (const { key, object } of records) audit.onCopied(key, object);
+        // The audit must outpace the writes, which the records of this step reflect.
+        if (isPassed) audit.advance(records.reduce((sum, { object }) => sum + 2 * costOf(object), STEP_BYTES));
+        if (isPassed && changed.size === 0 && audit.isFinished) {
+          const causalClock = store.causalClock(partitionId);
+          // Without a clock, the objects are what is left of a dropped replica, and are never restored.
+          const lacking = causalClock.length === 0 ? [] : [...audit.incomplete];
+          if (lacking.length === 0 || incomplete.waitsLeft === 0) {
+            for (const key of lacking) incomplete.add(key);
+            const copiedIn = this.epoch;
+            yield [...records, { kind: 'new-clock', partition: partitionId, causalClock }];
+            return copiedIn;
+          }
+          incomplete.waitsLeft--;
+          yield records;
+          yield 'awaiting-repair';
+          bytesMax = STEP_BYTES;
+        } else yield records;
+        if (changed.size > CHANGED_MAX)
+          throw new StoreError('overloaded', 'the backup is received more slowly than this node is written to');
+      }
+    } finally {
+      unwatch();
+    }
+  }
+
+  private readAgain(partitionId: Partition, changed: Set<ObjectKey>, bytesMax: number): ObjectRecord[] {
+    const records: ObjectRecord[] = [];
+    let bytes = 0;
+    for (const key of changed) {
+      if (bytes >= bytesMax) break;
+      changed.delete(key);
+      const object = this.deps.store.read(partitionId, key);
+      records.push({ kind: 'object', partition: partitionId, key, object, dots: [] });
+      bytes += costOf(object);
+    }
+    return records;
+  }
+
+  /** The records that make the copy a backup. A node that starts from it examines it, and then catches up. */
+  private mark(incomplete: IncompleteValues, copiedIn: CopyEpochs): readonly MetaChange[] {
+    const { store, clock, appliedIndex } = this.deps;
+    const identity = storedIdentity(store);
+    if (identity === undefined) throw new StoreError('not-ready', 'this data folder is new');
+    const { state } = this.view;
+    const gaps = [...this.gaps(identity.node), ...incomplete.gaps];
+    const metadata = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, copiedIn, gaps };
+    return [
+      identityRecord(identity),
+      foundersRecord(state.members),
+      CatchUp.ofBackup(copiedIn),
+      { key: BACKUP, value: encodeMetadata(metadata) },
+    ];
+  }
+
+  private gaps(self: NodeId): readonly string[] {
+    const { catchUp, hints } = this.deps;
+    const owned = this.view.partitionsOf(self);
+    const open = owned.filter((partitionId) => catchUp.isPending(partitionId)).length;
+    const gaps: string[] = [];
+    if (open > 0) gaps.push(`${open} of ${owned.length} partitions were catching up: other owners may have more`);
+    if (hints.damaged.count > 0) gaps.push(`${hints.damaged.count} writes kept for other nodes could not be read`);
+    return gaps;
+  }
+
+  /** Without an incarnation, the folder may be an old copy whose view is behind its data. Then it proves no deletion. */
+  private get epoch(): Epoch {
+    return this.deps.permissions.actor === undefined ? LAST_EPOCH : this.view.epoch;
+  }
+
+  private get view(): MembershipView {
+    const view = this.deps.currentView();
+    if (view === undefined) throw new StoreError('not-ready', 'the cluster state is not known yet');
+    return view;
+  }
+
+  /** Rejects a restored or damaged folder until it is examined: its clocks may claim writes that it lacks. */
+  private requireExamined(): void {
+    const { store, catchUp, permissions } = this.deps;
+    const isDoubtful = catchUp.isUnexamined || store.vanished.length > 0;
+    if (this.view !== undefined && isDoubtful && permissions.actor === undefined)
+      throw new StoreError('not-ready', 'this data folder was restored or damaged, and has not been examined yet');
+  }
+}
+
+const RETRY_S = 10;
+const LAST_EPOCH = epoch(2 ** 32 - 1);
+
+const costOf = (object: Uint8Array | undefined): number => KEY_BYTES + (object?.length ?? 0);
+
+function objectRecord(partitionId: Partition, key: ObjectKey, object: Uint8Array | undefined): ObjectRecord {
+  if (object !== undefined) return { kind: 'object', partition: partitionId, key, object, dots: [] };
+  throw new StoreError(
+    'storage-failed',
+    `a record of partition ${partitionId} is damaged: try again once it is restored`,
+  );
+}

@@ -1,0 +1,195 @@
+import { FatalError, StoreError } from '../../contracts/errors.ts';
+import type { MetaChange } from '../../contracts/ports.ts';
+import { DecodeError } from '../../core/bytes.ts';
+import { decodeContainer } from '../../core/causality/container.ts';
+import { actorIncarnation, type Dot } from '../../core/causality/dot.ts';
+import { type DotSet, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
+import type { Partition } from '../../core/ids.ts';
+import { decodeHint, HINTS } from '../../replica/hints/hint-records.ts';
+import type { Checksum32, StateTable, StateWrite } from '../../storage/devices.ts';
+import type { LogRecord } from '../../storage/log/log-format.ts';
+import {
+  type Bounds,
+  CheckedTable,
+  clockKey,
+  clockValue,
+  EVERYTHING,
+  keyAfter,
+  metaStateKey,
+  objectStateKey,
+  parseStateKey,
+  readClock,
+} from '../../storage/state/state-format.ts';
+import type { BackupTotals } from './backup-stream.ts';
+
+export interface BackupEntry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+const BATCH_ENTRIES = 8192;
+const BATCH_BYTES = 8 << 20;
+const ENTRIES_PER_STEP = 500;
+const STEP_BYTES = 4 << 20;
+
+/**
+ * A state table that is being written as a copy of another node's or folder's, or read as one. It has no other user.
+ *
+ * The copy is compact: entries that arrive in key order fill their B+ tree pages, and no page is left over from earlier
+ * data.
+ */
+export class BackupTable {
+  private readonly table: CheckedTable;
+  private batch: StateWrite[] = [];
+  private batchBytes = 0;
+  private lastKey: Uint8Array = Buffer.alloc(0);
+
+  constructor(
+    private readonly state: StateTable,
+    checksum32: Checksum32,
+  ) {
+    this.table = new CheckedTable(state, checksum32);
+  }
+
+  /** Writes the records of a frame. {@link BackupTable.flush} must follow the last one. */
+  async take(records: readonly LogRecord[]): Promise<void> {
+    for (const record of records) {
+      if (record.kind === 'meta') this.putMeta(record.changes);
+      else if (record.kind === 'object') this.put(objectStateKey(record.partition, record.key), record.object);
+      else if (record.kind === 'new-clock') this.put(clockKey(record.partition), clockValue(record.causalClock));
+      else throw new DecodeError('a record that no backup has');
+    }
+    await this.flushFull();
+  }
+
+  /** Adds entries, except those that belong to the source folder alone, such as the position in its log. */
+  async takeEntries(entries: readonly BackupEntry[]): Promise<void> {
+    for (const { key, value } of entries) this.takeEntry(key, value);
+    await this.flushFull();
+  }
+
+  /** Like {@link BackupTable.takeEntries}, but without waiting: the caller must check {@link BackupTable.isFull}. */
+  takeEntry(key: Uint8Array, value: Uint8Array): void {
+    if (parseStateKey(key).kind !== 'own') this.put(key, value);
+  }
+
+  get isFull(): boolean {
+    return this.batch.length >= BATCH_ENTRIES || this.batchBytes >= BATCH_BYTES;
+  }
+
+  putMeta(changes: readonly MetaChange[]): void {
+    for (const { key, value } of changes) this.put(metaStateKey(key), value);
+  }
+
+  /** Resolves once all entries so far are on disk. */
+  async flush(): Promise<void> {
+    const { batch } = this;
+    this.batch = [];
+    this.batchBytes = 0;
+    if (batch.length > 0) await this.state.write(batch);
+  }
+
+  /** Errors: FatalError, if the record is damaged. */
+  meta(key: string): Uint8Array | undefined {
+    return readable(() => this.table.get(metaStateKey(key), `record ${key}`));
+  }
+
+  /** All entries in key order, a batch per event-loop tick. Errors: FatalError, if one is damaged. */
+  *entries(): Generator<readonly BackupEntry[], void> {
+    const [start, end] = EVERYTHING;
+    for (let from = start; ; ) {
+      const found = readable(() => this.step([from, end]));
+      const last = found.at(-1);
+      if (last === undefined) return;
+      yield found;
+      from = keyAfter(last.key);
+    }
+  }
+
+  private step(bounds: Bounds): readonly BackupEntry[] {
+    const found: BackupEntry[] = [];
+    let bytes = 0;
+    for (const { key, value } of this.table.range(bounds, 'a backup')) {
+      if (value === undefined) throw damagedBackup('a checksum does not match');
+      found.push({ key, value });
+      bytes += value.length;
+      if (found.length === ENTRIES_PER_STEP || bytes >= STEP_BYTES) break;
+    }
+    return found;
+  }
+
+  private put(key: Uint8Array, value: Uint8Array | undefined): void {
+    const isLast = value !== undefined && Buffer.compare(key, this.lastKey) > 0;
+    if (isLast) this.lastKey = key;
+    this.batch.push({ ...this.table.entry(key, value), isLast });
+    this.batchBytes += key.length + (value?.length ?? 0);
+  }
+
+  private async flushFull(): Promise<void> {
+    if (this.isFull) await this.flush();
+  }
+}
+
+/** Verifies a copy in key order: each entry must be readable, and clocks must cover the objects (invariant 3). */
+export class BackupVerifier implements BackupTotals {
+  objects = 0;
+  highestGrant = 0;
+  private readonly clocks = new Map<Partition, DotSet>();
+
+  /**
+   * False for an object of a partition without a clock: the node was dropping that replica, beginning with the clock,
+   * because other nodes have all of it. Such leftovers must not be restored. Errors: FatalError.
+   */
+  take({ key, value }: BackupEntry): boolean {
+    try {
+      return this.verify(key, value);
+    } catch (error) {
+      if (error instanceof DecodeError) throw damagedBackup(error.message);
+      throw error;
+    }
+  }
+
+  clockOf(partition: Partition): DotSet {
+    return this.clocks.get(partition) ?? EMPTY_DOTS;
+  }
+
+  private verify(key: Uint8Array, value: Uint8Array): boolean {
+    const parsed = parseStateKey(key);
+    if (parsed.kind === 'clock') {
+      const causalClock = readClock(value);
+      this.clocks.set(parsed.partition, causalClock);
+      this.note(causalClock);
+    } else if (parsed.kind === 'object') {
+      const causalClock = this.clockOf(parsed.partition);
+      if (causalClock.length === 0) return false;
+      this.objects++;
+      const { siblings, context } = decodeContainer(value);
+      if (!siblings.every(({ dot }) => hasDot(causalClock, dot)))
+        throw damagedBackup(`the clock of partition ${parsed.partition} lacks a write that is there`);
+      this.note(context);
+    } else if (parsed.kind === 'meta' && parsed.key.startsWith(HINTS)) {
+      const { dots, container } = decodeHint(value).writes;
+      this.note(dots);
+      this.note(container.context);
+      this.note(container.siblings.map(({ dot }) => dot));
+    }
+    return true;
+  }
+
+  private note(dots: readonly Pick<Dot, 'actor'>[]): void {
+    for (const { actor } of dots) this.highestGrant = Math.max(this.highestGrant, actorIncarnation(actor));
+  }
+}
+
+function readable<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof StoreError) throw damagedBackup(error.message);
+    throw error;
+  }
+}
+
+export function damagedBackup(what: string): FatalError {
+  return new FatalError(`the backup is damaged: ${what}`);
+}

@@ -1,0 +1,111 @@
+import { pack } from 'msgpackr';
+import { FatalError } from '../../contracts/errors.ts';
+import type { MetaChange } from '../../contracts/ports.ts';
+import { DecodeError } from '../../core/bytes.ts';
+import { CatchUp } from '../../membership/joining/catch-up.ts';
+import { BACKUP, storedIdentity } from '../../membership/joining/data-folder.ts';
+import type { Checksum32, StateTable } from '../../storage/devices.ts';
+import {
+  type BackupEnd,
+  type BackupMetadata,
+  type BackupTotals,
+  decodeMetadata,
+  encodeMetadata,
+  endOf,
+  framesIn,
+} from './backup-stream.ts';
+import { type BackupEntry, BackupTable, BackupVerifier, damagedBackup } from './backup-table.ts';
+import type { FoundBackup } from './restored-cluster.ts';
+
+/** Awaited after each step, with the objects so far. It may report progress, yield, or abort by throwing. */
+export type Step = (objects: number) => Promise<void>;
+
+/** Writes a node's stream to an empty table, verifies it, and only then marks it as a backup. Errors: FatalError. */
+export async function receiveBackup(
+  chunks: AsyncIterable<Uint8Array>,
+  state: StateTable,
+  checksum32: Checksum32,
+  steps: { readonly received: Step; readonly readBack: Step },
+): Promise<BackupMetadata & BackupTotals> {
+  const table = new BackupTable(state, checksum32);
+  const marks = await received(chunks, table, checksum32, steps.received);
+  const check = await readThrough(table, steps.readBack);
+  const { objects, highestGrant: highestIncarnation } = check;
+  const sent = marks.find(({ key }) => key === BACKUP)?.value ?? new Uint8Array(0);
+  const metadata = { ...decodeMetadata(sent), objects, highestGrant: highestIncarnation };
+  table.putMeta([...marks, { key: BACKUP, value: encodeMetadata(metadata) }]);
+  await table.flush();
+  return metadata;
+}
+
+/** Returns the final records of a complete stream, which are not written yet. */
+async function received(
+  chunks: AsyncIterable<Uint8Array>,
+  table: BackupTable,
+  checksum32: Checksum32,
+  step: Step,
+): Promise<readonly MetaChange[]> {
+  let end: BackupEnd | undefined;
+  let objects = 0;
+  try {
+    for await (const records of framesIn(chunks, checksum32)) {
+      end = endOf(records, BACKUP);
+      if (end !== undefined) break;
+      await table.take(records);
+      for (const { kind } of records) objects += Number(kind === 'object');
+      await step(objects);
+    }
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    throw new FatalError(`the copy has arrived damaged: ${error.message}`, 1, { cause: error });
+  }
+  await table.flush();
+  if (end?.kind === 'whole') return end.changes;
+  throw new FatalError(`the node has broken off the backup: ${end?.reason ?? 'the connection was closed'}`);
+}
+
+/** Undefined if the copy is not a backup. Errors: FatalError (2), for one that this release cannot read. */
+export function foundBackup(table: BackupTable): FoundBackup | undefined {
+  const mark = table.meta(BACKUP);
+  const identity = storedIdentity(table);
+  if (mark === undefined || identity === undefined || RESTORED.equals(mark)) return undefined;
+  const metadata = decodeMetadata(mark);
+  // `restore --new-cluster` gives its folders another cluster than that of the backup, whose mark they keep.
+  const { clusterId = metadata.state.clusterId } = identity;
+  return clusterId === metadata.state.clusterId ? { identity, metadata } : undefined;
+}
+
+/** Replaces the metadata in the mark of a restored folder. A node only checks that there is a mark. */
+const RESTORED = pack('restored');
+
+/** Copies a backup to an empty table, and verifies every record on the way. Errors: FatalError, if it is damaged. */
+export async function restoreBackup(
+  source: BackupTable,
+  backup: FoundBackup,
+  state: StateTable,
+  checksum32: Checksum32,
+  step: Step,
+): Promise<void> {
+  const table = new BackupTable(state, checksum32);
+  requireComplete(await readThrough(source, step, (entries) => table.takeEntries(entries)), backup);
+  table.putMeta([{ key: BACKUP, value: RESTORED }, CatchUp.ofBackup(backup.metadata.copiedIn)]);
+  await table.flush();
+}
+
+/** Compares the totals of reading the backup with its metadata. Errors: FatalError, if objects are missing. */
+export function requireComplete({ objects }: BackupTotals, { metadata }: FoundBackup): void {
+  if (objects !== metadata.objects) throw damagedBackup(`it has ${objects} objects, expected ${metadata.objects}`);
+}
+
+async function readThrough(
+  table: BackupTable,
+  step: Step,
+  take: (entries: readonly BackupEntry[]) => Promise<void> = () => Promise.resolve(),
+): Promise<BackupTotals> {
+  const check = new BackupVerifier();
+  for (const entries of table.entries()) {
+    await take(entries.filter((entry) => check.take(entry)));
+    await step(check.objects);
+  }
+  return check;
+}

@@ -1,0 +1,218 @@
+import { tryDecode } from '../../core/bytes.ts';
+import {
+  type Container,
+  decodeContainer,
+  EMPTY_CONTAINER,
+  encodeContainer,
+  fill,
+  isEmptyContainer,
+  merge,
+  strip,
+} from '../../core/causality/container.ts';
+import { type DotSet, EMPTY_DOTS, union } from '../../core/causality/dot-set.ts';
+import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
+import { bucketsDeletedSince } from '../../core/cluster/bucket-deletion.ts';
+import type { ClusterState } from '../../core/cluster/cluster-state.ts';
+import { bucketOf, type ObjectKey, type Partition } from '../../core/ids.ts';
+import { reduce } from '../../core/kinds/reduction.ts';
+import { withSharedTouches } from '../../core/kinds/shared-touches.ts';
+import { predateBucket } from '../../replica/deleted-buckets.ts';
+import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replica/hints/hint-records.ts';
+import type { Checksum32, StateTable } from '../../storage/devices.ts';
+import { clockValue, parseStateKey } from '../../storage/state/state-format.ts';
+import { isPageKey, ownerKeyOf } from '../collections/tree/page.ts';
+import { type BackupEntry, BackupTable, BackupVerifier } from './backup-table.ts';
+import { requireComplete, type Step } from './backup-transfer.ts';
+import type { FoundBackup, RestoredCluster } from './restored-cluster.ts';
+import { SplitPartitions } from './split-partitions.ts';
+
+export interface RestoredFolder extends FoundBackup {
+  readonly source: BackupTable;
+  readonly target: StateTable;
+}
+
+type RestorePlan = Pick<RestoredCluster, 'changes' | 'owns' | 'partitions' | 'splitFactor' | 'state'>;
+
+export interface RestoreHashes {
+  readonly checksum32: Checksum32;
+  readonly hash64: (text: string) => bigint;
+}
+
+const KEYS_PER_STEP = 500;
+
+/**
+ * Restores the backups of several nodes to empty tables, and merges the partitions that they share.
+ *
+ * Backups of a running cluster differ by the writes that arrived between them. Each table gets the state to which
+ * anti-entropy would bring the owners: for every key the merge of the filled containers, and for every partition the
+ * union of the clocks. So the restored owners are in sync before they serve. A backup contributes nothing to a bucket
+ * that was deleted after it was copied (rule C15).
+ *
+ * This is a k-way merge: all backups are read side by side in key order, each entry once. Errors: FatalError, if one of
+ * them is damaged.
+ */
+export async function mergeBackups(
+  folders: readonly RestoredFolder[],
+  plan: RestorePlan,
+  { checksum32, hash64 }: RestoreHashes,
+  step: Step,
+): Promise<void> {
+  const split = new SplitPartitions(plan.partitions, plan.splitFactor, hash64);
+  const inputs = folders.map((folder) => new MergeInput(folder, plan, split, checksum32));
+  /** For each partition, the dots that any of the backups has seen. */
+  const clocks = new Map<Partition, DotSet>();
+  const putAll = (partition: Partition, key: Uint8Array, value: Uint8Array | undefined): void => {
+    for (const input of inputs) if (input.holds(partition)) input.put(key, value);
+  };
+  let keys = 0;
+  for (let key = firstKey(inputs); key !== undefined; key = firstKey(inputs)) {
+    const parsed = parseStateKey(key);
+    const values = inputs.map((input) => input.take(key));
+    if (parsed.kind === 'meta') {
+      for (const [i, input] of inputs.entries()) input.put(key, input.restoredRecord(parsed.key, values[i]));
+    } else if (parsed.kind === 'clock') {
+      const causalClock = inputs.map((input) => input.clockOf(parsed.partition)).reduce(union);
+      clocks.set(parsed.partition, causalClock);
+      putAll(parsed.partition, key, clockValue(causalClock));
+    } else if (parsed.kind === 'object') {
+      const copies = inputs.flatMap((input, i) => input.copyOf(parsed.partition, parsed.key, values[i]) ?? []);
+      putAll(parsed.partition, key, merged(plan.state, parsed.key, copies, clocks.get(parsed.partition) ?? EMPTY_DOTS));
+    }
+    const full = inputs.filter(({ target }) => target.isFull);
+    if (full.length > 0) await Promise.all(full.map(({ target }) => target.flush()));
+    if (++keys % KEYS_PER_STEP === 0 || full.length > 0)
+      await step(Math.max(...inputs.map(({ check }) => check.objects)));
+  }
+  for (const input of inputs) await input.finish();
+}
+
+function firstKey(inputs: readonly MergeInput[]): Uint8Array | undefined {
+  let first: Uint8Array | undefined;
+  for (const { next } of inputs)
+    if (next !== undefined && (first === undefined || Buffer.compare(next.key, first) < 0)) first = next.key;
+  return first;
+}
+
+/** What one backup has of a key, with the clock of its partition. */
+interface Copy {
+  readonly value: Uint8Array | undefined;
+  readonly causalClock: DotSet;
+}
+
+/**
+ * Merges and reduces the copies of a key as a replica does (H5). Undefined if nothing is left.
+ *
+ * The settings in a backup may be outdated, so nothing is dropped by LWW or by expiry. The restored owners do that, and
+ * delete the losers of racing puts, which takes a write.
+ */
+function merged(
+  state: ClusterState,
+  key: ObjectKey,
+  copies: readonly Copy[],
+  causalClock: DotSet,
+): Uint8Array | undefined {
+  const { siblings, context } = isPageKey(key) ? anyPage(copies) : strip(joined(copies), causalClock);
+  const isLww = (): boolean => state.buckets.get(bucketOf(key))?.conflict === 'lww';
+  // One malformed version must not prevent the restore of all other keys.
+  const reduced = tryDecode(() => reduce(withSharedTouches(siblings, siblings, isLww), NO_TIMESTAMP)) ?? siblings;
+  const stored = { siblings: predateBucket(state, key, siblings) ? [] : reduced, context };
+  return isEmptyContainer(stored) ? undefined : Uint8Array.from(encodeContainer(stored));
+}
+
+/**
+ * A page stays if any backup has it. Its deletion is valid only with the version that no longer reaches it (rule L14),
+ * and a backup may have the one without the other. The restored owners sweep the pages that they do not need.
+ */
+function anyPage(copies: readonly Copy[]): Container {
+  const stored = copies.flatMap(({ value }) => (value ? [decodeContainer(value).siblings] : []));
+  return { siblings: stored.find((siblings) => siblings.length > 0) ?? [], context: EMPTY_DOTS };
+}
+
+function joined(copies: readonly Copy[]): Container {
+  const first = copies[0]?.value;
+  // Most keys are equal in all backups.
+  if (first !== undefined && copies.every(({ value }) => value !== undefined && Buffer.compare(value, first) === 0))
+    return decodeContainer(first);
+  return copies
+    .map(({ value, causalClock }) => fill(value ? decodeContainer(value) : EMPTY_CONTAINER, causalClock))
+    .reduce(merge, EMPTY_CONTAINER);
+}
+
+class MergeInput {
+  readonly check = new BackupVerifier();
+  /** The next entry of the backup; undefined at its end. */
+  next: BackupEntry | undefined;
+  readonly target: BackupTable;
+  private readonly steps: Iterator<readonly BackupEntry[], void>;
+  private read: readonly BackupEntry[] = [];
+  private position = 0;
+  /** The buckets that were deleted after the hints were copied, and after each partition was. */
+  private readonly deletedInHints: ReadonlySet<string>;
+  private readonly deletedInPartitions: readonly ReadonlySet<string>[];
+
+  constructor(
+    private readonly folder: RestoredFolder,
+    private readonly plan: RestorePlan,
+    private readonly split: SplitPartitions,
+    checksum32: Checksum32,
+  ) {
+    const { hints, partitions } = folder.metadata.copiedIn;
+    this.deletedInHints = bucketsDeletedSince(plan.state, hints);
+    this.deletedInPartitions = partitions.map((since) => bucketsDeletedSince(plan.state, since));
+    this.target = new BackupTable(folder.target, checksum32);
+    this.steps = folder.source.entries();
+    this.advance();
+  }
+
+  /** Consumes the value of the key, which must not come after the next one. Undefined if there is no valid one. */
+  take(key: Uint8Array): Uint8Array | undefined {
+    const { next } = this;
+    if (next === undefined || Buffer.compare(next.key, key) !== 0) return undefined;
+    this.advance();
+    return this.check.take(next) ? next.value : undefined;
+  }
+
+  clockOf(partition: Partition): DotSet {
+    return this.check.clockOf(partition);
+  }
+
+  /** Undefined if the backup has no replica of the partition, or one with an earlier bucket of that name. */
+  copyOf(partition: Partition, key: ObjectKey, value: Uint8Array | undefined): Copy | undefined {
+    const causalClock = this.clockOf(partition);
+    const isDeleted = this.deletedInPartitions[partition]?.has(bucketOf(ownerKeyOf(key)));
+    return causalClock.length === 0 || isDeleted ? undefined : { value, causalClock };
+  }
+
+  /** A hint of a deleted bucket loses its values. Without its dots, the owners' clocks would keep gaps. */
+  restoredRecord(name: string, value: Uint8Array | undefined): Uint8Array | undefined {
+    if (value === undefined || !name.startsWith(HINTS)) return value;
+    if (!this.deletedInHints.has(bucketOf(parseHintKey(name).key))) return value;
+    const { writes, ...header } = decodeHint(value);
+    const container = { ...writes.container, siblings: [] };
+    return Uint8Array.from(encodeHint({ ...header, writes: { ...writes, container } }));
+  }
+
+  /** Whether the folder gets the partition. The node may own one that its backup lacks. */
+  holds(partition: Partition): boolean {
+    return this.clockOf(partition).length > 0 || this.plan.owns(this.folder.identity.node, partition);
+  }
+
+  put(key: Uint8Array, value: Uint8Array | undefined): void {
+    if (value === undefined) return;
+    for (const entry of this.split.entriesFor({ key, value })) this.target.takeEntry(entry.key, entry.value);
+  }
+
+  async finish(): Promise<void> {
+    requireComplete(this.check, this.folder);
+    this.target.putMeta(this.plan.changes.get(this.folder.identity.node) ?? []);
+    await this.target.flush();
+  }
+
+  private advance(): void {
+    if (this.position === this.read.length) {
+      this.read = this.steps.next().value ?? [];
+      this.position = 0;
+    }
+    this.next = this.read[this.position++];
+  }
+}

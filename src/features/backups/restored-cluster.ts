@@ -1,0 +1,178 @@
+import { FatalError } from '../../contracts/errors.ts';
+import type { MetaChange, Random } from '../../contracts/ports.ts';
+import type { ClusterAccess } from '../../core/cluster/access.ts';
+import { withoutAnnouncement } from '../../core/cluster/announcement.ts';
+import { mayHideDeletedKeys } from '../../core/cluster/bucket-deletion.ts';
+import type { Addresses, ClusterState } from '../../core/cluster/cluster-state.ts';
+import { isMember } from '../../core/cluster/member-status.ts';
+import { newRecoveryId, recoveredState } from '../../core/cluster/recovery.ts';
+import { logIndex, type MemberNumber, type NodeId, type Partition, partition as partitionAt } from '../../core/ids.ts';
+import { foundingState } from '../../core/raft/types.ts';
+import { CatchUp } from '../../membership/joining/catch-up.ts';
+import {
+  BACKUP,
+  formatOf,
+  foundersRecord,
+  identityRecord,
+  newIdentity,
+  type StoreIdentity,
+} from '../../membership/joining/data-folder.ts';
+import { MembershipView } from '../../membership/membership-view.ts';
+import { encodeState } from '../../membership/raft-group/command-codec.ts';
+import { startingRecords } from '../../membership/raft-group/raft-storage.ts';
+import type { BackupMetadata, BackupTotals } from './backup-stream.ts';
+import { splitFactorOf, splitOwnership } from './split-partitions.ts';
+
+export interface FoundBackup {
+  readonly identity: StoreIdentity;
+  readonly metadata: BackupMetadata & BackupTotals;
+}
+
+export interface RestoredCluster {
+  /** Its node bootstraps the metadata group. The others join it, as restored folders do. */
+  readonly founder: NodeId;
+  readonly members: readonly NodeId[];
+  readonly missing: number;
+  /** The nodes whose backups may bring keys of deleted buckets back. */
+  readonly outdated: readonly NodeId[];
+  readonly state: ClusterState;
+  /** For the copy of each node, the records that move it to the new cluster. */
+  readonly changes: ReadonlyMap<NodeId, readonly MetaChange[]>;
+  readonly partitions: number;
+  /** The number of parts into which each partition of the backups is split ({@link SplitPartitions}). */
+  readonly splitFactor: number;
+  /** Whether the node owns this partition of the backups, or is about to. */
+  readonly owns: (node: NodeId, partition: Partition) => boolean;
+  readonly access: ClusterAccess;
+}
+
+const SECRET_BYTES = 32;
+/** The addresses, announced ones too, and the machines in the backups are those of the old cluster, and are dropped. */
+const NOWHERE: Addresses = { host: '', http: 0, rpc: 0 };
+
+/**
+ * Creates a cluster from backups of another one's nodes, at most one of each.
+ *
+ * 1. It has an id and a secret of its own, so it never talks to the old cluster (H7), and rejects its context tokens.
+ * 2. Its metadata log begins above every incarnation in any of the backups, so that no dot is reused (invariant 2).
+ * 3. Members, owners, settings and buckets are those of the backup with the latest state. Partition moves and
+ *    deletions of buckets that were in progress continue.
+ * 4. It has no addresses of its members, and so never contacts the old cluster. Each node takes them from its own
+ *    cluster.yaml until all have started.
+ * 5. The folders get the merge of all backups ({@link mergeBackups}), so that no node has to catch up. This holds only
+ *    for the first folder of each node: one that is restored from a copy later has to catch up as always.
+ * 6. Retirements are dropped (C9). The backups may be of different days: a floor in the latest one may claim writes
+ *    whose value only an older backup has, and examining that backup would drop them. The members agree on retirements
+ *    again once they are in sync.
+ * 7. It has `partitions` partitions; by default, as many as before.
+ * 8. Its tokens are those of the latest backup, even if they were removed since, unless `withoutTokens`.
+ *
+ * Errors: FatalError (2), if the backups are not of one cluster, or if the number of partitions is not possible.
+ */
+export function restoredCluster(
+  backups: readonly FoundBackup[],
+  random: Random,
+  partitions?: number,
+  withoutTokens = false,
+): RestoredCluster {
+  const latest = latestOf(backups);
+  const { node } = latest.identity;
+  const splitFactor = splitFactorOf(latest.metadata.state.ownership.length, partitions);
+  const { ownership, target } = splitOwnership(latest.metadata.state, splitFactor);
+  const size = { partitions: ownership.length };
+  const highest = Math.max(...backups.flatMap(({ metadata }) => [metadata.appliedIndex, metadata.highestGrant]));
+  const recovery = newRecoveryId(logIndex(highest), () => random.next());
+  if (recovery === undefined) throw new FatalError('no cluster can follow this one: its log indexes are used up');
+  // The cluster's id is that of its first node's folder, as for a new cluster.
+  const own = newIdentity(latest.identity, random, { recoveries: [] }).identity;
+  const clusterId = own.store;
+  const { access: earlier } = latest.metadata.state;
+  const access = withoutTokens ? { ...earlier, tokens: [] } : earlier;
+  const before: ClusterState = {
+    ...latest.metadata.state,
+    members: latest.metadata.state.members.map(({ machine: _, ...member }) => ({
+      ...withoutAnnouncement(member),
+      ...NOWHERE,
+      store: '',
+    })),
+    access,
+    clusterId,
+    ownership,
+    target,
+    secret: random.bytes(SECRET_BYTES),
+    retirements: new Map(),
+    waiting: [],
+    staged: [],
+  };
+  const { state, at } = recoveredState(before, node, clusterId, recovery);
+  const founders = foundersRecord(state.members);
+  // Each folder gets data of all backups.
+  const format = backups.map(({ identity }) => formatOf(identity)).reduce((a, b) => (b.format > a.format ? b : a));
+  const changes = new Map(
+    backups.map(({ identity }) => [
+      identity.node,
+      [identityRecord({ ...identity, ...format, ...size, clusterId }), founders, CatchUp.ofRestoredCluster()],
+    ]),
+  );
+  changes.set(node, [
+    identityRecord({ ...own, ...format, ...size, clusterId }),
+    ...startingRecords(foundingState({ ...state.metadata, outgoing: [] }, encodeState(state), at)),
+    founders,
+    CatchUp.ofRestoredCluster(),
+    { key: BACKUP, value: undefined },
+  ]);
+  const missing = latest.metadata.state.ownership.filter(
+    (_, index) => !backups.some((backup) => hasAllData(backup, index)),
+  ).length;
+  const view = new MembershipView(state);
+  const owns = (id: NodeId, partition: Partition): boolean => view.owns(id, partitionAt(partition * splitFactor));
+  const members = state.members.map(({ id }) => id);
+  const outdated = backups
+    .filter(({ metadata }) => mayHideDeletedKeys(state, metadata.copiedIn))
+    .map(({ identity }) => identity.node);
+  return {
+    founder: node,
+    members,
+    outdated,
+    state,
+    missing: missing * splitFactor,
+    changes,
+    ...size,
+    splitFactor,
+    owns,
+    access,
+  };
+}
+
+/** Whether the node served reads. A next or former owner may have had only a part of the partition. */
+function hasAllData(backup: FoundBackup, partition: number): boolean {
+  const number = numberOf(backup);
+  return backup.metadata.state.ownership[partition]?.owners.some((owner) => owner === number) === true;
+}
+
+const numberOf = ({ identity, metadata }: FoundBackup): MemberNumber | undefined =>
+  metadata.state.members.find(({ id }) => id === identity.node)?.number;
+
+function latestOf([first, ...others]: readonly FoundBackup[]): FoundBackup {
+  if (first === undefined) throw new FatalError('expected a backup', 2);
+  const nodes = new Set([first.identity.node]);
+  let latest = first;
+  for (const backup of others) {
+    const { clusterId, cluster, node } = backup.identity;
+    if (clusterId !== first.identity.clusterId)
+      throw new FatalError(
+        `the backups of ${first.identity.node} and ${node} are of two clusters, ${first.identity.cluster} and ${cluster}`,
+        2,
+      );
+    if (nodes.has(node)) throw new FatalError(`two backups are of ${node}: choose one`, 2);
+    nodes.add(node);
+    if (backup.metadata.appliedIndex > latest.metadata.appliedIndex) latest = backup;
+  }
+  for (const backup of [first, ...others]) {
+    const { node } = backup.identity;
+    const number = numberOf(backup);
+    if (number === undefined || !isMember(latest.metadata.state, node, number))
+      throw new FatalError(`${node} has left the cluster since: leave its backup out`, 2);
+  }
+  return latest;
+}

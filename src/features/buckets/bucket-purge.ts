@@ -1,0 +1,194 @@
+import type { Clock, Logger, Store } from '../../contracts/ports.ts';
+import { waitsFor } from '../../core/cluster/bucket-deletion.ts';
+import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
+import {
+  type Epoch,
+  type NodeId,
+  type ObjectKey,
+  objectKey,
+  type Partition,
+  partition as partitionAt,
+} from '../../core/ids.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import type { Permissions } from '../../membership/permissions.ts';
+import { keyPrefixesOf } from '../../replica/deleted-buckets.ts';
+import type { HintStore } from '../../replica/hints/hint-store.ts';
+import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
+import type { Replicas } from '../../replica/replicas.ts';
+import { PeriodicTask } from '../../scheduling/periodic-task.ts';
+import type { KeyHistories } from '../linearizable/acceptor/key-histories.ts';
+import type { PromiseStore } from '../linearizable/acceptor/promise-store.ts';
+
+export interface BucketPurgeDeps {
+  readonly self: NodeId;
+  readonly store: Store;
+  readonly replicas: Replicas;
+  readonly hints: HintStore;
+  readonly promises: PromiseStore;
+  readonly histories: KeyHistories;
+  readonly permissions: Pick<Permissions, 'actor'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly currentView: () => MembershipView | undefined;
+  /** Tells the metadata group that this node holds nothing of the bucket. Errors: no-leader, conflict. */
+  readonly report: (deletion: RunningDeletion) => Promise<void>;
+}
+
+/** The work of one step. */
+const KEYS_PER_STEP = 50;
+const BYTES_PER_STEP = 1024 * 1024;
+/** Requests take precedence: the pause after a step is twice as long as the step, and at least this long. */
+const PAUSE_MS = 1;
+const RETRY_MS = 100;
+
+/** Yields the share of a step that it has just used. Returns whether nothing is left. Errors: storage-failed. */
+type Work = Generator<number, boolean>;
+
+/** One pass over all that this node holds of a bucket. */
+interface Pass {
+  work: Work;
+  dueMs: number;
+}
+
+/**
+ * This node's part in the deletion of buckets ({@link ../../core/cluster/bucket-deletion.ts}). Deletions take turns, step
+ * by step, so that a large bucket does not hold up a small one.
+ *
+ * An owner deletes each key by a write of its own, rather than dropping a range of keys. So change feeds report the
+ * deletes, and an older copy of a folder or a backup meets clocks that say what became of its keys.
+ */
+export class BucketPurge {
+  private readonly task: PeriodicTask;
+  /** By the epoch in which the deletion began. */
+  private readonly passes = new Map<Epoch, Pass>();
+
+  constructor(private readonly deps: BucketPurgeDeps) {
+    this.task = new PeriodicTask(deps.clock, () => this.run());
+  }
+
+  viewChanged(): void {
+    if (this.dueDeletions().length > 0) this.task.runAfter(0);
+  }
+
+  stop(): void {
+    this.task.stop();
+  }
+
+  /** Those that wait for this node, or for nobody since a member was removed. */
+  private dueDeletions(): readonly RunningDeletion[] {
+    const { self, currentView } = this.deps;
+    const state = currentView()?.state;
+    return (state?.deletions?.running ?? []).filter((deletion) => {
+      const missing = state === undefined ? [] : waitsFor(state, deletion);
+      return missing.length === 0 || missing.some(({ id }) => id === self);
+    });
+  }
+
+  /** Takes one step of one deletion. Only while that is running can no key belong to a new bucket. */
+  private run(): void {
+    const { permissions, store, clock } = this.deps;
+    const due = this.dueDeletions();
+    for (const since of this.passes.keys()) if (!due.some((one) => one.since === since)) this.passes.delete(since);
+    if (due.length === 0) return;
+    // Until it has an incarnation, this node may have an old view, in which a bucket of the same name is being deleted.
+    if (permissions.actor === undefined) return this.task.runAfter(RETRY_MS);
+    const passes = due.map((deletion) => ({ deletion, pass: this.passOf(deletion) }));
+    const { deletion, pass } = passes.reduce((a, b) => (b.pass.dueMs < a.pass.dueMs ? b : a));
+    const startMs = clock.monotonicMs();
+    const waitMs = Math.min(pass.dueMs - startMs, RETRY_MS);
+    if (waitMs <= 0 && !store.isBehind) this.step(deletion, pass);
+    this.task.runAfter(Math.max(waitMs, PAUSE_MS, 2 * (clock.monotonicMs() - startMs)));
+  }
+
+  private passOf({ since, bucket }: RunningDeletion): Pass {
+    const pass = this.passes.get(since) ?? { work: this.purge(bucket), dueMs: 0 };
+    this.passes.set(since, pass);
+    return pass;
+  }
+
+  private step(deletion: RunningDeletion, pass: Pass): void {
+    const { clock, store, logger, report } = this.deps;
+    const repeatLater = (): void => {
+      pass.work = this.purge(deletion.bucket);
+      pass.dueMs = clock.monotonicMs() + RETRY_MS;
+    };
+    const failed = (error: unknown): void => {
+      const failure = storeErrorOf(error);
+      const level = failure.code === 'storage-failed' ? 'warn' : 'debug';
+      logger[level]({ bucket: deletion.bucket, reason: failure.message }, 'the deletion of a bucket has to wait');
+      repeatLater();
+    };
+    pass.dueMs = clock.monotonicMs();
+    try {
+      const isEmpty = advance(pass.work);
+      if (isEmpty === undefined) return;
+      if (!isEmpty) return repeatLater();
+    } catch (error) {
+      return failed(error);
+    }
+    pass.dueMs = Number.POSITIVE_INFINITY;
+    // The report must hold after a crash: the deletes, and the view that rejects further data.
+    store
+      .durable(store.lastSequence, 'flush')
+      .then(() => report(deletion))
+      .then(repeatLater, failed);
+  }
+
+  private *purge(bucket: string): Work {
+    const { currentView, promises, histories } = this.deps;
+    const keys = objectKey(bucket, '');
+    let isEmpty = yield* this.purgeHints(keys);
+    for (const index of currentView()?.state.ownership.keys() ?? [])
+      for (const prefix of keyPrefixesOf(bucket))
+        isEmpty = (yield* this.purgeObjects(partitionAt(index), prefix)) && isEmpty;
+    promises.discardAll(keys);
+    histories.forgetAll(keys);
+    return isEmpty;
+  }
+
+  /** Hints lose their values, but are still delivered: without their dots, the owners' clocks would keep gaps. */
+  private *purgeHints(prefix: ObjectKey): Work {
+    const { hints } = this.deps;
+    let isEmpty = true;
+    for (const { target } of hints.totals())
+      for (const key of [...hints.keysFor(target)].filter((one) => one.startsWith(prefix))) {
+        const hint = hints.hint(target, key);
+        if (hint === undefined) continue;
+        isEmpty = false;
+        if (hint.container.siblings.length > 0) hints.reduce(hint, []);
+        hints.expedite(hint);
+        yield shareOf(hint.bytes);
+      }
+    hints.discardDamaged(prefix);
+    return isEmpty;
+  }
+
+  private *purgeObjects(partition: Partition, prefix: ObjectKey): Work {
+    const { store, replicas } = this.deps;
+    let isEmpty = true;
+    // Continues after the last removed key: until the next checkpoint, a scan would skip every removed key again.
+    for (let after = prefix; ; ) {
+      yield shareOf(0);
+      const limit = after === prefix ? 1 : KEYS_PER_STEP;
+      const found = store.scan(partition, after, limit, BYTES_PER_STEP).filter(({ key }) => key.startsWith(prefix));
+      if (found.length === 0) return isEmpty;
+      for (const { key, object } of found) {
+        isEmpty = replicas.of(partition).purge(key) && isEmpty;
+        after = key;
+        yield shareOf(object?.length ?? 0);
+      }
+    }
+  }
+}
+
+const shareOf = (bytes: number): number => 1 / KEYS_PER_STEP + bytes / BYTES_PER_STEP;
+
+/** Does one step of the work. Returns its result, or undefined if there is more. */
+function advance(work: Work): boolean | undefined {
+  for (let used = 0; used < 1; ) {
+    const { done, value } = work.next();
+    if (done) return value;
+    used += value;
+  }
+  return undefined;
+}

@@ -1,0 +1,113 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { sleep } from '../../contracts/ports.ts';
+import { type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
+import {
+  type BucketProperties,
+  type ConversionStage,
+  consistencyOf,
+  propertiesIn,
+} from '../../core/cluster/bucket-properties.ts';
+import { decodedObjectKey, keyOf, objectKey } from '../../core/ids.ts';
+import type { Membership } from '../../membership/membership.ts';
+import { checkNotDeleting, mayBeDeleted } from '../../replica/deleted-buckets.ts';
+import { type FirstKeyReply, firstKeys } from './first-keys.ts';
+
+const POLL_MS = 10;
+
+/**
+ * Sets the properties of a linearizable bucket (`conflict=refuse`), or makes a bucket linearizable. The latter takes
+ * two steps:
+ *
+ * 1. The bucket is converting: members that have applied this reject all requests for its keys.
+ * 2. It becomes linearizable once every member has confirmed this, and that it has no data of the bucket. Otherwise the
+ *    first step is reverted.
+ *
+ * So eventual writes never mix with those chosen by Paxos: neither would keep its guarantees (rule L9). The leader
+ * rejects the second step if the bucket was opened in between. It tells conversions apart by their member, so this node
+ * runs one at a time for each bucket: `converting` has their names.
+ *
+ * Errors: conflict, which is retryable if a member could not be asked or the bucket has changed; and those of
+ * {@link Membership.putBucket}.
+ */
+export async function putLinearizableBucket(
+  deps: CoordinatorDeps,
+  membership: Membership,
+  converting: Set<string>,
+  bucket: string,
+  properties: BucketProperties,
+  timeoutMs: number,
+): Promise<void> {
+  const { clock } = deps;
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  const leftMs = (): number => Math.max(1, deadlineMs - clock.monotonicMs());
+  for (; converting.has(bucket); await sleep(clock, POLL_MS))
+    if (leftMs() <= POLL_MS) throw conflictError(`${bucket} is being converted by another request`, true);
+  const { state } = requireView(deps);
+  checkNotDeleting(state, bucket);
+  if (consistencyOf(state, bucket) === 'linearizable') {
+    const { conflict = 'refuse' } = properties;
+    if (conflict !== 'refuse')
+      throw conflictError(`${bucket} is linearizable, which cannot be changed: use another bucket, or delete this one`);
+    return membership.putBucket(bucket, { ...properties, conflict }, leftMs());
+  }
+  converting.add(bucket);
+  await convert(deps, membership, bucket, properties, leftMs).finally(() => converting.delete(bucket));
+}
+
+async function convert(
+  deps: CoordinatorDeps,
+  membership: Membership,
+  bucket: string,
+  properties: BucketProperties,
+  leftMs: () => number,
+): Promise<void> {
+  const { state } = requireView(deps);
+  const before = state.buckets.get(bucket);
+  // This node reports a purge only after it has proposed the step, so no deletion can end in between.
+  const step = (next: BucketProperties, stage?: ConversionStage): Promise<void> => {
+    if (mayBeDeleted(requireView(deps), { epoch: state.epoch, key: objectKey(bucket, '') }))
+      throw conflictError(`${bucket} was deleted meanwhile`, true);
+    return membership.putBucket(bucket, next, leftMs(), stage);
+  };
+  // A bucket in use is not changed.
+  const inUse = await whyNotEmpty(deps, membership, bucket, leftMs);
+  if (inUse !== undefined) throw inUse;
+  await step(properties, 'closed');
+  const found = await whyNotEmpty(deps, membership, bucket, leftMs);
+  if (found === undefined)
+    return step(properties, 'opened').catch((error: unknown) => {
+      const isOvertaken = error instanceof StoreError && error.code === 'conflict';
+      throw isOvertaken ? conflictError(`${bucket} was changed or deleted meanwhile`, true) : error;
+    });
+  await step(before?.isClosed === true ? {} : propertiesIn(before));
+  throw found;
+}
+
+const conflictError = (detail: string, retryable = false): StoreError =>
+  new StoreError('conflict', detail, { retryable });
+
+/** Returns an error if some member may have data of the bucket. */
+async function whyNotEmpty(
+  deps: CoordinatorDeps,
+  membership: Membership,
+  bucket: string,
+  leftMs: () => number,
+): Promise<StoreError | undefined> {
+  await membership.refresh(leftMs());
+  const replies = await firstKeys(deps, bucket, leftMs() / 2);
+  const used = replies.find((one) => 'reply' in one && one.reply.key !== undefined);
+  const why = (used === undefined ? replies : [used]).map(describeReply).find((text) => text !== undefined);
+  if (why === undefined) return undefined;
+  return conflictError(`${bucket} cannot become linearizable: ${why}`, used === undefined);
+}
+
+function describeReply(result: FirstKeyReply): string | undefined {
+  const { node } = result;
+  if ('failure' in result)
+    return result.failure.kind === 'unreadable'
+      ? `${node} has sent a malformed answer`
+      : `${node} cannot be asked whether it has keys of the bucket`;
+  const { key } = result.reply;
+  if (key === undefined) return undefined;
+  return `it must never have been used, but ${node} has the key ${keyOf(decodedObjectKey(key))}, or remembers that it was deleted`;
+}

@@ -1,0 +1,186 @@
+/** An owner reports the keys and bytes of buckets in its partitions. */
+
+import { sleep } from '../../contracts/ports.ts';
+import { type ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { type DotSet, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
+import {
+  bucketOf,
+  type Epoch,
+  epoch,
+  type ObjectKey,
+  type Partition,
+  partition as partitionOf,
+} from '../../core/ids.ts';
+import { isTombstone } from '../../core/kinds/encoded-version.ts';
+import type { RequestHandler } from '../../rpc/incoming.ts';
+import { readableClock } from '../feeds/changed-keys.ts';
+import { type ListDeps, readList } from '../listings/key-listing.ts';
+
+/**
+ * - `after`: the first buckets after the named one.
+ * - `one`: the named bucket.
+ * - `unexpired`: the same for a linearizable bucket, without the keys that have expired.
+ */
+const SELECTIONS = ['after', 'one', 'unexpired'] as const;
+
+export interface CountsRequest {
+  readonly epoch: Epoch;
+  readonly partitions: readonly Partition[];
+  readonly selection: (typeof SELECTIONS)[number];
+  readonly bucket: string;
+}
+
+export interface BucketRow {
+  readonly bucket: string;
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+export interface PartitionCounts {
+  readonly partition: Partition;
+  /** The writes that the rows include. */
+  readonly causalClock: DotSet;
+  /** False until stale counts have been rebuilt, or if the owner cannot tell which keys have expired. */
+  readonly isExact: boolean;
+  /** Ascending. */
+  readonly rows: readonly BucketRow[];
+  /** Whether buckets may follow the last row. */
+  readonly hasMore: boolean;
+}
+
+/** The rows of one reply, which its partitions share. Each takes about 3 us. */
+const ROWS_MAX = 16_384;
+/** A reply about few partitions would otherwise have far more buckets than a page. */
+const PARTITION_ROWS_MAX = 1024;
+/** After this many rows, the event loop serves other requests. */
+const YIELD_ROWS = 1000;
+/** With more entries due in the expiry index, a listing is hardly slower. */
+const DUE_MAX = 5000;
+
+/** Replies once the counted writes are durable (rule C7). Omits unreadable partitions. Errors: as `listOwned`. */
+export async function countOwned(deps: ListDeps, request: CountsRequest): Promise<readonly PartitionCounts[]> {
+  const { store, replicas, clock } = deps;
+  const found: PartitionCounts[] = [];
+  const expired = new ExpiredKeys(deps, request.bucket);
+  let work = 0;
+  for (const partition of request.partitions) {
+    const causalClock = readableClock(deps, request.epoch, partition);
+    if (causalClock === undefined) continue;
+    if (request.selection !== 'after') {
+      found.push({ partition, causalClock, ...oneBucket(deps, request, partition, expired) });
+      continue;
+    }
+    const counted = nextBuckets(deps, request, partition);
+    found.push({ partition, causalClock, ...counted });
+    work += counted.rows.length;
+    if (work < YIELD_ROWS) continue;
+    work = 0;
+    await sleep(clock, 0);
+  }
+  await store.durable(store.lastSequence, replicas.ownership.durability(request.epoch));
+  return found;
+}
+
+type Counted = Pick<PartitionCounts, 'isExact' | 'rows' | 'hasMore'>;
+
+function nextBuckets({ store }: ListDeps, { bucket: after, partitions }: CountsRequest, partition: Partition): Counted {
+  const limit = Math.min(PARTITION_ROWS_MAX, Math.ceil(ROWS_MAX / partitions.length));
+  const rows = store.counts
+    .after(partition, after, limit)
+    .map(({ bucket, counts: { keys, bytes } }) => ({ bucket, keys, bytes }));
+  return { isExact: store.counts.isExact(partition), rows, hasMore: rows.length === limit };
+}
+
+function oneBucket({ store }: ListDeps, request: CountsRequest, partition: Partition, expired: ExpiredKeys): Counted {
+  const { bucket, selection } = request;
+  const { keys, expiring, bytes } = store.counts.of(partition, bucket);
+  const hidden = selection === 'unexpired' && expiring > 0 ? expired.countIn(partition) : 0;
+  const isExact = store.counts.isExact(partition) && hidden !== undefined;
+  const rows = bytes === 0 ? [] : [{ bucket, keys: Math.max(0, keys - (hidden ?? 0)), bytes }];
+  return { isExact, rows, hasMore: false };
+}
+
+/** Finds a linearizable bucket's values that have expired, but are still stored. Valid within one event-loop tick. */
+class ExpiredKeys {
+  private due: Map<Partition, Set<ObjectKey>> | 'too many' | undefined;
+
+  constructor(
+    private readonly deps: ListDeps,
+    private readonly bucket: string,
+  ) {}
+
+  /** Undefined if the expiry index does not show all of them. Errors: storage-failed. */
+  countIn(partition: Partition): number | undefined {
+    const { replicas } = this.deps;
+    const replica = replicas.of(partition);
+    // The scan after a start completes the index.
+    if (replica.scan !== 'done' || replicas.expiryIndex.hasPostponedValues(partition, replicas.nowMs)) return undefined;
+    this.due ??= this.dueKeys();
+    if (this.due === 'too many') return undefined;
+    let count = 0;
+    for (const key of this.due.get(partition) ?? []) {
+      const { siblings } = replica.container(key);
+      if (siblings.some(({ version }) => !isTombstone(version)) && replicas.visible(key, siblings).length === 0)
+        count++;
+    }
+    return count;
+  }
+
+  private dueKeys(): Map<Partition, Set<ObjectKey>> | 'too many' {
+    const { replicas } = this.deps;
+    const due = new Map<Partition, Set<ObjectKey>>();
+    let entries = 0;
+    for (const { partition, key } of replicas.expiryIndex.dueBy(replicas.nowMs)) {
+      if (++entries > DUE_MAX) return 'too many';
+      if (bucketOf(key) === this.bucket) due.set(partition, (due.get(partition) ?? new Set<ObjectKey>()).add(key));
+    }
+    return due;
+  }
+}
+
+/** The epoch comes first in every message about partitions. */
+export function writeCountsRequest(out: ByteWriter, request: CountsRequest): void {
+  out.varint(request.epoch).u8(SELECTIONS.indexOf(request.selection)).string(request.bucket);
+  out.varint(request.partitions.length);
+  for (const partition of request.partitions) out.varint(partition);
+}
+
+function readCountsRequest(source: ByteReader): CountsRequest {
+  const sent = epoch(source.varint());
+  const selection = SELECTIONS[source.u8()];
+  if (selection === undefined) throw new DecodeError('an unknown selection of buckets');
+  const bucket = source.string();
+  const partitions = readList(source, () => partitionOf(source.varint()));
+  source.end();
+  return { epoch: sent, selection, bucket, partitions };
+}
+
+function writeCounts(out: ByteWriter, found: readonly PartitionCounts[]): void {
+  out.varint(found.length);
+  for (const { partition, causalClock, isExact, hasMore, rows } of found) {
+    writeDotSet(out.varint(partition), causalClock);
+    out.u8(Number(isExact)).u8(Number(hasMore)).varint(rows.length);
+    for (const { bucket, keys, bytes } of rows) out.string(bucket).varint(keys).varint(bytes);
+  }
+}
+
+export function readCounts(source: ByteReader): readonly PartitionCounts[] {
+  const found = readList(source, () => ({
+    partition: partitionOf(source.varint()),
+    causalClock: readDotSet(source),
+    isExact: source.u8() === 1,
+    hasMore: source.u8() === 1,
+    rows: readList(source, () => ({ bucket: source.string(), keys: source.varint(), bytes: source.varint() })),
+  }));
+  source.end();
+  return found;
+}
+
+export function countsHandler(deps: ListDeps): RequestHandler {
+  const out = new ByteWriter();
+  return async (body, request) => {
+    const found = await countOwned(deps, readCountsRequest(body));
+    writeCounts(out.reset(), found);
+    request.reply(out.view());
+  };
+}

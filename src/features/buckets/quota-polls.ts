@@ -1,0 +1,93 @@
+import type { ClusterState } from '../../core/cluster/cluster-state.ts';
+import type { Partition } from '../../core/ids.ts';
+import { rethrowIfBug } from '../../replica/partition/damaged-records.ts';
+import { PeriodicTask } from '../../scheduling/periodic-task.ts';
+import { bytesOutside, type UsageDeps } from './bucket-usage.ts';
+
+const TICK_MS = 250;
+/** Limits the load if there are many quotas: a poll takes about a millisecond. Then each is polled less often. */
+const POLLS_PER_TICK = 16;
+const BUSY_INTERVAL_MS = 1000;
+const IDLE_INTERVAL_MS = 10_000;
+/** A bucket stays busy for this long after a write: its client may delete keys at other nodes, and try again. */
+const BUSY_MS = 60_000;
+const TIMEOUT_MS = 1000;
+
+interface Schedule {
+  readonly bucket: string;
+  polledMs: number;
+  busyUntilMs: number;
+}
+
+/** Tells `Quotas` the bytes in other nodes' partitions. It has no timer while no bucket has a quota. */
+export class QuotaPolls {
+  private readonly task: PeriodicTask;
+  private schedules = new Map<string, Schedule>();
+  private known: ClusterState['buckets'] | undefined;
+  private isRunning = false;
+
+  constructor(private readonly deps: UsageDeps) {
+    this.task = new PeriodicTask(deps.clock, () => void this.tick());
+  }
+
+  viewChanged(): void {
+    const buckets = this.deps.currentView()?.state.buckets;
+    if (buckets === undefined || buckets === this.known) return;
+    this.known = buckets;
+    const before = this.schedules;
+    this.schedules = new Map();
+    for (const [bucket, { quotaBytes }] of buckets)
+      if (quotaBytes !== undefined)
+        this.schedules.set(bucket, before.get(bucket) ?? { bucket, polledMs: -Infinity, busyUntilMs: -Infinity });
+    this.deps.replicas.quotas.prune();
+    if (this.schedules.size > 0 && !this.isRunning) this.task.runAfter(0);
+  }
+
+  stop(): void {
+    this.task.stop();
+  }
+
+  private async tick(): Promise<void> {
+    const due = this.due();
+    if (due.length > 0) {
+      this.isRunning = true;
+      const local = this.deps.replicas.quotas.localPartitions();
+      await Promise.all(due.map((schedule) => this.poll(schedule, local)));
+      this.isRunning = false;
+    }
+    if (this.schedules.size > 0) this.task.runAfter(TICK_MS);
+  }
+
+  /** Busy buckets go first, and among them those that have waited longest. */
+  private due(): readonly Schedule[] {
+    const { clock, replicas } = this.deps;
+    const nowMs = clock.monotonicMs();
+    const busy: Schedule[] = [];
+    const idle: Schedule[] = [];
+    for (const schedule of this.schedules.values()) {
+      if (replicas.quotas.takeWritten(schedule.bucket)) schedule.busyUntilMs = nowMs + BUSY_MS;
+      const isBusy = nowMs < schedule.busyUntilMs;
+      if (nowMs - schedule.polledMs >= (isBusy ? BUSY_INTERVAL_MS : IDLE_INTERVAL_MS))
+        (isBusy ? busy : idle).push(schedule);
+    }
+    return [...oldest(busy), ...oldest(idle)].slice(0, POLLS_PER_TICK);
+  }
+
+  private async poll(schedule: Schedule, local: ReadonlySet<Partition>): Promise<void> {
+    const { clock, replicas } = this.deps;
+    const { bucket } = schedule;
+    schedule.polledMs = clock.monotonicMs();
+    try {
+      const { bytes, isComplete } = await bytesOutside(this.deps, bucket, local, TIMEOUT_MS);
+      if (this.task.isStopped || this.schedules.get(bucket) !== schedule) return;
+      replicas.quotas.onPolled(bucket, local, bytes, isComplete);
+      // After a start, the other nodes may not be connected yet.
+      if (!isComplete) schedule.busyUntilMs = clock.monotonicMs() + BUSY_MS;
+    } catch (error) {
+      rethrowIfBug(error);
+    }
+  }
+}
+
+const oldest = (schedules: Schedule[]): readonly Schedule[] =>
+  schedules.sort((a, b) => Number(a.polledMs > b.polledMs) - Number(a.polledMs < b.polledMs)).slice(0, POLLS_PER_TICK);

@@ -1,0 +1,11 @@
+import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
+import type { PageCache } from './page-cache.ts';
+import type { PageHolds } from './page-holds.ts';
+import type { PageStore } from './page-store.ts';
+
+export interface PageDeps extends CoordinatorDeps {
+  readonly pageStore: PageStore;
+  readonly pageCache: PageCache;
+  readonly pageHolds: PageHolds;
+  readonly newPageId: () => string;
+}

@@ -1,0 +1,73 @@
+import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
+import { type ByteReader, ByteWriter } from '../../../core/bytes.ts';
+import { decodedObjectKey, type ObjectKey, type Partition } from '../../../core/ids.ts';
+import { METHOD } from '../../../rpc/protocol.ts';
+import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
+import { referencesOfHead } from '../tree/page-format.ts';
+
+const RENEW_MS = 1000;
+const HOLD_MS = 5000;
+/** A client that reads slowly must not fill the disks. */
+const READ_MS_MAX = 15 * 60_000;
+
+export interface Hold {
+  /** Of the version that is being read. Undefined holds all versions: release 0.6.0 names only the key. */
+  readonly head: Uint8Array | undefined;
+  untilMs: number;
+}
+
+/**
+ * Lets long reads postpone the deletion of their version's pages. This is best effort: a read that loses a page fails,
+ * and never returns a wrong result.
+ */
+export class PageHolds {
+  /** The holds of each key, by the names of their roots. Keys are in the order of their last renewal. */
+  private readonly holds = new Map<ObjectKey, Map<string, Hold>>();
+
+  constructor(private readonly deps: Pick<CoordinatorDeps, 'self' | 'clock' | 'calls' | 'currentView'>) {}
+
+  /** Holds the pages at all owners, until the returned function is called. Most reads end before the first notice. */
+  hold(partition: Partition, key: ObjectKey, head: Uint8Array): () => void {
+    const { self, clock, calls, currentView } = this.deps;
+    const endMs = clock.monotonicMs() + READ_MS_MAX;
+    const renewal = new PeriodicTask(clock, () => {
+      for (const { id } of currentView()?.holdersOf(partition) ?? [])
+        if (id === self) this.renew(key, head);
+        else calls.notify(id, METHOD.holdPages, new ByteWriter().string(key).raw(head).view());
+      if (clock.monotonicMs() < endMs && !calls.isStopped) renewal.runAfter(RENEW_MS);
+    });
+    renewal.runAfter(RENEW_MS);
+    return () => renewal.stop();
+  }
+
+  /** Errors: DecodeError. */
+  onNotice(body: ByteReader): void {
+    const key = decodedObjectKey(body.string());
+    this.renew(key, body.remaining === 0 ? undefined : new Uint8Array(body.rest()));
+  }
+
+  /** Those in force. A hold stays the same object while it is renewed. */
+  of(key: ObjectKey): readonly Hold[] {
+    return [...this.pruned(key).values()];
+  }
+
+  private renew(key: ObjectKey, head: Uint8Array | undefined): void {
+    const roots = (head === undefined ? [] : referencesOfHead(head)).map(({ name }) => name).join();
+    for (const held of this.holds.keys()) {
+      if (this.pruned(held).size > 0) break;
+      this.holds.delete(held);
+    }
+    const holds = this.pruned(key);
+    const hold = holds.get(roots) ?? { head, untilMs: 0 };
+    hold.untilMs = this.deps.clock.monotonicMs() + HOLD_MS;
+    this.holds.delete(key);
+    this.holds.set(key, holds.set(roots, hold));
+  }
+
+  private pruned(key: ObjectKey): Map<string, Hold> {
+    const nowMs = this.deps.clock.monotonicMs();
+    const holds = this.holds.get(key) ?? new Map<string, Hold>();
+    for (const [roots, { untilMs }] of holds) if (untilMs <= nowMs) holds.delete(roots);
+    return holds;
+  }
+}

@@ -1,0 +1,153 @@
+import { StoreError } from '../../../contracts/errors.ts';
+import { endsWithin, sleep } from '../../../contracts/ports.ts';
+import { requireView } from '../../../coordinator/coordinator-deps.ts';
+import { ByteWriter, tryDecode } from '../../../core/bytes.ts';
+import type { NodeId, ObjectKey, Partition } from '../../../core/ids.ts';
+import { METHOD, writeAddress } from '../../../rpc/protocol.ts';
+import { MissingPages, mapWithPages, type Page } from '../tree/page.ts';
+import { type PageReference, referencesOfHead, referencesOfPage } from '../tree/page-format.ts';
+import { lacksSpace } from './owner-space.ts';
+import type { PageAccess } from './page-access.ts';
+import type { PageDeps } from './page-deps.ts';
+import { readPages, writeNames } from './page-messages.ts';
+
+const FETCH_MS = 2000;
+/** What one computation may fetch. It stays in memory until the computation succeeds. */
+const FETCHED_BYTES_MAX = 128 * 1024 * 1024;
+const WALK_PAGES = 32;
+/** How long a paced computation may keep other requests waiting. */
+const TURN_MS = 2;
+
+/** Reads the pages of one key for one request: from the cache, from this node's replica, or from other owners. */
+export class PageReader implements PageAccess {
+  private readonly fetched = new Map<string, Uint8Array>();
+  private fetchedBytes = 0;
+
+  constructor(
+    private readonly deps: PageDeps,
+    private readonly partition: Partition,
+    private readonly key: ObjectKey,
+  ) {}
+
+  read(name: string): Uint8Array {
+    const { pageCache, pageStore, currentView, self } = this.deps;
+    const known = pageCache.get(name) ?? this.fetched.get(name);
+    if (known !== undefined) return known;
+    const isHolder = currentView()?.holds(self, this.partition) === true;
+    const stored = isHolder ? pageStore.read(this.partition, this.key, name) : undefined;
+    if (stored === undefined) throw new MissingPages([name]);
+    return pageCache.add(name, stored);
+  }
+
+  async run<T>(compute: () => T): Promise<T> {
+    for (;;) {
+      try {
+        const result = compute();
+        this.fetched.clear();
+        this.fetchedBytes = 0;
+        return result;
+      } catch (error) {
+        if (!(error instanceof MissingPages)) throw error;
+        await this.fetchMissing(error.names);
+      }
+    }
+  }
+
+  async runPaced<T>(computations: readonly (() => T)[]): Promise<T[]> {
+    const { clock } = this.deps;
+    const results: T[] = [];
+    let pauseMs = clock.monotonicMs() + TURN_MS;
+    for (const compute of computations) {
+      results.push(await this.run(compute));
+      if (clock.monotonicMs() < pauseMs) continue;
+      await sleep(clock, 0);
+      pauseMs = clock.monotonicMs() + TURN_MS;
+    }
+    return results;
+  }
+
+  hold(head: Uint8Array): () => void {
+    return this.deps.pageHolds.hold(this.partition, this.key, head);
+  }
+
+  /** Until half of the reserve is used, this node can afford removals that wait in the tree. */
+  isShortOfSpace(): boolean {
+    return lacksSpace(this.deps, this.partition, 'catchUp');
+  }
+
+  async *walk(head: Uint8Array, isWanted: (page: PageReference) => boolean): AsyncGenerator<readonly Page[], void> {
+    const waiting = referencesOfHead(head).filter(isWanted);
+    while (waiting.length > 0) {
+      const names = waiting.splice(-WALK_PAGES).map(({ name }) => name);
+      const pages = await this.run(() => mapWithPages(names, (name) => ({ name, bytes: this.read(name) })));
+      for (const page of pages) waiting.push(...referencesOfPage(page).filter(isWanted));
+      yield pages;
+      await sleep(this.deps.clock, 0);
+    }
+  }
+
+  async fetchMissing(names: readonly string[]): Promise<void> {
+    const isMissing = (name: string): boolean => !this.fetched.has(name) && !this.pin(name);
+    for (let missing = names.filter(isMissing); missing.length > 0; missing = missing.filter(isMissing))
+      await this.fetchSome(missing);
+  }
+
+  /** A reply has a limited size. */
+  private async fetchSome(names: readonly string[]): Promise<void> {
+    const { clock, hedge } = this.deps;
+    if (this.fetchedBytes > FETCHED_BYTES_MAX) {
+      const detail = `the command needs more than ${FETCHED_BYTES_MAX} bytes from other nodes: send it to an owner of the key`;
+      throw new StoreError('value-too-large', detail, { outcome: 'not_applied', retryable: false });
+    }
+    const before = this.fetched.size;
+    const isDone = (): boolean => this.fetched.size > before;
+    const asked = new Set<Promise<void>>();
+    for (const owner of this.otherHolders()) {
+      const call: Promise<void> = this.fetchFrom(owner, names).then(() => void asked.delete(call));
+      asked.add(call);
+      await endsWithin(clock, hedge.delayMs, Promise.race(asked));
+      if (isDone()) return;
+    }
+    while (asked.size > 0 && !isDone()) await Promise.race(asked);
+    if (isDone() || names.some((name) => this.pin(name))) return;
+    const detail = 'no owner that can be reached has a part of the collection, which may have changed meanwhile';
+    throw new StoreError('quorum-impossible', detail, { outcome: 'not_applied', retryable: true });
+  }
+
+  /** Keeps a page that has arrived otherwise, since the cache may drop it. False if this node lacks it. */
+  private pin(name: string): boolean {
+    try {
+      this.fetched.set(name, this.read(name));
+      return true;
+    } catch (error) {
+      if (error instanceof MissingPages) return false;
+      throw error;
+    }
+  }
+
+  private otherHolders(): readonly NodeId[] {
+    const { self, detector, clock } = this.deps;
+    const nowMs = clock.monotonicMs();
+    const others = requireView(this.deps)
+      .holdersOf(this.partition)
+      .filter(({ id }) => id !== self);
+    const rankOf = (id: NodeId): number => Number(!detector.isPreferred(id, nowMs));
+    return others.map(({ id }) => id).sort((one, other) => rankOf(one) - rankOf(other));
+  }
+
+  private async fetchFrom(owner: NodeId, names: readonly string[]): Promise<void> {
+    const { calls, pageCache } = this.deps;
+    const out = new ByteWriter();
+    writeAddress(out, { epoch: requireView(this.deps).epoch, partition: this.partition, key: this.key });
+    writeNames(out, names);
+    const pages = await new Promise<readonly Page[] | undefined>((resolve) =>
+      calls.call(owner, METHOD.fetchPages, out.view(), FETCH_MS, (outcome) =>
+        resolve(outcome.kind === 'reply' ? tryDecode(() => readPages(outcome.body)) : undefined),
+      ),
+    );
+    for (const { name, bytes } of pages ?? []) {
+      this.fetched.set(name, pageCache.add(name, bytes));
+      this.fetchedBytes += bytes.length;
+    }
+  }
+}

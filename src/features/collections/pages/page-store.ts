@@ -1,0 +1,166 @@
+import { StoreError } from '../../../contracts/errors.ts';
+import type { Sequence, Store } from '../../../contracts/ports.ts';
+import { ByteReader, ByteWriter } from '../../../core/bytes.ts';
+import { type Container, dotsOf, replaceCovered } from '../../../core/causality/container.ts';
+import type { Actor } from '../../../core/causality/dot.ts';
+import { dotSetOf, union } from '../../../core/causality/dot-set.ts';
+import type { ObjectKey, Partition } from '../../../core/ids.ts';
+import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/kinds/version.ts';
+import type { MembershipView } from '../../../membership/membership-view.ts';
+import type { Permissions } from '../../../membership/permissions.ts';
+import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
+import { type Admit, checkBackpressure } from '../../../replica/handlers/admission.ts';
+import type { HybridClock } from '../../../replica/hybrid-clock.ts';
+import type { Replicas } from '../../../replica/replicas.ts';
+import type { RequestHandler } from '../../../rpc/incoming.ts';
+import { type KeyAddress, readAddress } from '../../../rpc/protocol.ts';
+import { type Ballot, readBallot, writeBallot } from '../../linearizable/paxos/ballot.ts';
+import { type Page, pageKeyOf } from '../tree/page.ts';
+import {
+  type PageChange,
+  type PageChanges,
+  type PageClaim,
+  readNames,
+  readPageChanges,
+  writePages,
+} from './page-messages.ts';
+
+export interface PageStoreDeps {
+  readonly replicas: Replicas;
+  readonly store: Store;
+  readonly hlc: HybridClock;
+  readonly permissions: Permissions;
+  readonly admit: Admit;
+  readonly currentView: () => MembershipView | undefined;
+}
+
+export interface StoredPage {
+  /** Only a version with at most this ballot can be the first to refer to the page (rule L14). */
+  readonly birth: Ballot;
+  readonly bytes: Uint8Array;
+}
+
+/** The size from which pages go into another message. */
+export const PAGE_MESSAGE_BYTES = 512 * 1024;
+/** About what the record of a page has beside its content and its owner's key: name, dot, timestamp and birth. */
+const RECORD_BYTES = 64;
+
+/** This node's copies of pages. Each is written once and deleted once, by ordinary writes with dots of their own. */
+export class PageStore {
+  constructor(private readonly deps: PageStoreDeps) {}
+
+  /** Undefined also if the record is damaged: other owners have the page, and it is restored like any record. */
+  read(partition: Partition, owner: ObjectKey, name: string): Uint8Array | undefined {
+    try {
+      return pageIn(this.deps.replicas.of(partition).container(pageKeyOf(owner, name)))?.bytes;
+    } catch (error) {
+      if (error instanceof StoreError) return undefined;
+      throw error;
+    }
+  }
+
+  /** Stores new pages, and returns what the other owners need. Errors: conflict, not-ready, overloaded, disk-full. */
+  create(address: KeyAddress, pages: readonly Page[], birth: Ballot, claim: PageClaim): PageChanges {
+    const actor = this.actorFor(address);
+    this.checkDisk(
+      address.key,
+      pages.map(({ bytes }) => bytes),
+      claim,
+    );
+    const changes = pages.map((page) => this.write(address, actor, page.name, this.versionOf(page, birth)));
+    return { ...address, changes, claim };
+  }
+
+  /** As {@link PageStore.create}. */
+  delete(address: KeyAddress, names: readonly string[]): PageChanges {
+    const actor = this.actorFor(address);
+    const replica = this.deps.replicas.of(address.partition);
+    // Another owner may have swept the key as well.
+    const stored = names.filter((name) => replica.container(pageKeyOf(address.key, name)).siblings.length > 0);
+    return { ...address, changes: stored.map((name) => this.write(address, actor, name, undefined)), claim: 'copying' };
+  }
+
+  /** Merges another owner's changes. Errors: as {@link PageStore.create}, and storage-failed. */
+  merge({ epoch, partition, key: owner, changes, claim }: PageChanges): Sequence {
+    const { replicas, admit, store } = this.deps;
+    const versions = changes.flatMap(({ container }) => container.siblings.map(({ version }) => version));
+    this.checkDisk(owner, versions, claim);
+    for (const { name, dot, container } of changes) {
+      const key = pageKeyOf(owner, name);
+      admit('replicate', { epoch, partition, key, dots: [dot], container });
+      const replica = replicas.of(partition);
+      replica.merge(key, replica.container(key), container, [dot], 'unlimited');
+    }
+    return store.lastSequence;
+  }
+
+  private write(
+    { partition, key: owner }: KeyAddress,
+    actor: Actor,
+    name: string,
+    version: Uint8Array | undefined,
+  ): PageChange {
+    const replica = this.deps.replicas.of(partition);
+    const key = pageKeyOf(owner, name);
+    const before = replica.container(key);
+    const dot = { actor, counter: replica.lastOwnCounter(actor) + 1 };
+    const siblings = version === undefined ? [] : [{ dot, version }];
+    const covered = dotsOf(before);
+    replica.apply(key, before, replaceCovered(before, replica.causalClock, covered, siblings), [dot]);
+    return { name, dot, container: { siblings, context: union(covered, dotSetOf([dot])) } };
+  }
+
+  private versionOf({ bytes }: Page, birth: Ballot): Uint8Array {
+    writeBallot(out.reset(), birth);
+    const head = { timestamp: this.deps.hlc.last, expiresMs: undefined, isTombstone: false, receipts: [] };
+    return encodeVersion({ ...head, ...NO_CONTENT, value: out.raw(bytes).view() });
+  }
+
+  private actorFor(address: KeyAddress): Actor {
+    const { replicas, permissions, store, currentView } = this.deps;
+    replicas.ownership.check(address);
+    checkNotDeleted(currentView(), address);
+    checkBackpressure(store);
+    const actor = permissions.actorOf(address.partition);
+    if (actor !== undefined) return actor;
+    throw new StoreError('not-ready', permissions.notReadyReason(address.partition), { retryable: true });
+  }
+
+  /** Each page is a record, which the store rounds up to whole blocks. Errors: disk-full. */
+  checkDisk(owner: ObjectKey, pages: readonly Uint8Array[], claim: PageClaim): void {
+    const sizes = pages.map(({ length }) => RECORD_BYTES + owner.length + length);
+    if (sizes.length > 0) this.deps.replicas.capacity.requireSpace(sizes, claim);
+  }
+}
+
+const out = new ByteWriter();
+
+/** Two owners may have stored the same page. Errors: DecodeError. */
+export function pageIn({ siblings: [first] }: Container): StoredPage | undefined {
+  if (first === undefined) return undefined;
+  const source = new ByteReader(decodeVersion(first.version, 0).value);
+  return { birth: readBallot(source), bytes: source.rest() };
+}
+
+/** Flushes regardless of the cluster's durability, as an acceptor does. */
+export function changePagesHandler(pages: PageStore, store: Pick<Store, 'durable'>): RequestHandler {
+  return (body, request) =>
+    request.replyAfter(store.durable(pages.merge(readPageChanges(body)), 'flush'), new Uint8Array(0));
+}
+
+/** Pages never change, so any node that has one may send it, whatever its role and state. */
+export function fetchPagesHandler(pages: PageStore): RequestHandler {
+  return (body, request) => {
+    const { partition, key } = readAddress(body);
+    const found: Page[] = [];
+    let size = 0;
+    for (const name of readNames(body)) {
+      const bytes = pages.read(partition, key, name);
+      if (bytes !== undefined) found.push({ name, bytes });
+      size += bytes?.length ?? 0;
+      if (size >= PAGE_MESSAGE_BYTES) break;
+    }
+    writePages(out.reset(), found);
+    request.reply(out.view());
+  };
+}

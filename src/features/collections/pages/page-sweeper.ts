@@ -1,0 +1,312 @@
+import { StoreError } from '../../../contracts/errors.ts';
+import { type StoredObject, sleep } from '../../../contracts/ports.ts';
+import { requireView } from '../../../coordinator/coordinator-deps.ts';
+import { versionBytes } from '../../../core/causality/container.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import { NO_TIMESTAMP, timestampMs } from '../../../core/causality/timestamp.ts';
+import type { ObjectKey } from '../../../core/ids.ts';
+import { acceptedIn } from '../../../core/kinds/linearizable.ts';
+import { pagedHeadIn } from '../../../core/kinds/version.ts';
+import { decodeStored, rethrowIfBug } from '../../../replica/partition/damaged-records.ts';
+import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
+import { type Ballot, ballotOf, compareBallots, maxBallot, NO_BALLOT } from '../../linearizable/paxos/ballot.ts';
+import { enqueueRequest, type ProposerDeps } from '../../linearizable/requests/proposers.ts';
+import { pageKeyOf, pageNameIn } from '../tree/page.ts';
+import { lacksSpace } from './owner-space.ts';
+import type { Hold } from './page-holds.ts';
+import { PageReader } from './page-reader.ts';
+import { pageIn } from './page-store.ts';
+import { replicatePages } from './page-writer.ts';
+import { type SweepBacklog, type SweepCandidate, summaryIn } from './sweep-backlog.ts';
+
+const TICK_MS = 1000;
+/** A sweep reads all pages of its key. So it waits until this share may be garbage, unless the disk is full. */
+const GARBAGE_SHARE = 1 / 4;
+/** How long a read may use a version that was replaced, unless it holds the pages. */
+const GRACE_MS = 5000;
+/** The tick and the grace period while clients wait for the space: each sweep lets them use the reserve once more. */
+const HURRIED_MS = 250;
+/** How long the other owners leave a key to its proposer. One whose disk is full waits only the grace period. */
+const TAKEOVER_MS = 30_000;
+const ROUND_MS = 2000;
+const SCAN_PAGES = 64;
+const SCAN_BYTES = 256 * 1024;
+const DELETED_AT_ONCE = 128;
+/** Limits the names that wait for their deletion, and the keys that wait for a sweep. */
+const DOOMED_MAX = 200_000;
+const SCHEDULED_MAX = 50_000;
+
+interface Scheduled {
+  readonly candidate: SweepCandidate;
+  readonly dueMs: number;
+  readonly undecided?: Undecided;
+  /** The last sweep did not finish, so the estimate says nothing. */
+  readonly isForced?: true;
+}
+
+/** The pages that a sweep did not reach, but that a proposal may still refer to. */
+interface Undecided {
+  readonly bytes: number;
+  /** Of their births. */
+  readonly latest: Ballot;
+}
+
+/**
+ * An equal ballot is not enough: a read between two writes of one round returns a version with the round's ballot,
+ * which does not reach the pages of the second write.
+ */
+const isDecided = (birth: Ballot, chosen: Ballot): boolean => compareBallots(birth, chosen) < 0;
+
+interface Doomed {
+  readonly candidate: SweepCandidate;
+  readonly names: readonly string[];
+  /** When the version was read that does not reach them. */
+  readonly readMs: number;
+}
+
+/** A key whose last sweep has left pages to readers. */
+interface Spared {
+  readonly candidate: SweepCandidate;
+  readonly holds: readonly Hold[];
+}
+
+/**
+ * Deletes the pages that no version can reach any more, by mark and sweep (rule L14).
+ *
+ * All later versions derive from a chosen one, and add only pages that are born with their own ballots. So a page is
+ * garbage if a chosen version does not reach it, although it has a higher ballot than the page. The same rule serves
+ * replaced pages, deleted keys, and proposals that were never chosen. Readers' holds only ever keep further pages.
+ */
+export class PageSweeper {
+  private readonly scheduled = new Map<string, Scheduled>();
+  private readonly doomed = new Map<string, Doomed>();
+  private readonly spared = new Map<string, Spared>();
+  private doomedCount = 0;
+  private readonly task: PeriodicTask;
+  private isAwake = false;
+
+  constructor(
+    private readonly deps: ProposerDeps,
+    private readonly backlog: SweepBacklog,
+  ) {
+    this.task = new PeriodicTask(deps.clock, () => void this.run());
+    backlog.onGrown = () => this.wake();
+  }
+
+  stop(): void {
+    this.task.stop();
+  }
+
+  private wake(): void {
+    if (!this.isAwake) this.task.runAfter(this.isFull ? HURRIED_MS : TICK_MS);
+    this.isAwake = true;
+  }
+
+  private async run(): Promise<void> {
+    if (this.isFull) this.backlog.resumeDeferred();
+    this.scheduleGrown();
+    this.scheduleReleased();
+    for (const doomed of [...this.doomed.values()]) await this.attempt(doomed.candidate, () => this.delete(doomed));
+    for (const scheduled of [...this.scheduled.values()]) {
+      const { candidate, dueMs } = scheduled;
+      if (dueMs > this.nowMs || this.doomed.has(candidate.key) || this.doomedCount > DOOMED_MAX) continue;
+      this.scheduled.delete(candidate.key);
+      await this.attempt(candidate, () => this.sweep(scheduled));
+    }
+    this.scheduleGrown();
+    this.isAwake = false;
+    if (this.scheduled.size + this.doomed.size + this.spared.size > 0 || this.backlog.hasDeferred) this.wake();
+  }
+
+  private scheduleGrown(): void {
+    const { self, proposers, currentView } = this.deps;
+    const view = currentView();
+    const takeoverMs = this.isFull ? GRACE_MS : TAKEOVER_MS;
+    for (const candidate of this.backlog.takeGrown()) {
+      const isProposer = view !== undefined && proposers.inOrder(view, candidate.partition, false)[0] === self;
+      const dueMs = this.nowMs + (isProposer ? 0 : takeoverMs);
+      const known = this.scheduled.get(candidate.key);
+      if (known !== undefined || this.scheduled.size < SCHEDULED_MAX)
+        this.scheduled.set(candidate.key, { ...known, candidate, dueMs: Math.min(dueMs, known?.dueMs ?? dueMs) });
+    }
+  }
+
+  private scheduleReleased(): void {
+    for (const { candidate, holds } of this.spared.values()) {
+      const current = new Set(this.holdsOf(candidate));
+      if (holds.every((hold) => current.has(hold))) continue;
+      this.spared.delete(candidate.key);
+      this.scheduled.set(candidate.key, { candidate, dueMs: this.nowMs, isForced: true });
+    }
+  }
+
+  /** A reader must not keep clients from freeing space. */
+  private holdsOf({ partition, key }: SweepCandidate): readonly Hold[] {
+    return lacksSpace(this.deps, partition, 'growing') ? [] : this.deps.pageHolds.of(key);
+  }
+
+  /** After an error, the key is swept again later. */
+  private async attempt(candidate: SweepCandidate, work: () => Promise<void>): Promise<void> {
+    if (this.task.isStopped) return;
+    try {
+      await work();
+    } catch (error) {
+      rethrowIfBug(error);
+      this.scheduled.set(candidate.key, { candidate, dueMs: this.nowMs + GRACE_MS, isForced: true });
+    }
+  }
+
+  private async sweep({ candidate, undecided, isForced }: Scheduled): Promise<void> {
+    const { self, replicas } = this.deps;
+    const { partition, key } = candidate;
+    if (!requireView(this.deps).owns(self, partition)) return this.backlog.forget(candidate);
+    const accepted = acceptedIn(replicas.of(partition).container(key).siblings);
+    const isOpen = undecided !== undefined && !isDecided(undecided.latest, ballotOf(accepted));
+    // On an idle key, only a new ballot can rule out the proposal that such pages were written for.
+    const needsBallot = isOpen && this.msUntil(undecided.latest) === 0;
+    const keptBytes = Math.max(summaryIn(accepted)?.bytes ?? 0, undecided?.bytes ?? 0);
+    if (isForced || needsBallot || candidate.garbage > (this.isFull ? 0 : GARBAGE_SHARE * keptBytes))
+      await this.markAndSweep(candidate, needsBallot);
+    else if (isOpen) this.sweepAgain(candidate, undecided);
+    else if (undecided !== undefined) this.backlog.add(partition, key, undecided.bytes);
+    else this.backlog.defer(candidate);
+  }
+
+  private async markAndSweep(candidate: SweepCandidate, needsBallot: boolean): Promise<void> {
+    const { partition, key } = candidate;
+    this.backlog.forget(candidate);
+    if (this.pagesAfter(candidate, pageKeyOf(key, ''), 1).length === 0) return;
+    const chosen = await this.readChosen(candidate, needsBallot);
+    const readMs = this.nowMs;
+    const reached = new Set<string>();
+    await this.mark(candidate, chosen && pagedHeadIn(chosen.version), reached);
+    await this.markHeld(candidate, reached);
+    const { names, bytes, undecided } = await this.unreached(candidate, reached, ballotOf(chosen));
+    if (names.length > 0) {
+      this.doomed.set(key, { candidate, names, readMs });
+      this.doomedCount += names.length;
+      // Their deletion lowers the estimate, and must not cancel the garbage that arises until then.
+      this.backlog.add(partition, key, bytes);
+    }
+    if (names.length >= DOOMED_MAX) this.scheduled.set(key, { candidate, dueMs: readMs, isForced: true });
+    else if (undecided.bytes > 0) this.sweepAgain(candidate, undecided);
+  }
+
+  private sweepAgain(candidate: SweepCandidate, undecided: Undecided): void {
+    const dueMs = this.nowMs + GRACE_MS + this.msUntil(undecided.latest);
+    this.scheduled.set(candidate.key, { candidate, dueMs, undecided });
+  }
+
+  private msUntil({ timestamp }: Ballot): number {
+    return Math.max(0, timestampMs(timestamp) + 1 - this.deps.peerClocks.nowMs());
+  }
+
+  private readChosen({ partition, key }: SweepCandidate, needsBallot: boolean): Promise<Sibling | undefined> {
+    const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, fence: undefined, isHedge: false } as const;
+    return new Promise((resolve, reject) =>
+      enqueueRequest(
+        this.deps,
+        { partition, key, ...read, needsBallot, timeoutMs: ROUND_MS },
+        {
+          done: (reply) => ('verdict' in reply ? resolve(reply.current) : reject(NO_VERDICT)),
+          failed: reject,
+        },
+      ),
+    );
+  }
+
+  /** Adds the pages that the head reaches. Versions share most subtrees, which are walked only once. */
+  private async mark(
+    { partition, key }: SweepCandidate,
+    head: Uint8Array | undefined,
+    reached: Set<string>,
+  ): Promise<void> {
+    if (head === undefined) return;
+    // A walk that fails adds nothing, or later ones would skip branches whose children it has not visited.
+    const found: string[] = [];
+    const branches = new PageReader(this.deps, partition, key).walk(head, ({ name, isLeaf }) => {
+      if (reached.has(name)) return false;
+      found.push(name);
+      return !isLeaf;
+    });
+    for await (const _ of branches) this.requireRunning();
+    for (const name of found) reached.add(name);
+  }
+
+  /** A version that has lost pages already must not stop the sweep: its reader is going to fail anyway. */
+  private async markHeld(candidate: SweepCandidate, reached: Set<string>): Promise<void> {
+    const holds = this.holdsOf(candidate);
+    if (holds.length === 0) return;
+    const earlier = this.spared.get(candidate.key)?.holds ?? [];
+    this.spared.set(candidate.key, { candidate, holds: [...new Set([...earlier, ...holds])] });
+    for (const { head } of holds) await this.mark(candidate, head, reached).catch(rethrowIfBug);
+  }
+
+  /** The garbage, and the other pages that are not reached. */
+  private async unreached(candidate: SweepCandidate, reached: ReadonlySet<string>, chosen: Ballot) {
+    const { partition, key } = candidate;
+    const names: string[] = [];
+    let bytes = 0;
+    let undecided: Undecided = { bytes: 0, latest: NO_BALLOT };
+    for (let after = pageKeyOf(key, ''); names.length < DOOMED_MAX; ) {
+      this.requireRunning();
+      const found = this.pagesAfter(candidate, after, SCAN_PAGES);
+      for (const { key: pageKey, object } of found) {
+        const name = pageNameIn(pageKey);
+        // A longer key may have the same prefix.
+        if (reached.has(name) || pageKey !== pageKeyOf(key, name) || object === undefined) continue;
+        const stored = decodeStored(partition, object);
+        const [birth, size] = [pageIn(stored)?.birth, versionBytes(stored.siblings)];
+        if (birth === undefined) continue;
+        if (isDecided(birth, chosen)) {
+          names.push(name);
+          bytes += size;
+        } else undecided = { bytes: undecided.bytes + size, latest: maxBallot(undecided.latest, birth) };
+      }
+      const last = found.at(-1);
+      if (last === undefined) break;
+      after = last.key;
+      await sleep(this.deps.clock, 1);
+    }
+    return { names, bytes, undecided };
+  }
+
+  private pagesAfter({ partition, key }: SweepCandidate, after: ObjectKey, limit: number): readonly StoredObject[] {
+    const prefix = pageKeyOf(key, '');
+    return this.deps.store.scan(partition, after, limit, SCAN_BYTES).filter((one) => one.key.startsWith(prefix));
+  }
+
+  private async delete({ candidate, names: doomed, readMs }: Doomed): Promise<void> {
+    const { pageStore, acceptorCalls } = this.deps;
+    const { partition, key } = candidate;
+    const dueMs = readMs + (lacksSpace(this.deps, partition, 'growing') ? HURRIED_MS : GRACE_MS);
+    if (dueMs > this.nowMs || this.holdsOf(candidate).some(({ head }) => head === undefined)) return;
+    this.doomed.delete(key);
+    this.doomedCount -= doomed.length;
+    // A reader's first notice may have come during the grace period.
+    const held = new Set<string>();
+    await this.markHeld(candidate, held);
+    const names = doomed.filter((name) => !held.has(name));
+    while (names.length > 0) {
+      this.requireRunning();
+      const view = requireView(this.deps);
+      const { electorate } = acceptorCalls.votersOf(view, { partition, key, level: 'quorum' }, 'accept');
+      const changes = pageStore.delete({ epoch: view.epoch, partition, key }, names.splice(-DELETED_AT_ONCE));
+      await replicatePages(this.deps, changes, electorate);
+    }
+  }
+
+  private requireRunning(): void {
+    if (this.task.isStopped) throw new StoreError('not-ready', 'the node stops');
+  }
+
+  private get isFull(): boolean {
+    return !this.deps.store.hasSpaceFor(1);
+  }
+
+  private get nowMs(): number {
+    return this.deps.clock.monotonicMs();
+  }
+}
+
+const NO_VERDICT = new StoreError('not-ready', 'the read has no result');

@@ -1,0 +1,318 @@
+/**
+ * The change feed of a bucket (change data capture), for clients of this node.
+ *
+ * The cursor is a causal clock per partition: whatever an owner has beyond it is new to the reader. So no node keeps
+ * state for a reader, and a slow reader only falls behind.
+ *
+ * 1. A partition is read from one owner that has all that the reader has seen. Another could show an earlier state.
+ * 2. If no such owner remembers all missing writes, the reader gets a snapshot of the partition, then the changes
+ *    since.
+ * 3. Readers at the same position share the work: each step is computed once.
+ */
+
+import { StoreError } from '../../contracts/errors.ts';
+import { sleep } from '../../contracts/ports.ts';
+import type { ListedEntry } from '../../coordinator/api.ts';
+import { requireView } from '../../coordinator/coordinator-deps.ts';
+import { FIRST_WITH_COMPRESSED_CURSORS, openFeedCursor, sealFeedCursor } from '../../coordinator/queries/cursors.ts';
+import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
+import { addDots, type DotSet } from '../../core/causality/dot-set.ts';
+import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
+import { olderMember } from '../../core/cluster/member-status.ts';
+import { keyOf, type Partition, partition as partitionAt } from '../../core/ids.ts';
+import { keyRange } from '../../core/key-range.ts';
+import { acceptedIn } from '../../core/kinds/linearizable.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import { withoutHeads } from '../collections/pages/whole-value.ts';
+import { type LinearizableDeps, readLinearizable } from '../linearizable/requests/requests.ts';
+import type { ListedKey } from '../listings/key-listing.ts';
+import { listedEntry } from '../listings/listing.ts';
+import {
+  ChangeQueries,
+  type FeedScope,
+  type LateReplies,
+  type PartitionChangesResult,
+  type QueriedPosition,
+  type SnapshotSource,
+} from './change-queries.ts';
+import type { ChangeSignal } from './change-signal.ts';
+
+/** `since` is `now`, `beginning` or a cursor. */
+export interface FeedRequest {
+  readonly bucket: string;
+  readonly prefix: string | undefined;
+  readonly since: string;
+  /** If false, the values in events may be empty. Default: true. */
+  readonly values?: boolean;
+}
+
+export type FeedEvent =
+  | { readonly kind: 'change'; readonly partition: Partition; readonly entry: ListedEntry }
+  /** Starts a snapshot: all current keys of the partition follow. */
+  | { readonly kind: 'reset'; readonly partition: Partition }
+  /** Ends a snapshot. */
+  | { readonly kind: 'complete'; readonly partition: Partition };
+
+type FeedPosition = { readonly kind: 'now' } | AtClock | InSnapshot;
+
+interface AtClock {
+  readonly kind: 'at';
+  readonly clock: DotSet;
+  /** Since when no reachable owner can tell what has changed. */
+  readonly waitsSinceMs?: number;
+  readonly late?: LateReplies;
+}
+
+/** A snapshot in progress. */
+interface InSnapshot {
+  readonly kind: 'snapshot';
+  readonly from?: SnapshotSource | undefined;
+}
+
+const NEW_SNAPSHOT: InSnapshot = { kind: 'snapshot' };
+
+/** A batch of events, and the reader's position after it. */
+export interface FeedStep {
+  readonly events: readonly FeedEvent[];
+  readonly positions: readonly FeedPosition[];
+  readonly cursor: string;
+}
+
+const BATCH_MS = 10;
+/** Heartbeat interval: a step without events follows after this time. */
+const IDLE_MS = 5000;
+const RETRY_MS = 100;
+/** How long to wait for owners that lack what the reader has seen. They sync within this time, or not soon. */
+const LAG_WAIT_MS = 2000;
+const READ_MS = 5000;
+const READS_MAX = 16;
+/** Number of steps that are cached for readers that follow shortly after. */
+const STEPS_MAX = 8;
+
+export class ChangeFeeds {
+  private readonly steps = new Map<string, Promise<FeedStep>>();
+  private readonly queries: ChangeQueries;
+
+  constructor(
+    private readonly deps: LinearizableDeps,
+    ownerQueries: OwnerQueries,
+    private readonly signal: ChangeSignal,
+  ) {
+    this.queries = new ChangeQueries(deps, ownerQueries);
+  }
+
+  /** Errors: not-ready; bad-parameter if the cursor does not belong to this bucket. */
+  begin({ bucket, since }: FeedRequest): FeedStep {
+    const view = requireView(this.deps);
+    const partitionCount = view.state.ownership.length;
+    const all = (position: FeedPosition): readonly FeedPosition[] =>
+      Array.from({ length: partitionCount }, () => position);
+    if (since === 'now') return this.stepOf(bucket, [], all({ kind: 'now' }));
+    if (since === 'beginning') return this.stepOf(bucket, [], all(NEW_SNAPSHOT));
+    const clocks = openFeedCursor(bucket, since, this.deps.tokenMac(view));
+    if (clocks?.length !== partitionCount) {
+      const detail = 'since: expected `now`, `beginning`, or a cursor from a feed of this bucket';
+      throw new StoreError('bad-parameter', detail, { field: 'since' });
+    }
+    const positions = clocks.map((clock): FeedPosition => (clock === undefined ? NEW_SNAPSHOT : { kind: 'at', clock }));
+    return this.stepOf(bucket, [], positions);
+  }
+
+  /** Waits for changes, or returns an empty step. Errors: StoreError; the reader may retry from the same step. */
+  next(request: FeedRequest, after: FeedStep): Promise<FeedStep> {
+    // Readers in a snapshot are at different keys, so they cannot share steps.
+    if (after.positions.some((position) => position.kind === 'snapshot' || position.kind === 'now'))
+      return this.run(request, after);
+    const name = `${request.values !== false} ${request.bucket}/${request.prefix ?? ''}\0${after.cursor}`;
+    const shared = this.steps.get(name);
+    if (shared !== undefined) return shared;
+    const step = this.run(request, after);
+    this.steps.set(name, step);
+    const forget = (): void => {
+      if (this.steps.get(name) === step) this.steps.delete(name);
+    };
+    // After a step without changes, the next one has the same name.
+    const end = ({ cursor }: FeedStep): unknown => {
+      return cursor === after.cursor ? forget() : this.deps.clock.after(RETRY_MS, forget);
+    };
+    step.then(end, forget);
+    for (const oldest of this.steps.keys()) {
+      if (this.steps.size <= STEPS_MAX) break;
+      this.steps.delete(oldest);
+    }
+    return step;
+  }
+
+  private async run(request: FeedRequest, after: FeedStep): Promise<FeedStep> {
+    const { clock } = this.deps;
+    const endMs = clock.monotonicMs() + IDLE_MS;
+    let { positions } = after;
+    const isFirst = positions.some(({ kind }) => kind === 'now');
+    for (;;) {
+      let woken = false;
+      let wake = (): void => {
+        woken = true;
+      };
+      const cancel = this.signal.next(request.bucket, () => wake());
+      try {
+        const polled = await this.poll(request, positions);
+        positions = polled.positions;
+        const leftMs = endMs - clock.monotonicMs();
+        const hasStarted = !positions.some(({ kind }) => kind === 'now');
+        if (hasStarted && (polled.events.length > 0 || leftMs <= 0 || isFirst))
+          return this.stepOf(request.bucket, polled.events, positions);
+        if (leftMs <= 0) throw new StoreError('quorum-impossible', 'some keys currently have no readable owner');
+        if (polled.hasMore) continue;
+        if (!woken)
+          await new Promise<void>((resolve) => {
+            const timer = clock.after(polled.isBehind ? Math.min(RETRY_MS, leftMs) : leftMs, resolve);
+            wake = () => {
+              timer.cancel();
+              resolve();
+            };
+          });
+        await sleep(clock, BATCH_MS);
+      } finally {
+        cancel();
+      }
+    }
+  }
+
+  private stepOf(bucket: string, events: readonly FeedEvent[], positions: readonly FeedPosition[]): FeedStep {
+    const view = requireView(this.deps);
+    const clocks = positions.map((position) => (position.kind === 'at' ? position.clock : undefined));
+    const mayCompress = olderMember(view.state, FIRST_WITH_COMPRESSED_CURSORS) === undefined;
+    return { events, positions, cursor: sealFeedCursor(bucket, clocks, this.deps.tokenMac(view), mayCompress) };
+  }
+
+  private async poll(request: FeedRequest, positions: readonly FeedPosition[]): Promise<PollResult> {
+    const view = requireView(this.deps);
+    const { bucket, prefix, values = true } = request;
+    const scope = { bucket, range: keyRange(bucket, { prefix }), listed: values ? 'values' : 'heads' } as const;
+    const next = [...positions];
+    const events: FeedEvent[] = [];
+    let hasMore = false;
+    let isBehind = false;
+    const known = positions.flatMap((position, index): QueriedPosition[] => {
+      const partition = partitionAt(index);
+      if (position.kind === 'at') return [{ partition, clock: position.clock, late: position.late }];
+      return position.kind === 'now' ? [{ partition, clock: undefined }] : [];
+    });
+    const results = await this.queries.query(scope, view, known);
+    /** Partitions that need a snapshot, and the owner to start with if one is known. */
+    const snapshots = new Map<Partition, InSnapshot>();
+    for (const [index, position] of positions.entries()) {
+      const partition = partitionAt(index);
+      const result = results.get(partition);
+      if (position.kind === 'snapshot') snapshots.set(partition, position);
+      if (result === undefined) continue;
+      const { changes } = result;
+      const changed = changes && (await this.changeEvents(scope, view, partition, changes.entries));
+      if (changes !== undefined && changed !== undefined) {
+        next[index] = { kind: 'at', clock: changes.clock };
+        events.push(...changed);
+        hasMore ||= changed.length > 0 || result.isOld;
+        continue;
+      }
+      const waiting = changes === undefined && position.kind === 'at' ? this.waiting(position, result) : position;
+      if (waiting === undefined) snapshots.set(partition, { kind: 'snapshot', from: result.forgotten });
+      else {
+        next[index] = waiting;
+        isBehind = true;
+      }
+    }
+    // One snapshot at a time. The other partitions keep their positions: an owner with their changes may return.
+    for (const [partition, position] of snapshots) {
+      const sent = await this.snapshotPage(scope, view, partition, position);
+      if (sent === undefined) {
+        isBehind = true;
+        continue;
+      }
+      next[partition] = sent.position;
+      events.push(...sent.events);
+      hasMore = true;
+      break;
+    }
+    return { events, positions: next, hasMore, isBehind };
+  }
+
+  /**
+   * The position while no owner can tell what has changed. An unreachable or lagging owner may still know, so it gets
+   * some time; after that the result is undefined. If no owner replies at all, the reader keeps its clock.
+   */
+  private waiting(position: AtClock, result: PartitionChangesResult): AtClock | undefined {
+    if (!result.hasReply) return position;
+    const nowMs = this.deps.clock.monotonicMs();
+    const { waitsSinceMs = nowMs } = position;
+    if (result.allForgot || nowMs - waitsSinceMs >= LAG_WAIT_MS) return undefined;
+    return { ...position, waitsSinceMs, late: result.late };
+  }
+
+  /** Returns the next keys of a snapshot. Undefined if no owner can send them at present. */
+  private async snapshotPage(
+    scope: FeedScope,
+    view: MembershipView,
+    partition: Partition,
+    { from }: InSnapshot,
+  ): Promise<{ readonly events: readonly FeedEvent[]; readonly position: FeedPosition } | undefined> {
+    const { bucket } = scope;
+    const isBeginning = from?.next === undefined;
+    const fetched = await this.queries.snapshotPage(scope, view, partition, from);
+    // Restarts the snapshot, perhaps with another owner.
+    if (fetched === undefined) return isBeginning ? undefined : { events: [], position: NEW_SNAPSHOT };
+    const { owner, page } = fetched;
+    // The page may be newer than the clock. An owner that lacks these values must not follow them with older ones.
+    const isEventual = consistencyOf(view.state, bucket) === 'eventual';
+    const shown = isEventual ? page.entries.flatMap(({ container }) => container?.siblings ?? []) : [];
+    const clock = addDots(
+      fetched.clock,
+      shown.map(({ dot }) => dot),
+    );
+    const pageEvents = await this.changeEvents(scope, view, partition, page.entries);
+    if (pageEvents === undefined) return undefined;
+    const events: readonly FeedEvent[] = [
+      ...(isBeginning ? [{ kind: 'reset', partition } as const] : []),
+      ...pageEvents,
+    ];
+    if (page.next !== undefined)
+      return { events, position: { kind: 'snapshot', from: { owner, clock, next: page.next } } };
+    return { events: [...events, { kind: 'complete', partition }], position: { kind: 'at', clock } };
+  }
+
+  /** Undefined if the owners of a linearizable bucket cannot agree at present. */
+  private async changeEvents(
+    { bucket, listed }: FeedScope,
+    view: MembershipView,
+    partition: Partition,
+    entries: readonly ListedKey[],
+  ): Promise<readonly FeedEvent[] | undefined> {
+    const toEvent = (entry: ListedEntry): FeedEvent => ({ kind: 'change', partition, entry });
+    if (consistencyOf(view.state, bucket) === 'eventual')
+      return entries.map((entry) => toEvent(listedEntry(this.deps, view, entry)));
+    // One owner's version may not be chosen yet, but be chosen later under the same dot. Until then, the reader must
+    // not count as having seen it.
+    const events: FeedEvent[] = [];
+    const valueBytes = listed === 'values' ? this.deps.valueBytes : undefined;
+    for (let at = 0; at < entries.length; at += READS_MAX) {
+      const reads = entries.slice(at, at + READS_MAX).map(async ({ key: stored, container }) => {
+        const request = { bucket, key: keyOf(stored), timeoutMs: READ_MS, r: 'quorum', paged: true } as const;
+        const found = await readLinearizable(this.deps, request, container && acceptedIn(container.siblings));
+        return toEvent({ key: request.key, found: await withoutHeads(found, valueBytes) });
+      });
+      try {
+        events.push(...(await Promise.all(reads)));
+      } catch (error) {
+        if (error instanceof StoreError) return undefined;
+        throw error;
+      }
+    }
+    return events;
+  }
+}
+
+interface PollResult extends Pick<FeedStep, 'events' | 'positions'> {
+  /** More events may be available immediately. */
+  readonly hasMore: boolean;
+  /** Some partition currently has no owner that can serve the reader. */
+  readonly isBehind: boolean;
+}

@@ -1,0 +1,217 @@
+/** Finds an owner for each partition that can tell what has changed, or send a snapshot. */
+
+import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
+import { CHANGES, LIST, type OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
+import type { PartitionQuery } from '../../coordinator/queries/query-machine.ts';
+import { ByteWriter } from '../../core/bytes.ts';
+import type { DotSet } from '../../core/causality/dot-set.ts';
+import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
+import { ASCENDING } from '../../core/key-order.ts';
+import type { KeyRange } from '../../core/key-range.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import { METHOD } from '../../rpc/protocol.ts';
+import type { Listed, ListedKey, ListRequest, OwnedPage } from '../listings/key-listing.ts';
+import { WATCH_MS } from './change-signal.ts';
+import type { PartitionChanges, PartitionPosition } from './changed-keys.ts';
+
+/** An owner that has everything that the reader has seen, and its clock. */
+export interface UpToDateOwner {
+  readonly owner: NodeId;
+  readonly clock: DotSet;
+}
+
+/** What owners have told about one position of a reader. */
+interface Findings {
+  /** From the first owner that remembers all writes that the reader lacks. */
+  changes?: (UpToDateOwner & { readonly entries: readonly ListedKey[] }) | undefined;
+  /** The first owner that has everything that the reader has seen, but has forgotten the changes since. */
+  forgotten?: UpToDateOwner | undefined;
+}
+
+/**
+ * Collects the replies that come after their query has ended. A reader that keeps its position passes it to its next
+ * query, so a partition that only a slow owner can serve advances, and does not delay the others.
+ */
+export type LateReplies = Findings;
+
+export interface PartitionChangesResult extends Readonly<Findings> {
+  /** True only if every owner has forgotten them: an unreachable one keeps it false. */
+  readonly allForgot: boolean;
+  /** Whether any owner has responded, even if it cannot tell. */
+  readonly hasReply: boolean;
+  /** The changes are from an earlier query, so there may be more by now. */
+  readonly isOld: boolean;
+  readonly late: LateReplies;
+}
+
+export interface QueriedPosition extends PartitionPosition {
+  readonly late?: LateReplies | undefined;
+}
+
+/** A snapshot's owner, the clock from which changes will follow, and its next key unless it has yet to begin. */
+export interface SnapshotSource extends UpToDateOwner {
+  readonly next?: ObjectKey;
+}
+
+/** The keys that a reader follows, and what it needs of them. */
+export interface FeedScope {
+  readonly bucket: string;
+  readonly range: KeyRange;
+  readonly listed: Listed;
+}
+
+/** Owners reply within a second, even under load. */
+const CHANGES_MS = 3000;
+const PAGE_MS = 5000;
+const PAGE_KEYS = 500;
+
+interface ChangeQuery extends PartitionQuery {
+  readonly position: PartitionPosition;
+  readonly found: Findings;
+  readonly late: LateReplies;
+  forgottenCount: number;
+  hasReply: boolean;
+}
+
+export class ChangeQueries {
+  /** When each other node was last subscribed to, by node and bucket. */
+  private readonly watched = new Map<string, number>();
+
+  constructor(
+    private readonly deps: CoordinatorDeps,
+    private readonly ownerQueries: OwnerQueries,
+  ) {}
+
+  /** Queries one owner of each partition, preferably this node, and the next if it cannot tell or is slow. */
+  async query(
+    { bucket, range, listed }: FeedScope,
+    view: MembershipView,
+    positions: readonly QueriedPosition[],
+  ): Promise<ReadonlyMap<Partition, PartitionChangesResult>> {
+    const { self } = this.deps;
+    const queries = positions.map((position) => this.queryOf(view, position));
+    // The owner that is asked may hang before the next change. Then the others must report it.
+    for (const owner of new Set(queries.flatMap(({ owners }) => (owners[0] === self ? [] : owners))))
+      this.watch(bucket, owner);
+    await this.ownerQueries.ask(CHANGES, {
+      queries,
+      timeoutMs: CHANGES_MS,
+      requestFor: (batch) => ({
+        epoch: view.epoch,
+        range,
+        onlyHeads: listed === 'heads',
+        positions: batch.map(({ position }) => position),
+      }),
+      accept: (owner, batch, reply) => {
+        this.watch(bucket, owner);
+        applyReply(owner, batch, reply);
+      },
+      acceptLate: keepLateReply,
+      isOptional: ({ position, hasReply }) => hasReply && position.clock !== undefined,
+    });
+    return new Map(queries.map((query) => [query.position.partition, resultOf(view, query)]));
+  }
+
+  /**
+   * Fetches the next keys of a snapshot, or the first ones if `from` is undefined. If its owner fails or is late, any
+   * other one that has all writes of its clock continues. Undefined if none can at present.
+   */
+  async snapshotPage(
+    scope: FeedScope,
+    view: MembershipView,
+    partition: Partition,
+    from: SnapshotSource | undefined,
+  ): Promise<(UpToDateOwner & { readonly page: OwnedPage }) | undefined> {
+    const { range, listed } = scope;
+    const request: ListRequest = {
+      epoch: view.epoch,
+      partitions: [partition],
+      limit: PAGE_KEYS,
+      order: ASCENDING,
+      listed,
+      range: { from: from?.next ?? range.from, to: range.to },
+    };
+    const findOwner = async (): Promise<UpToDateOwner | undefined> => {
+      const noKeys = { ...scope, range: { from: range.from, to: range.from } };
+      const result = (await this.query(noKeys, view, [{ partition, clock: from?.clock }])).get(partition);
+      const found = result?.changes ?? result?.forgotten;
+      return found && { owner: found.owner, clock: from?.clock ?? found.clock };
+    };
+    const first = from ?? (await findOwner());
+    if (first === undefined) return undefined;
+    const page = await this.fetchPage(first.owner, request, true);
+    if (page !== undefined) return { owner: first.owner, clock: first.clock, page };
+    const { owner, clock } = (await findOwner()) ?? first;
+    const again = await this.fetchPage(owner, request, false);
+    return again && { owner, clock, page: again };
+  }
+
+  private async fetchPage(owner: NodeId, request: ListRequest, isOptional: boolean): Promise<OwnedPage | undefined> {
+    let page: OwnedPage | undefined;
+    await this.ownerQueries.ask(LIST, {
+      queries: [{ owners: [owner], missing: 1 }],
+      timeoutMs: PAGE_MS,
+      requestFor: () => request,
+      accept(_owner, _batch, reply) {
+        if (reply.partitions.length > 0) page = reply;
+      },
+      isOptional: () => isOptional,
+    });
+    return page;
+  }
+
+  private queryOf(view: MembershipView, position: QueriedPosition): ChangeQuery {
+    const reachable = this.deps.plans
+      .plan(view, position.partition, false)
+      .contacts.filter(({ status }) => status !== 'suspect');
+    const owners = reachable.map(({ node }) => node.id);
+    return { position, owners, missing: 1, found: {}, late: position.late ?? {}, forgottenCount: 0, hasReply: false };
+  }
+
+  /** Subscribes to another node's change notifications for a while. */
+  private watch(bucket: string, owner: NodeId): void {
+    const { self, calls, clock } = this.deps;
+    const nowMs = clock.monotonicMs();
+    const name = `${owner}/${bucket}`;
+    if (owner === self || nowMs - (this.watched.get(name) ?? Number.NEGATIVE_INFINITY) < WATCH_MS / 3) return;
+    for (const [other, atMs] of this.watched) if (nowMs - atMs > WATCH_MS) this.watched.delete(other);
+    this.watched.set(name, nowMs);
+    calls.notify(owner, METHOD.watch, new ByteWriter().string(bucket).view());
+  }
+}
+
+/** An owner omits partitions that it cannot read, or of which the reader has seen more. */
+function applyReply(owner: NodeId, queries: readonly ChangeQuery[], reply: readonly PartitionChanges[]): void {
+  const byPartition = new Map(reply.map((one) => [one.partition, one]));
+  for (const query of queries) {
+    const told = byPartition.get(query.position.partition);
+    query.hasReply = true;
+    if (told === undefined) continue;
+    record(query.found, owner, told);
+    if (told.entries === undefined) query.forgottenCount++;
+    else query.missing = 0;
+  }
+}
+
+function keepLateReply(owner: NodeId, queries: readonly ChangeQuery[], reply: readonly PartitionChanges[]): void {
+  const byPartition = new Map(reply.map((one) => [one.partition, one]));
+  for (const { position, missing, late } of queries) {
+    const told = byPartition.get(position.partition);
+    if (told !== undefined && missing > 0) record(late, owner, told);
+  }
+}
+
+function record(findings: Findings, owner: NodeId, { clock, entries }: PartitionChanges): void {
+  if (entries === undefined) findings.forgotten ??= { owner, clock };
+  else findings.changes ??= { owner, clock, entries };
+}
+
+/** A late reply is used once: if its changes cannot be sent, they must be fetched again. */
+function resultOf(view: MembershipView, query: ChangeQuery): PartitionChangesResult {
+  const { position, found, late, forgottenCount, hasReply } = query;
+  const { changes = late.changes, forgotten = late.forgotten } = found;
+  late.changes = undefined;
+  late.forgotten = undefined;
+  const allForgot = forgottenCount === view.readersOf(position.partition).length;
+  return { changes, forgotten, allForgot, hasReply, isOld: changes !== found.changes, late };
+}

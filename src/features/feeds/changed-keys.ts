@@ -1,0 +1,230 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { type ByteReader, ByteWriter } from '../../core/bytes.ts';
+import {
+  type Container,
+  EMPTY_CONTAINER,
+  fill,
+  readContainer,
+  writeContainer,
+} from '../../core/causality/container.ts';
+import { actorIncarnation, actorMember, type Dot } from '../../core/causality/dot.ts';
+import {
+  type DotSet,
+  dotSetOf,
+  dotsIn,
+  EMPTY_DOTS,
+  hasFloor,
+  isSubset,
+  readDotSet,
+  subtract,
+  union,
+  withoutFloors,
+  writeDotSet,
+} from '../../core/causality/dot-set.ts';
+import { adoptableFloors, type Retirement } from '../../core/causality/retirement.ts';
+import {
+  compareKeys,
+  decodedObjectKey,
+  type Epoch,
+  epoch as epochOf,
+  type ObjectKey,
+  type Partition,
+  partition as partitionOf,
+} from '../../core/ids.ts';
+import type { KeyRange } from '../../core/key-range.ts';
+import { hasAllHeads } from '../../core/kinds/outline.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import { decodeStored } from '../../replica/partition/damaged-records.ts';
+import { keysOfDots } from '../../replica/partition/dot-log.ts';
+import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
+import type { RequestHandler } from '../../rpc/incoming.ts';
+import { type ListDeps, type ListedKey, listedBytes, readList, unlessDamaged } from '../listings/key-listing.ts';
+
+/** A reader's clock of a partition. Undefined: it only asks for the owner's clock. */
+export interface PartitionPosition {
+  readonly partition: Partition;
+  readonly clock: DotSet | undefined;
+}
+
+export interface ChangesRequest {
+  readonly epoch: Epoch;
+  readonly range: KeyRange;
+  readonly positions: readonly PartitionPosition[];
+  /** As the kind of listing `heads`. */
+  readonly onlyHeads?: boolean;
+}
+
+export interface PartitionChanges {
+  readonly partition: Partition;
+  /** The reader's clock once it has received the entries. */
+  readonly clock: DotSet;
+  /** Undefined if this owner does not remember all writes that the reader lacks. */
+  readonly entries: readonly ListedKey[] | undefined;
+}
+
+export interface ChangesDeps extends Omit<ListDeps, 'clock'> {
+  readonly currentView: () => MembershipView | undefined;
+}
+
+/** Limits of one reply, which always has at least one key. */
+const KEYS_MAX = 1000;
+const BYTES_MAX = 1024 * 1024;
+
+/**
+ * Change feed: returns the changes since the readers' clocks, once they are durable (rule C7). Omits partitions that
+ * are unreadable here, or behind the reader's clock. Errors: conflict (as `Ownership.check`).
+ */
+export async function changedKeys(deps: ChangesDeps, request: ChangesRequest): Promise<readonly PartitionChanges[]> {
+  const { store } = deps;
+  const retirements = [...(deps.currentView()?.state.retirements.values() ?? [])];
+  const budget = { keys: KEYS_MAX, bytes: BYTES_MAX };
+  const found = request.positions.flatMap((position) => {
+    try {
+      return partitionChanges(deps, request, position, retirements, budget) ?? [];
+    } catch (error) {
+      // Another owner has the record that is damaged here.
+      if (error instanceof StoreError && error.code === 'storage-failed') return [];
+      throw error;
+    }
+  });
+  await store.durable(store.lastSequence, 'flush');
+  return found;
+}
+
+function partitionChanges(
+  deps: ChangesDeps,
+  { epoch, range, onlyHeads }: ChangesRequest,
+  { partition, clock }: PartitionPosition,
+  retirements: readonly Retirement[],
+  budget: { keys: number; bytes: number },
+): PartitionChanges | undefined {
+  const stored = readableClock(deps, epoch, partition);
+  if (stored === undefined) return undefined;
+  const own = withFloors(stored, partition, retirements);
+  if (clock === undefined) return { partition, clock: own, entries: [] };
+  const known = withFloors(clock, partition, retirements);
+  if (!isSubset(known, own)) return undefined;
+  const missing = expandFloors(subtract(own, known), known, partition, retirements);
+  if (missing === undefined) return { partition, clock: own, entries: undefined };
+  if (missing.length === 0) return { partition, clock: own, entries: [] };
+  const replica = deps.replicas.of(partition);
+  const keys = keysOfDots(replica.dotLog, dotsIn(missing), Number.POSITIVE_INFINITY);
+  if (keys === undefined) return { partition, clock: own, entries: undefined };
+  const entries: ListedKey[] = [];
+  const taken: Dot[] = [];
+  for (const [key, dots] of keys) {
+    const isInRange = compareKeys(key, range.from) >= 0 && compareKeys(key, range.to) < 0;
+    if (isInRange) {
+      if (budget.keys <= 0 || budget.bytes <= 0) break;
+      const container = fill(onlyHeads ? headsOf(deps, replica, key) : replica.container(key), stored);
+      entries.push({ key, container });
+      budget.keys--;
+      budget.bytes -= listedBytes(container, !onlyHeads);
+    }
+    // No spread: a hot key has more dots than a call can have arguments.
+    for (const dot of dots) taken.push(dot);
+  }
+  const after = union(known, dotSetOf(taken));
+  return { partition, clock: isSubset(own, after) ? own : after, entries };
+}
+
+/** Errors: storage-failed. */
+function headsOf({ store }: ChangesDeps, replica: PartitionReplica, key: ObjectKey): Container {
+  const heads = unlessDamaged(replica, key, () => {
+    const found = store.readOutline(replica.partition, key);
+    return found === undefined ? EMPTY_CONTAINER : decodeStored(replica.partition, found.object);
+  });
+  return heads !== undefined && hasAllHeads(heads) ? heads : replica.container(key);
+}
+
+/** The clock of a partition that this node can list, else undefined. Errors: conflict (as `Ownership.check`). */
+export function readableClock(
+  { replicas, admit, permissions }: Omit<ListDeps, 'store' | 'clock'>,
+  epoch: Epoch,
+  partition: Partition,
+): DotSet | undefined {
+  admit('list', { epoch, partition });
+  const { causalClock, damaged } = replicas.of(partition);
+  return permissions.isReadable(partition) && damaged.size === 0 ? causalClock : undefined;
+}
+
+const withFloors = (clock: DotSet, partition: Partition, retirements: readonly Retirement[]): DotSet =>
+  union(clock, adoptableFloors(clock, partition, retirements));
+
+/** Enumerates the writes that a floor stands for. Undefined if they are no longer known. */
+function expandFloors(
+  missing: DotSet,
+  known: DotSet,
+  partition: Partition,
+  retirements: readonly Retirement[],
+): DotSet | undefined {
+  if (!hasFloor(missing)) return missing;
+  let dots = withoutFloors(missing);
+  const floors = missing.filter((entry) => !dots.includes(entry));
+  // After a start, this node may not know yet what a floor on its disk stands for.
+  const isKnown = floors.every(({ actor }) =>
+    retirements.some(({ member, floor }) => member === actorMember(actor) && floor >= actorIncarnation(actor)),
+  );
+  if (!isKnown) return undefined;
+  for (const { entries } of retirements) {
+    const retired = subtract(entries.get(partition) ?? EMPTY_DOTS, known);
+    if (hasFloor(retired)) return undefined;
+    dots = union(dots, retired);
+  }
+  return dots;
+}
+
+export function writeChangesRequest(out: ByteWriter, { epoch, range, positions, onlyHeads }: ChangesRequest): void {
+  out.varint(epoch).string(range.from).string(range.to).varint(positions.length);
+  for (const { partition, clock } of positions) {
+    out.varint(partition).u8(clock === undefined ? 0 : 1);
+    if (clock !== undefined) writeDotSet(out, clock);
+  }
+  if (onlyHeads) out.u8(1);
+}
+
+function readChangesRequest(source: ByteReader): ChangesRequest {
+  const sent = epochOf(source.varint());
+  const range = { from: decodedObjectKey(source.string()), to: decodedObjectKey(source.string()) };
+  const positions = readList(source, () => ({ partition: partitionOf(source.varint()), clock: readClock(source) }));
+  const onlyHeads = source.remaining > 0 && source.u8() === 1;
+  source.end();
+  return { epoch: sent, range, positions, onlyHeads };
+}
+
+function writeChanges(out: ByteWriter, changes: readonly PartitionChanges[]): void {
+  out.varint(changes.length);
+  for (const { partition, clock, entries } of changes) {
+    writeDotSet(out.varint(partition), clock);
+    out.u8(entries === undefined ? 0 : 1);
+    if (entries === undefined) continue;
+    out.varint(entries.length);
+    for (const { key, container } of entries) if (container !== undefined) writeContainer(out.string(key), container);
+  }
+}
+
+/** Values are views into the source. */
+export function readChanges(source: ByteReader): readonly PartitionChanges[] {
+  const changes = readList(source, (): PartitionChanges => {
+    const [id, clock] = [partitionOf(source.varint()), readDotSet(source)];
+    const entries = source.u8() === 0 ? undefined : readList(source, () => readEntry(source));
+    return { partition: id, clock, entries };
+  });
+  source.end();
+  return changes;
+}
+
+function readEntry(source: ByteReader): ListedKey {
+  return { key: decodedObjectKey(source.string()), container: readContainer(source) };
+}
+
+const readClock = (source: ByteReader): DotSet | undefined => (source.u8() === 0 ? undefined : readDotSet(source));
+
+export function changesHandler(deps: ChangesDeps): RequestHandler {
+  return async (body, request) => {
+    const changes = await changedKeys(deps, readChangesRequest(body));
+    const out = new ByteWriter();
+    writeChanges(out, changes);
+    request.reply(out.view());
+  };
+}

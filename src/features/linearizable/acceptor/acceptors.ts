@@ -1,0 +1,235 @@
+import { StoreError } from '../../../contracts/errors.ts';
+import type { Sequence, Store } from '../../../contracts/ports.ts';
+import { ByteWriter } from '../../../core/bytes.ts';
+import type { Container } from '../../../core/causality/container.ts';
+import type { Dot } from '../../../core/causality/dot.ts';
+import { type DotSet, dotSetOf, writeDotSet } from '../../../core/causality/dot-set.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
+import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
+import { bucketOf, type ObjectKey } from '../../../core/ids.ts';
+import { acceptedIn } from '../../../core/kinds/linearizable.ts';
+import type { MembershipView } from '../../../membership/membership-view.ts';
+import type { Permissions } from '../../../membership/permissions.ts';
+import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
+import { type Admit, checkBackpressure } from '../../../replica/handlers/admission.ts';
+import type { HybridClock } from '../../../replica/hybrid-clock.ts';
+import type { PartitionReplica } from '../../../replica/partition/partition-replica.ts';
+import type { Replicas } from '../../../replica/replicas.ts';
+import type { RequestHandler } from '../../../rpc/incoming.ts';
+import type { KeyAddress } from '../../../rpc/protocol.ts';
+import { type AcceptorState, acceptNack, type PromiseReply, prepareNack, sameVersion } from '../paxos/acceptor.ts';
+import { type Ballot, ballotOf, isNack, NO_BALLOT } from '../paxos/ballot.ts';
+import { dotsOfRound, isSuccessorOf } from '../paxos/linearizable-receipts.ts';
+import type { KeyHistories } from './key-histories.ts';
+import {
+  type FloorRequest,
+  readAcceptRequest,
+  readFloorRequest,
+  readPrepareRequest,
+  writeNack,
+  writePromiseReply,
+} from './paxos-messages.ts';
+import type { PromiseStore } from './promise-store.ts';
+
+export interface AcceptorsDeps {
+  readonly replicas: Replicas;
+  readonly store: Store;
+  readonly promises: PromiseStore;
+  readonly histories: KeyHistories;
+  readonly hlc: HybridClock;
+  readonly permissions: Permissions;
+  readonly admit: Admit;
+  readonly currentView: () => MembershipView | undefined;
+}
+
+/** An acceptor's reply. It counts, and may be sent, once `sequence` is flushed. */
+export interface ReplyAfterFlush<T> {
+  readonly reply: T;
+  readonly sequence: Sequence;
+}
+
+/** This node's Paxos acceptor, for keys in linearizable buckets. Each step is synchronous. */
+export class Acceptors {
+  constructor(private readonly deps: AcceptorsDeps) {}
+
+  /** Returns the state without a promise. Errors, in all methods: conflict, not-ready, storage-failed (no change). */
+  read(address: KeyAddress): ReplyAfterFlush<PromiseReply> {
+    this.check(address);
+    const { partition, key } = address;
+    return { reply: this.acceptorState(address), sequence: this.deps.store.unflushed(partition, key) };
+  }
+
+  /** Phase 1: promises to accept no lower ballot. Returns the prior state or a nack. Errors: clock-skew, overloaded. */
+  prepare(address: KeyAddress, ballot: Ballot): ReplyAfterFlush<PromiseReply | Ballot> {
+    this.check(address);
+    this.checkClockSkew(ballot);
+    const { promises, store } = this.deps;
+    const { partition, key } = address;
+    const acceptorState = this.acceptorState(address);
+    const unflushed = store.unflushed(partition, key);
+    const nack = prepareNack(acceptorState, ballot);
+    if (nack !== undefined) return { reply: nack, sequence: unflushed };
+    checkBackpressure(store);
+    return { reply: acceptorState, sequence: Math.max(unflushed, promises.add(partition, key, ballot)) };
+  }
+
+  /** Phase 2: accepts another node's proposal, or returns a nack. Errors: clock-skew, overloaded, disk-full. */
+  accept(address: KeyAddress, version: Sibling): ReplyAfterFlush<Ballot | undefined> {
+    this.check(address);
+    const { replicas, admit, store } = this.deps;
+    const { epoch, partition, key } = address;
+    const ballot = ballotOf(version);
+    this.checkClockSkew(ballot);
+    const replica = replicas.of(partition);
+    const before = replica.container(key);
+    const nack = acceptNack(this.acceptorState(address, before), ballot);
+    if (nack !== undefined) return { reply: nack, sequence: store.unflushed(partition, key) };
+    const dots = dotsOfRound(version, replica.causalClock);
+    const container = { siblings: [version], context: dotSetOf(dots) };
+    admit('replicate', { epoch, partition, key, dots, container });
+    if (!replica.mayHaveSeen(version.dot)) {
+      const sequence = this.replace(replica, key, before, version, dots);
+      return { reply: undefined, sequence: this.afterAccept(address, ballot, version, sequence) };
+    }
+    // The merge keeps the version with the higher ballot (`linearizableKind`), and may know this one as replaced.
+    const sequence = replica.merge(key, before, container, dots, this.spaceClaimOf(before, version));
+    const accepted = acceptedIn(replica.container(key).siblings);
+    return {
+      reply: sameVersion(accepted, version) ? undefined : ballotOf(accepted),
+      sequence: this.afterAccept(address, ballot, accepted, sequence),
+    };
+  }
+
+  /** Accepts this node's own proposal before it is sent to others. Errors: as `accept`, and value-too-large. */
+  acceptOwn(
+    address: KeyAddress,
+    ballot: Ballot,
+    propose: (counter: number) => Sibling,
+  ): ReplyAfterFlush<Sibling | Ballot> {
+    this.check(address);
+    const { replicas, store } = this.deps;
+    const { partition, key } = address;
+    const replica = replicas.of(partition);
+    const before = replica.container(key);
+    const nack = acceptNack(this.acceptorState(address, before), ballot);
+    if (nack !== undefined) return { reply: nack, sequence: store.unflushed(partition, key) };
+    const version = propose(replica.lastOwnCounter(ballot.actor) + 1);
+    const sequence = this.replace(replica, key, before, version, dotsOfRound(version, replica.causalClock));
+    return { reply: version, sequence: this.afterAccept(address, ballot, version, sequence) };
+  }
+
+  private replace(
+    replica: PartitionReplica,
+    key: ObjectKey,
+    before: Container,
+    version: Sibling,
+    dots: readonly Dot[],
+  ): Sequence {
+    const after = { siblings: [version], context: before.context };
+    this.deps.replicas.capacity.checkDisk(before, after, this.spaceClaimOf(before, version));
+    return replica.apply(key, before, after, dots);
+  }
+
+  /**
+   * An owner that has missed a version may have to store more than it had, even for a read or a write that shrinks the
+   * value. If it rejected, a key whose last write only a minority had space for could be neither read nor shrunk.
+   */
+  private spaceClaimOf({ siblings }: Container, version: Sibling): 'growing' | 'catchUp' {
+    return this.deps.store.hasSpaceFor(version.version.length) || isSuccessorOf(version, acceptedIn(siblings))
+      ? 'growing'
+      : 'catchUp';
+  }
+
+  /** Rejects all ballots up to the floor from now on, and returns the causal clock. Errors: conflict, not-ready. */
+  raiseFloor({ epoch, partition, floor }: FloorRequest): DotSet {
+    const { replicas, permissions, promises } = this.deps;
+    replicas.ownership.check({ epoch, partition });
+    if (permissions.actorOf(partition) === undefined)
+      throw new StoreError('not-ready', permissions.notReadyReason(partition));
+    promises.raiseFloor(partition, floor);
+    return replicas.of(partition).causalClock;
+  }
+
+  private afterAccept(
+    { partition, key }: KeyAddress,
+    ballot: Ballot,
+    accepted: Sibling | undefined,
+    sequence: Sequence,
+  ): Sequence {
+    const { promises, histories, hlc } = this.deps;
+    promises.onAccepted(partition, key, ballot);
+    histories.onAccepted(key, accepted);
+    return hlc.reserve(sequence);
+  }
+
+  private acceptorState(
+    { partition, key }: KeyAddress,
+    stored = this.deps.replicas.of(partition).container(key),
+  ): AcceptorState {
+    const { promises } = this.deps;
+    const accepted = acceptedIn(stored.siblings);
+    return { promised: promises.of(partition, key), accepted, floor: promises.floorOf(partition) };
+  }
+
+  /** Only an owner with all its data votes, and only in its ownership stage: later stages' quorums may be disjoint. */
+  private check(address: KeyAddress): void {
+    const { replicas, permissions, currentView, promises, hlc } = this.deps;
+    const { partition } = address;
+    replicas.ownership.check(address);
+    const view = currentView();
+    checkNotDeleted(view, address);
+    if (view !== undefined && consistencyOf(view.state, bucketOf(address.key)) !== 'linearizable')
+      throw new StoreError('conflict', 'the bucket does not refuse conflicts, as far as this node knows');
+    if (permissions.actorOf(partition) === undefined)
+      throw new StoreError('not-ready', permissions.notReadyReason(partition), { retryable: true });
+    const floor = promises.floorOf(partition);
+    // The clock also advances by itself, without writes.
+    if (floor > hlc.last && floor > hlc.next(NO_TIMESTAMP))
+      throw new StoreError('not-ready', 'this node has just started, or fetched its data again', { retryable: true });
+  }
+
+  /** The HLC has observed the ballot unless it is far ahead. Such a ballot would block all others until its time. */
+  private checkClockSkew({ timestamp }: Ballot): void {
+    if (timestamp > this.deps.hlc.last)
+      throw new StoreError('clock-skew', 'the ballot is ahead of the clocks of most nodes');
+  }
+}
+
+/** Serves `METHOD.promise`. */
+export function prepareHandler(acceptors: Acceptors, store: Pick<Store, 'durable'>): RequestHandler {
+  return (body, request) => {
+    const message = readPrepareRequest(body);
+    const { ballot } = message;
+    const { reply, sequence } = ballot === NO_BALLOT ? acceptors.read(message) : acceptors.prepare(message, ballot);
+    if (isNack(reply)) writeNack(out.reset(), reply);
+    else writePromiseReply(out.reset(), reply, message.baseline);
+    if (sequence === 0) return request.reply(out.view());
+    return request.replyAfter(durable(store, sequence), out.copy());
+  };
+}
+
+export function acceptHandler(acceptors: Acceptors, store: Pick<Store, 'durable'>): RequestHandler {
+  return (body, request) => {
+    const message = readAcceptRequest(body);
+    const { reply, sequence } = acceptors.accept(message, message.version);
+    if (reply !== undefined) writeNack(out.reset(), reply);
+    return request.replyAfter(durable(store, sequence), reply === undefined ? ACCEPTED : out.copy());
+  };
+}
+
+export function floorHandler(acceptors: Acceptors, store: Pick<Store, 'durable' | 'lastSequence'>): RequestHandler {
+  return (body, request) => {
+    writeDotSet(out.reset(), acceptors.raiseFloor(readFloorRequest(body)));
+    // The writes in the returned clock must be on disk too.
+    return request.replyAfter(durable(store, store.lastSequence), out.copy());
+  };
+}
+
+const out = new ByteWriter();
+const ACCEPTED = new Uint8Array(0);
+
+/** Flushes regardless of the cluster's durability: an owner that forgets its vote could vote twice. */
+function durable(store: Pick<Store, 'durable'>, sequence: Sequence): Promise<void> | undefined {
+  return sequence === 0 ? undefined : store.durable(sequence, 'flush');
+}

@@ -1,0 +1,67 @@
+/**
+ * A linearizable version has a receipt for each of its latest writes, so that a retry gets the original response. The
+ * timestamp of a receipt is the write's fencing token.
+ */
+import { ByteWriter } from '../../../core/bytes.ts';
+import { type Dot, sameDot } from '../../../core/causality/dot.ts';
+import { type DotSet, hasDot } from '../../../core/causality/dot-set.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import {
+  afterReceipts,
+  firstReceiptIn,
+  receiptCountIn,
+  roundOffset,
+  roundSizeIn,
+} from '../../../core/kinds/encoded-version.ts';
+import { type Receipt, type ReceiptBytes, writeReceipt } from '../../../core/kinds/receipt.ts';
+import { type HeadWithReceipts, headWithReceipts } from '../../../core/kinds/version.ts';
+
+/** How many earlier writes a version remembers beside those of its own round. */
+export const RECEIPTS_KEPT = 8;
+
+type ReceiptLog = Pick<HeadWithReceipts, 'receipts' | 'roundSize'>;
+
+const EMPTY_LOG: ReceiptLog = { receipts: [], roundSize: 1 };
+
+export const receiptLogOf = (version: Pick<Sibling, 'version'> | undefined): ReceiptLog =>
+  version === undefined ? EMPTY_LOG : headWithReceipts(version.version);
+
+/** Latest first. */
+export const receiptsIn = (version: Sibling | undefined): readonly Receipt[] => receiptLogOf(version).receipts;
+
+/** Whether the version is the result of new writes to `before`, or to a key without a history. */
+export function isSuccessorOf(version: Sibling, before: Sibling | undefined): boolean {
+  const { receipts, roundSize } = receiptLogOf(version);
+  const [own, previous, [latest]] = [receipts[0], receipts[roundSize], receiptsIn(before)];
+  if (own === undefined || !sameDot(own.dot, version.dot)) return false;
+  return previous === undefined || (latest !== undefined && sameDot(previous.dot, latest.dot));
+}
+
+/** Includes the whole last round, so that an owner that missed one version still learns of all its writes. */
+export function inheritedReceipts({ receipts, roundSize }: ReceiptLog): readonly Receipt[] {
+  return receipts.slice(0, inheritedCount(roundSize));
+}
+
+const inheritedCount = (roundSize: number): number => Math.max(RECEIPTS_KEPT, roundSize);
+
+/** The receipts after one more write. Inherited ones stay encoded: recoding costs as much as storing the version. */
+export function nextReceipts(own: Receipt, current: Sibling | undefined): readonly Receipt[] | ReceiptBytes {
+  const version = current?.version;
+  if (version === undefined || roundOffset(version) === 0) return [own, ...inheritedReceipts(receiptLogOf(current))];
+  const kept = Math.min(receiptCountIn(version), inheritedCount(roundSizeIn(version)));
+  const first = firstReceiptIn(version);
+  writeReceipt(out.reset(), own).raw(version.subarray(first, afterReceipts(version, first, kept)));
+  return { length: 1 + kept, bytes: out.view() };
+}
+
+const out = new ByteWriter();
+
+/** The new dots of the version's round, in order. Those of all writes but the last are only in its receipts. */
+export function dotsOfRound({ dot, version }: Sibling, causalClock: DotSet): readonly Dot[] {
+  const before = (distance: number): Dot => ({ actor: dot.actor, counter: dot.counter - distance });
+  if (dot.counter === 1 || hasDot(causalClock, before(1))) return [dot];
+  const { receipts } = headWithReceipts(version);
+  const end = receipts.findIndex((receipt, distance) => !sameDot(receipt.dot, before(distance)));
+  const roundDots = receipts.slice(1, end < 0 ? receipts.length : Math.max(1, end)).map((receipt) => receipt.dot);
+  return [...roundDots.filter((one) => !hasDot(causalClock, one)).reverse(), dot];
+}

@@ -1,0 +1,213 @@
+/**
+ * Compare-and-set on the current version of a key, in linearizable buckets.
+ *
+ * Receipts identify a write that its client or coordinator retries. They also give clients a stable dot: that of the
+ * version changes when another coordinator proposes it again.
+ */
+
+import { type Dot, sameDot } from '../../../core/causality/dot.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import {
+  expiryTimeMs,
+  NO_TIMESTAMP,
+  type Timestamp,
+  timestampAfter,
+  timestampMs,
+} from '../../../core/causality/timestamp.ts';
+import type { Delete, Put, Update } from '../../../core/key-change.ts';
+import { mayExpire, writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
+import { isAbsent } from '../../../core/kinds/linearizable.ts';
+import type { Receipt } from '../../../core/kinds/receipt.ts';
+import { RECEIPTS_MS } from '../../../core/kinds/receipts.ts';
+import {
+  decodeVersion,
+  dotOfWrite,
+  encodeVersion,
+  headOf,
+  headWithReceipts,
+  isExpired,
+  NO_CONTENT,
+} from '../../../core/kinds/version.ts';
+import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
+import type { Ballot } from './ballot.ts';
+import { nextReceipts, RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
+import { isUnchanged, type WatchedState } from './watched-state.ts';
+
+export type Condition =
+  | { readonly kind: 'absent' }
+  | { readonly kind: 'present' }
+  /** The current value was written by one of these writes. */
+  | { readonly kind: 'written-by'; readonly dots: readonly Dot[] }
+  /** The key was not written since it had this state. */
+  | ({ readonly kind: 'unchanged' } & WatchedState);
+
+export interface LinearizableWrite {
+  readonly change: Put | Delete | Update;
+  readonly condition: Condition | undefined;
+  readonly ttlMs: number | undefined;
+  readonly idempotencyKey: string;
+  /** Hash of the change, to detect a client that reuses its idempotency key for another write. */
+  readonly digest: number;
+}
+
+/** A write whose new value does not depend on the current one. */
+export interface PlainWrite extends LinearizableWrite {
+  readonly change: Put | Delete;
+}
+
+export const isPlainWrite = (write: LinearizableWrite): write is PlainWrite => write.change.kind !== 'update';
+
+export const REQUEST_MS_MAX = 60_000;
+
+/** Marks idempotency keys that a node has generated. No client can send it. */
+export const GENERATED_PREFIX = '\0';
+
+/** Whether a client has chosen the `Idempotency-Key`, and so may send the write again. */
+export const hasClientKey = ({ idempotencyKey }: Pick<LinearizableWrite, 'idempotencyKey'>): boolean =>
+  !idempotencyKey.startsWith(GENERATED_PREFIX);
+
+/** `start` must be unique among all nodes and their incarnations. */
+export function idempotencyKeyGenerator(start: () => Uint8Array): () => string {
+  let prefix: string | undefined;
+  let count = 0;
+  return () => {
+    prefix ??= GENERATED_PREFIX + Buffer.from(start()).toString('base64url');
+    return prefix + (count++).toString(36);
+  };
+}
+
+/**
+ * - `change`: the write is to be applied.
+ * - `read`: the request was no write.
+ * - `repeated`: the write was applied before. `mismatch`: its `Idempotency-Key` belongs to another one.
+ * - `unmet`: the condition does not hold. `unneeded`: nothing would change.
+ */
+export type Verdict = (typeof VERDICTS)[number];
+
+/** The index of a verdict is its number in messages between nodes. */
+export const VERDICTS = ['change', 'read', 'repeated', 'mismatch', 'unmet', 'unneeded'] as const;
+
+/** `receipt`: that of an earlier attempt of the write, if any. */
+export function verdictOn(
+  write: LinearizableWrite,
+  current: Sibling | undefined,
+  nowMs: number,
+  receipt: Receipt | undefined,
+): Verdict {
+  // An update's key is unique, and its receipt has a summary in place of the digest: see `Updates.toPlainWrite`.
+  const isSame = receipt?.digest === write.digest || write.change.kind === 'update';
+  if (receipt !== undefined) return isSame ? 'repeated' : 'mismatch';
+  const value = isLive(current, nowMs) ? current : undefined;
+  if (!conditionHolds(write.condition, current, value, nowMs)) return 'unmet';
+  // A client may retry its delete after a later put. So it needs a receipt even if there is nothing to delete.
+  const isUnneeded = write.change.kind === 'delete' && value === undefined && !hasClientKey(write);
+  return isUnneeded ? 'unneeded' : 'change';
+}
+
+function conditionHolds(
+  condition: Condition | undefined,
+  current: Sibling | undefined,
+  value: Sibling | undefined,
+  nowMs: number,
+): boolean {
+  if (condition === undefined) return true;
+  if (condition.kind === 'unchanged') {
+    const lastWrite = value === undefined ? lastWriteOf(current) : writeDotOf(value);
+    return isUnchanged(condition, { hasValue: value !== undefined, lastWrite }, nowMs);
+  }
+  if (condition.kind === 'absent') return value === undefined;
+  if (value === undefined || condition.kind === 'present') return value !== undefined;
+  const written = writeDotOf(value);
+  return condition.dots.some((dot) => sameDot(dot, written));
+}
+
+export function isLive(current: Sibling | undefined, nowMs: number): boolean {
+  return !isAbsent(current) && !hasExpired(current, nowMs);
+}
+
+/** Whether the version is an expired value that no tombstone has replaced yet. */
+export function hasExpired(current: Sibling | undefined, nowMs: number): boolean {
+  if (current === undefined || isAbsent(current) || !mayExpire(current.version)) return false;
+  return isExpired(headOf(current.version), nowMs);
+}
+
+export const writeDotOf = ({ dot, version }: Sibling): Dot => dotOfWrite(dot, headWithReceipts(version, 1));
+
+/** A tombstone that no client has written may have no receipt. */
+export const lastWriteOf = (current: Sibling | undefined): Dot | undefined => receiptsIn(current)[0]?.dot;
+
+/** No receipt in the history of the version is later. */
+export const lastWrittenOf = (current: Sibling | undefined): Timestamp =>
+  current === undefined ? NO_TIMESTAMP : writtenTimestampOf(current.version);
+
+/** `fence`: that of the write. `fences`: the encoded `Fences` that the version is to store. */
+export function versionAfterWrite(
+  { change, ttlMs, idempotencyKey, digest }: PlainWrite,
+  current: Sibling | undefined,
+  { timestamp }: Ballot,
+  dot: Dot,
+  nowMs: number,
+  fence = NO_TIMESTAMP,
+  fences?: Uint8Array,
+): Uint8Array {
+  const isTombstone = change.kind === 'delete';
+  const { value, contentType, meta } = isTombstone ? NO_CONTENT : change;
+  const lifeMs = isTombstone ? tombstoneTtlMs(current, nowMs, idempotencyKey) : ttlMs;
+  // Ballots that skip phase 1 fall behind the clock.
+  const written = Math.max(timestamp, timestampAfter(lastWrittenOf(current), nowMs), fence + 1) as Timestamp;
+  const own: Receipt = { idempotencyKey, digest, dot, timestamp: written };
+  const expiresMs = lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, lifeMs);
+  const receipts = nextReceipts(own, current);
+  return encodeVersion({ timestamp, written, isTombstone, expiresMs, receipts, fences, value, contentType, meta });
+}
+
+/**
+ * The current version under a new ballot. An expired value becomes a tombstone, since other nodes' clocks may still
+ * show it as live. So does a missing version, to void what a lower ballot may have left on a minority.
+ */
+export function reproposedVersion(
+  current: Sibling | undefined,
+  { timestamp }: Ballot,
+  nowMs: number,
+  fences?: Uint8Array,
+): Uint8Array {
+  if (current !== undefined && !hasExpired(current, nowMs))
+    return encodeVersion({ ...decodeVersion(current.version), timestamp, fences });
+  const expiresMs = expiryTimeMs(timestamp, nowMs, tombstoneTtlMs(current, nowMs));
+  const receiptLog = receiptLogOf(current);
+  const written = Math.max(timestamp, lastWrittenOf(current)) as Timestamp;
+  return encodeVersion({ ...receiptLog, ...NO_CONTENT, timestamp, written, isTombstone: true, expiresMs, fences });
+}
+
+/**
+ * The minimum lifetime of a tombstone (rule L6): as long as a write may be retried, or a round may still end. Clients
+ * retry writes with an `Idempotency-Key` for minutes. All other writes end with their request.
+ */
+function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyKey = GENERATED_PREFIX): number {
+  const { receipts, roundSize } = receiptLogOf(before);
+  if (hasClientKey({ idempotencyKey }) || receipts.some(hasClientKey)) return RECEIPTS_MS;
+  const earliest = receipts.length - roundSize < RECEIPTS_KEPT ? undefined : receipts.at(-1);
+  if (earliest === undefined) return TOMBSTONE_MS_MIN;
+  // Earlier writes are unknown, and may have had a client's key.
+  const leftMs =
+    earliest.timestamp === NO_TIMESTAMP
+      ? RECEIPTS_MS
+      : timestampMs(earliest.timestamp) + RECEIPTS_MS - Math.floor(nowMs);
+  return Math.min(RECEIPTS_MS, Math.max(TOMBSTONE_MS_MIN, leftMs));
+}
+
+const TOMBSTONE_MS_MIN = REQUEST_MS_MAX + 2 * CLOCK_SKEW_MS_MAX;
+
+export function receiptOf(
+  version: Sibling | undefined,
+  { idempotencyKey }: Pick<LinearizableWrite, 'idempotencyKey'>,
+): Receipt | undefined {
+  return receiptsIn(version).find((receipt) => receipt.idempotencyKey === idempotencyKey);
+}
+
+/** Adds the receipt, for the response to a retry that the version itself no longer remembers. */
+export function withReceipt(current: Sibling, receipt: Receipt): Sibling {
+  if (receiptOf(current, receipt) !== undefined) return current;
+  const version = decodeVersion(current.version);
+  return { ...current, version: encodeVersion({ ...version, receipts: [...version.receipts, receipt] }) };
+}

@@ -1,0 +1,398 @@
+/**
+ * The Paxos proposer for one key (Lamport, "Paxos Made Simple", 2001; Rystsov, "CASPaxos", 2018). It does no I/O.
+ *
+ * 1. Prepare: the owners promise a ballot higher than any known here, and each returns its accepted version.
+ * 2. With a quorum of promises, the highest of these versions is the current one. Requests are evaluated against it.
+ * 3. Accept: the owners accept a version under this ballot: the changed one, or the current one again unless it is
+ *    known to be chosen. A quorum of accepts makes it chosen.
+ *
+ * Queued requests for a key share a round. They apply in order, each with its own result, and one version decides all.
+ *
+ * Accepting a version also promises its proposer the next ballot. So a proposer skips phase 1 as long as its own
+ * version is the latest (Multi-Paxos).
+ *
+ * Rules, each with what goes wrong otherwise:
+ * - The proposer is an owner, and part of every quorum. Otherwise a quorum could consist of owners that voted, lost
+ *   their disks and voted again.
+ * - No result, not even a failed condition, rests on a version that only a minority has. The next read may not find it.
+ * - A proposed version may be chosen at any later time. Only receipts can tell what became of its writes.
+ * - Another proposer may have the same write. So a write is evaluated only if all writes since its fence are known
+ *   (./fences.ts), and for a client's retry all since it was first sent. Otherwise it could be applied twice.
+ * - One nack ends a ballot. The owners that have not replied may never do so.
+ */
+
+import type { Dot } from '../../../core/causality/dot.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
+import { invariant } from '../../../core/invariant.ts';
+import type { Paging } from '../../../core/key-change.ts';
+import type { Receipt } from '../../../core/kinds/receipt.ts';
+import { mapWithPages, type Page } from '../../collections/tree/page.ts';
+import type { PromiseReply } from './acceptor.ts';
+import { type Ballot, NO_BALLOT } from './ballot.ts';
+import type { Electorate } from './electorate.ts';
+import { Fences } from './fences.ts';
+import type { KeyHistory } from './key-history.ts';
+import {
+  hasClientKey,
+  hasExpired,
+  isPlainWrite,
+  type LinearizableWrite,
+  lastWrittenOf,
+  type Verdict,
+  verdictOn,
+  withReceipt,
+} from './linearizable-write.ts';
+import { type ProposedReply, Updates } from './updates.ts';
+import { VersionChain } from './version-chain.ts';
+
+/** What the caller is to do next. */
+export type Step =
+  | { readonly kind: 'wait' }
+  /** Call {@link Proposer.propose}. */
+  | { readonly kind: 'propose' }
+  /** One result for each request, in order. */
+  | { readonly kind: 'done'; readonly results: readonly RequestResult[] }
+  /** Prepare again, with a ballot higher than `after`. */
+  | { readonly kind: 'retry'; readonly after: Ballot }
+  /** Too few owners are left. */
+  | { readonly kind: 'fail' };
+
+const WAIT: Step = { kind: 'wait' };
+
+/** The timestamps of a key must not follow a sender whose clock is further ahead. */
+const FENCE_AHEAD = timestampAt(1000);
+
+export interface RequestResult {
+  /**
+   * With the last three, the write is not applied now:
+   * - `unknown`: nobody can tell whether its client has had it applied before.
+   * - `fenced`: its fence is behind the horizon, or too far ahead. Another attempt may have applied it, or may still.
+   * - `cancelled`: it would change the key, but its fence is cancelled. No attempt has applied it, and none will.
+   */
+  readonly verdict: Verdict | 'unknown' | 'fenced' | 'cancelled';
+  /** The version after the request, with the receipt of a write that was applied before. */
+  readonly current: Sibling | undefined;
+  /** The reply of an update. Undefined if another coordinator has applied it. */
+  readonly reply?: Uint8Array | undefined;
+  /** The write changes nothing, and its fence is cancelled: no other attempt can come to another result. */
+  readonly isCancelled?: boolean | undefined;
+}
+
+interface BaseState {
+  readonly current: Sibling | undefined;
+  readonly nowMs: number;
+}
+
+/** The version that requests are evaluated against, and what is known of its past. Both are loaded on demand. */
+interface KnownPast {
+  readonly current: Sibling | undefined;
+  history: KeyHistory | undefined;
+  fences: Fences | undefined;
+}
+
+export interface ProposedRequest {
+  /** Undefined for a read. */
+  readonly write: LinearizableWrite | undefined;
+  /** When the client first sent it, as far as that is known. */
+  readonly sent: Timestamp;
+  /** Undefined for a read. */
+  readonly fence: Timestamp | undefined;
+  /** Another proposer may have the write, with the same fence. */
+  readonly isHedge: boolean;
+  /** A read that must leave a version with a new ballot, which rules out all earlier proposals. */
+  readonly needsBallot?: boolean | undefined;
+}
+
+/** What the proposer's own node knows at present. */
+export interface LocalKnowledge {
+  historyOf(current: Sibling | undefined): KeyHistory;
+  paging?(): Paging;
+  /** The floor of its acceptor. It has had each tombstone that was purged, since that requires all owners (L6). */
+  floor(): Timestamp;
+  /** The latest timestamp of its hybrid logical clock. */
+  latest(): Timestamp;
+}
+
+export class Proposer<N> {
+  private ballot = NO_BALLOT;
+  private electorate: Electorate<N> | undefined;
+  private promises: Map<N, PromiseReply> | undefined;
+  private acceptedBy: N[] = [];
+  private unreachable: N[] = [];
+  private baseState: BaseState | undefined;
+  private results: readonly RequestResult[] = [];
+  /** For each request that was proposed, the version that its latest proposal was to replace. */
+  private proposalBases: readonly (Pick<BaseState, 'current'> | undefined)[] = [];
+  private previousBases = this.proposalBases;
+  private excluded: readonly number[] = [];
+  private lazyUpdates: Updates | undefined;
+  private past: KnownPast = { current: undefined, history: undefined, fences: undefined };
+
+  constructor(
+    private readonly self: N,
+    private readonly requests: readonly ProposedRequest[],
+    private readonly local: LocalKnowledge,
+  ) {}
+
+  /** If so, the request may take effect at any later time. */
+  hasProposed(index: number): boolean {
+    return this.proposalBases[index] !== undefined;
+  }
+
+  /** Undefined unless the request is an update that was proposed. */
+  proposedReplyOf(index: number): ProposedReply | undefined {
+    const change = this.requests[index]?.write?.change;
+    return change?.kind === 'update' && this.hasProposed(index) ? this.updates.lastProposalOf(change) : undefined;
+  }
+
+  /** The version that a proposal under the current ballot replaces. */
+  get current(): Sibling | undefined {
+    return this.baseState?.current;
+  }
+
+  /** Excludes a request that has timed out from later proposals. */
+  exclude(index: number): void {
+    this.excluded = [...this.excluded, index];
+  }
+
+  /** What each request would do to the version if it were the first. Errors: MissingPages. */
+  evaluate(current: Sibling | undefined, nowMs: number): readonly RequestResult[] {
+    this.past = { current, history: undefined, fences: undefined };
+    return mapWithPages(this.requests, (_, index) => this.resultOf(index, current, nowMs));
+  }
+
+  /** As {@link Proposer.needsVersion}, but evaluates only as many requests as it must. Errors: MissingPages. */
+  needsVersionAfter(current: Sibling | undefined, nowMs: number): boolean {
+    this.past = { current, history: undefined, fences: undefined };
+    return this.requests.some((_, index) => this.isNewVersion(index, this.resultOf(index, current, nowMs)));
+  }
+
+  /** Whether these results hold only once a new version is chosen. */
+  needsVersion(results: readonly RequestResult[]): boolean {
+    return results.some((result, index) => this.isNewVersion(index, result));
+  }
+
+  private isNewVersion(index: number, result: RequestResult): boolean {
+    if (result.verdict === 'read') return this.requests[index]?.needsBallot === true;
+    return result.verdict === 'change' || this.fenceToCancel(index, result) !== undefined;
+  }
+
+  /** A later timestamp passes as a fence for the version that was evaluated last. */
+  get latestKnown(): Timestamp {
+    return Math.max(lastWrittenOf(this.past.current), this.fences.horizonAfterPurge, this.local.floor()) as Timestamp;
+  }
+
+  private get history(): KeyHistory {
+    this.past.history ??= this.local.historyOf(this.past.current);
+    return this.past.history;
+  }
+
+  private get fences(): Fences {
+    this.past.fences ??= Fences.of(this.past.current, this.local.floor());
+    return this.past.fences;
+  }
+
+  /** `chain`: what the earlier requests of the round have done. */
+  private resultOf(index: number, current: Sibling | undefined, nowMs: number, chain?: VersionChain): RequestResult {
+    const request = this.requests[index];
+    if (request === undefined || this.excluded.includes(index)) return { verdict: 'unknown', current };
+    const { write, fence } = request;
+    if (write === undefined) return { verdict: 'read', current };
+    invariant(fence !== undefined, 'every write has a fence');
+    const receipt = chain?.receiptOf(write.idempotencyKey) ?? this.earlierReceiptOf(write, fence);
+    if (receipt === undefined && !this.knowsAllRetries(index, write, request, nowMs))
+      return { verdict: 'unknown', current };
+    const fences = chain?.fences ?? this.fences;
+    const isFenced = this.isBehindHorizon(fence, fences) || this.isTooFarAhead(fence, nowMs);
+    if (receipt === undefined && isFenced) return { verdict: 'fenced', current };
+    const result = this.resultOfWrite(write, current, nowMs, receipt);
+    if (result.verdict === 'repeated') return result;
+    if (isFenced) return { verdict: 'fenced', current };
+    if (!fences.isCancelled(fence)) return result;
+    return result.verdict === 'change' ? { verdict: 'cancelled', current } : { ...result, isCancelled: true };
+  }
+
+  private resultOfWrite(
+    write: LinearizableWrite,
+    current: Sibling | undefined,
+    nowMs: number,
+    receipt: Receipt | undefined,
+  ): RequestResult {
+    const verdict = verdictOn(write, current, nowMs, receipt);
+    const { change } = write;
+    if (receipt !== undefined && verdict === 'repeated') {
+      const reply = change.kind === 'update' ? this.updates.replyOf(change, receipt.dot) : undefined;
+      return { verdict, current: current && withReceipt(current, receipt), reply };
+    }
+    if (change.kind !== 'update' || verdict !== 'change') return { verdict, current };
+    const updated = this.updates.of(change, current, nowMs, write.ttlMs);
+    return { verdict: updated.change === undefined ? 'unneeded' : verdict, current, reply: updated.reply };
+  }
+
+  /** Most writes need no history: they have one fence, and nothing was written since. */
+  private earlierReceiptOf(write: LinearizableWrite, fence: Timestamp): Receipt | undefined {
+    const mayExist = hasClientKey(write) || this.isWrittenSince(fence);
+    return mayExist ? this.history.receiptOf(write.idempotencyKey) : undefined;
+  }
+
+  private isWrittenSince(fence: Timestamp): boolean {
+    return lastWrittenOf(this.past.current) > fence;
+  }
+
+  private isBehindHorizon(fence: Timestamp, { horizon }: Fences): boolean {
+    return (
+      horizon > fence || this.local.floor() > fence || (this.isWrittenSince(fence) && this.history.horizon > fence)
+    );
+  }
+
+  private isTooFarAhead(fence: Timestamp, nowMs: number): boolean {
+    const earliest = fence - FENCE_AHEAD;
+    return earliest > timestampAt(nowMs) && earliest > this.local.latest() && earliest > this.latestKnown;
+  }
+
+  /** Each retry by a client has a fence of its own, so only its age tells how far back the history must reach. */
+  private knowsAllRetries(index: number, write: LinearizableWrite, request: ProposedRequest, nowMs: number): boolean {
+    const base = this.proposalBases[index];
+    if (!hasClientKey(write)) return true;
+    // All that came before was known when the write was proposed.
+    if (base !== undefined) return this.history.isCompleteSince(base.current);
+    return this.history.isCompleteSinceTime(request.sent, nowMs);
+  }
+
+  /** The fence of a hedge that changes nothing, unless it is cancelled already. */
+  private fenceToCancel(index: number, { verdict, isCancelled }: RequestResult): Timestamp | undefined {
+    const request = this.requests[index];
+    const isUnchanged = verdict === 'unmet' || verdict === 'unneeded' || verdict === 'mismatch';
+    return request?.isHedge === true && isUnchanged && isCancelled !== true ? request.fence : undefined;
+  }
+
+  /**
+   * Begins phase 1. The caller sends prepare to all owners, this one first, and drops replies to earlier ballots. The
+   * electorate must stay the same for both phases, or their quorums may not intersect.
+   */
+  prepare(ballot: Ballot, electorate: Electorate<N>): void {
+    invariant(electorate.owners.includes(this.self), 'the coordinator is an owner');
+    if (this.ballot !== NO_BALLOT) this.lazyUpdates?.onNewBallot();
+    this.ballot = ballot;
+    this.electorate = electorate;
+    this.promises = undefined;
+    this.acceptedBy = [];
+    this.unreachable = [];
+    this.baseState = undefined;
+    this.results = [];
+  }
+
+  /**
+   * Skips phase 1; {@link Proposer.propose} is next. Requires that this node proposed `current`, the same owners
+   * accepted it, `ballot` is the next one, and there is something to write: a change, or an expiry.
+   */
+  skipPrepare(ballot: Ballot, electorate: Electorate<N>, current: Sibling, nowMs: number): void {
+    this.prepare(ballot, electorate);
+    this.baseState = { current, nowMs };
+  }
+
+  /** `state` is the acceptor's state before the promise. */
+  onPromise(by: N, state: PromiseReply, nowMs: number): Step {
+    if (this.baseState !== undefined || this.electorate === undefined) return WAIT;
+    const promises = this.promises ?? new Map<N, PromiseReply>();
+    this.promises = promises.set(by, state);
+    if (!this.isQuorum([...promises.keys()])) return WAIT;
+    const { current, isChosen } = this.electorate.highestAccepted(promises);
+    this.baseState = { current, nowMs };
+    const results = this.evaluate(current, nowMs);
+    // If this node missed the version, record it now: it links the known history to what follows.
+    if (current !== this.promises.get(this.self)?.accepted) this.local.historyOf(current);
+    const canSkipAccept = isChosen && !hasExpired(current, nowMs);
+    const isDone = canSkipAccept ? !this.needsVersion(results) : results.every(isUndecided);
+    return isDone ? { kind: 'done', results } : { kind: 'propose' };
+  }
+
+  /**
+   * Begins phase 2: returns the version for all owners to accept, this one first. The caller drops late promises. Each
+   * write takes a new dot of this node, from `first` on, and the version has the last.
+   */
+  propose(first: Dot): Sibling {
+    invariant(this.baseState !== undefined && this.results.length === 0, 'a version is proposed once for each ballot');
+    const { current, nowMs } = this.baseState;
+    if (this.past.current !== current) this.past = { current, history: undefined, fences: undefined };
+    const fences = this.fences.withoutOld(nowMs);
+    const chain = new VersionChain(current, this.ballot, first, nowMs, fences);
+    this.previousBases = this.proposalBases;
+    const proposalBases = [...this.proposalBases];
+    const hasUpdates = this.requests.some(({ write }) => write?.change.kind === 'update');
+    const results = this.requests.map(({ write, fence }, index): RequestResult => {
+      const result = this.resultOf(index, chain.current, nowMs, chain);
+      const cancelled = this.fenceToCancel(index, result);
+      if (cancelled !== undefined) {
+        chain.cancel(cancelled);
+        return { ...result, isCancelled: true };
+      }
+      if (write === undefined || result.verdict !== 'change') return result;
+      proposalBases[index] = { current };
+      const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.current, chain.next, nowMs);
+      const written = chain.write(plain, fence);
+      if (hasUpdates) this.updates.onWritten(written, plain);
+      return { ...result, current: written };
+    });
+    this.proposalBases = proposalBases;
+    this.results = results;
+    if (chain.length === 0) {
+      chain.repropose();
+      // A reader compares ballots (`mayBeChosenLater`), so it must get the version that is chosen now.
+      this.results = results.map((one) => (one.verdict === 'read' ? { ...one, current: chain.current } : one));
+    }
+    this.unreachable = [];
+    return chain.toProposal();
+  }
+
+  private get updates(): Updates {
+    this.lazyUpdates ??= new Updates(this.local.paging?.());
+    return this.lazyUpdates;
+  }
+
+  /**
+   * The pages that must be on a majority before the proposal may be stored or sent (rule L13), with those of the
+   * versions that reads in this round return. If there are any, withdraw the proposal, store them, and propose again.
+   */
+  unstoredPages(proposal: Sibling): readonly Page[] {
+    const pages = this.lazyUpdates?.newPages;
+    if (pages === undefined) return [];
+    const shown = this.results.filter(({ verdict, reply }) => verdict !== 'change' && reply === undefined);
+    return pages.unstoredOf([proposal, ...shown.map(({ current }) => current)]);
+  }
+
+  onPagesStored(pages: readonly Page[]): void {
+    this.lazyUpdates?.newPages?.onStored(pages);
+  }
+
+  /** Call this if the proposal was neither stored here nor sent to any other node. */
+  withdraw(): void {
+    this.proposalBases = this.previousBases;
+    this.results = [];
+  }
+
+  onAccepted(by: N): Step {
+    if (!this.acceptedBy.includes(by)) this.acceptedBy.push(by);
+    if (this.results.length === 0 || !this.isQuorum(this.acceptedBy)) return WAIT;
+    return { kind: 'done', results: this.results };
+  }
+
+  onNack(nack: Ballot): Step {
+    return { kind: 'retry', after: nack };
+  }
+
+  /** Also for an owner that may not vote at present. */
+  onUnreachable(by: N): Step {
+    this.unreachable.push(by);
+    const reachable = (this.electorate?.owners ?? []).filter((owner) => !this.unreachable.includes(owner));
+    return this.isQuorum(reachable) ? WAIT : { kind: 'fail' };
+  }
+
+  private isQuorum(voters: readonly N[]): boolean {
+    return voters.includes(this.self) && this.electorate?.isQuorum(voters) === true;
+  }
+}
+
+/** Such a result says nothing about the key, so its version need not be chosen. */
+const isUndecided = ({ verdict }: RequestResult): boolean => verdict === 'unknown' || verdict === 'fenced';

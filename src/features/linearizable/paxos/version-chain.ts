@@ -1,0 +1,79 @@
+import type { Dot } from '../../../core/causality/dot.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import type { Timestamp } from '../../../core/causality/timestamp.ts';
+import { invariant } from '../../../core/invariant.ts';
+import { writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
+import type { Receipt } from '../../../core/kinds/receipt.ts';
+import { decodeVersion, encodeVersion } from '../../../core/kinds/version.ts';
+import type { Ballot } from './ballot.ts';
+import type { Fences } from './fences.ts';
+import { inheritedReceipts, receiptLogOf } from './linearizable-receipts.ts';
+import { hasExpired, type PlainWrite, reproposedVersion, versionAfterWrite } from './linearizable-write.ts';
+
+/**
+ * The successive versions that the writes of one round make. Each has its own dot, and so its own `ETag`.
+ *
+ * Only the last is stored. It has the receipts of all writes of the round, and the inherited ones.
+ */
+export class VersionChain {
+  /** Of this round, latest first. */
+  private receipts: readonly Receipt[] = [];
+  private readonly before: Sibling | undefined;
+  private hasCancelled = false;
+
+  /** `first`: the dot of the first new version. The others have consecutive counters. */
+  constructor(
+    public current: Sibling | undefined,
+    private readonly ballot: Ballot,
+    private readonly first: Dot,
+    private readonly nowMs: number,
+    public fences: Fences,
+  ) {
+    this.before = current;
+    if (hasExpired(current, nowMs)) this.repropose();
+  }
+
+  get length(): number {
+    return this.receipts.length;
+  }
+
+  repropose(): void {
+    const version = reproposedVersion(this.current, this.ballot, this.nowMs, this.fences.encode());
+    this.current = { dot: this.first, version };
+  }
+
+  receiptOf(idempotencyKey: string): Receipt | undefined {
+    return this.receipts.find((receipt) => receipt.idempotencyKey === idempotencyKey);
+  }
+
+  get next(): Dot {
+    return { actor: this.first.actor, counter: this.first.counter + this.length };
+  }
+
+  write(write: PlainWrite, fence: Timestamp | undefined): Sibling {
+    const { current, ballot, nowMs, next: dot } = this;
+    const { idempotencyKey, digest } = write;
+    const version = versionAfterWrite(write, current, ballot, dot, nowMs, fence, this.fences.encode());
+    this.receipts = [{ idempotencyKey, digest, dot, timestamp: writtenTimestampOf(version) }, ...this.receipts];
+    this.current = { dot, version };
+    return this.current;
+  }
+
+  /** The value, its `ETag` and its fencing token stay as they are. */
+  cancel(fence: Timestamp): void {
+    this.fences = this.fences.withCancelled(fence);
+    this.hasCancelled = true;
+  }
+
+  toProposal(): Sibling {
+    const { current, length } = this;
+    invariant(current !== undefined, 'there is a version of this ballot');
+    if (length === 0 || (length === 1 && !this.hasCancelled)) return current;
+    const receipts = [...this.receipts, ...inheritedReceipts(receiptLogOf(this.before))];
+    const fences = this.fences.encode();
+    return {
+      ...current,
+      version: encodeVersion({ ...decodeVersion(current.version, 0), receipts, roundSize: length, fences }),
+    };
+  }
+}

@@ -1,0 +1,133 @@
+import { messageOf, StoreError } from '../../../contracts/errors.ts';
+import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
+import type { Channel } from '../../../coordinator/driver/channel.ts';
+import { ByteWriter } from '../../../core/bytes.ts';
+import type { NodeId, Partition } from '../../../core/ids.ts';
+import { HedgeDelay, PROMISES } from '../../../core/quorum/hedge-delay.ts';
+import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
+import type { MembershipView } from '../../../membership/membership-view.ts';
+import type { Acceptors } from '../acceptor/acceptors.ts';
+import {
+  readAcceptReply,
+  readPromiseReply,
+  writeAcceptRequest,
+  writePrepareRequest,
+} from '../acceptor/paxos-messages.ts';
+import { baselineVersion } from '../paxos/acceptor.ts';
+import { ballotOf, isNack, NO_BALLOT } from '../paxos/ballot.ts';
+import { Electorate } from '../paxos/electorate.ts';
+import { FastReadMachine } from './fast-read-machine.ts';
+import type { LinearizableKey } from './key-queues.ts';
+import { type AcceptorMessage, type AcceptorReply, Phase, type Voters } from './phase.ts';
+
+type AcceptorChannel = Channel<AcceptorMessage, AcceptorReply>;
+
+const resent = new ByteWriter();
+
+/** How this node reaches the acceptors of a key: which ones it asks first, and with which messages. */
+export class AcceptorCalls {
+  private readonly channels: Record<AcceptorMessage['kind'], AcceptorChannel>;
+  private view: MembershipView | undefined;
+  /** By partition, until the view changes. */
+  private readonly electorates = new Map<QuorumLevel, Electorate<NodeId>[]>();
+
+  constructor(
+    private readonly deps: CoordinatorDeps,
+    private readonly acceptors: Acceptors,
+  ) {
+    // A promise waits for a disk, which a query does not. An accept goes to all owners at once.
+    this.channels = {
+      query: { ...this.newChannel('query'), hedge: deps.hedge },
+      prepare: { ...this.newChannel('prepare'), hedge: new HedgeDelay(PROMISES) },
+      accept: this.newChannel('accept'),
+    };
+  }
+
+  readonly channelOf = ({ kind }: AcceptorMessage): AcceptorChannel => this.channels[kind];
+
+  /** Errors: as {@link Acceptors.read}. */
+  fastRead(view: MembershipView, target: LinearizableKey, isOneEnough: boolean): FastReadMachine {
+    const address = { epoch: view.epoch, partition: target.partition, key: target.key };
+    const own = this.acceptors.read(address);
+    const baseline = baselineVersion(own.reply.accepted, own.sequence === 0);
+    const message = { kind: 'query', address, ballot: NO_BALLOT, baseline, own } as const;
+    const phase = new Phase(message, this.votersOf(view, target, 'query'));
+    return new FastReadMachine(phase, isOneEnough, this.deps.peerClocks.nowMs());
+  }
+
+  /**
+   * Steady owners come first, and among them those that get a message in this event-loop tick anyway, so that pipelined
+   * reads share it. While the partition changes its owners, all are asked at once.
+   */
+  votersOf(view: MembershipView, target: LinearizableKey, kind: AcceptorMessage['kind']): Voters {
+    const { self, detector, clock, batched } = this.deps;
+    const electorate = this.electorateOf(view, target);
+    const nowMs = clock.monotonicMs();
+    // Only queries probe a slow owner: a late promise would make the whole request look slow.
+    const isPreferred = (owner: NodeId): boolean =>
+      detector.isPreferred(owner, nowMs) && (kind === 'query' || !detector.ranking.isSlow(owner, nowMs));
+    const rankOf = (owner: NodeId): number => {
+      if (isPreferred(owner)) return Number(!batched[kind].isBatchingFor(owner));
+      return detector.isSteady(owner, nowMs) ? 2 + detector.ranking.slownessOf(owner, nowMs) : 4;
+    };
+    const others = electorate.owners.filter((owner) => owner !== self);
+    if (kind !== 'accept') others.sort((one, other) => rankOf(one) - rankOf(other));
+    const isChanging = view.transitionOwnersOf(target.partition).length > 0;
+    return { self, electorate, others, othersNeeded: isChanging ? others.length : electorate.required - 1 };
+  }
+
+  private electorateOf(view: MembershipView, { partition, level }: LinearizableKey): Electorate<NodeId> {
+    if (view !== this.view) this.electorates.clear();
+    this.view = view;
+    let electorates = this.electorates.get(level);
+    if (electorates === undefined) {
+      electorates = [];
+      this.electorates.set(level, electorates);
+    }
+    electorates[partition] ??= this.newElectorate(view, partition, level);
+    return electorates[partition];
+  }
+
+  private newElectorate(view: MembershipView, partition: Partition, level: QuorumLevel): Electorate<NodeId> {
+    const sides = [view.readersOf(partition), view.transitionOwnersOf(partition)].filter((side) => side.length > 0);
+    const names = sides.map((side) => side.map(({ id }) => id));
+    const zoneOf = (owner: NodeId): string => view.member(owner)?.zone ?? '';
+    return new Electorate(names, { total: level, owners: 0 }, zoneOf, zoneOf(this.deps.self));
+  }
+
+  private newChannel(kind: AcceptorMessage['kind']): AcceptorChannel {
+    const { store, hlc, clock, batched } = this.deps;
+    const calls = batched[kind];
+    return {
+      local({ own }, _timeoutMs, listener) {
+        if (own.sequence === 0) return listener.done(own.reply);
+        store.durable(own.sequence, 'flush').then(
+          () => listener.done(own.reply),
+          (error: unknown) => listener.failed(new StoreError('storage-failed', messageOf(error))),
+        );
+      },
+      encode,
+      call(to, body, timeoutMs, done, message) {
+        const deadlineMs = clock.monotonicMs() + timeoutMs;
+        calls.call(to, body, timeoutMs, (outcome) => {
+          if (outcome.kind !== 'refused' || outcome.code !== 'internal') return done(outcome);
+          // The replies to a whole batch may have been too large for one message.
+          encode(resent.reset(), message);
+          calls.callAlone(to, resent.view(), deadlineMs - clock.monotonicMs(), done);
+        });
+      },
+      decode(body, message) {
+        const reply = message.kind === 'accept' ? readAcceptReply(body) : readPromiseReply(body, message.baseline);
+        // The clock has observed the ballot unless it is far ahead. No ballot could exceed it, so the owner is left out.
+        if (reply !== undefined && isNack(reply) && reply.timestamp > hlc.last + 1)
+          throw new StoreError('clock-skew', 'it has promised a ballot that is ahead of the clocks of most nodes');
+        return reply;
+      },
+    };
+  }
+}
+
+function encode(out: ByteWriter, message: AcceptorMessage): void {
+  if (message.kind === 'accept') writeAcceptRequest(out, message.address, message.version);
+  else writePrepareRequest(out, message.address, message.ballot, ballotOf(message.baseline));
+}

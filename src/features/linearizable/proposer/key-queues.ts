@@ -1,0 +1,171 @@
+import { StoreError } from '../../../contracts/errors.ts';
+import type { Clock, Durability, Timer } from '../../../contracts/ports.ts';
+import type { OutcomeListener, QuorumReport } from '../../../coordinator/api.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import type { Timestamp } from '../../../core/causality/timestamp.ts';
+import type { Epoch, ObjectKey } from '../../../core/ids.ts';
+import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
+import type { KeyAddress } from '../../../rpc/protocol.ts';
+import type { Verdict } from '../paxos/linearizable-write.ts';
+import type { ProposedRequest } from '../paxos/proposer.ts';
+import type { ProposedReply } from '../paxos/updates.ts';
+
+const WAITING_MAX = 1000;
+/** Maximum number of requests per round. The version that it creates has a receipt of each write. */
+const ROUND_MAX = 64;
+
+/** Call `onEnd` once, before the requests get their responses. */
+export type BeginRound = (
+  requests: readonly QueuedRequest[],
+  onEnd: (retryAlone: readonly QueuedRequest[]) => void,
+) => void;
+
+/**
+ * Serializes the requests for a key, since concurrent ballots would only preempt each other. Requests that wait
+ * together share a round, with its messages and flushes (group commit).
+ */
+export class KeyQueues {
+  /** For each key with a round in flight, the requests that wait for the next one. */
+  private readonly waiting = new Map<ObjectKey, QueuedRequest[]>();
+
+  constructor(private readonly clock: Clock) {}
+
+  enqueue(request: QueuedRequest, begin: BeginRound): void {
+    const { key } = request.task;
+    const others = this.waiting.get(key);
+    if (others === undefined) {
+      this.waiting.set(key, [request]);
+      this.run(key, begin);
+    } else if (others.length < WAITING_MAX) others.push(request);
+    else {
+      const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
+      request.failed(new StoreError('overloaded', `${WAITING_MAX} requests wait for this key`, details));
+    }
+  }
+
+  /** Starts the next round. Rounds that end synchronously continue in this loop, without recursion. */
+  private run(key: ObjectKey, begin: BeginRound): void {
+    let isBeginning = true;
+    let isDone = true;
+    const onEnd = (retryAlone: readonly QueuedRequest[]): void => {
+      for (const request of retryAlone) request.isAlone = true;
+      this.waiting.get(key)?.unshift(...retryAlone);
+      if (isBeginning) isDone = true;
+      else this.run(key, begin);
+    };
+    while (isDone) {
+      const requests = this.takeBatch(key, this.clock.monotonicMs());
+      if (requests.length === 0) {
+        this.waiting.delete(key);
+        return;
+      }
+      isDone = false;
+      begin(requests, onEnd);
+    }
+    isBeginning = false;
+  }
+
+  /** Takes as many of the first requests as can share a round. */
+  private takeBatch(key: ObjectKey, nowMs: number): readonly QueuedRequest[] {
+    const waiting = this.waiting.get(key) ?? [];
+    const batch: QueuedRequest[] = [];
+    for (let next = waiting[0]; next !== undefined; next = waiting[0]) {
+      // If this node was paused, the timer is late.
+      if (next.deadlineMs <= nowMs) next.expire();
+      const [first = next] = batch;
+      const canShareRound = next.task.level === first.task.level && !(first.isAlone || next.isAlone);
+      if (!next.isDone && batch.length > 0 && (!canShareRound || batch.length === ROUND_MAX)) break;
+      waiting.shift();
+      if (!next.isDone) batch.push(next);
+    }
+    return batch;
+  }
+}
+
+export interface LinearizableKey extends Omit<KeyAddress, 'epoch'> {
+  /** How many owners must agree, if more than a majority. */
+  readonly level: QuorumLevel;
+}
+
+export const acceptsOneOwner = ({ level }: LinearizableKey): boolean => level === 1 || level === 'one';
+
+export interface LinearizableTask extends LinearizableKey, ProposedRequest {
+  /** The epoch in which a client's request began. It must not reach a later bucket of the same name (rule C15). */
+  readonly epoch?: Epoch;
+  readonly timeoutMs: number;
+}
+
+export interface LinearizableOutcome {
+  readonly verdict: Verdict;
+  /** The version after the request, which may be a tombstone. */
+  readonly current: Sibling | undefined;
+  readonly durable: Durability;
+  /** The reply to an update. Undefined if no node has it any more. */
+  readonly reply?: Uint8Array | undefined;
+  /** The write has changed nothing, and no other attempt with its fence will. */
+  readonly isCancelled?: boolean | undefined;
+  readonly quorum: QuorumReport;
+}
+
+/** This attempt has not applied the write, because of its fence. */
+export interface FenceRejection {
+  /** A fence that this proposer would take. */
+  readonly nextFence: Timestamp;
+  /** No other attempt with the fence has applied the write, and none will. */
+  readonly isCancelled: boolean;
+}
+
+/** This attempt has proposed the update, and cannot tell what has become of it. Another owner may have the receipt. */
+export interface UndecidedUpdate {
+  readonly proposed: ProposedReply;
+}
+
+export type ProposerReply = LinearizableOutcome | FenceRejection | UndecidedUpdate;
+
+/** A request at its coordinator, from its arrival to its response. */
+export class QueuedRequest {
+  readonly deadlineMs: number;
+  isDone = false;
+  isAlone = false;
+  round: { onTimeout(request: QueuedRequest): StoreError } | undefined;
+  private readonly timer: Timer;
+
+  constructor(
+    clock: Clock,
+    readonly task: LinearizableTask,
+    private readonly listener: OutcomeListener<ProposerReply>,
+  ) {
+    this.deadlineMs = clock.monotonicMs() + task.timeoutMs;
+    this.timer = clock.after(task.timeoutMs, () => this.expire());
+  }
+
+  done(outcome: ProposerReply): void {
+    if (this.end()) this.listener.done(outcome);
+  }
+
+  failed(error: StoreError): void {
+    if (this.end()) this.listener.failed(error);
+  }
+
+  /** Withdraws the request, unless its round has begun. Returns whether it was withdrawn. */
+  cancel(): boolean {
+    return this.round === undefined && this.end();
+  }
+
+  expire(): void {
+    if (this.isDone) return;
+    this.failed(this.round?.onTimeout(this) ?? this.queueTimeoutError());
+  }
+
+  private queueTimeoutError(): StoreError {
+    const detail = 'timed out waiting for other requests for this key';
+    return new StoreError('quorum-impossible', detail, { outcome: 'not_applied', retryable: true });
+  }
+
+  private end(): boolean {
+    if (this.isDone) return false;
+    this.isDone = true;
+    this.timer.cancel();
+    return true;
+  }
+}

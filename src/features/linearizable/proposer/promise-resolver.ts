@@ -1,0 +1,146 @@
+import { StoreError } from '../../../contracts/errors.ts';
+import { ByteWriter, tryDecode } from '../../../core/bytes.ts';
+import { type DotSet, isSubset, readDotSet } from '../../../core/causality/dot-set.ts';
+import type { Timestamp } from '../../../core/causality/timestamp.ts';
+import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
+import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partition } from '../../../core/ids.ts';
+import { acceptedIn } from '../../../core/kinds/linearizable.ts';
+import type { MembershipView } from '../../../membership/membership-view.ts';
+import { rethrowIfBug, tryRead } from '../../../replica/partition/damaged-records.ts';
+import { METHOD } from '../../../rpc/protocol.ts';
+import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
+import { writeFloorRequest } from '../acceptor/paxos-messages.ts';
+import type { PromiseStore } from '../acceptor/promise-store.ts';
+import { ballotOf, compareBallots } from '../paxos/ballot.ts';
+import { REQUEST_MS_MAX } from '../paxos/linearizable-write.ts';
+import { type LinearizableDeps, readLinearizable } from '../requests/requests.ts';
+
+/** The interval starts short, since promises may be in doubt after a crash, and doubles each time. */
+const POLL_MS_MIN = 1000;
+const POLL_MS_MAX = 10_000;
+const KEYS_PER_POLL = 100;
+const READ_MS = 5000;
+const CALL_MS = 5000;
+
+/** Resolves the promises of interrupted rounds, which never time out: a read proposes the current version again. */
+export class PromiseResolver {
+  private readonly task: PeriodicTask;
+  private pollMs = POLL_MS_MIN;
+  private readonly recovery: AcceptorRecovery;
+
+  constructor(
+    private readonly deps: LinearizableDeps,
+    private readonly promises: PromiseStore,
+  ) {
+    this.recovery = new AcceptorRecovery(deps, promises);
+    this.task = new PeriodicTask(deps.clock, () => {
+      this.poll();
+      this.pollMs = Math.min(POLL_MS_MAX, 2 * this.pollMs);
+      this.task.runAfter(this.pollMs);
+    });
+  }
+
+  start(): void {
+    this.task.runAfter(this.pollMs);
+  }
+
+  stop(): void {
+    this.task.stop();
+  }
+
+  private poll(): void {
+    const { peerClocks, currentView, self, replicas, permissions } = this.deps;
+    const view = currentView();
+    if (view === undefined) return;
+    // Once this incarnation has begun, the view has all earlier changes of owners.
+    if (permissions.actor !== undefined) this.promises.onRestart(view.partitionsOf(self));
+    this.recovery.poll(view);
+    for (const { partition, key } of this.promises.olderThan(peerClocks.nowMs() - REQUEST_MS_MAX, KEYS_PER_POLL)) {
+      const stored = tryRead(() => replicas.of(partition).container(key));
+      // A damaged record is restored from the other owners first.
+      if (stored instanceof StoreError) continue;
+      const accepted = acceptedIn(stored.siblings);
+      // A repair may have brought the promised version, or a later one.
+      const isFulfilled = compareBallots(this.promises.of(partition, key), ballotOf(accepted)) <= 0;
+      if (isFulfilled || !view.owns(self, partition)) this.promises.discard(partition, key);
+      // A mere majority could agree without this node, whose promise would remain.
+      else this.readFromAll(key);
+    }
+  }
+
+  private readFromAll(key: ObjectKey): void {
+    const bucket = bucketOf(key);
+    const view = this.deps.currentView();
+    if (view === undefined || consistencyOf(view.state, bucket) !== 'linearizable') return;
+    readLinearizable(this.deps, { bucket, key: keyOf(key), timeoutMs: READ_MS, r: 'all', paged: true }).catch(
+      (error: unknown) => {
+        // The next poll retries it.
+        rethrowIfBug(error);
+      },
+    );
+  }
+}
+
+/** Collects the causal clock of each other owner, taken after it has raised its floor to `inDoubtUntil`. */
+interface FloorRound {
+  readonly since: Epoch;
+  readonly inDoubtUntil: Timestamp;
+  readonly clocks: Map<NodeId, DotSet>;
+}
+
+/**
+ * Recovers the acceptor state. A node that has lost its data has forgotten what it promised and accepted; after a
+ * crash, what it promised. While these are in doubt, reads of missing keys that rely on this node need a ballot.
+ *
+ * So the node makes all other owners reject ballots from before the loss. Once it has all that they had accepted by
+ * then, nothing that it has forgotten can take effect.
+ */
+class AcceptorRecovery {
+  private readonly rounds = new Map<Partition, FloorRound>();
+
+  constructor(
+    private readonly deps: LinearizableDeps,
+    private readonly promises: PromiseStore,
+  ) {}
+
+  poll(view: MembershipView): void {
+    if (![...view.state.buckets.values()].some(({ conflict }) => conflict === 'refuse')) return;
+    const { self, hlc, permissions } = this.deps;
+    for (const [partition, inDoubtUntil] of this.promises.partitionsInDoubt()) {
+      const isStable = view.owns(self, partition) && view.transitionOwnersOf(partition).length === 0;
+      // The others would reject all ballots until their clocks have passed the floor.
+      if (!isStable || permissions.actorOf(partition) === undefined || inDoubtUntil >= hlc.last) continue;
+      const others = view.readersOf(partition).filter(({ id }) => id !== self);
+      const round = this.roundFor(partition, view.since(partition), inDoubtUntil);
+      const unconfirmed = others.filter(({ id }) => !round.clocks.has(id));
+      for (const { id } of unconfirmed) this.requestFloor(id, view.epoch, partition, round);
+      if (unconfirmed.length === 0) this.finishIfCaughtUp(partition, round);
+    }
+  }
+
+  private roundFor(partition: Partition, since: Epoch, inDoubtUntil: Timestamp): FloorRound {
+    const known = this.rounds.get(partition);
+    if (known?.since === since && known.inDoubtUntil === inDoubtUntil) return known;
+    const round = { since, inDoubtUntil, clocks: new Map<NodeId, DotSet>() };
+    this.rounds.set(partition, round);
+    return round;
+  }
+
+  private requestFloor(owner: NodeId, epoch: Epoch, partition: Partition, { inDoubtUntil, clocks }: FloorRound): void {
+    writeFloorRequest(message.reset(), { epoch, partition, floor: inDoubtUntil });
+    this.deps.calls.call(owner, METHOD.floor, message.view(), CALL_MS, (reply) => {
+      // The next poll retries owners that do not reply.
+      const clock = reply.kind === 'reply' ? tryDecode(() => readDotSet(reply.body)) : undefined;
+      if (clock !== undefined) clocks.set(owner, clock);
+    });
+  }
+
+  private finishIfCaughtUp(partition: Partition, { inDoubtUntil, clocks }: FloorRound): void {
+    const own = this.deps.replicas.of(partition).causalClock;
+    if (![...clocks.values()].every((clock) => isSubset(clock, own))) return;
+    this.promises.resolveDoubt(partition, inDoubtUntil);
+    this.rounds.delete(partition);
+  }
+}
+
+const message = new ByteWriter();

@@ -1,0 +1,191 @@
+/** Codecs for forwarded requests to linearizable buckets and their outcomes. */
+
+import { readForwardedError, readTimings, writeTimings } from '../../../coordinator/forwarded-messages.ts';
+import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/bytes.ts';
+import { type Dot, readDot, writeDot } from '../../../core/causality/dot.ts';
+import type { Timestamp } from '../../../core/causality/timestamp.ts';
+import type { Epoch } from '../../../core/ids.ts';
+import { DELETE, type DecodeUpdate, type Put, type Update } from '../../../core/key-change.ts';
+import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/kinds/version.ts';
+import { LEVEL_WORDS, parseLevel } from '../../../core/quorum/quorum-spec.ts';
+import type { MembershipView } from '../../../membership/membership-view.ts';
+import { readAddress, writeAddress } from '../../../rpc/protocol.ts';
+import { type Condition, type LinearizableWrite, VERDICTS } from '../paxos/linearizable-write.ts';
+import { isTouchInput, TOUCH_UPDATE } from '../paxos/touch-update.ts';
+import type { LinearizableTask, ProposerReply } from '../proposer/key-queues.ts';
+
+const DONE = 0;
+const FAILED = 1;
+const DONE_WITH_REPLY = 3;
+const FENCE_REJECTED = 4;
+const UNDECIDED_UPDATE = 5;
+
+const IS_FLUSHED = 1;
+const IS_CANCELLED = 2;
+
+const IS_WRITE = 1;
+const IS_DELETE = 2;
+const HAS_TTL = 4;
+const IS_HEDGE = 8;
+const WITH_VALUE = 16;
+/** Every task has the time at which its client sent it. */
+const HAS_TIME = 32;
+const IS_UPDATE = 64;
+const HAS_FENCE = 128;
+/** A condition is encoded as the index of its kind. */
+const CONDITIONS = ['none', 'absent', 'present', 'written-by', 'unchanged'] as const;
+
+export interface ForwardedTask extends Omit<LinearizableTask, 'timeoutMs'> {
+  readonly epoch: Epoch;
+  readonly withValue: boolean;
+}
+
+export function writeForwardedTask(out: ByteWriter, task: ForwardedTask): void {
+  const { write, level, sent, fence, isHedge, withValue } = task;
+  writeAddress(out, task);
+  out.u8(
+    (write === undefined ? 0 : IS_WRITE) |
+      (write?.change.kind === 'delete' ? IS_DELETE : 0) |
+      (write?.change.kind === 'update' ? IS_UPDATE : 0) |
+      (write?.ttlMs === undefined ? 0 : HAS_TTL) |
+      (isHedge ? IS_HEDGE : 0) |
+      (withValue ? WITH_VALUE : 0) |
+      (fence === undefined ? 0 : HAS_FENCE) |
+      HAS_TIME,
+  );
+  out.string(String(level)).varint(sent);
+  if (fence !== undefined) out.varint(fence);
+  if (write !== undefined) writeWrite(out, write);
+}
+
+/** Errors: DecodeError. */
+export function readForwardedTask(source: ByteReader, readUpdate: DecodeUpdate): ForwardedTask {
+  const { epoch, partition, key } = readAddress(source);
+  const flags = source.u8();
+  const level = parseLevel(source.string(), 1);
+  if (level === undefined) throw new DecodeError(`no quorum level, one of ${LEVEL_WORDS.join(', ')}`);
+  if ((flags & HAS_TIME) === 0) throw new DecodeError('a request without its time');
+  const sent = source.varint() as Timestamp;
+  const fence = (flags & HAS_FENCE) === 0 ? undefined : (source.varint() as Timestamp);
+  const updateOf = (input: Uint8Array): Update => (isTouchInput(input) ? TOUCH_UPDATE : readUpdate(input, key));
+  const write = (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, updateOf);
+  source.end();
+  const [isHedge, withValue] = [(flags & IS_HEDGE) !== 0, (flags & WITH_VALUE) !== 0];
+  return { epoch, partition, key, write, level, sent, fence, isHedge, withValue };
+}
+
+function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey, digest }: LinearizableWrite): void {
+  out.string(idempotencyKey).u32(digest);
+  if (ttlMs !== undefined) out.varint(ttlMs);
+  out.u8(CONDITIONS.indexOf(condition?.kind ?? 'none'));
+  if (condition?.kind === 'written-by') writeDots(out, condition.dots);
+  if (condition?.kind === 'unchanged') {
+    const { hasValue, lastWrite, untilMs } = condition;
+    out.u8(hasValue ? 1 : 0).varint(untilMs === undefined ? 0 : untilMs + 1);
+    writeDots(out, lastWrite === undefined ? [] : [lastWrite]);
+  }
+  if (change.kind === 'delete') return;
+  if (change.kind === 'update') {
+    out.raw(change.input);
+    return;
+  }
+  out.string(change.contentType).varint(change.meta.length);
+  for (const [name, text] of change.meta) out.string(name).string(text);
+  out.raw(change.value);
+}
+
+function readWrite(source: ByteReader, flags: number, readUpdate: (input: Uint8Array) => Update): LinearizableWrite {
+  const [idempotencyKey, digest] = [source.string(), source.u32()];
+  const ttlMs = (flags & HAS_TTL) === 0 ? undefined : source.varint();
+  const condition = readCondition(source);
+  // The message's buffer is reused before the write is proposed.
+  const update = (flags & IS_UPDATE) === 0 ? undefined : readUpdate(Uint8Array.from(source.rest()));
+  const change = update ?? ((flags & IS_DELETE) === 0 ? readPut(source) : DELETE);
+  return { change, condition, ttlMs, idempotencyKey, digest };
+}
+
+function readCondition(source: ByteReader): Condition | undefined {
+  const kind = CONDITIONS[source.u8()];
+  if (kind === undefined) throw new DecodeError('an unknown condition');
+  if (kind === 'none') return undefined;
+  if (kind === 'unchanged') {
+    const [hasValue, until] = [source.u8() === 1, source.varint()];
+    return { kind, hasValue, untilMs: until === 0 ? undefined : until - 1, lastWrite: readDots(source)[0] };
+  }
+  return kind === 'written-by' ? { kind, dots: readDots(source) } : { kind };
+}
+
+function writeDots(out: ByteWriter, dots: readonly Dot[]): void {
+  out.varint(dots.length);
+  for (const dot of dots) writeDot(out, dot);
+}
+
+function readDots(source: ByteReader): readonly Dot[] {
+  return Array.from({ length: countIn(source) }, () => readDot(source));
+}
+
+/** Copies the value: the message's buffer is reused before the write is proposed. */
+function readPut(source: ByteReader): Put {
+  const contentType = source.string();
+  const count = countIn(source);
+  const meta = count === 0 ? [] : Array.from({ length: count }, () => [source.string(), source.string()] as const);
+  return { kind: 'put', contentType, meta, value: Buffer.from(source.rest()) };
+}
+
+function countIn(source: ByteReader): number {
+  const count = source.varint();
+  if (count > source.remaining) throw new DecodeError('a list longer than the message');
+  return count;
+}
+
+export function writeProposerReply(
+  out: ByteWriter,
+  view: MembershipView,
+  outcome: ProposerReply,
+  withValue: boolean,
+): void {
+  if ('proposed' in outcome) {
+    writeDot(out.u8(UNDECIDED_UPDATE), outcome.proposed.dot);
+    out.raw(outcome.proposed.reply);
+    return;
+  }
+  const cancelled = outcome.isCancelled === true ? IS_CANCELLED : 0;
+  if ('nextFence' in outcome) {
+    out.u8(FENCE_REJECTED).u8(cancelled).varint(outcome.nextFence);
+    return;
+  }
+  const { verdict, current, durable, quorum } = outcome;
+  const reply = outcome.reply?.length === 0 ? undefined : outcome.reply;
+  out
+    .u8(reply === undefined ? DONE : DONE_WITH_REPLY)
+    .u8(VERDICTS.indexOf(verdict))
+    .u8((durable === 'flush' ? IS_FLUSHED : 0) | cancelled);
+  writeTimings(out.varint(quorum.required).varint(quorum.owners), view, quorum);
+  // An update's reply makes the version unnecessary.
+  if (reply !== undefined) out.raw(reply);
+  if (current === undefined || reply !== undefined) return;
+  writeDot(out, current.dot);
+  // The latest receipt is that of the version's own write. A retry may need one of the others.
+  const returned = decodeVersion(current.version, verdict === 'repeated' ? undefined : 1);
+  out.raw(encodeVersion(withValue ? returned : { ...returned, value: NO_CONTENT.value }));
+}
+
+/** Errors: the StoreError that the coordinator has sent; DecodeError. */
+export function readProposerReply(source: ByteReader, view: MembershipView): ProposerReply {
+  const kind = source.u8();
+  if (kind === FAILED) throw readForwardedError(source.rest());
+  if (kind === UNDECIDED_UPDATE) return { proposed: { dot: readDot(source), reply: Uint8Array.from(source.rest()) } };
+  if (kind === FENCE_REJECTED)
+    return { isCancelled: source.u8() === IS_CANCELLED, nextFence: source.varint() as Timestamp };
+  const verdict = VERDICTS[source.u8()];
+  if ((kind !== DONE && kind !== DONE_WITH_REPLY) || verdict === undefined) throw new DecodeError('an unknown outcome');
+  const flags = source.u8();
+  const durable = (flags & IS_FLUSHED) === 0 ? 'os' : 'flush';
+  const isCancelled = (flags & IS_CANCELLED) !== 0;
+  const [required, owners] = [source.varint(), source.varint()];
+  const quorum = { required, owners, fallbacks: 0, hedged: 0, ...readTimings(source, view) };
+  if (kind === DONE_WITH_REPLY)
+    return { verdict, current: undefined, durable, quorum, isCancelled, reply: Uint8Array.from(source.rest()) };
+  const current = source.remaining === 0 ? undefined : { dot: readDot(source), version: Buffer.from(source.rest()) };
+  return { verdict, current, durable, quorum, isCancelled };
+}

@@ -1,0 +1,286 @@
+/**
+ * A request to a linearizable bucket, at the node that has received it from a client.
+ *
+ * 1. An owner first tries to serve a read without a ballot.
+ * 2. The request goes to the first owner that can propose, which may be this node. If that rejects it or is lost, the
+ *    next one gets it at once. If it is slow, the next one gets it too, after the hedge delay.
+ * 3. All attempts at a write have the same fence, so at most one applies it (`src/features/linearizable/paxos/fences.ts`).
+ * 4. A reply that nothing has changed counts only if no other attempt can still apply the write.
+ * 5. The write gets a new fence only if no attempt with the old one has applied it, and none can.
+ */
+
+import { type ErrorCode, StoreError } from '../../../contracts/errors.ts';
+import {
+  type Effect,
+  type Failed,
+  type Machine,
+  NO_EFFECTS,
+  type RequestEvent,
+} from '../../../coordinator/driver/machine.ts';
+import { appended } from '../../../core/appended.ts';
+import { sameDot } from '../../../core/causality/dot.ts';
+import type { Timestamp } from '../../../core/causality/timestamp.ts';
+import type { NodeId } from '../../../core/ids.ts';
+import { type LinearizableWrite, receiptOf } from '../paxos/linearizable-write.ts';
+import type { ProposedReply } from '../paxos/updates.ts';
+import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
+import type { FenceRejection, LinearizableOutcome, ProposerReply } from '../proposer/key-queues.ts';
+import type { AcceptorMessage, AcceptorReply } from '../proposer/phase.ts';
+import { MAYBE_CHANGED, withUnknownOutcome } from './unknown-outcome.ts';
+
+/** The request on its way to one proposer. */
+export interface Attempt {
+  readonly kind: 'attempt';
+  readonly to: NodeId;
+  readonly fence: Timestamp | undefined;
+  /** Another attempt may apply the write. */
+  readonly isHedge: boolean;
+}
+
+export type RequestMessage = Attempt | AcceptorMessage;
+export type RequestReply = ProposerReply | AcceptorReply;
+
+export interface RequestResult {
+  readonly outcome: LinearizableOutcome;
+  /** The owners that had the request earlier than the one that has replied, and are still silent. */
+  readonly overtaken: readonly NodeId[];
+}
+
+export interface RequestOptions {
+  /** Undefined for a read. */
+  readonly write: LinearizableWrite | undefined;
+  readonly fence: Timestamp | undefined;
+  /** The client says that it has sent the write before. */
+  readonly isRetry: boolean;
+  /** A hedge would wait for the same slow owner, and so would all requests for the key in that proposer's queue. */
+  readonly needsAll: boolean;
+  readonly fastRead: FastReadMachine | undefined;
+  /** The owners that can propose at present, best first. */
+  proposers(): readonly NodeId[];
+}
+
+type State =
+  | { readonly kind: 'reading'; readonly read: FastReadMachine }
+  | { readonly kind: 'forwarding' }
+  /** The update was applied, but only the proposer that did so has its reply. */
+  | { readonly kind: 'awaiting-reply'; readonly result: RequestResult }
+  | { readonly kind: 'ended' };
+
+type Event = RequestEvent<RequestMessage, RequestReply>;
+type Effects = readonly Effect<RequestMessage, RequestResult>[];
+
+const FORWARDING = { kind: 'forwarding' } as const;
+const ENDED = { kind: 'ended' } as const;
+const NOTHING: readonly never[] = [];
+/** A new fence comes from the proposer that has rejected the old one, so one is nearly always enough. */
+export const RENEWALS_MAX = 8;
+
+export class RequestMachine implements Machine<RequestMessage, RequestReply, RequestResult> {
+  private state: State;
+  private fence: Timestamp | undefined;
+  /** The attempts with the current fence that have no outcome yet, earliest first. */
+  private inFlight: readonly Attempt[] = NOTHING;
+  /** The owners that get no further attempt with the current fence. */
+  private tried: readonly NodeId[] = NOTHING;
+  /** An attempt with the current fence has ended without an answer. It may have applied the write, or may still. */
+  private isInDoubt = false;
+  /** An answer that holds unless another attempt applies the write. */
+  private unconfirmed: LinearizableOutcome | undefined;
+  /** From attempts that could not tell whether their update was applied. */
+  private proposedReplies: readonly ProposedReply[] = NOTHING;
+  private nextFence: Timestamp | undefined;
+  private decidedError: StoreError | undefined;
+  private rejection: { readonly code: ErrorCode; readonly reason: string } | undefined;
+  private hedgeCount = 0;
+  private renewals = 0;
+
+  constructor(private readonly options: RequestOptions) {
+    const { fastRead: read } = options;
+    this.state = read === undefined ? FORWARDING : { kind: 'reading', read };
+    this.fence = options.fence;
+  }
+
+  step(event: Event): Effects {
+    const { state } = this;
+    switch (state.kind) {
+      case 'reading':
+        return this.whileReading(state.read, event);
+      case 'forwarding':
+        return this.whileForwarding(event);
+      case 'awaiting-reply':
+        return this.whileAwaitingReply(state.result, event);
+      case 'ended':
+        return NO_EFFECTS;
+    }
+  }
+
+  private whileReading(read: FastReadMachine, event: Event): Effects {
+    if (event.kind === 'start') return read.start();
+    if (event.kind === 'deadline')
+      return this.fail(new StoreError('quorum-impossible', 'the owners have not agreed in time', read.phase.details));
+    if (event.kind !== 'timer' && !isFromAcceptor(event)) return NO_EFFECTS;
+    const effects = event.kind === 'timer' ? read.onTimer() : read.onOutcome(event);
+    const { state } = read;
+    if (state.kind === 'chosen')
+      return this.respond({ verdict: 'read', current: state.current, durable: 'flush', quorum: state.quorum });
+    if (state.kind !== 'undecided') return effects;
+    this.state = FORWARDING;
+    return this.tryNext();
+  }
+
+  private whileForwarding(event: Event): Effects {
+    if (event.kind === 'start') return this.tryNext();
+    if (event.kind === 'deadline') return this.fail(this.finalError());
+    if (event.kind === 'timer') return this.hedge();
+    if (!isFromProposer(event) || !this.inFlight.includes(event.message)) return NO_EFFECTS;
+    const position = this.inFlight.indexOf(event.message);
+    const earlier = position === 0 ? NOTHING : this.inFlight.slice(0, position).map(({ to }) => to);
+    this.inFlight = this.inFlight.length === 1 ? NOTHING : this.inFlight.toSpliced(position, 1);
+    if (event.kind === 'failure') return this.onFailure(event);
+    const { reply, message } = event;
+    if ('nextFence' in reply) return this.onFenceRejected(reply);
+    if ('verdict' in reply) return this.onAnswer(this.withProposedReply(reply), message, earlier);
+    this.proposedReplies = appended(this.proposedReplies, reply.proposed);
+    this.isInDoubt = true;
+    return this.tryNext();
+  }
+
+  private whileAwaitingReply({ outcome, overtaken }: RequestResult, event: Event): Effects {
+    if (event.kind === 'deadline') return this.respond(outcome, overtaken);
+    if (event.kind === 'start' || event.kind === 'timer' || !isFromProposer(event)) return NO_EFFECTS;
+    this.inFlight = this.inFlight.filter((attempt) => attempt !== event.message);
+    const reply = event.kind === 'reply' ? event.reply : outcome;
+    if ('proposed' in reply) this.proposedReplies = appended(this.proposedReplies, reply.proposed);
+    const best = 'verdict' in reply && isApplied(reply) ? reply : outcome;
+    const completed = this.withProposedReply(best);
+    return this.inFlight.length > 0 && this.lacksReply(completed) ? NO_EFFECTS : this.respond(completed, overtaken);
+  }
+
+  private onAnswer(outcome: LinearizableOutcome, attempt: Attempt, overtaken: readonly NodeId[]): Effects {
+    if (this.inFlight.length > 0 && this.lacksReply(outcome)) {
+      this.state = { kind: 'awaiting-reply', result: { outcome, overtaken } };
+      return NO_EFFECTS;
+    }
+    if (isApplied(outcome) || outcome.isCancelled === true || !this.mayBeApplied)
+      return this.respond(outcome, overtaken);
+    this.unconfirmed = outcome;
+    // As a hedge, the same owner could confirm its answer.
+    if (!attempt.isHedge) this.tried = this.tried.filter((owner) => owner !== attempt.to);
+    return this.inFlight.length === 0 ? this.tryNext() : NO_EFFECTS;
+  }
+
+  /** A receipt has only a summary of an update's reply, and none if the reply is long. */
+  private lacksReply({ verdict, reply, current }: LinearizableOutcome): boolean {
+    const { write } = this.options;
+    if (verdict !== 'repeated' || reply !== undefined || write?.change.kind !== 'update') return false;
+    return (receiptOf(current, write)?.digest ?? 0) === 0;
+  }
+
+  private withProposedReply(outcome: LinearizableOutcome): LinearizableOutcome {
+    const { write } = this.options;
+    if (write === undefined || this.proposedReplies.length === 0) return outcome;
+    const receipt = receiptOf(outcome.current, write);
+    const proposed = receipt && this.proposedReplies.find(({ dot }) => sameDot(dot, receipt.dot));
+    return proposed === undefined ? outcome : { ...outcome, reply: proposed.reply };
+  }
+
+  private onFenceRejected({ nextFence, isCancelled }: FenceRejection): Effects {
+    this.nextFence = nextFence;
+    return isCancelled ? this.renewFence() : this.tryNext();
+  }
+
+  private onFailure({ error, code, reason, mayHaveBegun }: Failed<Attempt>): Effects {
+    const isDoubtful = mayHaveBegun && this.options.write !== undefined;
+    this.isInDoubt ||= isDoubtful;
+    if (error === undefined) {
+      if (code !== undefined && !mayHaveBegun) this.rejection = { code, reason };
+      return this.tryNext();
+    }
+    this.decidedError = error;
+    // Another owner may be able to tell what has become of the write.
+    const isOpen = this.isInDoubt || this.inFlight.length > 0;
+    return isOpen || this.unconfirmed !== undefined ? this.tryNext() : this.fail(this.finalError());
+  }
+
+  private hedge(): Effects {
+    const last = this.inFlight.at(-1);
+    if (last === undefined) return NO_EFFECTS;
+    this.hedgeCount++;
+    // An owner that cannot propose now may be able to by the next time.
+    return this.sendToNext() ?? [{ kind: 'hedge', message: last, earlier: this.hedgeCount }];
+  }
+
+  private tryNext(): Effects {
+    if (!this.mayBeApplied && this.unconfirmed !== undefined) return this.respond(this.unconfirmed);
+    if (!this.mayBeApplied && this.nextFence !== undefined) return this.renewFence();
+    return this.sendToNext() ?? (this.inFlight.length > 0 ? NO_EFFECTS : this.fail(this.finalError()));
+  }
+
+  private sendToNext(): Effects | undefined {
+    const { tried, options } = this;
+    const all = options.proposers();
+    const to = all.find((owner) => !tried.includes(owner));
+    if (to === undefined) return undefined;
+    const message: Attempt = { kind: 'attempt', to, fence: this.fence, isHedge: this.mayBeApplied };
+    this.tried = appended(tried, to);
+    this.inFlight = appended(this.inFlight, message);
+    const send = { kind: 'send', to, message } as const;
+    return options.needsAll ? [send] : [send, { kind: 'hedge', message, earlier: this.hedgeCount }];
+  }
+
+  /** No attempt with the old fence matters any more. */
+  private renewFence(): Effects {
+    this.fence = this.nextFence;
+    this.nextFence = undefined;
+    this.inFlight = NOTHING;
+    this.tried = NOTHING;
+    this.isInDoubt = false;
+    this.unconfirmed = undefined;
+    this.decidedError = undefined;
+    if (++this.renewals <= RENEWALS_MAX) return this.tryNext();
+    const detail = 'more writes to the key have overtaken this one than its owners remember';
+    return this.fail(new StoreError('overloaded', detail, { outcome: 'not_applied', retryable: true, retryAfterS: 1 }));
+  }
+
+  private get mayBeApplied(): boolean {
+    return this.options.write !== undefined && (this.isInDoubt || this.inFlight.length > 0);
+  }
+
+  private finalError(): StoreError {
+    const { decidedError, mayBeApplied } = this;
+    const { write, isRetry } = this.options;
+    if (decidedError !== undefined) return mayBeApplied ? withUnknownOutcome(decidedError) : decidedError;
+    if (mayBeApplied) {
+      const detail = `the coordinating node has not responded in time; ${MAYBE_CHANGED}`;
+      return new StoreError('quorum-not-met', detail, { outcome: 'unknown', retryable: true });
+    }
+    const { code, reason = 'too few owners can be reached' } = this.rejection ?? {};
+    const outcome = write === undefined ? {} : ({ outcome: 'not_applied' } as const);
+    // A node that has just started lacks the history for an old write, but soon has it for a new one.
+    const passesSoon = code === 'not-ready' && write !== undefined && !isRetry;
+    const isReported = code === 'disk-full' || code === 'overloaded' || passesSoon;
+    return new StoreError(isReported ? code : 'quorum-impossible', reason, { ...outcome, retryable: true });
+  }
+
+  private respond(outcome: LinearizableOutcome, overtaken: readonly NodeId[] = NOTHING): Effects {
+    this.state = ENDED;
+    return [{ kind: 'respond', result: { outcome, overtaken } }];
+  }
+
+  private fail(error: StoreError): Effects {
+    this.state = ENDED;
+    return [{ kind: 'fail', error }];
+  }
+}
+
+const isApplied = ({ verdict }: LinearizableOutcome): boolean => verdict === 'change' || verdict === 'repeated';
+
+type OutcomeOf<Message, Reply> = Extract<RequestEvent<Message, Reply>, { from: NodeId }>;
+
+/** Each kind of message has its own kind of reply. */
+const isFromAcceptor = (
+  event: OutcomeOf<RequestMessage, RequestReply>,
+): event is OutcomeOf<AcceptorMessage, AcceptorReply> => event.message.kind !== 'attempt';
+
+const isFromProposer = (event: OutcomeOf<RequestMessage, RequestReply>): event is OutcomeOf<Attempt, ProposerReply> =>
+  event.message.kind === 'attempt';

@@ -1,0 +1,264 @@
+/** Requests for keys of linearizable buckets, at the node that receives them from clients. */
+
+import { StoreError } from '../../../contracts/errors.ts';
+import type { GetRequest, GetResult, SiblingView, WriteRequest, WriteResult } from '../../../coordinator/api.ts';
+import { requireView, ttlMsOf } from '../../../coordinator/coordinator-deps.ts';
+import { drive } from '../../../coordinator/driver/driver.ts';
+import { requireQuorum } from '../../../coordinator/routing/request-plan.ts';
+import { siblingView } from '../../../coordinator/visible-siblings.ts';
+import { sameDot } from '../../../core/causality/dot.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import { expiryTimeMs, NO_TIMESTAMP, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
+import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
+import { objectKey } from '../../../core/ids.ts';
+import { invariant } from '../../../core/invariant.ts';
+import { isAbsent } from '../../../core/kinds/linearizable.ts';
+import { NO_CONTENT } from '../../../core/kinds/version.ts';
+import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
+import type { MembershipView } from '../../../membership/membership-view.ts';
+import { checkNotDeleting } from '../../../replica/deleted-buckets.ts';
+import { storeErrorOf } from '../../../replica/partition/damaged-records.ts';
+import type { NewVersions } from '../../../replica/writes/new-versions.ts';
+import { isRejection } from '../../../rpc/transport/rejection.ts';
+import type { StagedPages } from '../../collections/pages/page-access.ts';
+import { PageReader } from '../../collections/pages/page-reader.ts';
+import { stagePages } from '../../collections/pages/page-writer.ts';
+import { wholeValue } from '../../collections/pages/whole-value.ts';
+import { isPaged, summaryOfHead } from '../../collections/tree/page-format.ts';
+import { mayBeChosenLater } from '../paxos/acceptor.ts';
+import { ballotOf } from '../paxos/ballot.ts';
+import { type LinearizableWrite, lastWriteOf, receiptOf } from '../paxos/linearizable-write.ts';
+import { TOUCH_UPDATE, TOUCHED } from '../paxos/touch-update.ts';
+import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
+import { acceptsOneOwner, type LinearizableKey, type LinearizableOutcome } from '../proposer/key-queues.ts';
+import { AttemptChannel, type ProposerDeps } from './proposers.ts';
+import { RequestMachine, type RequestMessage, type RequestReply, type RequestResult } from './request-machine.ts';
+
+export interface LinearizableDeps extends ProposerDeps {
+  readonly newIdempotencyKey: () => string;
+  /** The node's size limit of one value. */
+  readonly valueBytes: number;
+  readonly versions: Pick<NewVersions, 'digest'>;
+}
+
+/**
+ * Errors: conflict, if the bucket is being deleted; not-ready, if it is converting: eventual and linearizable writes must
+ * never mix.
+ */
+function requireServing(deps: LinearizableDeps, bucket: string): void {
+  const { state } = requireView(deps);
+  checkNotDeleting(state, bucket);
+  if (consistencyOf(state, bucket) !== 'converting') return;
+  const detail = `${bucket} is becoming linearizable: if that change was interrupted, repeat it`;
+  throw new StoreError('not-ready', detail, { outcome: 'not_applied', retryable: true });
+}
+
+/** `seen`: one owner's version. Errors: quorum-impossible while that may still replace the chosen one. */
+export async function readLinearizable(
+  deps: LinearizableDeps,
+  request: GetRequest,
+  seen?: Sibling | undefined,
+): Promise<GetResult> {
+  requireServing(deps, request.bucket);
+  rejectParameter(request.explain === true, 'explain');
+  rejectParameter(request.dot !== undefined, 'dot');
+  const { total } = requireQuorum(requireView(deps), 'r', request.bucket, request.r, request.pr);
+  const { current, quorum } = await coordinate(deps, request, total);
+  if (mayBeChosenLater(seen, current))
+    throw new StoreError('quorum-impossible', 'the owners have yet to agree on the latest version', {
+      retryable: true,
+    });
+  const lastWrite = isAbsent(current) ? lastWriteOf(current) : undefined;
+  const siblings = valueIn(current);
+  const [found] = siblings;
+  if (found === undefined || !isPaged(found)) return { siblings, context: '', quorum, lastWrite };
+  const key = objectKey(request.bucket, request.key);
+  const pages = new PageReader(deps, deps.partitionOf(key), key);
+  const shown = request.paged === true ? { ...found, pages } : await wholeValue(found, pages, deps.valueBytes);
+  return { siblings: [shown], context: '', quorum };
+}
+
+export async function writeLinearizable(
+  deps: LinearizableDeps,
+  request: WriteRequest,
+  batchSize: number,
+): Promise<WriteResult> {
+  requireServing(deps, request.bucket);
+  rejectParameter(request.explain === true, 'explain');
+  const { bucket, returnValue } = request;
+  const change = request.change.kind === 'touch' ? TOUCH_UPDATE : request.change;
+  if (change.kind === 'operate') {
+    const detail = `${bucket} is linearizable: counters, sets and maps need another bucket`;
+    throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });
+  }
+  if (request.context !== undefined) {
+    const detail = `${bucket} is linearizable: send If-Match with the ETag of the read instead of its Causal-Context`;
+    throw new StoreError('conflict', detail, { field: 'Causal-Context', outcome: 'not_applied', retryable: false });
+  }
+  const view = requireView(deps);
+  const { total } = requireQuorum(view, 'w', bucket, request.w, request.pw);
+  const write: LinearizableWrite = {
+    change,
+    condition: request.condition,
+    ttlMs: ttlMsOf(view, request),
+    // Proposers must also recognize this node's own hedges.
+    idempotencyKey: request.idempotencyKey ?? deps.newIdempotencyKey(),
+    // A generated key is never reused.
+    digest: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
+  };
+  if (request.staged !== undefined) await stage(deps, request, request.staged);
+  const outcome = await coordinate(deps, request, total, write, batchSize);
+  const { verdict, current, durable, quorum } = outcome;
+  const [found] = valueIn(current);
+  if (change === TOUCH_UPDATE && verdict !== 'unmet') return resultOfTouch(write, outcome);
+  if (change.kind === 'update' && verdict !== 'unmet') {
+    const { reply } = outcome;
+    const summary = reply === undefined ? (receiptOf(current, write)?.digest ?? 0) : 0;
+    return { context: '', durable, quorum, updated: { reply, summary } };
+  }
+  if (verdict === 'unmet') throw new PreconditionFailed(write, found, returnValue);
+  if (verdict === 'mismatch') throw idempotencyMismatch();
+  const returned = verdict === 'repeated' ? valueWrittenBy(write, current) : found;
+  if (returned === undefined) return { context: '', durable, quorum };
+  const result = { context: '', durable, quorum, written: returned };
+  return returnValue ? { ...result, siblings: [returned] } : result;
+}
+
+function idempotencyMismatch(): StoreError {
+  const detail = 'Idempotency-Key: expected a new one, since another write to this key came with it';
+  const details = { field: 'Idempotency-Key', outcome: 'not_applied', retryable: false } as const;
+  return new StoreError('idempotency-mismatch', detail, details);
+}
+
+/** Names the version that the touch has left, even if others have followed. Errors: not-found, wrong-type. */
+function resultOfTouch(write: LinearizableWrite, outcome: LinearizableOutcome): WriteResult {
+  const { verdict, current, durable, quorum } = outcome;
+  if (verdict === 'unneeded') {
+    const details = { outcome: 'not_applied', retryable: false, epoch: quorum.epoch } as const;
+    if (isAbsent(current)) throw new StoreError('not-found', 'the key does not exist', details);
+    throw new StoreError('wrong-type', 'the key holds a hash with expiring fields: use EXPIRE', details);
+  }
+  const receipt = receiptOf(current, write);
+  if (receipt?.digest !== TOUCHED) throw idempotencyMismatch();
+  const { dot, timestamp: fencingToken } = receipt;
+  const written = { ...NO_CONTENT, dot, timestampMs: timestampMs(fencingToken), fencingToken };
+  return { context: '', durable, quorum, written };
+}
+
+/** Stores the pages of a put. Errors: not-ready, value-too-large, quota-exceeded, and those of {@link stagePages}. */
+function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPages): Promise<void> {
+  const { change, timeoutMs } = request;
+  invariant(change.kind === 'put' && isPaged(change), 'only a head has pages');
+  const key = objectKey(request.bucket, request.key);
+  const bytesMax = deps.replicas.capacity.collectionBytesOf(key);
+  if (summaryOfHead(change.value).contentBytes > bytesMax)
+    throw new StoreError('value-too-large', `the value would have more than ${bytesMax} bytes`);
+  // The put is checked too, but only after all these pages have taken space.
+  if (staged.isShrinking !== true) deps.replicas.quotas.check(key, staged.bytes);
+  const readBallot = () =>
+    coordinate(deps, { bucket: request.bucket, key: request.key, timeoutMs }, 'quorum').then(
+      ({ current }) => ballotOf(current),
+      (error: unknown) => {
+        const { code, message, details } = storeErrorOf(error);
+        throw new StoreError(code, message, { ...details, outcome: 'not_applied' });
+      },
+    );
+  return stagePages(deps, deps.partitionOf(key), key, staged, timeoutMs, readBallot);
+}
+
+/** Runs the request's machine. `write` is undefined for a read. */
+function coordinate(
+  deps: LinearizableDeps,
+  request: GetRequest | WriteRequest,
+  level: QuorumLevel,
+  write?: LinearizableWrite,
+  batchSize = 0,
+): Promise<LinearizableOutcome> {
+  const { proposers, acceptorCalls } = deps;
+  const view = requireView(deps);
+  const key = objectKey(request.bucket, request.key);
+  const partition = deps.partitionOf(key);
+  const ageMs = ('ageMs' in request ? request.ageMs : undefined) ?? 0;
+  const task = { partition, key, write, level, sent: timestampAt(deps.peerClocks.nowMs() - ageMs) };
+  const machine = new RequestMachine({
+    write,
+    fence: write === undefined ? undefined : deps.hlc.next(NO_TIMESTAMP),
+    isRetry: ageMs > 0,
+    needsAll: level === 'all' || level === view.state.n,
+    fastRead: write === undefined ? fastReadOf(deps, view, task) : undefined,
+    proposers: () => proposers.inOrder(view, partition, write !== undefined && write.change.kind !== 'delete'),
+  });
+  const withValue = !('change' in request) || request.returnValue;
+  const attempts = new AttemptChannel(deps, view, task, withValue, batchSize > 0 && !withValue);
+  return new Promise((resolve, reject) =>
+    drive<RequestMessage, RequestReply, RequestResult>(deps, {
+      machine,
+      channels: (message) => (message.kind === 'attempt' ? attempts : acceptorCalls.channelOf(message)),
+      timeoutMs: request.timeoutMs,
+      batchSize: Math.max(batchSize, weightOf(write)),
+      request,
+      done({ outcome, overtaken }) {
+        for (const owner of overtaken) deps.detector.ranking.overtaken(owner, deps.clock.monotonicMs());
+        resolve(outcome);
+      },
+      failed: reject,
+    }),
+  );
+}
+
+const LARGE_UPDATE_BYTES = 2048;
+/** About two members of a sorted set, which take at most as long as one write of a batch. */
+const UPDATE_BYTES_PER_WRITE = 48;
+
+/** A large update is hedged as late as a batch of that many writes: two proposers would both do all of its work. */
+function weightOf(write: LinearizableWrite | undefined): number {
+  const bytes = write?.change.kind === 'update' ? write.change.input.length : 0;
+  return bytes < LARGE_UPDATE_BYTES ? 0 : Math.floor(bytes / UPDATE_BYTES_PER_WRITE);
+}
+
+/** Undefined unless this node can vote on the key. */
+function fastReadOf(deps: LinearizableDeps, view: MembershipView, key: LinearizableKey): FastReadMachine | undefined {
+  if (!view.owns(deps.self, key.partition) || deps.permissions.actorOf(key.partition) === undefined) return undefined;
+  try {
+    return deps.acceptorCalls.fastRead(view, key, acceptsOneOwner(key));
+  } catch (error) {
+    if (error instanceof StoreError && isRejection(error.code)) return undefined;
+    throw error;
+  }
+}
+
+export class PreconditionFailed extends StoreError {
+  constructor(
+    { condition }: LinearizableWrite,
+    readonly current: SiblingView | undefined,
+    /** Whether the client has requested the current value. */
+    readonly returnsValue: boolean,
+  ) {
+    const found = current === undefined ? 'the key has no value' : 'the key has another value';
+    const detail = condition?.kind === 'absent' ? 'the key already has a value' : found;
+    super('precondition-failed', detail, { outcome: 'not_applied', retryable: false });
+  }
+}
+
+function rejectParameter(isSet: boolean, field: string): void {
+  if (!isSet) return;
+  throw new StoreError('bad-parameter', `${field}: not available in linearizable buckets`, { field });
+}
+
+/** The value that the write left. A client that retries must not mistake the result of later writes for its own. */
+function valueWrittenBy(write: LinearizableWrite, current: Sibling | undefined): SiblingView | undefined {
+  const receipt = receiptOf(current, write);
+  const { change, ttlMs } = write;
+  if (receipt === undefined || change.kind !== 'put') return undefined;
+  const { dot, timestamp: fencingToken } = receipt;
+  const [found] = valueIn(current);
+  if (found !== undefined && sameDot(found.dot, dot)) return found;
+  const { value, contentType, meta } = change;
+  const writtenMs = timestampMs(fencingToken);
+  const expiresMs = ttlMs === undefined ? undefined : expiryTimeMs(fencingToken, writtenMs, ttlMs);
+  return { dot, value, contentType, meta, timestampMs: writtenMs, expiresMs, fencingToken };
+}
+
+function valueIn(current: Sibling | undefined): readonly SiblingView[] {
+  return current === undefined || isAbsent(current) ? [] : [siblingView(current)];
+}

@@ -1,0 +1,339 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { type Clock, type Store, type StoredObject, sleep } from '../../contracts/ports.ts';
+import { type ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { type Container, fill, readContainer, versionBytes, writeContainer } from '../../core/causality/container.ts';
+import type { DotSet } from '../../core/causality/dot-set.ts';
+import {
+  bucketOf,
+  decodedObjectKey,
+  type Epoch,
+  epoch as epochOf,
+  type ObjectKey,
+  objectKey,
+  type Partition,
+  partition as partitionOf,
+} from '../../core/ids.ts';
+import { keyOrder } from '../../core/key-order.ts';
+import { cutPage, inKeyOrder, type KeyPage, laggingSources, type PageShape } from '../../core/key-page.ts';
+import type { KeyRange } from '../../core/key-range.ts';
+import { hasCrdtEntries } from '../../core/kinds/encoded-version.ts';
+import { hasAllHeads } from '../../core/kinds/outline.ts';
+import { pagedHeadIn } from '../../core/kinds/version.ts';
+import type { Permissions } from '../../membership/permissions.ts';
+import type { Admit } from '../../replica/handlers/admission.ts';
+import { type DamagedKeys, decodeStored } from '../../replica/partition/damaged-records.ts';
+import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
+import type { Replicas } from '../../replica/replicas.ts';
+import type { RequestHandler } from '../../rpc/incoming.ts';
+import { isPageKey, PAGES_BUCKET } from '../collections/tree/page.ts';
+import { summaryOfHead } from '../collections/tree/page-format.ts';
+
+/**
+ * - `heads`: like `values`, but large values are empty, except those of CRDTs.
+ * - `buckets`: the name of each bucket that has keys, followed by a NUL.
+ */
+export type Listed = (typeof LISTED)[number];
+
+const LISTED = ['keys', 'values', 'buckets', 'heads'] as const;
+
+export const hasContainers = (listed: Listed): boolean => listed === 'values' || listed === 'heads';
+
+export interface ListRequest extends PageShape {
+  readonly epoch: Epoch;
+  readonly partitions: readonly Partition[];
+  readonly range: KeyRange;
+  readonly listed: Listed;
+}
+
+export interface ListedKey {
+  readonly key: ObjectKey;
+  /** With its full context (see `fill`). Set only if values or heads are listed. */
+  readonly container?: Container | undefined;
+}
+
+/** The keys of one owner in a range. The page ends where a limit is reached, or after half of the time. */
+export interface OwnedPage extends KeyPage<ListedKey> {
+  /** The requested partitions that this node can currently read. */
+  readonly partitions: readonly Partition[];
+}
+
+export interface ListDeps {
+  readonly replicas: Replicas;
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly admit: Admit;
+  readonly permissions: Pick<Permissions, 'isReadable'>;
+}
+
+/** Allows for an uneven distribution of keys over the partitions. */
+const SPREAD = 1.25;
+/** After this many entries, which take 2 us each, the event loop serves other requests. */
+const YIELD_ENTRIES = 500;
+/** This many bytes count as one entry. */
+const ENTRY_BYTES = 4096;
+/** The maximum size of one read from the store; one object at least. */
+const SCAN_BYTES = 64 * 1024;
+/** The maximum size of the values in one page; one at least. */
+const PAGE_BYTES = 1024 * 1024;
+/** Larger objects are read again for the page, since not all scanned keys will be listed. */
+const KEPT_BYTES = 4096;
+
+/**
+ * Lists this node's keys in some of its partitions, once they are durable (rule C7). Errors: conflict (as
+ * `Ownership.check`), storage-failed.
+ *
+ * A k-way merge: the keys of each partition are in order. From each partition it reads as many keys as it will probably
+ * need, and more where these were too few: 1.3 are read for each listed key, as long as the page has several keys of
+ * each partition.
+ */
+export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: number): Promise<OwnedPage> {
+  const { replicas, store, clock, admit, permissions } = deps;
+  const { epoch, limit, order, listed } = request;
+  const isServed = ({ partition, mayHaveSkipped }: PartitionScan): boolean => {
+    admit('list', { epoch, partition });
+    // If a record is damaged, another owner has to list the partition.
+    return permissions.isReadable(partition) && replicas.of(partition).damaged.size === 0 && !mayHaveSkipped;
+  };
+  const endMs = clock.monotonicMs() + withinMs / 2;
+  let scans = request.partitions.map((partition) => new PartitionScan(deps, partition, request)).filter(isServed);
+  const count = Math.ceil((SPREAD * limit) / Math.max(1, scans.length));
+  let found = inKeyOrder(
+    scans.map((partitionScan) => partitionScan.drain()),
+    order,
+  );
+  let work = 0;
+  for (;;) {
+    const lagging = laggingSources(scans, found, request);
+    if (lagging.length === 0 || clock.monotonicMs() >= endMs) break;
+    for (const partitionScan of lagging) {
+      // With a single partition, the page needs exactly as many keys as are left.
+      work += partitionScan.advance(request.partitions.length === 1 ? limit - found.length : count);
+      if (work < YIELD_ENTRIES) continue;
+      work = 0;
+      await sleep(clock, 0);
+    }
+    found = inKeyOrder([found, ...lagging.map((partitionScan) => partitionScan.drain())], order);
+    scans = scans.filter(isServed);
+  }
+  const page = cutPage(keysOf(scans, found), scans, request);
+  const { entries, next } = hasContainers(listed) ? withContainers(deps, page, request) : page;
+  // Only now may a large value have turned out to be damaged.
+  scans = scans.filter(isServed);
+  await store.durable(store.lastSequence, replicas.ownership.durability(epoch));
+  return { entries: keysOf(scans, entries), next, partitions: scans.map(({ partition }) => partition) };
+}
+
+function keysOf(scans: readonly PartitionScan[], keys: readonly ScannedKey[]): readonly ScannedKey[] {
+  const partitions = new Set(scans.map(({ partition }) => partition));
+  return keys.filter(({ partition }) => partitions.has(partition));
+}
+
+interface ScannedKey {
+  readonly partition: Partition;
+  readonly key: ObjectKey;
+  /** Filled. Set only if containers are listed, and for small ones. */
+  readonly container?: Container | undefined;
+}
+
+class PartitionScan {
+  /** Everything up to this key has been scanned. */
+  private lastKey: ObjectKey;
+  private isDone = false;
+  private found: ScannedKey[] = [];
+  private readonly damaged: DamagedKeys;
+  private readonly failedReadsBefore: number;
+
+  constructor(
+    private readonly deps: ListDeps,
+    readonly partition: Partition,
+    private readonly request: ListRequest,
+  ) {
+    const { range, order } = request;
+    const replica = deps.replicas.of(partition);
+    this.damaged = replica.damaged;
+    this.failedReadsBefore = replica.damaged.failedReads;
+    this.lastKey = order.startOf(range);
+    // The store scans from after a key, but a range includes its lower bound.
+    if (order.isReverse) return;
+    const first = unlessDamaged(replica, range.from, () => deps.store.readOutline(partition, range.from));
+    if (first !== undefined) this.visit(first, replica.causalClock);
+  }
+
+  /** Whether a read has failed since the scan began. Its record may be repaired by now, but is missing here. */
+  get mayHaveSkipped(): boolean {
+    return this.damaged.failedReads > this.failedReadsBefore;
+  }
+
+  get next(): ObjectKey | undefined {
+    return this.isDone ? undefined : this.request.order.after(this.lastKey);
+  }
+
+  drain(): readonly ScannedKey[] {
+    const { found } = this;
+    this.found = [];
+    return found;
+  }
+
+  /** Scans the next `count` keys or buckets. Returns the work that this took, in entries. */
+  advance(count: number): number {
+    if (this.request.listed !== 'buckets') return this.scan(count);
+    let work = 0;
+    for (let i = 0; i < count && !this.isDone; i++) work += this.scan(1);
+    return work;
+  }
+
+  private scan(count: number): number {
+    const { store, replicas } = this.deps;
+    const { causalClock } = replicas.of(this.partition);
+    const { order } = this.request;
+    const found = store.scanOutlines(this.partition, this.lastKey, { limit: count, bytesMax: SCAN_BYTES, order });
+    if (found.length === 0) this.isDone = true;
+    let bytes = 0;
+    for (const one of found) {
+      bytes += one.wholeBytes ?? one.object?.length ?? 0;
+      if (!this.isDone) this.visit(one, causalClock);
+    }
+    return 1 + found.length + bytes / ENTRY_BYTES;
+  }
+
+  /** `causalClock` must be as old as the container: with a later one, writes in between would look deleted. */
+  private visit({ key, object, isOutline }: StoredObject, causalClock: DotSet): void {
+    const { range, order, listed } = this.request;
+    if (!order.isBefore(key, order.endOf(range))) {
+      this.isDone = true;
+      return;
+    }
+    const { partition } = this;
+    this.lastKey = key;
+    if (isPageKey(key)) {
+      this.lastKey = order.afterPrefix(objectKey(PAGES_BUCKET, ''));
+      return;
+    }
+    const stored = this.visible(key, object);
+    if (stored === undefined) return;
+    if (listed === 'buckets') {
+      const bucket = objectKey(bucketOf(key), '');
+      this.found.push({ partition, key: bucket });
+      this.lastKey = order.afterPrefix(bucket);
+      return;
+    }
+    const isEnough = listed === 'heads' ? !isOutline || hasAllHeads(stored) : listed === 'values' && !isOutline;
+    const isKept = isEnough && (isOutline || versionBytes(stored.siblings) <= KEPT_BYTES);
+    this.found.push({ partition, key, container: isKept ? fill(stored, causalClock) : undefined });
+  }
+
+  /** Undefined if nothing is visible, and for a damaged record. */
+  private visible(key: ObjectKey, object: Uint8Array | undefined): Container | undefined {
+    const { replicas } = this.deps;
+    const stored = unlessDamaged(replicas.of(this.partition), key, () => decodeStored(this.partition, object));
+    return stored !== undefined && replicas.visible(key, stored.siblings).length > 0 ? stored : undefined;
+  }
+}
+
+/** The page ends where the values exceed the limit. */
+function withContainers(
+  { replicas }: ListDeps,
+  page: KeyPage<ScannedKey>,
+  { listed, order }: ListRequest,
+): KeyPage<ScannedKey> {
+  const entries: ScannedKey[] = [];
+  let bytes = 0;
+  for (const scanned of page.entries) {
+    const { partition, key, container = containerNow(replicas.of(partition), key) } = scanned;
+    if (container === undefined) continue;
+    bytes += listedBytes(container, listed === 'values');
+    if (bytes > PAGE_BYTES && entries.length > 0) return { entries, next: order.before(key) };
+    if (replicas.visible(key, container.siblings).length > 0) entries.push({ partition, key, container });
+  }
+  return { entries, next: page.next };
+}
+
+/** What a key adds to a page. If the client gets values, it gets a paged value in place of its small head. */
+export function listedBytes({ siblings }: Container, hasValues: boolean): number {
+  const [first] = siblings;
+  const head = hasValues && first !== undefined && !hasCrdtEntries(siblings) ? pagedHeadIn(first.version) : undefined;
+  return versionBytes(siblings) + (head === undefined ? 0 : summaryOfHead(head).contentBytes);
+}
+
+function containerNow(replica: PartitionReplica, key: ObjectKey): Container | undefined {
+  return unlessDamaged(replica, key, () => fill(replica.container(key), replica.causalClock));
+}
+
+/** Undefined for a damaged record. That is noted, so this node does not list the partition until it is repaired. */
+export function unlessDamaged<T>(replica: PartitionReplica, key: ObjectKey, read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+    replica.damaged.note(key);
+    return undefined;
+  }
+}
+
+/** A flag beside the kind of listing. */
+const REVERSE = 0x80;
+
+/** The epoch comes first in every message about partitions. */
+export function writeListRequest(out: ByteWriter, request: ListRequest): void {
+  const { epoch, partitions, range, limit, order, listed } = request;
+  out.varint(epoch).u8(LISTED.indexOf(listed) | (order.isReverse ? REVERSE : 0));
+  out.varint(limit).string(range.from).string(range.to);
+  writeList(out, partitions, (partition) => out.varint(partition));
+}
+
+function readListRequest(source: ByteReader): ListRequest {
+  const sent = epochOf(source.varint());
+  const code = source.u8();
+  const listed = LISTED[code & ~REVERSE];
+  if (listed === undefined) throw new DecodeError('an unknown kind of listing');
+  const limit = source.varint();
+  const range = { from: readKey(source), to: readKey(source) };
+  const partitions = readList(source, () => partitionOf(source.varint()));
+  source.end();
+  return { epoch: sent, partitions, range, limit, order: keyOrder(code >= REVERSE), listed };
+}
+
+function writeOwnedPage(out: ByteWriter, { partitions, entries, next }: OwnedPage): void {
+  writeList(out, partitions, (partition) => out.varint(partition));
+  writeList(out, next === undefined ? [] : [next], (key) => out.string(key));
+  writeList(out, entries, ({ key, container }) => {
+    out.string(key).u8(container === undefined ? 0 : 1);
+    if (container !== undefined) writeContainer(out, container);
+  });
+}
+
+/** Values are views into the source. */
+export function readOwnedPage(source: ByteReader): OwnedPage {
+  const partitions = readList(source, () => partitionOf(source.varint()));
+  const [next] = readList(source, () => readKey(source));
+  const entries = readList(source, (): ListedKey => {
+    const key = readKey(source);
+    return source.u8() === 0 ? { key } : { key, container: readContainer(source) };
+  });
+  source.end();
+  return { partitions, entries, next };
+}
+
+export function listHandler(deps: ListDeps): RequestHandler {
+  const out = new ByteWriter();
+  return async (body, request) => {
+    const listRequest = readListRequest(body);
+    const page = await listOwned(deps, listRequest, request.deadlineMs - deps.clock.monotonicMs());
+    writeOwnedPage(out.reset(), page);
+    request.reply(out.view());
+  };
+}
+
+/** Bounds and cursors need not be existing keys. */
+const readKey = (source: ByteReader): ObjectKey => decodedObjectKey(source.string());
+
+function writeList<Item>(out: ByteWriter, items: readonly Item[], write: (item: Item) => void): void {
+  out.varint(items.length);
+  for (const item of items) write(item);
+}
+
+export function readList<Item>(source: ByteReader, read: () => Item): readonly Item[] {
+  const count = source.varint();
+  if (count > source.remaining) throw new DecodeError('more items than bytes');
+  return Array.from({ length: count }, read);
+}

@@ -1,0 +1,430 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { endsWithin } from '../../contracts/ports.ts';
+import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult } from '../../coordinator/api.ts';
+import {
+  type ClusterDeps,
+  type CoordinatorDeps,
+  localZone,
+  requireView,
+  type StorageDeps,
+} from '../../coordinator/coordinator-deps.ts';
+import { openListCursor, sealListCursor } from '../../coordinator/queries/cursors.ts';
+import { CHANGES, LIST, type OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
+import { requireQuorum } from '../../coordinator/routing/request-plan.ts';
+import { contextOfRead, visibleSiblings } from '../../coordinator/visible-siblings.ts';
+import { sameSiblings } from '../../core/causality/container.ts';
+import { type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
+import { touchIn } from '../../core/causality/touch.ts';
+import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
+import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partition, partition } from '../../core/ids.ts';
+import { type KeyOrder, keyOrder } from '../../core/key-order.ts';
+import { type KeyPage, mergePages } from '../../core/key-page.ts';
+import { ALL_KEYS, type KeyRange, keyRange } from '../../core/key-range.ts';
+import type { TokenMac } from '../../core/kinds/context-token.ts';
+import { pagedHeadIn } from '../../core/kinds/version.ts';
+import { type QuorumLevel, resolveLevel } from '../../core/quorum/quorum-spec.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
+import { withoutHeads } from '../collections/pages/whole-value.ts';
+import { readableClock } from '../feeds/changed-keys.ts';
+import { hasContainers, type Listed, type ListedKey, type ListRequest, type OwnedPage } from './key-listing.ts';
+import { type ListingQuorum, PartitionTally } from './listing-quorum.ts';
+
+export interface ListingDeps extends CoordinatorDeps {
+  readonly ownerQueries: OwnerQueries;
+  /** The node's size limit of one value. */
+  readonly valueBytes: number;
+}
+
+/** Maximum number of concurrent reads of keys on which owners differ: their values may be large. */
+const READS_MAX = 16;
+/** How often a listing that could do without some owners checks whether they are still alive. */
+const LIVENESS_POLL_MS = 50;
+
+/**
+ * Lists keys in byte order or its reverse, merged from `r` live owners of each partition. Keys on which they differ get
+ * a quorum read: one owner may have missed the write, or the other the delete. So does a paged value that is to be
+ * shown: the pages of one owner's version may be gone.
+ */
+export async function listKeys(
+  deps: ListingDeps,
+  keys: Pick<KeyApi, 'get'>,
+  request: ListKeysRequest,
+): Promise<ListKeysResult> {
+  const { bucket, cursor, limit, values, timeoutMs } = request;
+  const view = requireView(deps);
+  const macOf = deps.tokenMac(view);
+  const order = keyOrder(request.reverse);
+  const whole = keyRange(bucket, request);
+  const range = cursor === undefined ? whole : order.rest(whole, boundaryIn(bucket, cursor, order, macOf));
+  checkNotDeleting(view.state, bucket);
+  const isEventual = consistencyOf(view.state, bucket) === 'eventual';
+  const quorum = quorumOf(view, request, isEventual);
+  const partitions = partitionsOf(view, request.partition);
+  const search = new KeySearch(deps, listedFor(values), timeoutMs, quorum, partitions, order, isEventual);
+  const { entries, next, isComplete } = await search.find(range, limit);
+  const needsPages = (entry: ListedKey): boolean => values === true && !isEventual && hasPagedValue(entry);
+  const isRequired = quorum.kind === 'required';
+  const mayRead = isComplete || !isRequired;
+  const divergent = entries.filter((entry) => needsPages(entry) || (mayRead && search.divergent.has(entry.key)));
+  const read = await readAll(keys, divergent, search, values === true ? deps.valueBytes : undefined);
+  const hasReadAll = read.size === divergent.length;
+  return {
+    entries: entries.flatMap((entry) => {
+      const found = read.get(entry.key);
+      if (found === undefined) return needsPages(entry) ? [] : listedEntry(deps, view, entry);
+      return found.siblings.length === 0 ? [] : { key: keyOf(entry.key), ...(values ? { found } : {}) };
+    }),
+    cursor: next && sealListCursor(bucket, next, order, macOf),
+    isComplete: isComplete && (hasReadAll || !isRequired),
+    ...(!isRequired && (search.isDegraded || !hasReadAll) && { isDegraded: true }),
+  };
+}
+
+/** Errors: bad-parameter. */
+function quorumOf(view: MembershipView, { bucket, r }: ListKeysRequest, isEventual: boolean): ListingQuorum {
+  if (r === undefined && isEventual)
+    return { kind: 'preferred', level: requireQuorum(view, 'r', bucket, undefined).total };
+  const level = resolveLevel(r ?? 'quorum', view.state.n);
+  if (level === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
+  return { kind: 'required', level };
+}
+
+/** Omits the keys whose read fails. Unless the quorum is required, it ends at the first failure. */
+async function readAll(
+  keys: Pick<KeyApi, 'get'>,
+  entries: readonly ListedKey[],
+  search: KeySearch,
+  valueBytes: number | undefined,
+): Promise<ReadonlyMap<ObjectKey, ListedEntry['found']>> {
+  const { quorum, divergent } = search;
+  const read = new Map<ObjectKey, ListedEntry['found']>();
+  for (let at = 0; at < entries.length; at += READS_MAX) {
+    const timeoutMs = quorum.kind === 'preferred' ? search.leftMs / 2 : search.leftMs;
+    if (quorum.kind === 'preferred' && (read.size < at || timeoutMs < 1)) break;
+    const reads = entries.slice(at, at + READS_MAX).map(async ({ key }) => {
+      const found = await readFrom(keys, key, divergent.get(key) ?? quorum.level, timeoutMs, valueBytes);
+      if (found !== undefined) read.set(key, found);
+    });
+    await Promise.all(reads);
+  }
+  return read;
+}
+
+/** Errors: bad-parameter. */
+function boundaryIn(bucket: string, cursor: string, order: KeyOrder, macOf: TokenMac): ObjectKey {
+  const boundary = openListCursor(bucket, cursor, order, macOf);
+  if (boundary !== undefined) return boundary;
+  const isOfOtherOrder = openListCursor(bucket, cursor, keyOrder(!order.isReverse), macOf) !== undefined;
+  const detail = isOfOtherOrder
+    ? `the cursor continues a listing with reverse=${!order.isReverse}: expected the same direction on every page`
+    : 'the cursor is not from this bucket';
+  throw new StoreError('bad-parameter', detail, { field: 'cursor' });
+}
+
+function listedFor(values: ListKeysRequest['values']): Listed {
+  if (values === 'heads') return 'heads';
+  return values ? 'values' : 'keys';
+}
+
+const hasPagedValue = ({ container }: ListedKey): boolean =>
+  container?.siblings.some(({ version }) => pagedHeadIn(version) !== undefined) === true;
+
+/** Undefined if too few owners respond. Without `valueBytes`, it reads no pages. */
+async function readFrom(
+  keys: Pick<KeyApi, 'get'>,
+  key: ObjectKey,
+  r: QuorumLevel,
+  timeoutMs: number,
+  valueBytes: number | undefined,
+): Promise<ListedEntry['found']> {
+  try {
+    const found = await keys.get({ bucket: bucketOf(key), key: keyOf(key), timeoutMs, r, sloppy: false, paged: true });
+    return await withoutHeads(found, valueBytes);
+  } catch (error) {
+    if (error instanceof StoreError) return undefined;
+    throw error;
+  }
+}
+
+export function partitionsOf({ state: { ownership } }: MembershipView, only: number | undefined): readonly Partition[] {
+  if (only === undefined) return ownership.map((_, index) => partition(index));
+  if (only < ownership.length) return [partition(only)];
+  throw new StoreError('bad-parameter', `partition: expected 0..${ownership.length - 1}`, { field: 'partition' });
+}
+
+export function listedEntry(deps: CoordinatorDeps, view: MembershipView, { key, container }: ListedKey): ListedEntry {
+  if (container === undefined) return { key: keyOf(key) };
+  const siblings = visibleSiblings(deps, key, container.siblings);
+  // Writes to linearizable buckets have no context.
+  const hasFencingToken = siblings[0]?.fencingToken !== undefined;
+  const token = hasFencingToken ? '' : contextOfRead(deps, view, key, container, siblings);
+  return { key: keyOf(key), found: { context: token, siblings } };
+}
+
+interface Found extends KeyPage<ListedKey> {
+  /** False if too few owners of some partitions responded: their keys may be missing. */
+  readonly isComplete: boolean;
+}
+
+/** The causal clocks of other owners, by partition. */
+type Clocks = ReadonlyMap<Partition, ReadonlyMap<NodeId, DotSet>>;
+
+/**
+ * Finds keys for one request, with one message to each owner for all its partitions.
+ *
+ * If `r > 1` and this node is an owner, it first fetches the others' causal clocks. Where they have no write that it
+ * lacks, it lists the partition alone. Not in linearizable buckets: there, a local tombstone may never be chosen.
+ */
+export class KeySearch {
+  private readonly startMs: number;
+  /** The keys on which owners differ, with the quorum for their reads. */
+  readonly divergent = new Map<ObjectKey, QuorumLevel>();
+  /** Whether some partition had fewer owners than a preferred quorum asks for. */
+  isDegraded = false;
+
+  constructor(
+    private readonly deps: ListingDeps,
+    private readonly listed: Listed,
+    private readonly timeoutMs: number,
+    readonly quorum: ListingQuorum,
+    private readonly partitions: readonly Partition[],
+    private readonly order: KeyOrder,
+    private readonly mayListLocally = true,
+  ) {
+    this.startMs = deps.clock.monotonicMs();
+  }
+
+  /**
+   * Continues until it has `limit` entries, or half of the time is over. Values come in one small page. Errors:
+   * quorum-impossible or deadline-exceeded if no owner of any partition replies.
+   */
+  async find(range: KeyRange, limit: number): Promise<Found> {
+    let found = await this.findPage(range, limit);
+    // A client that lists all partitions must get the others.
+    if (found === undefined && this.partitions.length === 1) return { entries: [], next: undefined, isComplete: false };
+    if (found === undefined) throw this.noReplyError();
+    while (
+      found.next !== undefined &&
+      found.entries.length < this.entriesWanted(limit) &&
+      this.leftMs > this.timeoutMs / 2
+    ) {
+      const rest = await this.findPage(this.order.rest(range, found.next), limit - found.entries.length);
+      if (rest === undefined) break;
+      const isComplete: boolean = found.isComplete && rest.isComplete;
+      found = { entries: [...found.entries, ...rest.entries], next: rest.next, isComplete };
+    }
+    return found;
+  }
+
+  private entriesWanted(limit: number): number {
+    return hasContainers(this.listed) ? 1 : limit;
+  }
+
+  /** Undefined if no owner responds. */
+  private async findPage(range: KeyRange, limit: number): Promise<Found | undefined> {
+    const { self, plans } = this.deps;
+    const view = requireView(this.deps);
+    const zone = localZone(this.deps, view);
+    const tallies = this.partitions.map(
+      (one) => new PartitionTally(one, this.quorum, plans.plan(view, one, false), zone),
+    );
+    const asksSeveral = tallies.some(({ missing }) => missing > 1);
+    const clocks = asksSeveral && this.mayListLocally ? await this.locallyListable(view, tallies) : NO_CLOCKS;
+    const local = tallies.filter(({ partition }) => clocks.has(partition));
+    const shared = tallies.filter(({ partition }) => !clocks.has(partition));
+    const [reported, own] = await Promise.all([
+      this.queryPages(view, shared, range, limit),
+      this.ownPage(view, local, range, limit),
+    ]);
+    const listed = new Set(own?.partitions);
+    for (const tally of local)
+      if (listed.has(tally.partition))
+        for (const owner of [self, ...(clocks.get(tally.partition)?.keys() ?? [])]) tally.add(owner);
+    // Some partitions may have become unreadable on this node.
+    const left = local.filter(({ missing }) => missing > 0);
+    if (left.length > 0) reported.push(...(await this.queryPages(view, left, range, limit)));
+    const pages = own === undefined ? reported : [...reported, own];
+    if (pages.length === 0) return undefined;
+    const page = mergePages(pages, { limit, order: this.order });
+    if (asksSeveral) this.recordDivergent(page.entries, tallies, reported, clocks);
+    this.isDegraded ||= tallies.some(({ isDegraded }) => isDegraded);
+    return { ...page, isComplete: tallies.every(({ isComplete }) => isComplete) };
+  }
+
+  /** Queries as many owners of each partition as must respond, and others in place of those that fail or are late. */
+  private async queryPages(
+    view: MembershipView,
+    tallies: readonly PartitionTally[],
+    range: KeyRange,
+    limit: number,
+  ): Promise<OwnedPage[]> {
+    const pages: OwnedPage[] = [];
+    let onComplete = (): void => {};
+    const complete = new Promise<void>((resolve) => {
+      onComplete = resolve;
+    });
+    const asking = this.deps.ownerQueries.ask(LIST, {
+      queries: tallies,
+      timeoutMs: this.leftMs,
+      requestFor: (batch) => this.requestFor(view, batch, range, limit),
+      accept(owner, batch, page) {
+        const listed = new Set(page.partitions);
+        const served = batch.filter(({ partition }) => listed.has(partition));
+        if (served.every(({ missing }) => missing === 0)) return;
+        for (const tally of served) tally.add(owner);
+        pages.push(page);
+        if (tallies.every(({ isComplete, owners }) => isComplete || owners.length === 0)) onComplete();
+      },
+    });
+    await Promise.race([asking, complete]);
+    if (this.quorum.kind === 'required') await asking;
+    else await this.waitForLiveOwners(tallies, asking);
+    // No further owner is asked, and later replies are ignored.
+    for (const tally of tallies) tally.missing = 0;
+    return pages;
+  }
+
+  /**
+   * Waits for at most half of the listing's time. A short, fixed wait would fail when it matters most: the owners are
+   * busiest just after this node has returned.
+   */
+  private async waitForLiveOwners(tallies: readonly PartitionTally[], asking: Promise<void>): Promise<void> {
+    const { self, clock, detector } = this.deps;
+    const isLive = (owner: NodeId): boolean => owner === self || detector.isUp(owner, clock.monotonicMs());
+    while (!(await endsWithin(clock, Math.min(LIVENESS_POLL_MS, this.leftMs / 2), asking)))
+      if (this.leftMs <= this.timeoutMs / 2 || !tallies.some(({ awaited }) => awaited.some(isLive))) return;
+  }
+
+  private async ownPage(
+    view: MembershipView,
+    local: readonly PartitionTally[],
+    range: KeyRange,
+    limit: number,
+  ): Promise<OwnedPage | undefined> {
+    if (local.length === 0) return undefined;
+    let own: OwnedPage | undefined;
+    await this.deps.ownerQueries.ask(LIST, {
+      queries: [{ owners: [this.deps.self], missing: 1 }],
+      timeoutMs: this.leftMs,
+      requestFor: () => this.requestFor(view, local, range, limit),
+      // If this node's disk hangs, the other owners must be asked in time.
+      isOptional: () => true,
+      accept(_owner, _batch, page) {
+        if (page.partitions.length > 0) own = page;
+      },
+    });
+    return own;
+  }
+
+  private requestFor(
+    view: MembershipView,
+    pending: readonly PartitionTally[],
+    range: KeyRange,
+    limit: number,
+  ): ListRequest {
+    const share = shareOf(limit, pending.length / this.partitions.length);
+    const partitions = pending.map(({ partition }) => partition);
+    return { epoch: view.epoch, partitions, range, limit: share, order: this.order, listed: this.listed };
+  }
+
+  /** Returns the partitions that this node can list alone, with the clocks of the other owners that count. */
+  private async locallyListable({ epoch }: MembershipView, tallies: readonly PartitionTally[]): Promise<Clocks> {
+    const { self, ownerQueries } = this.deps;
+    const queries = tallies
+      .filter(({ owners, missing }) => owners[0] === self && owners.length >= missing)
+      .map(({ partition, owners, missing }) => ({
+        partition,
+        clock: undefined,
+        missing: missing - 1,
+        owners: owners.slice(1),
+        received: new Map<NodeId, DotSet>(),
+      }));
+    await ownerQueries.ask(CHANGES, {
+      queries,
+      timeoutMs: Math.min(CLOCKS_MS_MAX, this.leftMs / CLOCKS_TIME_DIVISOR),
+      // Without a clock of this node, they only send theirs, and no keys.
+      requestFor: (positions) => ({ epoch, range: ALL_KEYS, positions }),
+      accept(owner, batch, changes) {
+        const clocks = new Map(changes.map(({ partition, clock }) => [partition, clock]));
+        for (const query of batch) {
+          const clock = clocks.get(query.partition);
+          if (clock === undefined || query.missing === 0) continue;
+          query.missing--;
+          query.received.set(owner, clock);
+        }
+      },
+    });
+    const upToDate = queries.filter(({ partition, missing, received }) => {
+      const own = missing === 0 ? localClock(this.deps, epoch, partition) : undefined;
+      return own !== undefined && [...received.values()].every((clock) => isSubset(clock, own));
+    });
+    return new Map(upToDate.map(({ partition, received }) => [partition, received]));
+  }
+
+  /** `reported`: the pages of partitions that this node has not listed alone. Each reaches at least as far as `entries`. */
+  private recordDivergent(
+    entries: readonly ListedKey[],
+    tallies: readonly PartitionTally[],
+    reported: readonly OwnedPage[],
+    clocks: Clocks,
+  ): void {
+    const byPartition = new Map(tallies.map((tally) => [tally.partition, tally]));
+    const byKey = new Map<ObjectKey, readonly ListedKey[]>();
+    for (const page of reported)
+      for (const entry of page.entries) byKey.set(entry.key, [...(byKey.get(entry.key) ?? []), entry]);
+    for (const entry of entries) {
+      const copies = byKey.get(entry.key);
+      if (copies === undefined && entry.container === undefined) continue;
+      const tally = byPartition.get(this.deps.partitionOf(entry.key));
+      if (tally === undefined) continue;
+      const isDivergent =
+        copies === undefined
+          ? isRecent(entry, [...(clocks.get(tally.partition)?.values() ?? [])])
+          : copies.length < tally.count || copies.some((copy) => differ(copy, entry));
+      if (isDivergent) this.divergent.set(entry.key, tally.readLevel);
+    }
+  }
+
+  get leftMs(): number {
+    return this.startMs + this.timeoutMs - this.deps.clock.monotonicMs();
+  }
+
+  private noReplyError(): StoreError {
+    const code = this.leftMs > 0 ? 'quorum-impossible' : 'deadline-exceeded';
+    return new StoreError(code, 'no owner of any partition has responded', { retryable: true });
+  }
+}
+
+const NO_CLOCKS: Clocks = new Map();
+/** Owners get this fraction of the remaining time to send their clocks, up to the maximum. */
+const CLOCKS_TIME_DIVISOR = 4;
+const CLOCKS_MS_MAX = 1000;
+
+function localClock(deps: ClusterDeps & StorageDeps, epoch: Epoch, partition: Partition): DotSet | undefined {
+  try {
+    return readableClock(deps, epoch, partition);
+  } catch (error) {
+    if (error instanceof StoreError) return undefined;
+    throw error;
+  }
+}
+
+const differ = ({ container: one }: ListedKey, { container: other }: ListedKey): boolean =>
+  one !== undefined && other !== undefined && !sameSiblings(one, other);
+
+/** Whether another owner does not have a value yet. Its quorum read sends it there. */
+function isRecent({ container }: ListedKey, clocks: readonly DotSet[]): boolean {
+  const writes = container?.siblings.map(({ dot, version }) => touchIn(version)?.dot ?? dot) ?? [];
+  return writes.some((dot) => clocks.some((clock) => !hasDot(clock, dot)));
+}
+
+const DEVIATIONS = 4;
+
+/**
+ * A likely upper bound for how many of the first `limit` keys are in this fraction of the partitions: the binomial mean
+ * plus some standard deviations. If there are more after all, the page is shorter.
+ */
+function shareOf(limit: number, fraction: number): number {
+  return Math.min(limit, Math.ceil(limit * fraction + DEVIATIONS * Math.sqrt(limit * fraction * (1 - fraction))));
+}

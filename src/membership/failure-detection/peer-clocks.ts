@@ -1,0 +1,118 @@
+import type { Clock } from '../../contracts/ports.ts';
+import type { NodeId } from '../../core/ids.ts';
+
+/** The maximum clock skew. Wall clocks that differ by more disagree. */
+export const SKEW_MS_MAX = 500;
+/** The number of a peer's heartbeats that are compared. The least delayed one is the most accurate. */
+const SAMPLES = 16;
+/** With fewer heartbeats, all may have been delayed. */
+const SAMPLES_MIN = 4;
+/**
+ * Heartbeats that arrive within this time count as one. After a pause of this process, hundreds of old ones arrive at
+ * once. They must not displace the earlier samples, or the time would lag by the length of the pause.
+ */
+const BURST_MS = 100;
+/** A wall clock that is corrected by more than this has jumped. */
+const JUMP_MS = 100;
+
+/**
+ * Clock-skew detection: compares this node's wall clock with those of its peers, from their heartbeats.
+ *
+ * Time decides which values have expired, and which write is the last. So a node whose clock disagrees uses the time of
+ * most nodes. Until its clock is corrected it drops nothing, and leaves LWW writes to others. If its clock jumps, it
+ * continues as before until its peers have shown which time is right.
+ *
+ * A member's clock counts even while the member is unreachable. Otherwise a node that is an hour ahead would trust its
+ * own clock as soon as a network partition isolates it, and drop an hour's worth of values that have not expired.
+ */
+export class PeerClocks {
+  /** By peer: its wall clock minus this node's, and minus the latency of the heartbeat. */
+  private readonly skews = new Map<NodeId, number[]>();
+  /** The connected peers, and when the latest sample of each began, on the monotonic clock. */
+  private readonly connected = new Map<NodeId, number>();
+  /** The wall clock minus the monotonic one, at the last heartbeat. */
+  private wallAheadMs: number;
+  /** This node's clock minus that of most nodes. */
+  private ownSkewMs = 0;
+
+  constructor(private readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>) {
+    this.wallAheadMs = clock.wallMs() - clock.monotonicMs();
+  }
+
+  heard(peer: NodeId, theirWallMs: number): void {
+    const wallMs = this.clock.wallMs();
+    const aheadMs = wallMs - this.clock.monotonicMs();
+    const jumpMs = aheadMs - this.wallAheadMs;
+    this.wallAheadMs = aheadMs;
+    const hasJumped = Math.abs(jumpMs) > JUMP_MS;
+    if (hasJumped) this.jumped(jumpMs);
+    const known = this.skews.get(peer);
+    const skews = this.samplesWith(peer, theirWallMs - wallMs);
+    this.skews.set(peer, skews);
+    const isSettled = known !== undefined && !hasJumped && this.areOnOneSide(Math.max(...known), Math.max(...skews));
+    if (!isSettled) this.compare();
+  }
+
+  private samplesWith(peer: NodeId, skewMs: number): number[] {
+    const nowMs = this.clock.monotonicMs();
+    const sampledMs = this.connected.get(peer);
+    const before = sampledMs === undefined ? [] : (this.skews.get(peer) ?? []);
+    if (sampledMs !== undefined && nowMs - sampledMs < BURST_MS)
+      return [...before.slice(0, -1), Math.max(skewMs, ...before.slice(-1))];
+    this.connected.set(peer, nowMs);
+    return [...before, skewMs].slice(-SAMPLES);
+  }
+
+  disconnected(peer: NodeId): void {
+    this.connected.delete(peer);
+  }
+
+  keepOnly(members: readonly { readonly id: NodeId }[]): void {
+    const before = this.skews.size;
+    for (const peer of this.skews.keys()) if (!members.some(({ id }) => id === peer)) this.skews.delete(peer);
+    if (this.skews.size < before) this.compare();
+  }
+
+  get skewMs(): number {
+    return this.ownSkewMs;
+  }
+
+  /** A live peer's clock minus that of most nodes; 0 until its heartbeats have come for a second. */
+  skewOf(peer: NodeId): number {
+    const skews = this.connected.has(peer) ? (this.skews.get(peer) ?? []) : [];
+    return skews.length < SAMPLES_MIN ? 0 : Math.max(...skews) + this.ownSkewMs;
+  }
+
+  /** Whether other nodes should coordinate LWW writes. False while no peer is reachable. */
+  get isAhead(): boolean {
+    return this.ownSkewMs > SKEW_MS_MAX && this.connected.size > 0;
+  }
+
+  get agrees(): boolean {
+    return Math.abs(this.ownSkewMs) <= SKEW_MS_MAX;
+  }
+
+  /** The current time, by most clocks if this node's disagrees. */
+  nowMs(): number {
+    if (this.skews.size === 0) return this.clock.wallMs();
+    return this.clock.monotonicMs() + this.wallAheadMs - (this.agrees ? 0 : this.ownSkewMs);
+  }
+
+  /** The next heartbeats may have been in flight for long: without the earlier ones they would turn the time back. */
+  private jumped(jumpMs: number): void {
+    const moved = (skewMs: number): number => skewMs - jumpMs;
+    for (const [peer, skews] of this.skews) this.skews.set(peer, skews.map(moved));
+  }
+
+  /** Whether a peer's skew stays on one side of the median. Saves a quarter of an idle node's time with 50 nodes. */
+  private areOnOneSide(beforeMs: number, afterMs: number): boolean {
+    const mostMs = -this.ownSkewMs;
+    return beforeMs === afterMs || (beforeMs < mostMs && afterMs < mostMs) || (beforeMs > mostMs && afterMs > mostMs);
+  }
+
+  /** Computes the median. If two clocks disagree, the one that is behind is trusted. */
+  private compare(): void {
+    const skews = [0, ...Array.from(this.skews.values(), (samples) => Math.max(...samples))].sort((a, b) => a - b);
+    this.ownSkewMs = -(skews[(skews.length - 1) >> 1] ?? 0);
+  }
+}

@@ -1,0 +1,35 @@
+import type { Clock } from '../../contracts/ports.ts';
+import type { NodeId } from '../../core/ids.ts';
+
+/** Such a node introduces itself every few seconds. */
+const RECENT_MS = 5000;
+
+/** Members that run without their latest data folder, and wait for the metadata group to readmit them. */
+export class LostFolders {
+  private readonly heard = new Map<NodeId, { readonly atMs: number; readonly isEmpty: boolean }>();
+
+  constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
+
+  /** The node has just introduced itself. `isEmpty`: not with an older copy of its folder. */
+  introduced(node: NodeId, isEmpty: boolean): void {
+    this.heard.set(node, { atMs: this.clock.monotonicMs(), isEmpty });
+  }
+
+  has(node: NodeId): boolean {
+    const heard = this.heard.get(node);
+    return heard !== undefined && this.clock.monotonicMs() - heard.atMs < RECENT_MS;
+  }
+
+  /** `n1 and n2 have empty data folders`. */
+  describe(nodes: readonly NodeId[]): string {
+    const kind = nodes.every((id) => this.heard.get(id)?.isEmpty === true) ? 'empty' : 'outdated or empty';
+    const names = nodes.length < 2 ? nodes.join('') : `${nodes.slice(0, -1).join(', ')} and ${nodes.at(-1)}`;
+    return `${names} ${nodes.length === 1 ? `has an ${kind} data folder` : `have ${kind} data folders`}`;
+  }
+}
+
+/** What to do while the metadata group has no leader. `lost`: voters without whose folders there will never be one. */
+export function leaderAdvice(lost: readonly NodeId[], self: NodeId, data: string): string {
+  if (lost.length === 0) return 'Start those of them that are down, and check their network';
+  return `If their data is lost for good, stop ${self}, and run \`quorate recover --data ${data}\`. Otherwise give them their data folders back`;
+}

@@ -1,0 +1,59 @@
+/**
+ * Protects a cluster that skips a release. This release rejects nodes older than the previous one. But a node of the
+ * previous release works with both, and would replicate this node's writes to one that misreads them. Every rolling
+ * upgrade has this risk, so this file stays.
+ */
+import type { ClusterState } from '../../core/cluster/cluster-state.ts';
+import { olderMember } from '../../core/cluster/member-status.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../rpc/protocol.ts';
+
+/** Why this node must not write yet, and what the operator can do. */
+export interface UpgradeObstacle {
+  readonly problem: string;
+  readonly action: string;
+}
+
+/** `format`: that of this node's data folder. */
+export function upgradeObstacle(state: ClusterState, format: number): UpgradeObstacle | undefined {
+  const member = incompatibleMember(state);
+  if (member === undefined) return unfinishedUpgrade(state, format);
+  const problem = `${member} last ran a release before ${RELEASE_MIN}, which would misread the writes of this one`;
+  return { problem, action: actionFor(member) };
+}
+
+/**
+ * A member that is too old for this release, and that may get its writes through another one. This node must not
+ * write meanwhile.
+ *
+ * Each start records its release with its incarnation. So there is no such path if no member has recorded the previous
+ * release, and a majority of the voters have recorded this one: a voter that has made a leader possible may have yet to
+ * get its own incarnation. This is why a cluster of any release can be stopped, and started with this one.
+ */
+function incompatibleMember({ members, metadata }: ClusterState): NodeId | undefined {
+  const tooOld = olderMember({ members }, PROTOCOL_VERSION_MIN);
+  if (tooOld === undefined) return undefined;
+  const compatible = members.filter(({ protocol }) => protocol >= PROTOCOL_VERSION_MIN);
+  const previous = olderMember({ members: compatible }, PROTOCOL_VERSION);
+  const voters = members.filter(({ raft }) => metadata.voters.includes(raft));
+  const upgraded = voters.filter(({ protocol }) => protocol >= PROTOCOL_VERSION);
+  return previous === undefined && upgraded.length > voters.length / 2 ? undefined : tooOld.id;
+}
+
+const FIRST_FORMAT_WITH_LEADERLESS_WRITES = 5;
+
+/**
+ * Legacy: release 0.6.0 keeps folder format 4 and the write protocol of 0.5.0 until every member has started, even in a
+ * cluster that never ran 0.5.0. This release does not serve that protocol. Can go once no member can run 0.6.0.
+ */
+function unfinishedUpgrade(state: ClusterState, format: number): UpgradeObstacle | undefined {
+  if (format >= FIRST_FORMAT_WITH_LEADERLESS_WRITES) return undefined;
+  const members = state.members.filter((one) => one.state !== 'down');
+  const member = members.find(({ grant }) => grant === 0)?.id;
+  if (member === undefined || !members.some(({ protocol }) => protocol === PROTOCOL_VERSION_MIN)) return undefined;
+  const problem = `${member} has never started, so the nodes of ${RELEASE_MIN} still use a write protocol that this release does not support`;
+  return { problem, action: actionFor(member) };
+}
+
+const actionFor = (id: NodeId): string =>
+  `Start ${id} with ${RELEASE_MIN} or a later release. If it is lost, return this node to ${RELEASE_MIN}, and replace ${id} first`;

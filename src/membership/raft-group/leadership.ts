@@ -1,0 +1,129 @@
+import type { Clock, Logger, Timer } from '../../contracts/ports.ts';
+import type { ClusterState } from '../../core/cluster/cluster-state.ts';
+import type { Command } from '../../core/cluster/command.ts';
+import { nextConfiguration } from '../../core/cluster/metadata-configuration.ts';
+import type { NodeId, Term } from '../../core/ids.ts';
+import type { RaftNode } from '../../core/raft/raft-node.ts';
+import type { RaftId } from '../../core/raft/types.ts';
+import { HEARTBEAT_MS } from '../failure-detection/failure-detector.ts';
+import { encodeCommand } from './command-codec.ts';
+import type { RaftIds } from './raft-ids.ts';
+
+/** The shortest election timeout: 1.2 s, or 0.9 s in an idle group, where three ticks may pass at once. */
+export const ELECTION_TICKS = 12;
+
+export interface LeadershipDeps {
+  readonly logger: Logger;
+  readonly creation: () => Command;
+  readonly mayLead: (node: NodeId) => boolean;
+}
+
+/**
+ * The duties of the metadata group's leader beside Raft: it proposes the creation of the cluster, and later each change
+ * of the voters that the members call for. Before it stops or loses its vote, it transfers the leadership, so that
+ * nobody has to wait for an election timeout.
+ */
+export class Leadership {
+  private creationTicks = 0;
+  /** The term in which this leader tried to transfer the leadership, because it is to lose its vote. */
+  private lastTerm: Term | undefined;
+
+  constructor(
+    private readonly raft: RaftNode,
+    private readonly raftIds: RaftIds,
+    private readonly deps: LeadershipDeps,
+  ) {}
+
+  /** Call it at each tick while this node leads. `state` is undefined while there is no cluster. */
+  lead(state: ClusterState | undefined): void {
+    const { creation, logger } = this.deps;
+    if (state === undefined) {
+      if (this.creationTicks++ % ELECTION_TICKS === 0) this.raft.propose(encodeCommand(creation()));
+      return;
+    }
+    const { id: self, term, commit, followers } = this.raft.status();
+    const isCaughtUp = (member: RaftId): boolean =>
+      member === self ||
+      followers.some(({ id, match, recentlyActive }) => id === member && recentlyActive && match >= commit);
+    const to = nextConfiguration(state, isCaughtUp);
+    if (to === undefined) return;
+    // The next leader removes this one's vote. If no node takes over, this one does it itself, and steps down (R7).
+    if (!to.voters.includes(self) && this.lastTerm !== term) {
+      this.lastTerm = term;
+      if (this.transferLeadership(to.voters)) return;
+    }
+    const outcome = this.raft.proposeReconfiguration(encodeCommand({ kind: 'reconfigure', from: state.metadata, to }));
+    if (outcome.kind === 'appended') logger.info(to, 'the metadata group changes');
+  }
+
+  /** Transfers the leadership to another of these voters, if this node leads. Returns whether that is in progress. */
+  transferLeadership(among = this.raft.status().configuration.voters): boolean {
+    const { id, role, transferee, followers } = this.raft.status();
+    if (role !== 'leader') return false;
+    if (transferee !== undefined) return true;
+    const [next] = followers
+      .filter((voter) => voter.id !== id && among.includes(voter.id) && this.mayLead(voter.id))
+      .sort((a, b) => b.match - a.match);
+    if (next === undefined) return false;
+    this.deps.logger.info({ to: this.raftIds.nodeOf(next.id) }, 'another node is to lead the metadata group');
+    this.raft.transferLeadership(next.id);
+    return true;
+  }
+
+  private mayLead(id: RaftId): boolean {
+    const node = this.raftIds.nodeOf(id);
+    return node !== undefined && this.deps.mayLead(node);
+  }
+}
+
+const TICK_MS = 100;
+export const TICKS_PER_HEARTBEAT = HEARTBEAT_MS / TICK_MS;
+
+/**
+ * The Raft machine's clock. An active group ticks regularly. In an idle one, the ticks since the last heartbeat pass
+ * together with the next one. Then the machine's messages go into the same packets, and the process wakes up once for
+ * both: wake-ups are most of what an idle node costs.
+ */
+export class RaftTicks {
+  private timer: Timer | undefined;
+  private lastMs: number;
+  private isRunning = false;
+
+  /** `pass` lets `ticks` pass, and returns whether the next ones can wait for the next heartbeat. */
+  constructor(
+    private readonly clock: Clock,
+    private readonly pass: (ticks: number) => 'calm' | 'busy',
+  ) {
+    this.lastMs = clock.monotonicMs();
+  }
+
+  start(): void {
+    this.isRunning = true;
+    this.wait();
+  }
+
+  stop(): void {
+    this.isRunning = false;
+    this.timer?.cancel();
+  }
+
+  beat(): void {
+    if (this.isRunning && this.timer === undefined) this.run();
+  }
+
+  private wait(): void {
+    this.timer = this.clock.after(TICK_MS, () => {
+      this.timer = undefined;
+      this.run();
+    });
+  }
+
+  /** Catches up by at most one heartbeat interval: a paused process has received no messages (R11). */
+  private run(): void {
+    const nowMs = this.clock.monotonicMs();
+    const passed = Math.round((nowMs - this.lastMs) / TICK_MS);
+    this.lastMs = nowMs;
+    const next = this.pass(Math.min(passed, TICKS_PER_HEARTBEAT));
+    if (next === 'busy' && this.isRunning) this.wait();
+  }
+}

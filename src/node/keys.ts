@@ -1,0 +1,130 @@
+import { StoreError } from '../contracts/errors.ts';
+import type {
+  BucketPage,
+  GetRequest,
+  GetResult,
+  KeyApi,
+  KeyCount,
+  ListKeysRequest,
+  ListKeysResult,
+  UsageOfBucket,
+  WriteRequest,
+  WriteResult,
+} from '../coordinator/api.ts';
+import { requireView } from '../coordinator/coordinator-deps.ts';
+import { readEventual } from '../coordinator/read/eventual-reads.ts';
+import { touchEventual } from '../coordinator/write/eventual-touches.ts';
+import { type EventualDeps, writeEventual } from '../coordinator/write/eventual-writes.ts';
+import { consistencyOf } from '../core/cluster/bucket-properties.ts';
+import { objectKey } from '../core/ids.ts';
+import { countKeys, listBuckets, usageOf } from '../features/buckets/bucket-usage.ts';
+import { PageReader } from '../features/collections/pages/page-reader.ts';
+import { shownValue } from '../features/collections/pages/whole-value.ts';
+import { isPaged } from '../features/collections/tree/page-format.ts';
+import {
+  type LinearizableDeps,
+  PreconditionFailed,
+  readLinearizable,
+  writeLinearizable,
+} from '../features/linearizable/requests/requests.ts';
+import { type ListingDeps, listKeys } from '../features/listings/listing.ts';
+import { mayBeDeleted } from '../replica/deleted-buckets.ts';
+
+/** Serves keys to this node's clients, whichever nodes own them. A bucket's `conflict` selects the protocol. */
+export class Keys implements KeyApi {
+  constructor(
+    private readonly eventual: EventualDeps,
+    private readonly linearizable: LinearizableDeps,
+    private readonly listing: ListingDeps,
+  ) {}
+
+  get(request: GetRequest): Promise<GetResult> {
+    return this.isLinearizable(request.bucket)
+      ? readLinearizable(this.linearizable, request)
+      : readEventual(this.eventual, request);
+  }
+
+  /** `batchSize`: how many writes share messages with it, itself included. 0 if it is in no batch. */
+  write(request: WriteRequest, batchSize = 0): Promise<WriteResult> {
+    // Without an incarnation this node would still forward the write, and its coordinator would store it.
+    const obstacle = this.eventual.upgradeObstacle();
+    if (obstacle !== undefined)
+      return Promise.reject(new StoreError('not-ready', obstacle.problem, { outcome: 'not_applied', retryable: true }));
+    const isLinearizable = this.isLinearizable(request.bucket);
+    if (this.isForDeletedBucket(request, isLinearizable)) {
+      const details = { outcome: 'not_applied', retryable: false } as const;
+      return Promise.reject(new StoreError('conflict', `${request.bucket} was deleted meanwhile`, details));
+    }
+    if (request.change.kind === 'touch') return this.touch(request);
+    if (isLinearizable) {
+      const result = writeLinearizable(this.linearizable, request, batchSize);
+      return request.returnValue ? result.catch((error: unknown) => this.rejectWithoutHead(request, error)) : result;
+    }
+    return writeEventual(this.eventual, request, batchSize);
+  }
+
+  /** Each write has its own outcome, but all of them share messages between nodes, flushes and acknowledgements. */
+  writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
+    const results = requests.map((request) => this.write(request, requests.length));
+    this.eventual.batched.store.sendAll();
+    this.linearizable.batched.linearizableWrite.sendAll();
+    return results;
+  }
+
+  list(request: ListKeysRequest): Promise<ListKeysResult> {
+    return listKeys(this.listing, this, request);
+  }
+
+  listBuckets(after: string, timeoutMs: number): Promise<BucketPage> {
+    return listBuckets(this.listing, after, timeoutMs);
+  }
+
+  usageOf(bucket: string, timeoutMs: number): Promise<UsageOfBucket> {
+    return usageOf(this.listing, bucket, timeoutMs);
+  }
+
+  countKeys(bucket: string, timeoutMs: number): Promise<KeyCount> {
+    return countKeys(this.listing, bucket, timeoutMs);
+  }
+
+  private async touch(request: WriteRequest): Promise<WriteResult> {
+    const { bucket, ttlMs } = request;
+    const { state } = requireView(this.eventual);
+    const details = { outcome: 'not_applied', retryable: false } as const;
+    if (ttlMs === undefined && state.buckets.get(bucket)?.ttl === undefined) {
+      const detail = `expected ttl or expires, since ${bucket} has no ttl of its own`;
+      throw new StoreError('bad-parameter', detail, { ...details, field: 'ttl' });
+    }
+    if (this.isLinearizable(bucket)) return writeLinearizable(this.linearizable, request, 0);
+    return touchEventual(this.eventual, request);
+  }
+
+  /** A failed condition returns the current value. If its pages cannot be read, the error itself is enough. */
+  private async rejectWithoutHead({ bucket, key }: WriteRequest, error: unknown): Promise<never> {
+    if (!(error instanceof PreconditionFailed) || error.current === undefined || !isPaged(error.current)) throw error;
+    const { linearizable: deps } = this;
+    const stored = objectKey(bucket, key);
+    const pages = new PageReader(deps, deps.partitionOf(stored), stored);
+    const shown = await shownValue(error.current, pages, deps.valueBytes).catch((cause: unknown) => {
+      if (!(cause instanceof StoreError)) throw cause;
+    });
+    throw Object.assign(error, shown === undefined ? { returnsValue: false } : { current: shown });
+  }
+
+  /** Callers have checked that a bucket is linearizable before they make a condition or pages (rule C15). */
+  private isForDeletedBucket(
+    { bucket, key, condition, staged, readIn }: WriteRequest,
+    isLinearizable: boolean,
+  ): boolean {
+    const view = this.eventual.currentView();
+    if (view === undefined) return false;
+    if (!isLinearizable && (condition !== undefined || staged !== undefined)) return true;
+    return readIn !== undefined && mayBeDeleted(view, { epoch: readIn, key: objectKey(bucket, key) });
+  }
+
+  /** Also true while the bucket is converting or being deleted: that path rejects the request. */
+  private isLinearizable(bucket: string): boolean {
+    const view = this.eventual.currentView();
+    return view !== undefined && consistencyOf(view.state, bucket) !== 'eventual';
+  }
+}

@@ -1,0 +1,334 @@
+import { collectDefaultMetrics, type Registry } from 'prom-client';
+import type { Store } from '../contracts/ports.ts';
+import { METHOD } from '../rpc/protocol.ts';
+import { liveCounter, liveDurations, liveGauge } from '../system/live-metrics.ts';
+import { EventLoopDelay } from '../system/process-usage.ts';
+import { systemClock } from '../system/system-clock.ts';
+import type { Node } from './node.ts';
+
+/** Registers a node's metrics, except those of HTTP. They are computed at each scrape, and cost requests nothing. */
+export function registerNodeMetrics(
+  registry: Registry,
+  node: Node,
+  store: Store,
+  log: { readonly lost: number },
+): void {
+  registerProcessMetrics(registry, new EventLoopDelay());
+  registerSlownessMetrics(registry, node);
+  const gauge = (name: string, help: string, read: () => number): void =>
+    liveGauge(registry, `quorate_${name}`, help, read);
+  const total = (name: string, what: string, read: () => number): void =>
+    gauge(name, `${what}, since the start.`, read);
+  const duration = (name: string, help: string, readMs: () => number): void =>
+    liveDurations(registry, `quorate_${name}`, help, [], () => [[{}, readMs()]]);
+  const { api, membership, calls, antiEntropy, contents, replicas, readRepairs } = node;
+
+  gauge(
+    'ready',
+    '1 once the node has been able to serve the default quorums; 0 before that, and while it drains.',
+    () => Number(api.notReady() === undefined),
+  );
+  gauge(
+    'epoch',
+    'Version of the cluster state (members, owners, settings) that this node uses.',
+    () => membership.view?.epoch ?? 0,
+  );
+  gauge('granted', '1 if this node may coordinate writes.', () => Number(membership.permissions.actor !== undefined));
+  gauge(
+    'provisional_reads',
+    '1 while this node answers reads from data that may be old, because it has found no metadata leader since its start.',
+    () => Number(membership.permissions.isProvisional),
+  );
+  gauge(
+    'catching_up',
+    'Partitions that this node does not serve yet, because it has lost data and must first ask their other owners.',
+    () => (membership.view === undefined ? 0 : api.catchUp().partitions.length),
+  );
+  gauge(
+    'transfers',
+    'Partitions that this node is fetching, to become an owner of them.',
+    () => node.incoming().length,
+  );
+  gauge('transfer_received_bytes', 'Bytes received so far of the partitions in quorate_transfers.', () =>
+    node.incoming().reduce((sum, { receivedBytes }) => sum + receivedBytes, 0),
+  );
+  gauge(
+    'transfer_missing_bytes',
+    'Bytes still to fetch of the partitions in quorate_transfers, estimated from the sizes of other copies.',
+    () => (membership.view === undefined ? 0 : api.changes.missingBytes()),
+  );
+  gauge(
+    'damaged_keys',
+    'Keys whose record on this node cannot be read, and has yet to be restored from the other owners.',
+    () => replicas.damaged.count,
+  );
+  gauge('incomplete_keys', 'Always 0. Kept for dashboards of release 0.1.0: see quorate_damaged_keys.', () => 0);
+  total('mended_keys', 'Damaged records restored from the other owners', () => node.recovery.restored);
+  gauge(
+    'raft_term',
+    'Raft term of the metadata group, as this node knows it.',
+    () => membership.raftMetrics?.term ?? 0,
+  );
+  gauge(
+    'raft_commit',
+    'Index of the last committed entry of the metadata log, as this node knows it.',
+    () => membership.raftMetrics?.commit ?? 0,
+  );
+  gauge(
+    'raft_applied',
+    'Index of the last entry of the metadata log that this node has applied.',
+    () => membership.raftMetrics?.applied ?? 0,
+  );
+  gauge('raft_leader', '1 if this node leads the metadata group.', () =>
+    Number(membership.raftMetrics?.isLeader ?? false),
+  );
+  for (const seen of ['up', 'suspect', 'down'] as const) {
+    gauge(`members_${seen}`, `Members that this node sees as ${seen}. It sees itself as up.`, () => {
+      const members = membership.view === undefined ? [] : api.cluster().members;
+      return members.filter(({ seenAs, state }) => seenAs === seen && state !== 'waiting').length;
+    });
+  }
+  total(
+    'members_lost',
+    'Times that another node fell silent, lost its connection or stalled',
+    () => membership.detector.losses,
+  );
+  duration(
+    'clock_lead',
+    'The clock of this node minus that of most nodes. Beyond 0.5 in either direction it is not used.',
+    () => membership.peerClocks.skewMs,
+  );
+  gauge('disk_stalled', '1 while one write or flush of the log has taken over a second.', () => Number(store.stalled));
+  gauge(
+    'disk_free_bytes',
+    'Free bytes on the disk of the data folder.',
+    () => store.stats().diskFreeBytes ?? Number.NaN,
+  );
+  gauge('disk_full', '1 while writes are refused because the disk is nearly full.', () =>
+    Number(!store.hasSpaceFor(1)),
+  );
+  total(
+    'disk_full_refusals',
+    'Writes refused because the disk is nearly full, from clients and from other nodes',
+    () => replicas.capacity.rejected,
+  );
+  total('quota_rejections', "Writes rejected because of their bucket's quota", () => replicas.quotas.rejected);
+  total('log_lines_lost', 'Log lines that could not be written', () => log.lost);
+  gauge('rpc_pending', 'Calls to other nodes that wait for a response.', () => calls.stats().pending);
+  total('rpc_timeouts', 'Calls to other nodes that timed out', () => calls.stats().timeouts);
+  total('rpc_stray_replies', 'Responses that came after their call had ended', () => calls.stats().strayReplies);
+  total(
+    'rpc_expired',
+    'Calls from other nodes that arrived, or were completed, after their deadline',
+    () => calls.stats().expired,
+  );
+  total('rpc_malformed', 'Messages of other nodes that could not be read', () => calls.stats().malformed);
+  liveCounter(
+    registry,
+    'quorate_rpc_sent_bytes_total',
+    'Bytes of messages sent to other nodes, by method. Responses count for the method of their request.',
+    ['method'],
+    () => Object.entries(METHOD).map(([method, code]) => [{ method }, calls.sentBytes[code] ?? 0]),
+  );
+  total(
+    'sync_rounds',
+    'Rounds of anti-entropy: exchanges of causal clocks with other owners',
+    () => antiEntropy.rounds,
+  );
+  total('sync_keys', 'Keys fetched from other owners by anti-entropy', () => antiEntropy.pulled.keys);
+  total('sync_bytes', 'Bytes fetched from other owners by anti-entropy', () => antiEntropy.pulled.bytes);
+  total(
+    'sync_comparisons',
+    'Partitions compared key by key, because the other owner did not know which keys were missing',
+    () => antiEntropy.pulled.comparisons,
+  );
+  duration(
+    'sync_diverged',
+    'Age of the oldest difference from another owner, 0 if there is none.',
+    () => api.sync().oldestMs ?? 0,
+  );
+  total(
+    'content_compared',
+    'Comparisons of the values of a partition with those of another owner whose causal clock is equal',
+    () => contents.counts.compared,
+  );
+  total(
+    'content_mismatches',
+    'Partitions whose values differed twice under equal causal clocks (a disk lost or altered data)',
+    () => contents.counts.mismatches,
+  );
+  total(
+    'content_repairs',
+    'Repairs of partitions whose values differed under equal causal clocks',
+    () => contents.counts.repairs,
+  );
+  gauge(
+    'content_corrupt',
+    'Partitions whose values still differ from those of another owner after repairs. Replace the disk.',
+    () => contents.corrupt,
+  );
+  gauge(
+    'content_unknown',
+    'Partitions whose values cannot be compared yet, because this node has yet to read them or to catch up with another owner.',
+    () => contents.unknown,
+  );
+  gauge(
+    'residues',
+    'Keys stored with a causal context of their own, until the causal clock of their partition covers it.',
+    () => replicas.unstrippedCount,
+  );
+  total(
+    'retired_actors',
+    'Entries of earlier starts that were folded into one in the causal clocks',
+    () => node.recovery.pruned,
+  );
+  total(
+    'ended_actor_refusals',
+    'Messages refused because they brought a late write of an earlier start',
+    () => node.recovery.rejected,
+  );
+  gauge(
+    'clock_entries',
+    'Entries in the causal clocks of all partitions that this node owns.',
+    () => node.recovery.clockEntries,
+  );
+  total('writes_missed', 'Deprecated, and always 0: writes that needed a second write', () => 0);
+  total(
+    'writes_unchecked',
+    'Writes that had to read first, and went on without a majority of the owners',
+    () => node.writes.unchecked,
+  );
+  total(
+    'writes_hedged',
+    'Times that a write was forwarded to one more owner, because the others were slow',
+    () => node.writes.hedged,
+  );
+  duration(
+    'read_hedge_delay',
+    'Time that a read waits for its replicas before it asks one more.',
+    () => node.hedge.delayMs,
+  );
+  total('request_messages', 'Messages that requests have sent to other nodes', () => node.hedges.messages);
+  total('hedges', 'Messages of requests that were hedges', () => node.hedges.hedged);
+  total('hedges_deferred', 'Times that a hedge had to wait, because the budget was spent', () => node.hedges.deferred);
+  total('read_repairs', 'Replicas that a read found behind and repaired', () => readRepairs.stats().sent);
+  total('read_repairs_failed', 'Read repairs that were not acknowledged', () => readRepairs.stats().failed);
+  total(
+    'read_repairs_dropped',
+    'Read repairs skipped because too many were in flight',
+    () => readRepairs.stats().dropped,
+  );
+  total('read_write_backs', 'Replicas that a read repaired before it returned', () => readRepairs.stats().writtenBack);
+  gauge('hints', 'Hints kept: writes for unreachable nodes.', () => node.hints.count);
+  gauge('hint_bytes', 'Bytes of the hints that this node keeps: limits.hintBytes at most.', () => node.hints.bytes);
+  total('hints_removed', 'Hints delivered', () => node.hints.removed);
+  total('hints_refused', 'Hints refused for lack of room', () => node.hints.rejected);
+  gauge(
+    'hints_damaged',
+    'Hints that cannot be read. Each may be the only copy of an acknowledged write.',
+    () => node.hints.damaged.count,
+  );
+  total('hint_delivery_failures', 'Failed attempts to deliver a hint', () => node.handoff.failures);
+  gauge(
+    'objects',
+    'Keys stored on this node, also deleted ones whose causal context is still needed, and pages of large collections.',
+    () => store.stats().objects,
+  );
+  total('store_flushes', 'Flushes of the write-ahead log', () => store.stats().flushes);
+  total('store_log_bytes', 'Bytes appended to the write-ahead log', () => store.stats().logBytes);
+  total(
+    'store_checkpoints',
+    'Checkpoints: moves of changes from the write-ahead log into the state file',
+    () => store.stats().checkpoints,
+  );
+  total(
+    'store_checkpoint_bytes',
+    'Bytes written into the state file by checkpoints',
+    () => store.stats().checkpointBytes,
+  );
+  gauge(
+    'store_memtable_bytes',
+    'Bytes of changes in the write-ahead log that are not in the state file yet.',
+    () => store.stats().memtableBytes,
+  );
+  gauge(
+    'store_memtable_entries',
+    'Changes in the write-ahead log that are not in the state file yet.',
+    () => store.stats().memtableEntries,
+  );
+  gauge('store_state_bytes', 'Size of the state file.', () => store.stats().stateBytes);
+  gauge(
+    'store_state_free_bytes',
+    'Free space within the state file, which writes reuse.',
+    () => store.stats().stateFreeBytes,
+  );
+  gauge('store_compacting', '1 while the state file is being compacted.', () =>
+    Number(store.compaction?.isRunning ?? false),
+  );
+  total('store_compactions', 'Compactions of the state file', () => store.compaction?.completed ?? 0);
+  total('store_compaction_failures', 'Failed compactions of the state file', () => store.compaction?.failures ?? 0);
+}
+
+function registerSlownessMetrics(registry: Registry, { membership, api }: Node): void {
+  const { vitals, detector } = membership;
+  liveDurations(
+    registry,
+    'quorate_peer_avoided',
+    'For how long requests have avoided a peer. The sign is what was slow, reads or writes, or that it has returned.',
+    ['peer', 'sign'],
+    () =>
+      detector.ranking.slowPeers(systemClock.monotonicMs()).map(({ id, sign, forMs }) => [{ peer: id, sign }, forMs]),
+  );
+  liveGauge(
+    registry,
+    'quorate_peers_avoided',
+    'Peers that do not get their full share of requests, because they were slow or have just returned.',
+    () => detector.ranking.slowPeers(systemClock.monotonicMs()).length,
+  );
+  liveGauge(
+    registry,
+    'quorate_paused_ratio',
+    'Share of the last seconds in which this process could not react: it was stopped, had no processor, or was blocked.',
+    () => vitals.symptoms.pausedPercent / 100,
+  );
+  liveDurations(
+    registry,
+    'quorate_flush',
+    'The longest flush of each second, averaged over five seconds. Pauses of the process do not count.',
+    [],
+    () => [[{}, vitals.symptoms.flushMs]],
+  );
+  liveDurations(
+    registry,
+    'quorate_peer_round_trip',
+    'The longest round trip of heartbeats to a peer in each second, averaged over five seconds.',
+    ['peer'],
+    () => vitals.links().map(({ peer, roundTripMs }) => [{ peer }, roundTripMs.recent]),
+  );
+  liveGauge(
+    registry,
+    'quorate_findings',
+    'Slow nodes and faulty links that the health of the cluster names.',
+    () => api.findings().length,
+  );
+}
+
+/** Registers prom-client's default metrics, except its event loop delay, which each scrape resets. */
+function registerProcessMetrics(registry: Registry, delay: EventLoopDelay): void {
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NEVER_MS });
+  const lag = (part: string, help: string, readMs: () => number): void => {
+    const name = `nodejs_eventloop_lag_${part}_seconds`;
+    registry.removeSingleMetric(name);
+    liveGauge(registry, name, `${help} of the delays of the event loop in the last minute.`, () => readMs() / 1000);
+  };
+  lag('min', 'The least', () => delay.quantileMs(0));
+  lag('max', 'The greatest', () => delay.quantileMs(1));
+  lag('mean', 'The mean', () => delay.meanMs());
+  lag('stddev', 'The standard deviation', () => delay.deviationMs());
+  lag('p50', 'The median', () => delay.quantileMs(0.5));
+  lag('p90', 'The 90th percentile', () => delay.quantileMs(0.9));
+  lag('p99', 'The 99th percentile', () => delay.quantileMs(0.99));
+}
+
+/** The maximum delay of a timer, so that prom-client's own measurement never runs. */
+const NEVER_MS = 2 ** 31 - 1;

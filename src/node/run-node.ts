@@ -1,0 +1,232 @@
+import { Registry } from 'prom-client';
+import { assetUrl } from '../asset-url.ts';
+import type { RunningNode } from '../cli/start/node-process.ts';
+import { isSupervised } from '../cli/start/stop-signals.ts';
+import { type ClusterConfig, clientUrl, hasHttps, machineUrl, type NodeConfig } from '../config/cluster-config.ts';
+import { nodeOf } from '../config/load-config.ts';
+import { recordDifferences } from '../config/record-differences.ts';
+import { FatalError } from '../contracts/errors.ts';
+import type { Logger } from '../contracts/ports.ts';
+import type { NodeId } from '../core/ids.ts';
+import { readUiFiles } from '../http/browser/ui-files.ts';
+import type { TlsOptions } from '../http/connections/tls-port.ts';
+import { configuredLimits } from '../http/http-limits.ts';
+import { createHttpServer } from '../http/server.ts';
+import { writePiece } from '../redis/keys/write-piece.ts';
+import { RedisServer } from '../redis/server.ts';
+import { DEFAULT_RPC_LIMITS } from '../rpc/limits.ts';
+import { TcpTransport } from '../rpc/transport/tcp-transport.ts';
+import { MachineProcess } from '../serving/machine-process.ts';
+import { openStoreFolder, withFolderErrors } from '../storage/store-folder.ts';
+import { Authorities, EXPOSED_SECRET, isExposed, readClusterSecret } from '../system/cluster-secret.ts';
+import { loadHashes } from '../system/hash.ts';
+import { LogOutput } from '../system/log-output.ts';
+import { certificateInFiles, ownCertificate } from '../system/node-certificate.ts';
+import { openFilesMax } from '../system/open-files.ts';
+import { type LogLevel, limitedLogger, pinoLogger } from '../system/pino-logger.ts';
+import { UsageWatch } from '../system/process-usage.ts';
+import { tuneRuntime } from '../system/runtime-tuning.ts';
+import { StatsdOutput } from '../system/statsd-output.ts';
+import { systemClock } from '../system/system-clock.ts';
+import { systemRandom } from '../system/system-random.ts';
+import { tokenMacs } from '../system/token-mac.ts';
+import { createNode, type Node } from './node.ts';
+import { registerNodeMetrics } from './node-metrics.ts';
+import { productVersion } from './product-version.ts';
+
+const READY_CHECK_MS = 20;
+/** Concurrent writes to different owners can make a key this many times as large as one coordinator's limit. */
+const OBJECT_FRAMES = 4;
+
+/**
+ * Runs one node in this process, with its data folder, sockets and HTTP server. Resolves once HTTP listens, which is
+ * before the node is ready. Prints `ready ID URL` when it is, and before that `waiting ID URL` with the command that
+ * admits the node, if it is not a member yet. A fatal error later ends the process through an unhandled FatalError.
+ */
+export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLevel): Promise<RunningNode> {
+  tuneRuntime();
+  const own = nodeOf(config, id);
+  const readSecret = () => (config.secret === undefined ? undefined : readClusterSecret(config.secret));
+  const secret = readSecret();
+  const output = new LogOutput();
+  const log = limitedLogger(pinoLogger(id, logLevel, output), systemClock);
+  let isStopping = false;
+  // Nodes that are stopped together lose their connections to each other, which is not worth a warning.
+  const logger: Logger = { ...log, warn: (...line) => (isStopping ? log.info : log.warn)(...line) };
+  if (config.secret !== undefined && isExposed(config.secret)) logger.warn({ file: config.secret }, EXPOSED_SECRET);
+  const limits = configuredLimits(config, openFilesMax());
+  const { hash64, checksum32 } = await loadHashes();
+  const ports = { clock: systemClock, random: systemRandom(), logger };
+  const store = await openStoreFolder({
+    folder: own.data,
+    ...ports,
+    checksum32,
+    limits: { memtableBytesMax: config.limits.memtableBytes },
+    keptFreeBytes: config.limits.diskFreeBytes,
+    probesDisk: true,
+    failed: crash,
+  });
+  const { peerQueueBytes, objectBytes } = config.limits;
+  const transport = new TcpTransport({
+    cluster: config.cluster,
+    node: id,
+    host: own.bind,
+    port: own.rpc,
+    reachedAt: own.host,
+    secret,
+    ...ports,
+    limits: {
+      // A queue that contains small messages must still have space for the largest object.
+      queueBytesMax: Math.max(peerQueueBytes, 2 * objectBytes),
+      frameBytesMax: Math.max(DEFAULT_RPC_LIMITS.frameBytesMax, OBJECT_FRAMES * objectBytes),
+    },
+  });
+  let { drainNoticeMs } = config.timeouts;
+  let leave: (reason: string) => void = () => {};
+  const left = new Promise<string>((resolve) => {
+    leave = resolve;
+  });
+  const onFatal = (error: unknown): void => {
+    if (!(error instanceof FatalError) || error.exitCode !== 0) return crash(error);
+    // Clients were given notice before the node left, and now it cannot serve any.
+    drainNoticeMs = 0;
+    leave(error.message);
+  };
+  const authorities =
+    secret && new Authorities(secret.authoritySeeds, () => readSecret()?.authoritySeeds ?? [], logger);
+  const version = productVersion();
+  const usage = new UsageWatch();
+  const node = await withFolderErrors(own.data, () =>
+    createNode(config, id, {
+      ...ports,
+      transport,
+      store,
+      hash64,
+      checksum32,
+      tokenMacs,
+      onFatal,
+      hasSharedPort: isSupervised(),
+      security: secret && transport,
+      program: { usage: () => usage.read(), version, secrets: () => authorities?.ids },
+    }),
+  );
+  const metrics = new Registry();
+  registerNodeMetrics(metrics, node, store, output);
+  const backup = () => node.backups.begin();
+  const { origins, strictHosts } = config;
+  const hosts = namesOf(config, own);
+  const { pauseDetector } = node.membership;
+  const page = readUiFiles(assetUrl('ui/'));
+  const httpOptions = { metrics, version, backup, page, origins, hosts, strictHosts };
+  const writeRate = () => store.writeRate;
+  const { permissions } = node.membership;
+  const known = () => node.membership.view?.state.access;
+  // Tokens may have been removed meanwhile, so they count only once the node has its incarnation, or finds no leader.
+  let isCurrent = false;
+  const state = () => {
+    isCurrent ||= permissions.mayRead;
+    return isCurrent ? known() : undefined;
+  };
+  const { group } = own;
+  const machine =
+    group === undefined || !isSupervised()
+      ? undefined
+      : new MachineProcess({
+          node: id,
+          group,
+          metrics,
+          channel: process,
+          serve: (socket) => server.take(socket),
+          isReady: () => server.isReady,
+          isFull: () => server.isFull,
+        });
+  const access = secret && { access: { operatorTokens: secret.operatorTokens, state } };
+  const server = createHttpServer(
+    {
+      api: node.api,
+      node: id,
+      ...ports,
+      limits,
+      ...httpOptions,
+      ...access,
+      pause: pauseDetector,
+      writeRate,
+      writePiece,
+      ...(machine && { machine }),
+    },
+    // A node without the cluster state reports that over plain HTTP too, so that clients switch to another one.
+    authorities && hasHttps(config)
+      ? { certificate: certificateOf(config, own, authorities, logger), rejectsPlain: () => known()?.isClosed === true }
+      : undefined,
+    (service) => new RedisServer(service),
+  );
+  await server.listen(own.bind, own.http);
+  machine?.begin();
+  const statsd = config.statsd && new StatsdOutput({ to: config.statsd, node: id, metrics, logger });
+  withFolderErrors(own.data, () => node.start()).catch(onFatal);
+  const readyTimer = announce(node, config, own, logger);
+  return {
+    left,
+    isDrained: () => node.api.isDraining,
+    async stop() {
+      isStopping = true;
+      readyTimer.cancel();
+      const endMs = systemClock.monotonicMs() + config.timeouts.drainMs;
+      node.drain();
+      await server.drain(config.timeouts.drainMs, drainNoticeMs, () => machine?.close());
+      await node.settle(endMs - systemClock.monotonicMs());
+      await node.stop();
+      void statsd?.stop();
+      logger.info({}, 'stopped');
+    },
+  };
+}
+
+/** The names and addresses at which clients may reach the node. */
+function namesOf({ hosts }: ClusterConfig, { host, bind, announce }: NodeConfig): readonly string[] {
+  return [host, bind, ...(announce === undefined ? [] : [announce.host]), ...hosts];
+}
+
+/** The operator's certificate, or else one that the node issues for all names at which clients may reach it. */
+function certificateOf(
+  config: ClusterConfig,
+  own: NodeConfig,
+  authorities: Authorities,
+  logger: Logger,
+): TlsOptions['certificate'] {
+  const { tls } = config;
+  if (typeof tls === 'object') return certificateInFiles(tls, { clock: systemClock, logger });
+  const names = new Set([...namesOf(config, own), 'localhost', '127.0.0.1', '::1']);
+  return ownCertificate(() => authorities.used(), own.id, [...names], systemClock);
+}
+
+/** Throws outside of the caller's stack, so that the process's own handlers report the error and end it. */
+function crash(error: unknown): void {
+  process.nextTick(() => {
+    throw error instanceof Error ? error : new FatalError(String(error));
+  });
+}
+
+/** Reports differences between the file and the cluster's settings, and then that the node is ready. */
+function announce(node: Node, config: ClusterConfig, own: NodeConfig, logger: Logger): { cancel(): void } {
+  let isCompared = false;
+  let admission: string | undefined;
+  // The address for clients: the machine's, unless this process was started alone.
+  const url = (isSupervised() ? machineUrl : clientUrl)(config, own);
+  const timer = setInterval(() => {
+    const record = node.membership.view?.state;
+    if (record !== undefined && !isCompared) {
+      isCompared = true;
+      for (const difference of recordDifferences(config, own.id, record)) logger.warn({}, difference);
+    }
+    if (node.membership.admission !== admission) {
+      admission = node.membership.admission;
+      if (admission !== undefined) process.stdout.write(`waiting ${own.id} ${url} to be admitted: ${admission}\n`);
+    }
+    if (node.api.notReady() !== undefined) return;
+    clearInterval(timer);
+    process.stdout.write(`ready ${own.id} ${url}\n`);
+    logger.info({ url }, 'ready');
+  }, READY_CHECK_MS);
+  return { cancel: () => clearInterval(timer) };
+}

@@ -1,0 +1,117 @@
+import { type ClusterDeps, type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
+import { Hedges } from '../../coordinator/driver/hedges.ts';
+import { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
+import { NodeDistances } from '../../coordinator/routing/node-distances.ts';
+import { RequestLatencies } from '../../coordinator/routing/request-latencies.ts';
+import { RequestPlans } from '../../coordinator/routing/request-plan.ts';
+import { SlowLog } from '../../coordinator/slow-log.ts';
+import type { EventualDeps } from '../../coordinator/write/eventual-writes.ts';
+import { storeHandler } from '../../coordinator/write/store-handler.ts';
+import { TouchedBuckets } from '../../coordinator/write/touched-buckets.ts';
+import { writeChannels } from '../../coordinator/write/write-channels.ts';
+import type { NodeId } from '../../core/ids.ts';
+import type { TokenMac } from '../../core/kinds/context-token.ts';
+import { HedgeDelay } from '../../core/quorum/hedge-delay.ts';
+import { partitioner } from '../../core/ring/partitioner.ts';
+import { QuotaPolls } from '../../features/buckets/quota-polls.ts';
+import { idempotencyKeyGenerator } from '../../features/linearizable/paxos/linearizable-write.ts';
+import { Relay } from '../../redis/pubsub/relay.ts';
+import { ScriptExchange } from '../../redis/scripts/script-exchange.ts';
+import { ReadRepairs } from '../../repair/read-repair/read-repairs.ts';
+import { callBatchers } from '../../rpc/call-batcher.ts';
+import type { Calls } from '../../rpc/calls.ts';
+import { createLinearizableCoordinator } from './linearizable-coordinator.ts';
+import type { NodeBase } from './membership-layer.ts';
+import type { NodePorts } from './node-ports.ts';
+import type { ReplicaLayer } from './replica-layer.ts';
+
+export type CoordinatorLayer = ReturnType<typeof createCoordinatorLayer>;
+
+/** The components that coordinate the requests of clients. */
+export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, calls: Calls) {
+  const { self, clock, random } = base.common;
+  const { fallback, versions, summaries, ingest } = replica;
+  const readRepairs = new ReadRepairs({ self, calls, clock, ingest });
+  const { deps, distances } = createSharedDeps(base, replica, calls);
+  const storing = { ...deps, fallback, summaries };
+  const eventual: EventualDeps = {
+    ...storing,
+    readRepairs,
+    versions,
+    writeChannels: writeChannels(storing),
+    unique: idempotencyKeyGenerator(() => random.bytes(6)),
+    touchedBuckets: new TouchedBuckets(base.membership),
+    counts: { unchecked: 0, hedged: 0 },
+  };
+  const ownerQueries = new OwnerQueries(deps);
+  return {
+    deps,
+    ownerQueries,
+    quotaPolls: new QuotaPolls({ ...deps, ownerQueries }),
+    eventual,
+    readRepairs,
+    distances,
+    ...createRedisSharing(deps),
+    handleStore: storeHandler(storing, eventual.writeChannels),
+    ...createLinearizableCoordinator(deps, replica, base.config.limits.valueBytes),
+  };
+}
+
+function createRedisSharing({ self, clock, random, calls, detector, currentView }: CoordinatorDeps) {
+  const peers = () =>
+    (currentView()?.state.members ?? [])
+      .filter(({ id, state, grant }) => id !== self && state !== 'down' && grant > 0)
+      .map(({ id }) => id);
+  const deps = { clock, random, calls, peers, isUp: (peer: NodeId) => detector.isUp(peer, clock.monotonicMs()) };
+  return { relay: new Relay(deps), scripts: new ScriptExchange(deps) };
+}
+
+function createSharedDeps({ config, ports, membership, common }: NodeBase, replica: ReplicaLayer, calls: Calls) {
+  const { clock, logger, currentView } = common;
+  const { replicas, hints, hlc, admit } = replica;
+  const noViewReason = () => membership.whyNoView;
+  const latencies = new RequestLatencies();
+  const distances = new NodeDistances({ ...common, calls, latencies, onChange: () => plans.invalidate() });
+  const plans: RequestPlans = new RequestPlans({ ...common, distances });
+  const deps: CoordinatorDeps = {
+    ...common,
+    noViewReason,
+    upgradeObstacle: () => membership.upgradeObstacle,
+    peerClocks: membership.peerClocks,
+    plans,
+    partitionOf: partitionerOfView({ currentView, noViewReason }, ports),
+    tokenMac: tokenMacOfView(ports),
+    calls,
+    batched: callBatchers(calls),
+    hedge: new HedgeDelay(),
+    hedges: new Hedges(common.self, common.detector),
+    latencies,
+    slowLog: new SlowLog(config.timeouts.slowMs, logger, clock),
+    replicas,
+    hints,
+    hlc,
+    admit,
+  };
+  return { deps, distances };
+}
+
+/** Created once, because the number of partitions never changes. Errors: not-ready without the cluster state. */
+function partitionerOfView(
+  known: Pick<ClusterDeps, 'currentView' | 'noViewReason'>,
+  { hash64 }: NodePorts,
+): ClusterDeps['partitionOf'] {
+  let partitionOf: ClusterDeps['partitionOf'] | undefined;
+  return (key) => {
+    partitionOf ??= partitioner(requireView(known).state.ownership.length, hash64);
+    return partitionOf(key);
+  };
+}
+
+/** The MAC function of context tokens. It is created once, because their secret never changes. */
+function tokenMacOfView({ tokenMacs }: NodePorts): ClusterDeps['tokenMac'] {
+  let mac: TokenMac | undefined;
+  return ({ state }) => {
+    mac ??= tokenMacs(state.clusterId, state.secret);
+    return mac;
+  };
+}

@@ -1,0 +1,41 @@
+import type { ClusterConfig } from '../../config/cluster-config.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { Membership } from '../../membership/membership.ts';
+import { PROTOCOL_VERSION } from '../../rpc/protocol.ts';
+import type { NodePorts } from './node-ports.ts';
+
+/** What every layer is built from. `common` has the dependencies that most components share. */
+export type NodeBase = ReturnType<typeof createMembershipLayer>;
+
+type Hooks = Required<
+  Pick<ConstructorParameters<typeof Membership>[0], 'examine' | 'hasHints' | 'seesQuorums' | 'onView'>
+>;
+
+/** How long background work waits for a read of the metadata. Then it goes on without that proof (rule C18). */
+const CONFIRM_MS = 2000;
+
+export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports: NodePorts, hooks: Hooks) {
+  const { clock, random, transport, security, store, logger, onFatal, metadataLog } = ports;
+  const membership = new Membership({
+    self,
+    config,
+    store,
+    transport,
+    security,
+    clock,
+    random,
+    logger,
+    onFatal,
+    metadataLog,
+    hasSharedPort: ports.hasSharedPort,
+    protocol: ports.protocol ?? PROTOCOL_VERSION,
+    onClusterIdentity: (clusterIdentity, isConfirmed) => transport.setClusterIdentity(clusterIdentity, isConfirmed),
+    cpu: () => ports.program?.usage().cpu ?? 0,
+    ...hooks,
+  });
+  const { permissions, detector, catchUp, peerClocks } = membership;
+  const currentView = () => membership.view;
+  const confirmView = () => membership.refresh(CONFIRM_MS);
+  const common = { self, clock, random, store, logger, currentView, confirmView, permissions, detector, catchUp };
+  return { config, ports, membership, common, nowMs: () => peerClocks.nowMs() };
+}

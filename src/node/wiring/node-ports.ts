@@ -1,0 +1,38 @@
+import type { Clock, Logger, PeerSecurity, ProcessPort, Random, Store, Transport } from '../../contracts/ports.ts';
+import type { TokenMac } from '../../core/kinds/context-token.ts';
+import type { MetadataLogLimits } from '../../membership/raft-group/raft-storage.ts';
+import type { SyncLimits } from '../../repair/anti-entropy/sync-messages.ts';
+
+/** The ports of a node: its only dependencies on the outside world. */
+export interface NodePorts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly transport: Transport;
+  /** Default: this node has no secret. */
+  readonly security?: PeerSecurity | undefined;
+  /** An open store, which the node closes when it stops. */
+  readonly store: Store;
+  readonly logger: Logger;
+  readonly hash64: (text: string) => bigint;
+  readonly checksum32: (bytes: Uint8Array) => number;
+  readonly tokenMacs: (clusterId: string, secret: Uint8Array) => TokenMac;
+  /** Called when the process must end. */
+  readonly onFatal: (error: Error) => void;
+  /** Default: it is not reported to operators. */
+  readonly program?: ProcessPort;
+  /** Whether a supervisor listens on the port that the node shares with other processes. Default: no. */
+  readonly hasSharedPort?: boolean;
+  readonly metadataLog?: MetadataLogLimits;
+  /** The protocol version that the node announces to others. Default: `PROTOCOL_VERSION`. */
+  readonly protocol?: number | undefined;
+  /** Default: `SYNC_LIMITS`. */
+  readonly exchange?: SyncLimits;
+  /** Up to this size, other nodes are always sent the whole container and not a digest. */
+  readonly digestBytes?: number | undefined;
+  /** The interval of retiring previous incarnations. Default: 30 s. */
+  readonly retirementMs?: number | undefined;
+  /** False disables anti-entropy, so that tests see only hinted handoff and read repair. */
+  readonly antiEntropy?: boolean | undefined;
+  /** The number of recent writes whose keys a node remembers for anti-entropy. */
+  readonly dotLogMax?: number | undefined;
+}

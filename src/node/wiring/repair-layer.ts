@@ -1,0 +1,100 @@
+import { incomingTransfers } from '../../admin/plans/transfers.ts';
+import { ByteReader, ByteWriter } from '../../core/bytes.ts';
+import { type DotSet, writeDotSet } from '../../core/causality/dot-set.ts';
+import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
+import { bucketOf } from '../../core/ids.ts';
+import { BucketPurge } from '../../features/buckets/bucket-purge.ts';
+import { floorAfterLoss } from '../../features/linearizable/paxos/acceptor.ts';
+import { AntiEntropy } from '../../repair/anti-entropy/anti-entropy.ts';
+import { CausalStability } from '../../repair/anti-entropy/causal-stability.ts';
+import { ContentChecks } from '../../repair/anti-entropy/content-repair.ts';
+import { ContentScan } from '../../repair/anti-entropy/content-scan.ts';
+import { InSyncPeers } from '../../repair/anti-entropy/in-sync-peers.ts';
+import { SYNC_LIMITS } from '../../repair/anti-entropy/sync-messages.ts';
+import { HintedHandoff } from '../../repair/hinted-handoff/hinted-handoff.ts';
+import { OwnershipSteps } from '../../repair/rebalancing/ownership-steps.ts';
+import { Expiry } from '../../replica/expiry/expiry.ts';
+import { ReceiptLimits } from '../../replica/expiry/receipt-limits.ts';
+import type { CoordinatorLayer } from './coordinator-layer.ts';
+import type { NodeBase } from './membership-layer.ts';
+import type { NodePorts } from './node-ports.ts';
+import type { ReplicaLayer } from './replica-layer.ts';
+
+export type SyncState = ReturnType<typeof createSyncState>;
+export type RepairLayer = ReturnType<typeof createRepairLayer>;
+
+/** The state that anti-entropy shares with the handlers of other nodes' syncs. */
+export function createSyncState({ ports, common }: NodeBase, { replicas }: ReplicaLayer) {
+  const contents = new ContentChecks({ ...common, replicas });
+  const limits = ports.exchange ?? SYNC_LIMITS;
+  const runId = new ByteReader(common.random.bytes(4)).u32();
+  const scan = new ContentScan({ ...common, replicas, keys: limits.keys });
+  const inSync = new InSyncPeers({ ...common, scan });
+  return { digest: clockDigest(ports.hash64), contents, limits, runId, scan, inSync };
+}
+
+/** The background work on replicas: expiry, ownership changes, anti-entropy, hinted handoff and purges. */
+export function createRepairLayer(
+  { config, membership, common, nowMs }: NodeBase,
+  { replicas, hints, promises, histories, recovery, hlc, ingest, lwwUntilOf }: ReplicaLayer,
+  { digest, contents, scan, inSync }: SyncState,
+  { deps: { calls }, linearizableExpiry }: CoordinatorLayer,
+) {
+  const { clock, permissions } = common;
+  const { peerClocks } = membership;
+  const stability = new CausalStability({ ...common, nowMs, hints, replicas });
+  const expiry = new Expiry({
+    replicas,
+    clock,
+    hints,
+    lwwUntil: lwwUntilOf,
+    hasTouches: (key) => membership.view?.state.buckets.get(bucketOf(key))?.touchedSince !== undefined,
+    confirmView: (done) => void common.confirmView().then(done),
+    receiptLimits: new ReceiptLimits({ ...common, replicas, objectBytes: config.limits.objectBytes }),
+    nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
+    isStable: (...write) => stability.isStable(...write),
+    onBlocked: (partition, key) => linearizableExpiry.onExpired(partition, key),
+  });
+  const steps = new OwnershipSteps({
+    ...common,
+    replicas,
+    hints,
+    drain: (isDraining) => membership.drain(isDraining),
+    drainNoticeMs: config.timeouts.drainNoticeMs,
+    propose: (...done) => membership.step(...done),
+  });
+  const antiEntropy = new AntiEntropy({
+    ...common,
+    replicas,
+    calls,
+    digest,
+    recovery,
+    scan,
+    steps,
+    stability,
+    waitsFor: (view, partition) => membership.waitsFor(view, partition),
+    caughtUp: (partition) => promises.onDataLoss(partition, floorAfterLoss(hlc.last, nowMs())),
+    contents,
+    inSync,
+  });
+  const handoff = new HintedHandoff({ ...common, calls, hints, ingest });
+  const report = (deletion: RunningDeletion) => membership.reportPurge(deletion);
+  const purge = new BucketPurge({ ...common, replicas, hints, promises, histories, report });
+  const incoming = () => incomingTransfers({ ...common, replicas, steps });
+  return { expiry, antiEntropy, handoff, purge, incoming };
+}
+
+/** The encoding is canonical, so equal clocks have equal digests. Cached, because every sync needs all of them. */
+function clockDigest(hash64: NodePorts['hash64']): (causalClock: DotSet) => bigint {
+  const out = new ByteWriter();
+  const digests = new WeakMap<DotSet, bigint>();
+  return (causalClock) => {
+    let digest = digests.get(causalClock);
+    if (digest === undefined) {
+      writeDotSet(out.reset(), causalClock);
+      digest = hash64(Buffer.from(out.view()).toString('latin1'));
+      digests.set(causalClock, digest);
+    }
+    return digest;
+  };
+}

@@ -1,0 +1,315 @@
+import type { RequestOutcome } from '../../admin/request-history.ts';
+import { type ErrorCode, StoreError } from '../../contracts/errors.ts';
+import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../coordinator/api.ts';
+import { shortLived } from '../../core/short-lived.ts';
+import type { Semaphore, Work } from '../../serving/load-limits.ts';
+import type { Service } from '../../serving/service.ts';
+import { valueBytesMax } from '../../serving/value-limit.ts';
+import type { Buckets } from '../buckets.ts';
+import type { Step } from '../commands/command.ts';
+import { failureOf, wrongBucket } from '../protocol/errors.ts';
+import { type Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
+import { paced } from './stored-reads.ts';
+import { applySteps, areRejectedTogether, decodeReplies, entryOf, repliesFromSummary, updateOf } from './update.ts';
+import type { WatchedKey } from './watched-key.ts';
+
+export interface Task extends Step {
+  readonly target: Target;
+  onReply(reply: Reply): void;
+}
+
+export interface Target {
+  readonly bucket: string;
+  readonly key: string;
+  readonly version: RespVersion;
+  /** Reads query only one owner, and may be stale. */
+  readonly isReadOnly: boolean;
+  /** How long the client may have waited already because the process was paused. */
+  readonly waitedMs: number;
+}
+
+export const keyIdOf = ({ bucket, key }: Target): string => `${bucket}\0${key}`;
+
+export interface GroupDeps {
+  readonly service: Service;
+  readonly buckets: Buckets;
+  /** Shared by all connections. Pipelines may have more keys than Paxos can handle in time: the rest waits here. */
+  readonly permits: Readonly<Record<'reads' | 'writes' | 'longReplies', Semaphore>>;
+  readonly written: (owners: number) => void;
+}
+
+interface Queue {
+  readonly deps: GroupDeps;
+  /** When a request of the connection last succeeded, on the monotonic clock. */
+  readonly servedMs: number;
+  write(group: KeyGroup, request: WriteRequest): void;
+  ended(group: KeyGroup, isServed: boolean): void;
+}
+
+const TASKS_MAX = 64;
+const BYTES_MAX = 256 * 1024;
+/** Maximum number of reads in a group with writes. Each reply crosses the network, and may be as long as the value. */
+const READS_MAX = 4;
+/** These may have long replies. They stay apart from writes, whose replies are computed in one step. */
+const RANGE_READS = /^(?:HGETALL|HKEYS|HVALS|SMEMBERS|LRANGE|Z(?:REV)?RANGE(?:BY[A-Z]+)?)$/;
+const weightOfRead = (name: string): number => (RANGE_READS.test(name) ? READS_MAX + 1 : 1);
+/** Maximum age of a command when it starts, unless the client receives replies meanwhile. */
+const WAIT_MS_MAX = 60_000;
+
+export interface WatchOptions {
+  readonly watched: WatchedKey | undefined;
+  /** Called instead of the tasks' `onReply` if the watched key has changed. Undefined for `WATCH` itself. */
+  readonly onChanged?: () => void;
+  /** Set if the group has no tasks, and only reads the key's state. */
+  readonly onRead?: (failure: Failure | undefined) => void;
+}
+
+/**
+ * A batch of tasks on one key, executed as one request. If a limit rejects that, they are executed one by one, unless
+ * they are a transaction: a command that frees space must not fail because of its neighbour in a pipeline.
+ */
+export class KeyGroup implements Work {
+  private tasks: Task[] = [];
+  /** The tasks after the current one, once they are executed one by one. */
+  private later: Task[] | undefined;
+  private bytes = 0;
+  private isWrite = false;
+  private reads = 0;
+  private isBegun = false;
+  private permits: Semaphore | undefined;
+  private isDone = false;
+  private readonly addedMs: number;
+  private startedMs = 0;
+
+  constructor(
+    private readonly queue: Queue,
+    /** {@link keyIdOf} the target. */
+    readonly keyId: string,
+    readonly target: Target,
+    private readonly watch: WatchOptions | undefined,
+  ) {
+    this.addedMs = queue.deps.service.options.clock.monotonicMs();
+  }
+
+  accepts({ name, command, args, target: { version, isReadOnly } }: Task): boolean {
+    if (version !== this.target.version || isReadOnly !== this.target.isReadOnly) return false;
+    const reads = this.reads + (command.isWrite ? 0 : weightOfRead(name));
+    const isMixed = (this.isWrite || command.isWrite) && reads > READS_MAX;
+    const isFull = isMixed || this.tasks.length >= TASKS_MAX || this.bytes + bytesOf(args) > BYTES_MAX;
+    return !(this.isBegun || this.watch !== undefined || isFull);
+  }
+
+  add(task: Task): void {
+    this.tasks.push(task);
+    this.bytes += bytesOf(task.args);
+    if (task.command.isWrite) this.isWrite = true;
+    else this.reads += weightOfRead(task.name);
+  }
+
+  /** Waits for the semaphore. Reads have their own: they need not wait for the disk, as writes do. */
+  wait({ reads, writes }: GroupDeps['permits']): void {
+    this.permits = this.isWrite ? writes : reads;
+    this.permits.acquire(this);
+  }
+
+  start(): void {
+    this.isBegun = true;
+    this.startedMs = this.queue.deps.service.options.clock.monotonicMs();
+    try {
+      this.begin();
+    } catch (error) {
+      // Asynchronous to avoid deep recursion: the end of one group starts the next, and many may fail in a row.
+      queueMicrotask(() => this.failed(error));
+    }
+  }
+
+  private begin(): void {
+    const { buckets } = this.queue.deps;
+    const { bucket } = this.target;
+    const run = (): void => (this.isWrite ? this.write() : this.read());
+    const ready =
+      this.isWrite && !buckets.isReady(bucket) ? buckets.whenWritable(bucket) : buckets.whenReadable(bucket);
+    if (ready === undefined) return run();
+    ready.then(run).catch(this.failed);
+  }
+
+  reject(error: StoreError): void {
+    this.isBegun = true;
+    this.fail(failureOf(error, false));
+  }
+
+  private get timeoutMs(): number {
+    const { clock, limits } = this.queue.deps.service.options;
+    const { waitedMs } = this.target;
+    const sinceMs = Math.max(this.addedMs, this.queue.servedMs);
+    const leftMs = WAIT_MS_MAX - waitedMs - (clock.monotonicMs() - sinceMs);
+    return Math.min(limits.requestTimeoutMs - waitedMs, leftMs);
+  }
+
+  private write(): void {
+    const { service } = this.queue.deps;
+    const { random } = service.options;
+    const { bucket, key, version } = this.target;
+    const { timeoutMs } = this;
+    if (timeoutMs < 1) throw LATE;
+    const change = updateOf(this.tasks, { version, seed: random.next() }, valueBytesMax(service, bucket));
+    const watched = this.watch?.watched;
+    const condition = watched?.condition(service.api.nowMs());
+    if (watched !== undefined && (condition === undefined || this.isWatchedBucketDeleted)) throw CHANGED;
+    const request = {
+      bucket,
+      key,
+      timeoutMs,
+      change,
+      condition,
+      readIn: watched?.missingIn,
+      context: undefined,
+      returnValue: false,
+    };
+    this.queue.write(this, request);
+  }
+
+  private get isWatchedBucketDeleted(): boolean {
+    const since = this.watch?.watched?.missingIn;
+    return since !== undefined && this.queue.deps.service.api.mayBeDeleted(this.target.bucket, since);
+  }
+
+  awaitWrite(result: Promise<WriteResult>): void {
+    result
+      .then(({ updated, quorum }) => {
+        this.queue.deps.written(quorum.owners);
+        const { reply: encoded, summary = 0 } = updated ?? {};
+        const replies = encoded === undefined ? repliesFromSummary(summary, this.tasks.length) : decodeReplies(encoded);
+        if (this.isDivisible && areRejectedTogether(this.tasks, replies)) this.divide();
+        else this.reply(replies);
+      })
+      .catch(this.failed);
+  }
+
+  private get isDivisible(): boolean {
+    return this.watch === undefined && this.tasks.length > 1;
+  }
+
+  private divide(): void {
+    this.later = this.tasks;
+    this.startNext();
+  }
+
+  /** Returns false if no task is left. */
+  private startNext(): boolean {
+    const task = this.later?.shift();
+    if (task === undefined) return false;
+    this.tasks = [task];
+    this.isWrite = task.command.isWrite;
+    this.start();
+    return true;
+  }
+
+  private read(): void {
+    const { service, buckets } = this.queue.deps;
+    const { bucket, key, isReadOnly } = this.target;
+    // A stale read would miss a change of a watched key.
+    const r = this.watch?.watched !== undefined ? 'quorum' : isReadOnly ? 1 : undefined;
+    const readMs = service.api.nowMs();
+    const isEventual = !buckets.isLinearizable(bucket);
+    service.api.keys
+      .get({ bucket, key, timeoutMs: Math.max(1, this.timeoutMs), r, paged: true })
+      .then((found) => {
+        if (isEventual && found.siblings.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
+        return this.replyToReads(found, readMs);
+      })
+      .catch(this.failed);
+  }
+
+  private replyToReads(found: GetResult, readMs: number): Promise<void> | void {
+    const { api, options } = this.queue.deps.service;
+    const env = { nowMs: api.nowMs(), seed: options.random.next(), bytesMax: options.limits.valueBytes };
+    const { watch } = this;
+    if (
+      watch?.onChanged !== undefined &&
+      (watch.watched?.isUnchanged(found, env.nowMs) === false || this.isWatchedBucketDeleted)
+    )
+      return this.failed(CHANGED);
+    const [current] = found.siblings;
+    const compute = (): readonly Reply[] => {
+      if (watch?.onChanged === undefined) watch?.watched?.record(found, readMs);
+      return applySteps(this.tasks, current && entryOf(current, env.nowMs, current.pages), env)[0];
+    };
+    if (current?.pages === undefined) return this.replyPaced(compute(), current);
+    return current.pages.run(compute).then((replies) => this.replyPaced(replies, current));
+  }
+
+  private replyPaced(replies: readonly Reply[], current: SiblingView | undefined): Promise<void> | void {
+    this.watch?.onRead?.(undefined);
+    if (current === undefined || !replies.some((reply) => reply instanceof LongReply)) return this.reply(replies);
+    const { service, permits } = this.queue.deps;
+    const pacing = { clock: service.options.clock, version: this.target.version, permits: permits.longReplies };
+    // Other reads need not wait for this one.
+    this.permits?.release();
+    this.permits = undefined;
+    return paced(replies, current, pacing).then((encoded) => this.reply(encoded));
+  }
+
+  private reply(replies: readonly Reply[]): void {
+    for (const [index, task] of this.tasks.entries()) task.onReply(replies[index] ?? null);
+    this.end('served');
+  }
+
+  private readonly failed = shortLived((error: unknown): void => {
+    if (this.isDone) throw error;
+    if (error instanceof StoreError && error.code === 'precondition-failed') {
+      this.watch?.onChanged?.();
+      return this.end('served');
+    }
+    if (this.isDivisible && isOutOfSpace(error)) return this.divide();
+    if (!(error instanceof StoreError)) {
+      const { logger } = this.queue.deps.service.options;
+      logger.error({ err: error, commands: this.tasks.map(({ name }) => name) }, 'a command failed unexpectedly');
+    }
+    const known = error instanceof StoreError ? error : new StoreError('internal', 'the log of the node says why');
+    this.fail(failureOf(known, this.isWrite));
+    this.end(outcomeOf(known));
+  });
+
+  private fail(failure: Failure): void {
+    this.watch?.onRead?.(failure);
+    for (const task of this.tasks) task.onReply(failure);
+  }
+
+  private end(outcome: RequestOutcome): void {
+    const { service } = this.queue.deps;
+    const nowMs = service.options.clock.monotonicMs();
+    for (const { command } of this.tasks)
+      service.api.requests.count(command.isWrite ? 'writes' : 'reads', outcome, nowMs - this.startedMs, nowMs);
+    if (this.startNext()) return;
+    this.isDone = true;
+    this.permits?.release();
+    this.queue.ended(this, outcome === 'served');
+  }
+}
+
+const NO_SPACE: readonly ErrorCode[] = ['disk-full', 'quota-exceeded'];
+
+const isOutOfSpace = (error: unknown): boolean =>
+  error instanceof StoreError && NO_SPACE.includes(error.code) && error.details.outcome === 'not_applied';
+
+const CLIENT_ERRORS: readonly ErrorCode[] = ['conflict', 'wrong-type', 'bad-parameter', 'quota-exceeded'];
+const MISSED: readonly ErrorCode[] = ['overloaded', 'quorum-not-met', 'deadline-exceeded'];
+
+/** Classifies an error: some are the client's own, and not failures of the store. */
+function outcomeOf({ code }: StoreError): RequestOutcome {
+  if (CLIENT_ERRORS.includes(code)) return 'served';
+  return MISSED.includes(code) ? 'missed' : 'failed';
+}
+
+export function bytesOf(args: readonly string[]): number {
+  let bytes = 0;
+  for (const arg of args) bytes += arg.length;
+  return bytes;
+}
+
+const CHANGED = new StoreError('precondition-failed', 'a watched key may have changed');
+
+const LATE = new StoreError('not-ready', 'the command timed out before it began; nothing was done', {
+  outcome: 'not_applied',
+});

@@ -1,0 +1,92 @@
+/** Computes the replies of reads from a value that was read from the store, which may be paged. */
+
+import { type Clock, sleep } from '../../contracts/ports.ts';
+import type { SiblingView } from '../../coordinator/api.ts';
+import { MissingPages } from '../../features/collections/tree/page.ts';
+import { summaryOfHead } from '../../features/collections/tree/page-format.ts';
+import type { Entry } from '../../features/collections/types/value.ts';
+import type { Semaphore } from '../../serving/load-limits.ts';
+import { PART_BYTES } from '../commands/collections.ts';
+import { Encoded, encodeReply, Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
+import { entryOf } from './update.ts';
+
+export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
+export const TOO_LONG = new Failure(
+  `ERR the reply would have more than ${REPLY_BYTES_MAX} bytes: request less at a time`,
+);
+
+/**
+ * Computes something from the entries of several keys, and fetches the pages that it needs. So `compute` may run several
+ * times, and must have no side effects.
+ */
+export async function withEntries<T>(
+  found: readonly (SiblingView | undefined)[],
+  nowMs: number,
+  compute: (entries: readonly (Entry | undefined)[]) => T,
+): Promise<T> {
+  for (;;) {
+    try {
+      return compute(found.map((one) => one && entryOf(one, nowMs, one.pages)));
+    } catch (error) {
+      if (!(error instanceof MissingPages)) throw error;
+      const { names } = error;
+      for (const one of found) {
+        const prefix = one?.pages && `${summaryOfHead(one.value).generation}.`;
+        if (prefix !== undefined) await one?.pages?.fetchMissing(names.filter((name) => name.startsWith(prefix)));
+      }
+    }
+  }
+}
+
+export interface Pacing {
+  readonly clock: Clock;
+  readonly version: RespVersion;
+  /** Limits how many long replies are being built. */
+  readonly permits: Semaphore;
+}
+
+/** Encodes the long ones among the replies part by part, and lets other requests run in between. */
+export async function paced(
+  replies: readonly Reply[],
+  { pages, value }: SiblingView,
+  pacing: Pacing,
+): Promise<readonly Reply[]> {
+  const release = pages?.hold(value);
+  await new Promise<void>((start) => pacing.permits.acquire({ start }));
+  try {
+    const encoded: Reply[] = [];
+    let leftBytes = REPLY_BYTES_MAX;
+    for (const reply of replies) {
+      const one = reply instanceof LongReply ? await encodeInParts(reply, leftBytes, pages, pacing) : reply;
+      if (one instanceof Encoded) leftBytes -= one.text.length;
+      encoded.push(one);
+    }
+    return encoded;
+  } finally {
+    pacing.permits.release();
+    release?.();
+  }
+}
+
+async function encodeInParts(
+  { count, bytes, part }: LongReply,
+  bytesMax: number,
+  pages: SiblingView['pages'],
+  { clock, version }: Pacing,
+): Promise<Reply> {
+  // The estimate allows a few bytes too many for each member.
+  if (bytes > 3 * bytesMax) return TOO_LONG;
+  const step = Math.max(1, Math.floor((count * PART_BYTES) / bytes));
+  let [mark, length, body] = ['', 0, ''];
+  for (let from = 0; from < count; from += step) {
+    const encode = (): string => encodeReply(part(from, Math.min(count, from + step)), version);
+    const text = pages === undefined ? encode() : await pages.run(encode);
+    const headerEnd = text.indexOf('\r\n');
+    mark = text.charAt(0);
+    length += Number(text.slice(1, headerEnd));
+    body += text.slice(headerEnd + 2);
+    if (body.length > bytesMax) return TOO_LONG;
+    await sleep(clock, 0);
+  }
+  return new Encoded(`${mark}${length}\r\n${body}`);
+}

@@ -1,0 +1,239 @@
+import { messageOf } from '../../contracts/errors.ts';
+import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
+import { invariant } from '../../core/invariant.ts';
+import type { CurrentValue, Paging, Update, Updated } from '../../core/key-change.ts';
+import { MissingPages, type PageSource } from '../../features/collections/tree/page.ts';
+import { valueIn } from '../../features/collections/types/stored-value.ts';
+import { type Entry, NEVER } from '../../features/collections/types/value.ts';
+import { TAKE, UNTAKE } from '../blocking/take.ts';
+import { type Call, CommandError, checkMembers, type Step, seedAt, tooLong, withExpiry } from '../commands/command.ts';
+import { COMMANDS_ON_KEYS } from '../commands/table.ts';
+import { Encoded, encodeReply, Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
+import { encodePublications, withPublications } from '../pubsub/publications.ts';
+import { LUA_COMMANDS } from '../scripts/lua-command.ts';
+import { ADDPIECE } from './add-piece.ts';
+import { applyCommand, entryAt, toStore } from './hash-expiry.ts';
+import { ValueEncoder } from './value-encoder.ts';
+
+export interface StepsOptions {
+  readonly version: RespVersion;
+  /** A random number in [0, 1), drawn for each update. */
+  readonly seed: number;
+}
+
+const INTERNAL_COMMANDS = new Map(Object.entries({ TAKE, UNTAKE, ADDPIECE }));
+
+const UINT32_RANGE = 2 ** 32;
+/** Maximum number of steps that are checked one by one for an oversized value: each check encodes all of it. */
+const CHECKED_MAX = 8;
+const REJECTED_TOGETHER = ' after all these commands: nothing was changed';
+/** Maximum size of all replies to one update. They go to the client's node in one message. */
+const REPLY_BYTES_MAX = 16 * 1024 * 1024;
+const TOO_LONG = new Failure('ERR the command was applied, but its reply and those before it are too long');
+
+export function updateOf(steps: readonly Step[], { version, seed }: StepsOptions, valueBytesMax: number): Update {
+  const out = new ByteWriter()
+    .u8(version)
+    .u32(Math.floor(seed * UINT32_RANGE))
+    .varint(steps.length);
+  for (const { name, args } of steps) {
+    out.string(name).varint(args.length);
+    for (const arg of args) out.latin1(arg);
+  }
+  return new RedisUpdate(out.copy(), steps, version, seed, valueBytesMax);
+}
+
+/** Errors: DecodeError, also for a command that this release does not support. */
+export function readUpdate(input: Uint8Array, valueBytesMax: number): Update {
+  const source = new ByteReader(input);
+  const version = source.u8() === 2 ? 2 : 3;
+  const seed = source.u32() / UINT32_RANGE;
+  const steps = Array.from({ length: countIn(source) }, (): Step => {
+    const name = source.string();
+    const command = COMMANDS_ON_KEYS.get(name) ?? LUA_COMMANDS.get(name) ?? INTERNAL_COMMANDS.get(name);
+    if (command === undefined) throw new DecodeError(`an unknown command: ${name}`);
+    const args = Array.from({ length: countIn(source) }, () => source.latin1());
+    return { name, command, args };
+  });
+  source.end();
+  return new RedisUpdate(input, steps, version, seed, valueBytesMax);
+}
+
+function countIn(source: ByteReader): number {
+  const count = source.varint();
+  if (count > source.remaining) throw new DecodeError('more arguments than bytes');
+  return count;
+}
+
+class RedisUpdate implements Update {
+  readonly kind = 'update';
+
+  constructor(
+    readonly input: Uint8Array,
+    private readonly steps: readonly Step[],
+    private readonly version: RespVersion,
+    private readonly seed: number,
+    private readonly valueBytesMax: number,
+  ) {}
+
+  get isRestoring(): boolean {
+    return this.steps[0]?.command === UNTAKE;
+  }
+
+  apply(before: CurrentValue | undefined, nowMs: number, ttlMs?: number, paging?: Paging): Updated {
+    const entry = before && entryOf(before, nowMs, paging?.pages);
+    const defaultExpiresMs = ttlMs === undefined ? NEVER : Math.floor(nowMs) + ttlMs;
+    const encoder = new ValueEncoder(before, entry, this.isRestoring ? undefined : this.valueBytesMax, paging);
+    const call = { nowMs, seed: this.seed, bytesMax: encoder.bytesMax, defaultExpiresMs };
+    let [replies, after, isChanged] = applySteps(this.steps, entry, call);
+    let change = isChanged ? encoder.changeTo(after) : undefined;
+    if (change?.kind === 'too-large') {
+      // One of the steps makes it too large, and only that one must fail.
+      [replies, after, isChanged] =
+        this.steps.length > CHECKED_MAX
+          ? [this.readsAlone(entry, call, tooLong(change.bytesMax)), entry, false]
+          : applySteps(this.steps, entry, call, encoder);
+      change = isChanged ? encoder.changeTo(after) : undefined;
+    }
+    invariant(change?.kind !== 'too-large', 'each step was checked');
+    const written = replies.map((reply, at) =>
+      this.steps[at]?.command.isWrite ? encodeWithin(reply, REPLY_BYTES_MAX, this.version) : '',
+    );
+    let leftBytes = REPLY_BYTES_MAX - written.reduce((bytes, text) => bytes + (text?.length ?? Infinity), 0);
+    leftBytes -= encodePublications(replies)?.length ?? 0;
+    // The items of a pop are only in its reply.
+    if (leftBytes < 0) {
+      const problem = `ERR the reply would have more than ${REPLY_BYTES_MAX} bytes`;
+      [replies, after, change, leftBytes] = [this.readsAlone(entry, call, problem), entry, undefined, REPLY_BYTES_MAX];
+      written.fill('');
+    }
+    const texts = replies.map((reply, at) => {
+      if (written[at]) return written[at];
+      const text = encodeWithin(reply, leftBytes, this.version) ?? encodeReply(TOO_LONG, this.version);
+      leftBytes -= text.length;
+      return text;
+    });
+    const expiresMs = after && toStore(after).expiresMs;
+    const lifeMs = expiresMs === NEVER ? UNLIMITED : expiresMs;
+    const pages = change?.kind === 'put' ? change.pages : undefined;
+    return {
+      change,
+      pages,
+      lifeMs,
+      reply: encodeReplies(texts, encodePublications(replies)),
+      summary: summaryOf(texts),
+    };
+  }
+
+  private readsAlone(entry: Entry | undefined, call: CallEnv, problem: string): readonly Reply[] {
+    const rejected = new Failure(`${problem}${REJECTED_TOGETHER}`);
+    return this.steps.map((step) =>
+      step.command.isWrite ? rejected : (applySteps([step], entry, call)[0][0] ?? null),
+    );
+  }
+}
+
+/** Undefined if it is too long. */
+function encodeWithin(reply: Reply, bytesMax: number, version: RespVersion): string | undefined {
+  if (reply instanceof LongReply && reply.bytes > 3 * bytesMax) return undefined;
+  try {
+    const text = encodeReply(reply, version);
+    return text.length > bytesMax ? undefined : text;
+  } catch (error) {
+    // Longer than any string.
+    if (error instanceof RangeError) return undefined;
+    throw error;
+  }
+}
+
+/** Whether all writes were rejected because the value or their replies would be too large, although some of them may fit alone. */
+export function areRejectedTogether(steps: readonly Step[], replies: readonly Reply[]): boolean {
+  const isRejected = (reply: Reply | undefined): boolean =>
+    reply instanceof Encoded && reply.text.startsWith('-') && reply.text.endsWith(`${REJECTED_TOGETHER}\r\n`);
+  return replies.some(isRejected) && steps.every(({ command }, at) => !command.isWrite || isRejected(replies[at]));
+}
+
+/** Returns undefined for a hash whose fields have all expired. Errors: MissingPages. */
+export const entryOf = (current: CurrentValue, nowMs: number, pages?: PageSource): Entry | undefined =>
+  entryAt(nowMs, { value: valueIn(current, pages), expiresMs: current.expiresMs ?? NEVER });
+
+export type CallEnv = Omit<Call, 'args'>;
+
+/**
+ * Applies the steps in order. A step that fails does not affect the others, as in Redis. With an `encoder`, the size of the
+ * value is checked after each step, which is slow. A key that is created and deleted again counts as changed, so that
+ * `WATCH` notices it. Errors: MissingPages.
+ */
+export function applySteps(
+  steps: readonly Step[],
+  before: Entry | undefined,
+  env: CallEnv,
+  encoder?: ValueEncoder,
+): readonly [replies: readonly Reply[], after: Entry | undefined, isChanged: boolean] {
+  const { nowMs, bytesMax, defaultExpiresMs } = env;
+  let entry = before;
+  let isChanged = false;
+  const replies = steps.map(({ name, command, args }, index): Reply => {
+    const seed = seedAt(env.seed, index);
+    try {
+      const call = { args, nowMs, seed, bytesMax, defaultExpiresMs };
+      const [reply, after, isTouched = after !== entry] = applyCommand(command, entry, call);
+      checkMembers(entry, after, call);
+      const change = after === entry ? undefined : encoder?.changeTo(withExpiry(after, defaultExpiresMs));
+      if (change?.kind === 'too-large') throw new CommandError(tooLong(change.bytesMax));
+      isChanged ||= isTouched;
+      entry = withExpiry(after, defaultExpiresMs);
+      return reply;
+    } catch (error) {
+      if (error instanceof CommandError) return error.reply;
+      if (error instanceof MissingPages) throw error;
+      // Nothing was changed. A bug must not crash one coordinator after another, as each of them would get the command.
+      return new Failure(`ERR ${name} failed: ${messageOf(error)}`);
+    }
+  });
+  return [replies, entry, isChanged];
+}
+
+/** No reply is empty. So an empty one marks the end, and the messages of scripts follow. */
+function encodeReplies(texts: readonly string[], publications: Uint8Array | undefined): Uint8Array {
+  const out = new ByteWriter();
+  for (const text of texts) out.latin1(text);
+  if (publications !== undefined) out.varint(0).bytes(publications);
+  return out.copy();
+}
+
+export function decodeReplies(encoded: Uint8Array): readonly Reply[] {
+  const source = new ByteReader(encoded);
+  const replies: Reply[] = [];
+  while (source.remaining > 0) {
+    const text = source.latin1();
+    if (text === '') return withPublications(replies, source.bytes());
+    replies.push(new Encoded(text));
+  }
+  return replies;
+}
+
+const UNKNOWN = 0;
+const ALL_OK = 1;
+const NULL = 2;
+const FIRST_NUMBER = 16;
+
+/** Encodes `OK`, null or a small number in 32 bits. They are stored with the write, and give a retry its reply. */
+export function summaryOf(texts: readonly string[]): number {
+  if (texts.every((text) => text === '+OK\r\n')) return ALL_OK;
+  const [text = ''] = texts;
+  if (texts.length > 1) return UNKNOWN;
+  if (text === '$-1\r\n' || text === '_\r\n') return NULL;
+  const number = /^:(\d{1,10})\r\n$/.exec(text)?.[1];
+  const summary = number === undefined ? UNKNOWN : Number(number) + FIRST_NUMBER;
+  return summary < UINT32_RANGE ? summary : UNKNOWN;
+}
+
+const REPLY_LOST = new Failure('ERR the command was applied, but its reply was lost with a node: do not retry it');
+
+export function repliesFromSummary(summary: number, count: number): readonly Reply[] {
+  if (summary === ALL_OK) return Array.from({ length: count }, () => new Encoded('+OK\r\n'));
+  if (summary === NULL) return [null];
+  return summary < FIRST_NUMBER ? Array.from({ length: count }, () => REPLY_LOST) : [summary - FIRST_NUMBER];
+}

@@ -1,0 +1,124 @@
+/**
+ * Pub/sub between nodes. As in Redis Cluster, every message goes to every node, so a subscription concerns only the
+ * node that has it, and holds from the moment it is confirmed. Nothing is stored, and nothing is sent twice.
+ */
+
+import { StoreError } from '../../contracts/errors.ts';
+import { ByteWriter, tryDecode } from '../../core/bytes.ts';
+import type { NodeId } from '../../core/ids.ts';
+import type { CallOutcome } from '../../rpc/calls.ts';
+import type { RequestHandler } from '../../rpc/incoming.ts';
+import { METHOD } from '../../rpc/protocol.ts';
+import {
+  type Census,
+  type CensusQuery,
+  type Publication,
+  readCensus,
+  readCensusQuery,
+  readPublication,
+  writeCensus,
+  writeCensusQuery,
+  writePublication,
+} from './messages.ts';
+import { type LinkDeps, PeerLink, WAIT_MS } from './peer-link.ts';
+
+/** The subscribers of this node. */
+export interface LocalSubscribers {
+  /** Returns the number of receivers. */
+  deliver(bucket: string, publication: Publication): number;
+  /** Errors: value-too-large. */
+  census(query: CensusQuery): Census;
+}
+
+export interface RelayDeps extends LinkDeps {
+  /** The other members that know pub/sub. */
+  readonly peers: () => readonly NodeId[];
+}
+
+const NOBODY: LocalSubscribers = { deliver: () => 0, census: () => new Map() };
+const CENSUS_MS = 1000;
+
+export class Relay {
+  /** Set by the server of the clients. */
+  local = NOBODY;
+  /** Messages that may not have reached a node, counted once for each such node. */
+  dropped = 0;
+  private readonly links = new Map<NodeId, PeerLink>();
+  /** The latest call of each peer. */
+  private readonly received = new Map<NodeId, { readonly runId: number; readonly sequence: number }>();
+
+  constructor(private readonly deps: RelayDeps) {}
+
+  /**
+   * Sends the messages before it returns, so they keep the order of the calls. Resolves to the number of receivers of
+   * each, on this node and on the peers that are not slow. Never rejects.
+   */
+  publish(bucket: string, publications: readonly Publication[]): Promise<readonly number[]> {
+    const receivers = publications.map((one) => this.local.deliver(bucket, one));
+    const links = this.currentLinks();
+    if (links.length === 0) return Promise.resolve(receivers);
+    const out = new ByteWriter();
+    for (const one of publications) writePublication(out.string(bucket), one);
+    const [bytes, messages] = [out.copy(), publications.length];
+    return new Promise((resolve) => {
+      const awaited = new Set(links.filter((link) => link.isAwaited));
+      const end = (): void => {
+        timer?.cancel();
+        resolve([...receivers]);
+      };
+      const timer = awaited.size === 0 ? undefined : this.deps.clock.after(WAIT_MS, end);
+      if (awaited.size === 0) end();
+      for (const link of links) {
+        const done = (theirs: readonly number[] | undefined): void => {
+          if (theirs === undefined) this.dropped += messages;
+          for (const [at, count] of theirs?.entries() ?? []) receivers[at] = (receivers[at] ?? 0) + count;
+          if (awaited.delete(link) && awaited.size === 0) end();
+        };
+        link.send({ bytes, messages, done });
+      }
+    });
+  }
+
+  /** Counts subscribers on all nodes that reply in time. Errors: value-too-large. */
+  async census(query: CensusQuery): Promise<Census> {
+    const { peers, isUp, calls } = this.deps;
+    const total = new Map(this.local.census(query));
+    const out = new ByteWriter();
+    writeCensusQuery(out, query);
+    const ask = (peer: NodeId) =>
+      new Promise<CallOutcome>((done) => calls.call(peer, METHOD.subscribers, out.view(), CENSUS_MS, done));
+    for (const outcome of await Promise.all(peers().filter(isUp).map(ask))) {
+      if (outcome.kind === 'refused' && outcome.code === 'value-too-large')
+        throw new StoreError(outcome.code, outcome.message);
+      const theirs = outcome.kind === 'reply' ? tryDecode(() => readCensus(outcome.body)) : undefined;
+      for (const [name, count] of theirs ?? []) total.set(name, (total.get(name) ?? 0) + count);
+    }
+    return total;
+  }
+
+  readonly handlePublish: RequestHandler = (body, request) => {
+    const [runId, sequence] = [body.u32(), body.varint()];
+    const latest = this.received.get(request.from);
+    // After a reconnection, the old connection may still have calls. They would break the order.
+    if (latest?.runId === runId && latest.sequence >= sequence) throw new StoreError('conflict', 'overtaken');
+    this.received.set(request.from, { runId, sequence });
+    const out = new ByteWriter();
+    while (body.remaining > 0) out.varint(this.local.deliver(body.string(), readPublication(body)));
+    request.reply(out.view());
+  };
+
+  readonly handleCensus: RequestHandler = (body, request) => {
+    const out = new ByteWriter();
+    writeCensus(out, this.local.census(readCensusQuery(body)));
+    request.reply(out.view());
+  };
+
+  /** Links outlive membership, since their sequence numbers must not begin again. They are small. */
+  private currentLinks(): readonly PeerLink[] {
+    return this.deps.peers().map((peer) => {
+      const link = this.links.get(peer) ?? new PeerLink(peer, this.deps);
+      this.links.set(peer, link);
+      return link;
+    });
+  }
+}

@@ -1,0 +1,279 @@
+import { type Clock, type Random, sleep } from '../../contracts/ports.ts';
+import type { NodeId, Partition } from '../../core/ids.ts';
+import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
+import { PeriodicTask } from '../../scheduling/periodic-task.ts';
+import type { CausalStability } from './causal-stability.ts';
+import { isSameSyncPoint, type SyncPoint } from './in-sync-peers.ts';
+import { runOrLog, SyncSession, type SyncSessionDeps } from './sync-session.ts';
+
+export interface AntiEntropyOptions extends Omit<SyncSessionDeps, 'isAwaited'> {
+  readonly random: Random;
+  readonly stability: CausalStability;
+  /** Work that belongs to each round: see `src/recovery/recovery.ts`. */
+  readonly recovery: { pruneRetired(): void; restoreDamaged(): Promise<void> };
+}
+
+/** The poll interval until this node has its incarnation. */
+const STARTUP_POLL_MS = 50;
+/** The mean interval of syncs with a peer (±50 % jitter), and the same while a partition cannot be served yet. */
+const ROUND_MS = 2000;
+const CATCH_UP_ROUND_MS = 200;
+/** The sync with a peer that is back begins within this time. */
+const RETURN_MS = 200;
+/** While partitions change their owners, a slow peer delays the others no longer than this. */
+const SLOW_MS = 300;
+/** Keys per partition and round that are checked for a context which the clock now covers; and keys per step. */
+const STRIPPED_PER_ROUND = 500;
+const STRIPPED_PER_STEP = 50;
+const STRIP_PAUSE_MS = 2;
+
+/**
+ * Anti-entropy: synchronizes this node with the other owners, by a sync with each of them every few seconds
+ * ({@link SyncSession}). Each owner pulls for itself, at the rate at which it can store the data.
+ *
+ * Nothing happens before this node has its incarnation: its folder may be an older copy, which must be examined before
+ * anything is compared with it (rule C9).
+ */
+export class AntiEntropy {
+  private readonly peers: SyncSchedule;
+  private readonly task: PeriodicTask;
+  private running: Promise<void> | undefined;
+  /** Syncs with slow peers, which continue in parallel to the rounds. */
+  private readonly slow = new Map<NodeId, Promise<void>>();
+  private readonly session: SyncSession;
+  /** The state at the last complete cleanup. */
+  private cleanedAt: SyncPoint | undefined;
+
+  constructor(private readonly options: AntiEntropyOptions) {
+    this.peers = new SyncSchedule(options.clock, options.random);
+    this.task = new PeriodicTask(options.clock, () => {
+      this.running = this.run().finally(() => {
+        this.running = undefined;
+        this.schedule();
+      });
+    });
+    const isAwaited = () => options.stability.isAwaited;
+    this.session = new SyncSession(
+      { ...options, isAwaited },
+      {
+        complete: (peer) => this.peers.noteReplied(peer),
+        notReady: (peer) => this.connected(peer),
+      },
+    );
+  }
+
+  get rounds(): number {
+    return this.session.count;
+  }
+
+  get pulled(): SyncSession['pulled'] {
+    return this.session.pulled;
+  }
+
+  start(): void {
+    this.schedule();
+  }
+
+  /** Resolves when nothing more is written to the store. Stop the calls to other nodes, or it waits for them. */
+  async stop(): Promise<void> {
+    this.task.stop();
+    this.session.stop();
+    this.options.scan.stop();
+    this.options.steps.stop();
+    await this.running;
+    await Promise.all(this.slow.values());
+  }
+
+  /** Call it when the peer is reachable again: both sides may have missed writes. */
+  connected(peer: NodeId): void {
+    this.peers.reconnected(peer);
+    this.schedule();
+  }
+
+  /** The peer's own request has shown that nothing differs. That saves a sync, unless something waits for one. */
+  noteInSync(peer: NodeId): void {
+    if (!this.isUrgent && !this.options.stability.isAwaited) this.peers.noteInSync(peer);
+  }
+
+  /** Call it when the cluster state has changed: there may be partitions to fetch or to hand over. */
+  viewChanged(): void {
+    if (!this.options.steps.isDue) return;
+    this.peers.expedite();
+    this.schedule();
+  }
+
+  /** Whether partitions wait for syncs: after a loss of data, or because they change their owners. */
+  private get isUrgent(): boolean {
+    return !this.options.catchUp.isDone || this.options.steps.isDue;
+  }
+
+  private schedule(): void {
+    if (this.task.isStopped || this.running !== undefined) return;
+    const { clock } = this.options;
+    this.task.runAfter(this.hasIncarnation ? Math.max(0, this.peers.nextMs - clock.monotonicMs()) : STARTUP_POLL_MS);
+  }
+
+  private get hasIncarnation(): boolean {
+    return this.options.permissions.actor !== undefined;
+  }
+
+  private async run(): Promise<void> {
+    const { currentView, self, scan, recovery } = this.options;
+    if (!this.hasIncarnation) return;
+    try {
+      await scan.run(currentView()?.partitionsOf(self) ?? []);
+      if (this.task.isStopped) return;
+      recovery.pruneRetired();
+      await this.syncWith(this.duePeers());
+      if (this.task.isStopped) return;
+      await this.options.steps.run();
+      if (this.task.isStopped) return;
+      recovery.pruneRetired();
+      await recovery.restoreDamaged();
+      if (!this.task.isStopped) await this.cleanUp();
+    } catch (error) {
+      this.warn(error);
+    }
+  }
+
+  /** All peers while this node catches up: a partition is served after a sync with every other owner (rule C8). */
+  private duePeers(): readonly NodeId[] {
+    const { partners } = this;
+    const due = this.peers.take(partners, this.isUrgent ? CATCH_UP_ROUND_MS : ROUND_MS);
+    return this.options.catchUp.isDone ? due : [...new Set([...partners, ...due])];
+  }
+
+  private get partners(): readonly NodeId[] {
+    const { self, currentView } = this.options;
+    return currentView()?.partnersOf(self) ?? [];
+  }
+
+  /** The owners that came back, or got their incarnation, while this node fetches what it has lost. */
+  private readonly latePeers = (replied: readonly NodeId[]): readonly NodeId[] => {
+    if (this.options.catchUp.isDone) return [];
+    return this.peers.takeDue(
+      this.partners.filter((peer) => !replied.includes(peer)),
+      CATCH_UP_ROUND_MS,
+    );
+  };
+
+  /**
+   * Sequential, because what one peer has sent need not be fetched from the next. While partitions are moving to this
+   * node, it fetches different ones from all peers in parallel, but never one partition from two (rule C2).
+   */
+  private async syncWith(peers: readonly NodeId[]): Promise<void> {
+    if (!this.options.steps.isDue) {
+      await this.session.run(peers, this.latePeers);
+      return;
+    }
+    for (const peer of peers) {
+      if (!this.slow.has(peer)) this.slow.set(peer, this.syncInBackground(peer));
+    }
+    await Promise.race([Promise.all(this.slow.values()), sleep(this.options.clock, SLOW_MS)]);
+  }
+
+  private async syncInBackground(peer: NodeId): Promise<void> {
+    try {
+      await this.session.run([peer]);
+    } catch (error) {
+      this.warn(error);
+    } finally {
+      this.slow.delete(peer);
+    }
+  }
+
+  /** Rethrows other errors: a broken store or invariant stops the process. */
+  private warn(error: unknown): void {
+    this.options.logger.warn({ reason: storeErrorOf(error).message }, 'an exchange with other owners failed');
+  }
+
+  /** Drops what was only needed until clocks had grown, the settings were known, or the other owners had a write. */
+  private async cleanUp(): Promise<void> {
+    const { replicas, currentView, self, logger, inSync } = this.options;
+    const view = currentView();
+    if (view === undefined) return;
+    this.session.endCatchUp(view);
+    const current = inSync.current();
+    if (isSameSyncPoint(this.cleanedAt, current)) return;
+    let isClean = true;
+    for (const replica of replicas.all()) replica.forgetFormerPeers(view, self);
+    for (const partition of view.partitionsOf(self)) {
+      if (replicas.of(partition).unstrippedCount > 0) await runOrLog(logger, partition, () => this.strip(partition));
+      if (this.task.isStopped) return;
+      const replica = replicas.of(partition);
+      const hasLosers = !replica.dropLosers();
+      isClean &&= !hasLosers && replica.unstrippedCount === 0 && !replica.dotLog.isHalfFull;
+      if (!replica.dotLog.isHalfFull) continue;
+      const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
+      const known = others.map(({ id }) => replica.peer(id).theirs).filter((theirs) => theirs !== undefined);
+      if (known.length === others.length) replica.dotLog.forgetKnown(known);
+    }
+    this.cleanedAt = isClean ? current : undefined;
+  }
+
+  /**
+   * A full comparison leaves a context with every key that it merges, and each is written once more without it. So this
+   * runs in steps, and waits until the pull is complete: before that, the clock has gaps.
+   */
+  private async strip(partition: Partition): Promise<void> {
+    const { replicas, clock } = this.options;
+    if (replicas.of(partition).pull !== undefined) return;
+    for (let keys = 0; keys < STRIPPED_PER_ROUND && !this.task.isStopped; keys += STRIPPED_PER_STEP) {
+      if (replicas.of(partition).strip(STRIPPED_PER_STEP) < STRIPPED_PER_STEP) return;
+      await sleep(clock, STRIP_PAUSE_MS);
+    }
+  }
+}
+
+class SyncSchedule {
+  private readonly dueMs = new Map<NodeId, number>();
+  /** Peers that have shown their clocks of all common partitions over the current connection. */
+  private readonly replied = new Set<NodeId>();
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly random: Random,
+  ) {}
+
+  expedite(): void {
+    for (const peer of this.dueMs.keys()) this.reconnected(peer);
+  }
+
+  reconnected(peer: NodeId): void {
+    this.replied.delete(peer);
+    this.dueMs.set(peer, this.clock.monotonicMs() + RETURN_MS * this.random.next());
+  }
+
+  noteReplied(peer: NodeId): void {
+    this.replied.add(peer);
+  }
+
+  /** One request is enough for two equal nodes, once this node has synced with the peer over this connection. */
+  noteInSync(peer: NodeId): void {
+    if (this.replied.has(peer)) this.postpone(peer, ROUND_MS);
+  }
+
+  /** Takes the peers that are due, or will be soon, to save wake-ups. Each of `peers` is scheduled again. */
+  take(peers: readonly NodeId[], roundMs: number): readonly NodeId[] {
+    const soonMs = this.clock.monotonicMs() + roundMs / 4;
+    const taken = [...this.dueMs].filter(([, atMs]) => atMs <= soonMs).map(([peer]) => peer);
+    for (const peer of taken) this.dueMs.delete(peer);
+    for (const peer of peers) if (!this.dueMs.has(peer)) this.postpone(peer, roundMs);
+    return taken;
+  }
+
+  takeDue(peers: readonly NodeId[], roundMs: number): readonly NodeId[] {
+    const nowMs = this.clock.monotonicMs();
+    const due = peers.filter((peer) => (this.dueMs.get(peer) ?? Number.POSITIVE_INFINITY) <= nowMs);
+    for (const peer of due) this.postpone(peer, roundMs);
+    return due;
+  }
+
+  get nextMs(): number {
+    return Math.min(this.clock.monotonicMs() + ROUND_MS, ...this.dueMs.values());
+  }
+
+  private postpone(peer: NodeId, roundMs: number): void {
+    this.dueMs.set(peer, this.clock.monotonicMs() + roundMs * (0.5 + this.random.next()));
+  }
+}

@@ -1,0 +1,312 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { type Clock, type Logger, type Store, type StoredObject, sleep } from '../../contracts/ports.ts';
+import { type ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
+import { EMPTY_CONTAINER } from '../../core/causality/container.ts';
+import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
+import { MissingVersions, omittedDot, restoreVersions } from '../../core/causality/partial-container.ts';
+import { compareKeys, type NodeId, type ObjectKey, type Partition } from '../../core/ids.ts';
+import type { CatchUp } from '../../membership/joining/catch-up.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
+import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
+import type { FullComparison, PartitionReplica, Pull } from '../../replica/partition/partition-replica.ts';
+import type { Replicas } from '../../replica/replicas.ts';
+import type { Calls } from '../../rpc/calls.ts';
+import { METHOD } from '../../rpc/protocol.ts';
+import {
+  type CompareReply,
+  type CompareRequest,
+  type MissingReply,
+  type ReceivedKey,
+  readCompareReply,
+  readMissingReply,
+  SCAN_BYTES,
+  writeCompareRequest,
+  writeMissingRequest,
+} from './sync-messages.ts';
+
+export interface PullDeps {
+  readonly self: NodeId;
+  readonly catchUp: Pick<CatchUp, 'isPending'>;
+  readonly replicas: Replicas;
+  readonly store: Store;
+  readonly calls: Calls;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly currentView: () => MembershipView | undefined;
+}
+
+export interface PullCounts {
+  keys: number;
+  bytes: number;
+  comparisons: number;
+}
+
+/** Keys of a reply that could not be merged, and the error of the first. */
+interface Damage {
+  readonly error: StoreError;
+  readonly keys: number;
+}
+
+/** `incomplete`: nothing was merged, because the peer omitted a version that is missing or unreadable here. */
+type PageProgress = 'merged' | 'partial' | 'incomplete';
+
+const CALL_MS = 10_000;
+const SCAN_KEYS = 100;
+/** No partition takes this many steps: the limit ends a loop that a bug has made endless. */
+export const STEPS_MAX = 1_000_000;
+
+/** Fetches what another owner has and this one lacks: by the missing dots, or by comparing all keys. */
+export class PartitionPull implements Pull {
+  private readonly throttle = new PullThrottle();
+  /** If so, further requests to the peer are useless for now. A rejection, in contrast, concerns one partition. */
+  hasTimedOut = false;
+  receivedBytes = 0;
+  readonly begunMs: number;
+  /** The replica at the start of the pull, even after it was dropped: a later replica has a pull of its own. */
+  private readonly replica: PartitionReplica;
+
+  constructor(
+    private readonly deps: PullDeps,
+    private readonly view: MembershipView,
+    readonly peer: NodeId,
+    private readonly partition: Partition,
+    private readonly counts: PullCounts,
+  ) {
+    this.begunMs = deps.clock.monotonicMs();
+    this.replica = deps.replicas.of(partition);
+  }
+
+  /**
+   * Ends when this node has everything that the peer had at the last request, when the peer rejects or does not
+   * respond, or when a move has to wait for space. Errors, if the rest cannot be merged: storage-failed for damaged
+   * records here, disk-full when only deletes were accepted.
+   */
+  async run(): Promise<void> {
+    this.replica.pull = this;
+    try {
+      await this.pullMissing();
+    } finally {
+      this.replica.pull = undefined;
+    }
+  }
+
+  /**
+   * A move can wait, since the current owners serve the partition. Clients cannot, so the last space is theirs. A node
+   * that has lost data cannot wait either: it is not ready until it has caught up with all its partitions.
+   */
+  private get waitsForSpace(): boolean {
+    const { self, store, catchUp } = this.deps;
+    const { view, partition } = this;
+    return view.mayPostponeFetch(self, partition) && !catchUp.isPending(partition) && !store.hasSpaceFor(1, 'moving');
+  }
+
+  private async pullMissing(): Promise<void> {
+    for (let step = 0; step < STEPS_MAX && !this.waitsForSpace; step++) {
+      const reply = await this.requestMissing();
+      if (reply === undefined) return;
+      if (reply.kind === 'unknown') return this.compare();
+      if (reply.keys.length === 0) return;
+      const damage = this.mergeKeys(reply.keys, reply.causalClock);
+      // On a full disk the rest would be sent again with each reply.
+      if (damage !== undefined && (damage.keys === reply.keys.length || damage.error.code === 'disk-full'))
+        throw damage.error;
+      if (isSubset(reply.causalClock, this.replica.causalClock)) return;
+      await this.pause(reply.keys);
+    }
+  }
+
+  private async requestMissing(): Promise<MissingReply | undefined> {
+    const { store } = this.deps;
+    const { causalClock } = this.replica;
+    // The peer forgets the keys of dots that this node has: they must be durable here (rule C3).
+    await store.durable(store.lastSequence, 'flush');
+    const out = new ByteWriter();
+    writeMissingRequest(out, { epoch: this.view.epoch, partition: this.partition, causalClock });
+    return call(this.deps.calls, this.peer, METHOD.missing, out, readMissingReply, this.noteTimeout);
+  }
+
+  /**
+   * Compares every key of the partition, in order and in pages. The peer's clock of the first page is adopted after the
+   * last one. Until then, late copies of the writes in it are dropped for the keys that were passed (rule C2,
+   * {@link PartitionReplica.beginComparison}).
+   */
+  private async compare(): Promise<void> {
+    this.counts.comparisons++;
+    this.deps.logger.info({ peer: this.peer, partition: this.partition }, 'comparing a partition in full');
+    const first = await this.requestCompare(undefined);
+    if (first === undefined) return;
+    const comparison = this.replica.beginComparison(first.causalClock);
+    try {
+      if (await this.compareAll(first, comparison)) this.replica.mergeClock(first.causalClock);
+    } finally {
+      this.replica.endComparison(comparison);
+    }
+  }
+
+  /** Returns false if interrupted. A page may take several steps: many local keys may lie between two of the peer's. */
+  private async compareAll(first: CompareReply, comparison: FullComparison): Promise<boolean> {
+    let page: CompareReply | undefined = first;
+    for (let step = 0; step < STEPS_MAX; step++) {
+      if (page === undefined || page.runId !== first.runId) return false;
+      if (!page.isLast && page.keys.length === 0) return false;
+      const progress = this.mergePage(page, comparison);
+      if (progress === 'merged' && page.isLast) return true;
+      await this.pause(progress === 'partial' ? [] : page.keys);
+      if (this.deps.calls.isStopped || this.waitsForSpace) return false;
+      if (progress !== 'partial') page = await this.requestCompare(comparison.lastKey, progress === 'incomplete');
+    }
+    return false;
+  }
+
+  /**
+   * Continues after the last key that was passed, up to the end of the page or of one read of this node's keys.
+   *
+   * This is one synchronous step, in this order. If a key was merged but not passed, a late copy of what the peer has
+   * deleted would reappear. If it was passed but not merged, siblings that the peer still has would be lost (rule C2).
+   */
+  private mergePage(page: CompareReply, comparison: FullComparison): PageProgress {
+    const after = comparison.lastKey;
+    const mine = this.deps.store.scan(this.partition, after, SCAN_KEYS, SCAN_BYTES);
+    const end = page.isLast ? undefined : page.keys.at(-1)?.key;
+    const reached = mine.at(-1)?.key;
+    const isPastEnd = reached === undefined || (end !== undefined && compareKeys(reached, end) >= 0);
+    // A scan may return fewer keys than requested even if more follow.
+    const isPassed = isPastEnd || (mine.length < SCAN_KEYS && this.isLastHere(reached));
+    const bound = isPassed ? end : reached;
+    const isWithin = ({ key }: { readonly key: ObjectKey }): boolean =>
+      bound === undefined || compareKeys(key, bound) <= 0;
+    const theirs = page.keys
+      .filter((one) => (after === undefined || compareKeys(one.key, after) > 0) && isWithin(one))
+      .map((one) => this.restored(one));
+    if (!theirs.every((one) => one !== undefined)) return 'incomplete';
+    const damage = this.mergeKeys(theirs, page.causalClock);
+    // The clock must not claim the writes of a key that was not merged.
+    if (damage !== undefined) throw damage.error;
+    this.dropAbsent(mine.filter(isWithin), theirs, page.causalClock);
+    if (bound !== undefined) comparison.lastKey = bound;
+    return isPassed ? 'merged' : 'partial';
+  }
+
+  /**
+   * The peer's copy of the key, completed with the omitted versions, which are here. Undefined if one is missing, or if
+   * the record is damaged. Once all versions have been sent, {@link mergeKeys} reports the damage and merges the other
+   * keys.
+   */
+  private restored(received: ReceivedKey): ReceivedKey | undefined {
+    const { key, theirs } = received;
+    if (omittedDot(theirs) === undefined) return received;
+    try {
+      const mine = this.replica.container(key);
+      return { ...received, theirs: restoreVersions(theirs, mine, this.replica.causalClock) };
+    } catch (error) {
+      if (error instanceof StoreError || error instanceof MissingVersions) return undefined;
+      throw error;
+    }
+  }
+
+  private isLastHere(key: ObjectKey): boolean {
+    return this.deps.store.scan(this.partition, key, 1).length === 0;
+  }
+
+  private readonly noteTimeout = (): void => {
+    this.hasTimedOut = true;
+  };
+
+  private requestCompare(after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply | undefined> {
+    const request = { epoch: this.view.epoch, partition: this.partition, after, withAllVersions };
+    return requestCompare(this.deps.calls, this.peer, request, this.noteTimeout);
+  }
+
+  /**
+   * A key that is unreadable, or that the peer has yet to purge, stays missing, and does not block the others. Errors:
+   * conflict, if no longer an owner.
+   */
+  private mergeKeys(keys: readonly ReceivedKey[], theirClock: DotSet): Damage | undefined {
+    // A late reply must not bring back a part of a replica that was dropped meanwhile.
+    this.deps.replicas.ownership.check({ epoch: this.view.epoch, partition: this.partition });
+    let damage: Damage | undefined;
+    for (const { key, dots, theirs, bytes } of keys) {
+      try {
+        if (theirs.siblings.length > 0) checkNotDeleted(this.deps.currentView(), { epoch: this.view.epoch, key });
+        this.replica.mergeSynced(key, theirs, theirClock, dots);
+      } catch (error) {
+        const failure = storeErrorOf(error);
+        damage = { error: damage?.error ?? failure, keys: (damage?.keys ?? 0) + 1 };
+        continue;
+      }
+      this.counts.keys++;
+      this.counts.bytes += bytes;
+      this.receivedBytes += bytes;
+    }
+    return damage;
+  }
+
+  /** If the peer lacks a key that is here, it has overwritten or deleted whatever its clock covers. */
+  private dropAbsent(mine: readonly StoredObject[], theirs: readonly ReceivedKey[], theirClock: DotSet): void {
+    const there = new Set(theirs.map(({ key }) => key));
+    for (const { key } of mine) {
+      if (!there.has(key)) this.replica.mergeSynced(key, EMPTY_CONTAINER, theirClock, []);
+    }
+  }
+
+  /** Also waits until the disk has caught up: a pull must not cause writes to be rejected. */
+  private async pause(keys: readonly Pick<ReceivedKey, 'bytes'>[]): Promise<void> {
+    do await pauseAfter(this.deps, this.throttle, keys);
+    while (this.deps.store.isBehind && !this.deps.calls.isStopped);
+  }
+}
+
+/** Fetches one page of the peer's replica. Undefined if the peer rejects the request or does not reply. */
+export function requestCompare(
+  calls: Calls,
+  peer: NodeId,
+  request: CompareRequest,
+  onTimeout: () => void = () => {},
+): Promise<CompareReply | undefined> {
+  const out = new ByteWriter();
+  writeCompareRequest(out, request);
+  return call(calls, peer, METHOD.compare, out, readCompareReply, onTimeout);
+}
+
+async function call<T>(
+  calls: Calls,
+  peer: NodeId,
+  method: number,
+  out: ByteWriter,
+  read: (body: ByteReader) => T,
+  onTimeout: () => void,
+): Promise<T | undefined> {
+  const outcome = await calls.request(peer, method, out.view(), CALL_MS);
+  if (outcome.kind === 'failed') onTimeout();
+  return outcome.kind === 'reply' ? tryDecode(() => read(outcome.body)) : undefined;
+}
+
+const PAUSE_MS_MIN = 1;
+const PAUSE_MS_MAX = 16;
+const BYTES_PER_S_MAX = 16 << 20;
+
+/**
+ * Throttles pulls: the pause after each merged reply doubles while requests are in flight, and halves while none are. A
+ * reply takes about a millisecond of this node's time. So requests get nine tenths of it, and the pull still makes
+ * progress.
+ */
+export class PullThrottle {
+  private pauseMs = 4;
+
+  /** `foreground`: calls and requests in flight. Returns milliseconds. */
+  pauseAfter(bytes: number, foreground: number): number {
+    this.pauseMs = foreground > 0 ? Math.min(PAUSE_MS_MAX, 2 * this.pauseMs) : Math.max(PAUSE_MS_MIN, this.pauseMs / 2);
+    return Math.max(this.pauseMs, (1000 * bytes) / BYTES_PER_S_MAX);
+  }
+}
+
+export function pauseAfter(
+  { calls, clock }: Pick<PullDeps, 'calls' | 'clock'>,
+  throttle: PullThrottle,
+  keys: readonly Pick<ReceivedKey, 'bytes'>[],
+): Promise<void> {
+  const bytes = keys.reduce((sum, one) => sum + one.bytes, 0);
+  const pauseMs = throttle.pauseAfter(bytes, calls.stats().pending + calls.serving);
+  return sleep(clock, pauseMs);
+}

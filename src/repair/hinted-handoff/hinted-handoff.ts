@@ -1,0 +1,306 @@
+import { StoreError } from '../../contracts/errors.ts';
+import type { Clock, Logger, Random, Store } from '../../contracts/ports.ts';
+import { ByteWriter, tryDecode } from '../../core/bytes.ts';
+import type { Dot } from '../../core/causality/dot.ts';
+import { type DotSet, dotsIn, isSubset } from '../../core/causality/dot-set.ts';
+import type { Member } from '../../core/cluster/cluster-state.ts';
+import { holdersOf } from '../../core/cluster/ownership-change.ts';
+import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
+import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import type { Permissions } from '../../membership/permissions.ts';
+import { predateBucket } from '../../replica/deleted-buckets.ts';
+import { type ReplicateDeps, replicate } from '../../replica/handlers/replicate.ts';
+import type { HintStore } from '../../replica/hints/hint-store.ts';
+import type { Calls } from '../../rpc/calls.ts';
+import { METHOD } from '../../rpc/protocol.ts';
+import { PeriodicTask } from '../../scheduling/periodic-task.ts';
+import { readSyncReply, writeSyncRequest } from '../anti-entropy/sync-messages.ts';
+
+export interface DeliverDeps extends ReplicateDeps {
+  readonly store: Store;
+  readonly hints: HintStore;
+  readonly permissions: Pick<Permissions, 'actor'>;
+  readonly currentView: () => MembershipView | undefined;
+}
+
+export interface HintedHandoffDeps extends DeliverDeps {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly detector: FailureDetector;
+}
+
+/** Poll interval for the targets of hints; and for new hints, while there are none. */
+const POLL_MS = 250;
+const IDLE_POLL_MS = 1000;
+/** Jitter: nodes that see another one come back do not all start together. */
+const START_SPREAD_MS = 500;
+const BACK_OFF_MIN_MS = 100;
+const BACK_OFF_MAX_MS = 5000;
+const KNOWN_PER_STEP = 32;
+const NEXT_STEP_MS = 5;
+/** The maximum number of hints in flight, to all targets together. */
+const IN_FLIGHT_MAX = 16;
+
+interface Target {
+  /** Keys whose hint is in flight, or has failed and must wait. */
+  readonly busy: Set<ObjectKey>;
+  inFlight: number;
+  failures: number;
+  isAvailable: boolean;
+  isPumpDue: boolean;
+  notBeforeMs: number;
+}
+
+/**
+ * Hinted handoff: delivers hints once their owners are back (H16, H20): the oldest first, few at a time, fewer while
+ * requests are served, and with exponential backoff if the owner is overloaded. A hint is removed only when its owner
+ * has it durably, and only if it has not changed since (H17).
+ */
+export class HintedHandoff {
+  private readonly ownerClocks: OwnerClocks;
+  private readonly targets = new Map<MemberNumber, Target>();
+  private readonly task: PeriodicTask;
+  private inFlight = 0;
+  private inFlightMax = 1;
+  failures = 0;
+
+  constructor(private readonly deps: HintedHandoffDeps) {
+    this.ownerClocks = new OwnerClocks(deps.calls, deps.clock);
+    this.task = new PeriodicTask(deps.clock, () => this.poll());
+  }
+
+  start(): void {
+    this.task.runAfter(POLL_MS * this.deps.random.next());
+  }
+
+  stop(): void {
+    this.task.stop();
+  }
+
+  private poll(): void {
+    const { hints, currentView } = this.deps;
+    this.task.runAfter(hints.totals().length > 0 ? POLL_MS : IDLE_POLL_MS);
+    const view = currentView();
+    if (view === undefined) return;
+    hints.recheck();
+    const totals = hints.totals();
+    for (const { target } of totals) this.pollTarget(view, target);
+    for (const target of this.targets.keys())
+      if (!totals.some((kept) => kept.target === target)) this.done(view, target);
+  }
+
+  private pollTarget(view: MembershipView, number: MemberNumber): void {
+    const { clock, random, self } = this.deps;
+    const nowMs = clock.monotonicMs();
+    const target = this.targetOf(number);
+    const member = view.state.members.find((one) => one.number === number);
+    const isAvailable = this.isAvailable(view, number, member);
+    if (isAvailable && !target.isAvailable) {
+      target.failures = 0;
+      target.notBeforeMs = nowMs + START_SPREAD_MS * random.next();
+    }
+    target.isAvailable = isAvailable;
+    // The target may come back without its data folder.
+    if (!isAvailable) this.ownerClocks.forget(number);
+    else if (member !== undefined && member.id !== self) this.ownerClocks.refresh(view, member);
+    this.pump(number, target);
+  }
+
+  /**
+   * Whether the target's hints can be delivered. An owner must hold an incarnation: without one its folder may be an
+   * older copy, which is about to be rejected. If the target owns nothing any more, the current owners get its hints,
+   * without waiting for it.
+   */
+  private isAvailable(view: MembershipView, number: MemberNumber, member: Member | undefined): boolean {
+    const { self, detector, clock } = this.deps;
+    if (member !== undefined && (member.id === self || detector.mayCoordinate(member.id, clock.monotonicMs())))
+      return true;
+    return !view.state.ownership.some((partition) => holdersOf(partition).includes(number));
+  }
+
+  private pump(number: MemberNumber, target: Target): void {
+    if (this.task.isStopped || !target.isAvailable || this.deps.clock.monotonicMs() < target.notBeforeMs) return;
+    const { calls, hints } = this.deps;
+    this.inFlightMax = nextInFlightMax(this.inFlightMax, calls.stats().pending - this.inFlight + calls.serving);
+    if (this.inFlight >= this.inFlightMax) return;
+    let known = 0;
+    for (const key of hints.deliveryOrder(number)) {
+      if (target.busy.has(key)) continue;
+      if (this.removeIfKnown(number, key)) {
+        if (++known < KNOWN_PER_STEP) continue;
+        return this.pumpSoon(number, target);
+      }
+      this.begin(number, target, key);
+      if (this.inFlight >= this.inFlightMax) return;
+    }
+    // Failed hints are retried after all others: an unreadable one must not block the rest.
+    if (target.inFlight === 0) target.busy.clear();
+  }
+
+  /** Removes the hint if the owner has got its writes from another node. False if not, or if it is unreadable. */
+  private removeIfKnown(number: MemberNumber, key: ObjectKey): boolean {
+    const { hints } = this.deps;
+    try {
+      const hint = hints.hint(number, key);
+      return hint !== undefined && this.ownerClocks.has(number, hint.partition, hint.dots) && hints.delivered(hint);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      return false;
+    }
+  }
+
+  private pumpSoon(number: MemberNumber, target: Target): void {
+    if (target.isPumpDue) return;
+    target.isPumpDue = true;
+    this.deps.clock.after(NEXT_STEP_MS, () => {
+      target.isPumpDue = false;
+      this.pump(number, target);
+    });
+  }
+
+  private begin(number: MemberNumber, target: Target, key: ObjectKey): void {
+    target.busy.add(key);
+    target.inFlight++;
+    this.inFlight++;
+    deliverHint(this.deps, number, key).then(
+      (isDelivered) => this.onDone(number, target, key, isDelivered),
+      (error: unknown) => {
+        if (!(error instanceof StoreError)) throw error;
+        this.onDone(number, target, key, false);
+      },
+    );
+  }
+
+  private onDone(number: MemberNumber, target: Target, key: ObjectKey, isDelivered: boolean): void {
+    target.inFlight--;
+    this.inFlight--;
+    if (isDelivered) {
+      target.failures = 0;
+      target.busy.delete(key);
+    } else this.backOff(target);
+    this.pump(number, target);
+  }
+
+  private backOff(target: Target): void {
+    const { clock, random } = this.deps;
+    const ceiling = Math.min(BACK_OFF_MAX_MS, BACK_OFF_MIN_MS * 2 ** target.failures);
+    target.failures++;
+    this.failures++;
+    target.notBeforeMs = clock.monotonicMs() + ceiling * (0.5 + 0.5 * random.next());
+  }
+
+  private targetOf(number: MemberNumber): Target {
+    let target = this.targets.get(number);
+    if (target === undefined) {
+      target = { busy: new Set(), inFlight: 0, failures: 0, isAvailable: false, isPumpDue: false, notBeforeMs: 0 };
+      this.targets.set(number, target);
+    }
+    return target;
+  }
+
+  private done(view: MembershipView, number: MemberNumber): void {
+    this.targets.delete(number);
+    this.ownerClocks.forget(number);
+    const target = view.state.members.find((member) => member.number === number)?.id;
+    this.deps.logger.info({ target, delivered: this.deps.hints.removed }, 'hints delivered');
+  }
+}
+
+/** Congestion control: one more hint in flight while the node is idle, otherwise half as many, but at least one. */
+export function nextInFlightMax(current: number, foreground: number): number {
+  return foreground > 0 ? Math.max(1, Math.floor(current / 2)) : Math.min(IN_FLIGHT_MAX, current + 1);
+}
+
+const DELIVERY_MS = 2000;
+/** A hint has a dot for each write of its key. 4,096 take the owner 3 ms; far more would not fit into a frame. */
+const DOTS_PER_MESSAGE = 4096;
+
+/**
+ * Sends one hint to its owner, or to all current owners if that one no longer owns the partition (H19), and removes it
+ * once they have it durably. The merge is idempotent, so it may be sent twice. Returns false if the hint stays. Errors:
+ * storage-failed.
+ */
+export async function deliverHint(deps: DeliverDeps, target: MemberNumber, key: ObjectKey): Promise<boolean> {
+  const { hints, store, currentView } = deps;
+  const hint = hints.hint(target, key);
+  const view = currentView();
+  if (hint === undefined) return true;
+  if (view === undefined) return false;
+  const isViewCurrent = deps.permissions.actor !== undefined;
+  if (hint.sequence !== 0) await store.durable(hint.sequence, view.state.settings.durability);
+  const owners = view.allOwnersOf(hint.partition);
+  const recipients = owners.filter(({ number }) => number === target);
+  const { partition } = hint;
+  // The owners would reject such values for ever.
+  const isObsolete = isViewCurrent && predateBucket(view.state, key, hint.container.siblings);
+  const container = isObsolete ? { ...hint.container, siblings: [] } : hint.container;
+  for (const dots of piecesOf(hint.dots)) {
+    // Each message has the whole container: a dot needs the effect of its write, even if an earlier message was lost.
+    const message = { epoch: view.epoch, partition, key, dots, container, isHintDelivery: true };
+    const sent = (recipients.length > 0 ? recipients : owners).map(
+      ({ id }) => new Promise<string | undefined>((done) => replicate(deps, id, message, DELIVERY_MS, done)),
+    );
+    if ((await Promise.all(sent)).some((failure) => failure !== undefined)) return false;
+  }
+  hints.delivered(hint);
+  return true;
+}
+
+function* piecesOf(dots: DotSet): Generator<readonly Dot[], void> {
+  let piece: Dot[] = [];
+  for (const dot of dotsIn(dots)) {
+    if (piece.length === DOTS_PER_MESSAGE) {
+      yield piece;
+      piece = [];
+    }
+    piece.push(dot);
+  }
+  yield piece;
+}
+
+const REFRESH_MS = 500;
+const CALL_MS = 2000;
+/** Differs from the digest of any clock, so that the reply has the clock. */
+const NO_DIGEST = 0n;
+
+interface OwnerReply {
+  clocks: ReadonlyMap<Partition, DotSet>;
+  nextMs: number;
+}
+
+/** The durable clocks of hints' owners. Writes that they have fetched from other owners need not be sent again. */
+export class OwnerClocks {
+  private readonly replies = new Map<MemberNumber, OwnerReply>();
+
+  constructor(
+    private readonly calls: Calls,
+    private readonly clock: Clock,
+  ) {}
+
+  refresh(view: MembershipView, { id, number }: Member): void {
+    const nowMs = this.clock.monotonicMs();
+    const latest = this.replies.get(number) ?? { clocks: new Map(), nextMs: nowMs };
+    if (nowMs < latest.nextMs) return;
+    latest.nextMs = nowMs + REFRESH_MS;
+    this.replies.set(number, latest);
+    const out = new ByteWriter();
+    const digests = view.partitionsOf(id).map((partition) => ({ partition, digest: NO_DIGEST, content: undefined }));
+    writeSyncRequest(out, { epoch: view.epoch, digests });
+    this.calls.call(id, METHOD.sync, out.view(), CALL_MS, (outcome) => {
+      const reply = outcome.kind === 'reply' ? tryDecode(() => readSyncReply(outcome.body)) : undefined;
+      if (reply !== undefined) latest.clocks = new Map(reply.differing.map((one) => [one.partition, one.causalClock]));
+    });
+  }
+
+  /** Whether the owner is known to have the effects of the dots durably. As long as it runs, it keeps them. */
+  has(owner: MemberNumber, partition: Partition, dots: DotSet): boolean {
+    const causalClock = this.replies.get(owner)?.clocks.get(partition);
+    return causalClock !== undefined && isSubset(dots, causalClock);
+  }
+
+  forget(owner: MemberNumber): void {
+    this.replies.delete(owner);
+  }
+}

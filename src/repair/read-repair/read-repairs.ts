@@ -1,0 +1,71 @@
+import type { Clock } from '../../contracts/ports.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { type ReplicateCallback, type ReplicateDeps, replicate } from '../../replica/handlers/replicate.ts';
+import type { CallDone } from '../../rpc/calls.ts';
+import { METHOD, type ReplicateRequest } from '../../rpc/protocol.ts';
+
+export interface ReadRepairsDeps extends ReplicateDeps {
+  readonly clock: Clock;
+}
+
+const RUNNING_MAX = 256;
+const TIMEOUT_MS = 2000;
+
+/**
+ * Read repair: sends the merged result of a read to stale replicas. A repair is a merge, never an overwrite, and
+ * carries the epoch of the read (H12). It spreads only durable writes, because replies to reads await durability (C7).
+ */
+export class ReadRepairs {
+  private running = 0;
+  private isStopped = false;
+  private readonly counts = {
+    sent: 0,
+    failed: 0,
+    /** Skipped, because too many were in flight. */
+    dropped: 0,
+    writtenBack: 0,
+  };
+
+  constructor(private readonly deps: ReadRepairsDeps) {}
+
+  repairLater(owners: readonly NodeId[], update: ReplicateRequest): void {
+    this.deps.clock.after(0, () => {
+      if (!this.isStopped) for (const owner of owners) this.repair(owner, update);
+    });
+  }
+
+  /** Call this before the store is closed. */
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  /** Skips the repair if too many are in flight. The next read or anti-entropy will do it. */
+  private repair(owner: NodeId, update: ReplicateRequest): void {
+    if (this.running >= RUNNING_MAX) {
+      this.counts.dropped++;
+      return;
+    }
+    this.running++;
+    this.counts.sent++;
+    replicate(this.deps, owner, update, TIMEOUT_MS, (failure) => {
+      this.running--;
+      if (failure !== undefined) this.counts.failed++;
+    });
+  }
+
+  /** Repairs this node before the response (H11). `done` may be called synchronously. */
+  writeBackLocally(update: ReplicateRequest, timeoutMs: number, done: ReplicateCallback): void {
+    this.counts.writtenBack++;
+    replicate(this.deps, this.deps.self, update, timeoutMs, done);
+  }
+
+  /** Repairs another owner before the response (H11). `update` is an encoded `ReplicateRequest`. */
+  writeBackTo(owner: NodeId, update: Uint8Array, timeoutMs: number, done: CallDone): void {
+    this.counts.writtenBack++;
+    this.deps.calls.call(owner, METHOD.replicate, update, timeoutMs, done);
+  }
+
+  stats(): Readonly<ReadRepairs['counts']> {
+    return { ...this.counts };
+  }
+}

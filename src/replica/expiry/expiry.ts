@@ -1,0 +1,233 @@
+import { StoreError } from '../../contracts/errors.ts';
+import type { Clock } from '../../contracts/ports.ts';
+import type { Timestamp } from '../../core/causality/timestamp.ts';
+import type { ObjectKey, Partition } from '../../core/ids.ts';
+import { type IsStable, LWW_FOREVER } from '../../core/kinds/kind.ts';
+import { withoutExpired } from '../../core/kinds/reduction.ts';
+import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
+import { PeriodicTask } from '../../scheduling/periodic-task.ts';
+import type { HintStore } from '../hints/hint-store.ts';
+import { rethrowIfBug } from '../partition/damaged-records.ts';
+import type { Dropped, PartitionReplica } from '../partition/partition-replica.ts';
+import type { DueKey, ExpiryIndex } from './expiry-index.ts';
+import type { ReceiptLimits } from './receipt-limits.ts';
+
+export interface ExpiryDeps {
+  readonly replicas: {
+    readonly expiryIndex: ExpiryIndex;
+    of(partition: Partition): Pick<PartitionReplica, 'dropExpired'>;
+  };
+  readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
+  readonly lwwUntil: (key: ObjectKey) => Timestamp;
+  /** Whether the key's bucket has touches (rule C16). */
+  readonly hasTouches: (key: ObjectKey) => boolean;
+  /** Updates the view, from which those two come, by a read of the metadata that a majority confirms. */
+  readonly confirmView: (done: (isConfirmed: boolean) => void) => void;
+  readonly receiptLimits: Pick<ReceiptLimits, 'enforce'>;
+  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
+  /** The wall clock that most nodes agree on. Undefined while this node's disagrees: then nothing expires here. */
+  readonly nowMs: () => number | undefined;
+  /** Called for keys with an expired value or a tombstone that cannot be dropped yet. */
+  readonly onBlocked?: (partition: Partition, key: ObjectKey) => void;
+  readonly isStable: (partition: Partition, ...write: Parameters<IsStable>) => boolean;
+}
+
+/** One pass over the keys that were due by `untilMs`. */
+interface Sweep {
+  readonly untilMs: number;
+  /** Whether a read of the metadata, begun after that time by every node's clock, has confirmed this node's view. */
+  readonly isConfirmed: boolean;
+}
+
+/** What decides whether the expired siblings of a key may go. */
+interface Conditions {
+  readonly lwwUntil: Timestamp;
+  readonly hasTouches: boolean;
+  readonly isStable: IsStable;
+}
+
+/** The clocks of two nodes differ by at most this. */
+const CLOCKS_APART_MS = 2 * SKEW_MS_MAX;
+const POLL_MS = 500;
+const NEXT_BATCH_MS = 5;
+/** Batches grow with the time since the last one, as timers may fire late. This rate takes a fifth of a core. */
+const KEYS_PER_MS = 13;
+/** A batch of this size takes 4 ms. */
+const BATCH_KEYS_MAX = 256;
+/**
+ * Limits blocked keys to a tenth of the time. An expired linearizable value stays until Paxos has chosen its delete:
+ * polling a large backlog would leave no time for that, nor for clients.
+ */
+const PAUSE_PER_WASTED_MS = 9;
+/** A batch also takes long if the process is paused during it. */
+const PAUSE_MS_MAX = 2000;
+/**
+ * Exponential backoff: what cannot be dropped yet is retried after the shorter time, and then after half the time that
+ * it has waited, up to the longer one. An owner may be unreachable for days, while there are millions of deletes.
+ */
+const RETRY_MS_MIN = 5000;
+const RETRY_MS_MAX = 3_600_000;
+
+const pauseFor = (wastedMs: number): number => Math.min(PAUSE_MS_MAX, PAUSE_PER_WASTED_MS * wastedMs);
+
+/**
+ * Drops expired values, and tombstones that are no longer needed. Every replica does so by itself.
+ *
+ * What one replica drops counts as deleted at all others. Whether it may go depends on the bucket's settings, and this
+ * node's view of them may be outdated. So each sweep begins with a read of the metadata (rule C18).
+ */
+export class Expiry {
+  private readonly expiryIndex: ExpiryIndex;
+  private readonly task: PeriodicTask;
+  /** The number of keys from which something was dropped, since the start. */
+  dropped = 0;
+  /** The time that this batch has spent on keys of which nothing could be dropped. */
+  private wastedMs = 0;
+  private scheduledAtMs = 0;
+  private sweep: Sweep | undefined;
+  private isConfirming = false;
+  private tombstonesPausedUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(private readonly deps: ExpiryDeps) {
+    this.expiryIndex = deps.replicas.expiryIndex;
+    this.task = new PeriodicTask(deps.clock, () => this.runBatch());
+  }
+
+  start(): void {
+    this.schedulePoll(POLL_MS);
+  }
+
+  stop(): void {
+    this.task.stop();
+  }
+
+  private schedulePoll(ms: number): void {
+    this.scheduledAtMs = this.deps.clock.monotonicMs();
+    this.task.runAfter(ms);
+  }
+
+  private runBatch(): void {
+    const keys = Math.ceil((this.deps.clock.monotonicMs() - this.scheduledAtMs) * KEYS_PER_MS);
+    this.wastedMs = 0;
+    const nextMs = this.tryPoll(Math.min(BATCH_KEYS_MAX, keys)) ? NEXT_BATCH_MS : POLL_MS;
+    this.schedulePoll(Math.max(nextMs, pauseFor(this.wastedMs)));
+  }
+
+  private tryPoll(keysMax: number): boolean {
+    try {
+      return this.poll(keysMax);
+    } catch (error) {
+      // The disk cannot be read at the moment.
+      if (!(error instanceof StoreError)) throw error;
+      return false;
+    }
+  }
+
+  /** Returns true if more than `keysMax` keys may be due. */
+  private poll(keysMax: number): boolean {
+    const nowMs = this.deps.nowMs();
+    if (nowMs === undefined) return false;
+    const untilMs = nowMs - CLOCKS_APART_MS;
+    // The time may have been set back.
+    if (this.sweep !== undefined && this.sweep.untilMs > nowMs) this.sweep = undefined;
+    if (this.sweep === undefined || untilMs - this.sweep.untilMs >= POLL_MS) this.beginSweep(untilMs);
+    if (this.sweep !== undefined && !this.continueSweep(this.sweep, keysMax)) this.sweep = undefined;
+    return this.sweep !== undefined || this.isConfirming;
+  }
+
+  /** An earlier sweep goes on until the read has ended, so a slow leader does not slow down the work on a backlog. */
+  private beginSweep(untilMs: number): void {
+    const { dueCursor, retryCursor, tombstoneCursor } = this.expiryIndex;
+    const dueMs = Math.min(dueCursor.nextMs, retryCursor.nextMs + RETRY_MS_MIN, tombstoneCursor.nextMs);
+    if (this.isConfirming || dueMs > untilMs) return;
+    this.isConfirming = true;
+    this.deps.confirmView((isConfirmed) => {
+      this.isConfirming = false;
+      this.sweep = { untilMs, isConfirmed };
+    });
+  }
+
+  /** As {@link Expiry.poll}. */
+  private continueSweep(sweep: Sweep, keysMax: number): boolean {
+    const { expiryIndex } = this;
+    const first = expiryIndex.next(expiryIndex.dueCursor, sweep.untilMs, keysMax);
+    this.wastedMs += this.dropAll(first, sweep, true);
+    const retries = expiryIndex.next(expiryIndex.retryCursor, sweep.untilMs - RETRY_MS_MIN, keysMax);
+    this.wastedMs += this.dropAll(retries, sweep, false);
+    return this.pollTombstones(sweep, keysMax) || Math.max(first.length, retries.length) === keysMax;
+  }
+
+  /** As {@link Expiry.poll}. Tombstones that must stay pause only their own queue. */
+  private pollTombstones(sweep: Sweep, keysMax: number): boolean {
+    const { clock } = this.deps;
+    const { expiryIndex } = this;
+    if (clock.monotonicMs() < this.tombstonesPausedUntilMs) return true;
+    const keys = expiryIndex.next(expiryIndex.tombstoneCursor, sweep.untilMs, keysMax);
+    const wastedMs = this.dropAll(keys, sweep, false);
+    this.tombstonesPausedUntilMs = clock.monotonicMs() + pauseFor(wastedMs);
+    return keys.length === keysMax;
+  }
+
+  /**
+   * Returns the time spent on keys of which nothing could be dropped. `isFirstTry`: a blocked key that has only just
+   * become due keeps its entry, for `retryCursor`.
+   */
+  private dropAll(keys: readonly DueKey[], sweep: Sweep, isFirstTry: boolean): number {
+    const { untilMs: nowMs } = sweep;
+    const { clock } = this.deps;
+    let wastedMs = 0;
+    const left = new Set<ObjectKey>();
+    // A large set may be due once for each member, and each check takes milliseconds.
+    for (const one of new Map(keys.map((one) => [one.key, one])).values()) {
+      const begunMs = clock.monotonicMs();
+      const { dropped } = this;
+      const { blockedSinceMs: sinceMs, hasValue } = this.drop(one, nowMs, this.conditionsOf(one, sweep));
+      if (sinceMs === undefined) continue;
+      const retryMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, (nowMs - sinceMs) / 2));
+      if (isFirstTry && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
+      else this.expiryIndex.postpone(one, Math.floor(nowMs + retryMs), hasValue);
+      if (this.dropped === dropped) wastedMs += clock.monotonicMs() - begunMs;
+    }
+    this.expiryIndex.remove(keys.filter(({ key }) => !left.has(key)));
+    return wastedMs;
+  }
+
+  /** An unconfirmed view is taken to lack the worst. Expired values then leave tombstones until they are stable. */
+  private conditionsOf({ partition, key }: DueKey, { isConfirmed }: Sweep): Conditions {
+    const { lwwUntil, hasTouches, isStable } = this.deps;
+    return {
+      lwwUntil: isConfirmed ? lwwUntil(key) : LWW_FOREVER,
+      hasTouches: !isConfirmed || hasTouches(key),
+      isStable: (...write) => isStable(partition, ...write),
+    };
+  }
+
+  private drop({ partition, key }: DueKey, nowMs: number, conditions: Conditions): Omit<Dropped, 'isChanged'> {
+    const { replicas, receiptLimits } = this.deps;
+    const { isStable, hasTouches, lwwUntil } = conditions;
+    try {
+      const { isChanged, blockedSinceMs, hasValue } = replicas
+        .of(partition)
+        .dropExpired(key, nowMs, isStable, hasTouches, lwwUntil);
+      if (isChanged) this.dropped++;
+      this.reduceHints(key, nowMs, conditions);
+      if (blockedSinceMs !== undefined) this.deps.onBlocked?.(partition, key);
+      const receiptsSinceMs = hasValue ? receiptLimits.enforce(partition, key, nowMs, isStable) : undefined;
+      return { blockedSinceMs: blockedSinceMs ?? receiptsSinceMs, hasValue };
+    } catch (error) {
+      // A damaged record: it is restored from the other owners, and checked again after that.
+      rethrowIfBug(error);
+      return { blockedSinceMs: nowMs, hasValue: true };
+    }
+  }
+
+  /** Drops expired values from hints too: a hint may wait long for an unreachable owner. */
+  private reduceHints(key: ObjectKey, nowMs: number, { lwwUntil, hasTouches }: Conditions): void {
+    const { hints } = this.deps;
+    for (const hint of hints.hintsOf(key)) {
+      const before = hint.container.siblings;
+      const { siblings } = withoutExpired(before, lwwUntil, nowMs, () => false, hasTouches);
+      if (siblings.length < before.length || siblings.some((one, i) => one !== before[i])) hints.reduce(hint, siblings);
+    }
+  }
+}

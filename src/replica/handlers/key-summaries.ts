@@ -1,0 +1,135 @@
+import type { Clock } from '../../contracts/ports.ts';
+import { type ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { type Container, EMPTY_CONTAINER, fill } from '../../core/causality/container.ts';
+import type { DotSet } from '../../core/causality/dot-set.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
+import type { ObjectKey } from '../../core/ids.ts';
+import { contextWithout, coverable, decodeEntries } from '../../core/kinds/crdt/entries.ts';
+import { NO_STATES } from '../../core/kinds/crdt/sum-states.ts';
+import { hasCrdtEntries } from '../../core/kinds/encoded-version.ts';
+import { type KeySummary, writeSummary } from '../../core/kinds/key-summary.ts';
+import { LWW_FOREVER } from '../../core/kinds/kind.ts';
+import { receiptsOf } from '../../core/kinds/receipts.ts';
+import { lastTimestamp } from '../../core/kinds/reduction.ts';
+import { crdtEntriesIn, valuesIn } from '../../core/kinds/sibling-stats.ts';
+import type { PeerClocks } from '../../membership/failure-detection/peer-clocks.ts';
+import type { Permissions } from '../../membership/permissions.ts';
+import type { RequestHandler } from '../../rpc/incoming.ts';
+import { type KeyAddress, readAddress, writeAddress } from '../../rpc/protocol.ts';
+import type { HintStore } from '../hints/hint-store.ts';
+import type { HybridClock } from '../hybrid-clock.ts';
+import type { Replicas } from '../replicas.ts';
+import type { NewVersions } from '../writes/new-versions.ts';
+import type { Admit } from './admission.ts';
+
+/** The index of a purpose is its number in a request. Only the removal of a whole field can affect a counter. */
+const PURPOSES = ['put', 'delete', 'operate', 'remove field'] as const;
+
+export interface SummaryRequest extends KeyAddress {
+  readonly purpose: (typeof PURPOSES)[number];
+  /** The name in the write's receipt. */
+  readonly name: string | undefined;
+  /** Asks a fallback for what its hints hold. */
+  readonly ofHints: boolean;
+}
+
+export interface KeySummariesDeps {
+  readonly replicas: Pick<Replicas, 'of'>;
+  readonly hints: Pick<HintStore, 'mergedHint'>;
+  readonly versions: Pick<NewVersions, 'receiptOf'>;
+  readonly admit: Admit;
+  readonly permissions: Pick<Permissions, 'isCatchingUp' | 'mayRead'>;
+  readonly hlc: Pick<HybridClock, 'next'>;
+  readonly peerClocks: Pick<PeerClocks, 'isAhead'>;
+  readonly lwwUntilOf: (key: ObjectKey) => Timestamp;
+}
+
+/** Serves the read before a write (rule C13). It waits for no flush: a dot that a crash takes back names nothing. */
+export class KeySummaries {
+  constructor(private readonly deps: KeySummariesDeps) {}
+
+  /** Errors: conflict, not-ready; storage-failed, since an unreadable record or hint is not an empty one (H1). */
+  of(request: SummaryRequest): KeySummary {
+    const { replicas, hints, admit, permissions } = this.deps;
+    const { partition, key, ofHints } = request;
+    admit(ofHints ? 'readHint' : 'read', request);
+    if (ofHints) return this.summarize(request, hints.mergedHint(key)?.container ?? EMPTY_CONTAINER, false);
+    const replica = replicas.of(partition);
+    // A folder that is yet to be examined may be an older copy.
+    const isPartial = permissions.isCatchingUp(partition) || !permissions.mayRead;
+    return this.summarize(request, fill(replica.container(key), replica.causalClock), isPartial);
+  }
+
+  /** A timestamp for a write to the key. Under LWW, a node whose clock is ahead leaves the time to others. */
+  timestampAfter(key: ObjectKey, latest: Timestamp): Timestamp {
+    const { hlc, peerClocks, lwwUntilOf } = this.deps;
+    return peerClocks.isAhead && lwwUntilOf(key) === LWW_FOREVER ? ((latest + 1) as Timestamp) : hlc.next(latest);
+  }
+
+  private summarize({ key, purpose, name }: SummaryRequest, filled: Container, isPartial: boolean): KeySummary {
+    const { siblings } = filled;
+    const isOperation = purpose !== 'put' && purpose !== 'delete';
+    const values = valuesIn(siblings);
+    const needsSums = values !== siblings && (purpose === 'delete' || purpose === 'remove field');
+    // Decoding every entry of a large set would cost more than the operation. This node's clock has seen them.
+    const latest = siblings.length > ENTRIES_READ_MAX ? NO_TIMESTAMP : lastTimestamp(siblings);
+    return {
+      context: replaceableBy(purpose, filled),
+      timestamp: this.timestampAfter(key, latest),
+      receipts: receiptsOf(values),
+      sums: needsSums ? decodeEntries(siblings).entries.flatMap(({ state = [] }) => state) : NO_STATES,
+      hasWrite: this.deps.versions.receiptOf(name, isOperation, siblings) !== undefined,
+      isPartial,
+    };
+  }
+}
+
+const ENTRIES_READ_MAX = 64;
+
+/** A put never replaces a CRDT, and a delete leaves its receipts and removals. */
+function replaceableBy(purpose: SummaryRequest['purpose'], { siblings, context }: Container): DotSet {
+  if (!hasCrdtEntries(siblings)) return context;
+  if (purpose === 'put') return contextWithout(context, siblings, crdtEntriesIn(siblings));
+  return purpose === 'delete' ? coverable(context, siblings) : context;
+}
+
+export interface SummaryHandlerDeps {
+  readonly summaries: KeySummaries;
+  readonly permissions: Pick<Permissions, 'mayRead' | 'isCatchingUp' | 'whenReadable'>;
+  readonly clock: Clock;
+}
+
+/** A node that has just started waits until it may read, since a partial summary would leave the write unchecked. */
+export function summaryHandler({ summaries, permissions, clock }: SummaryHandlerDeps): RequestHandler {
+  const out = new ByteWriter();
+  return (body, request) => {
+    const asked = readSummaryRequest(body);
+    const reply = (): void => {
+      writeSummary(out.reset(), summaries.of(asked));
+      request.reply(out.view());
+    };
+    if (permissions.mayRead || asked.ofHints || permissions.isCatchingUp(asked.partition)) return reply();
+    return new Promise<boolean>((resolve) => {
+      const cancel = permissions.whenReadable(asked.partition, () => {
+        timer.cancel();
+        resolve(true);
+      });
+      const timer = clock.after(request.deadlineMs - clock.monotonicMs(), () => resolve(!cancel()));
+    }).then((isReadable) => (isReadable ? reply() : undefined));
+  };
+}
+
+export function writeSummaryRequest(out: ByteWriter, request: SummaryRequest): void {
+  writeAddress(out, request);
+  out.u8(2 * PURPOSES.indexOf(request.purpose) + Number(request.ofHints)).string(request.name ?? '');
+}
+
+function readSummaryRequest(source: ByteReader): SummaryRequest {
+  const { epoch, partition, key } = readAddress(source);
+  const code = source.u8();
+  const purpose = PURPOSES[code >> 1];
+  if (purpose === undefined) throw new DecodeError('a summary for an unknown purpose');
+  const name = source.string() || undefined;
+  source.end();
+  return { epoch, partition, key, purpose, name, ofHints: code % 2 === 1 };
+}

@@ -1,0 +1,231 @@
+import { StoreError } from '../../contracts/errors.ts';
+import type { MetaChange, Sequence, Store } from '../../contracts/ports.ts';
+import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { type Container, EMPTY_CONTAINER, fill, merge } from '../../core/causality/container.ts';
+import { type Actor, type Dot, readDot, writeDot } from '../../core/causality/dot.ts';
+import { dotSetOf, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
+import { hintedWrites } from '../../core/causality/hinted-writes.ts';
+import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
+import { statsOf } from '../../core/kinds/sibling-stats.ts';
+import type { RequestHandler } from '../../rpc/incoming.ts';
+import {
+  ACK,
+  type HintRequest,
+  type KeyAddress,
+  readHintRequest,
+  readReadRequest,
+  writeHintReply,
+} from '../../rpc/protocol.ts';
+import type { Admit } from '../handlers/admission.ts';
+import { type LocalWrite, type Replicas, repeatedWrite } from '../replicas.ts';
+import type { MayContinue, WriteToStore } from '../writes/client-write.ts';
+import type { NewVersions } from '../writes/new-versions.ts';
+import type { HintChanged, HintStore } from './hint-store.ts';
+
+export interface FallbackDeps {
+  readonly store: Store;
+  readonly hints: HintStore;
+  readonly replicas: Replicas;
+  readonly versions: NewVersions;
+}
+
+/**
+ * A series of CRDT operations on one key that this process has coordinated as a fallback: at each of them, the hints
+ * had all earlier ones. Only sums that began in such a series may be continued here. An owner may have a later state of
+ * any other sum, and so may this node, if it was an owner since.
+ */
+interface OperationSeries {
+  readonly last: Dot;
+  readonly firstCounter: number;
+}
+
+const SERIES_MAX = 1000;
+
+/** Hinted handoff: accepts writes for unreachable owners of other partitions. Each change is one synchronous step. */
+export class Fallback {
+  /** The key with the latest operation comes last. */
+  private readonly series = new Map<ObjectKey, OperationSeries>();
+
+  constructor(private readonly deps: FallbackDeps) {}
+
+  /** Errors: conflict (this node has no view yet, the sender's is outdated, or this node is an owner). */
+  check(address: KeyAddress): void {
+    this.deps.replicas.ownership.check(address, 'fallback');
+  }
+
+  /**
+   * Stores a write as a hint for its unreachable owner. The returned sequence must be durable before this is
+   * acknowledged. Errors: as for {@link Fallback.check}, overloaded (no space), disk-full.
+   */
+  storeHint(request: HintRequest): Sequence {
+    this.check(request);
+    const { target, container, dots } = request;
+    const { ownership, capacity } = this.deps.replicas;
+    ownership.checkOwner(request, target);
+    capacity.checkDisk(EMPTY_CONTAINER, container);
+    return this.addHint(target, request, container, dots);
+  }
+
+  /** The result of a write that the hints have the receipt of. Errors: idempotency-mismatch, storage-failed. */
+  repeat(write: WriteToStore): LocalWrite | undefined {
+    const hint = write.idempotencyKey === undefined ? undefined : this.deps.hints.mergedHint(write.key);
+    const dots = hint && this.deps.versions.dotsOfFirstAttempt(write, hint.container);
+    return hint && dots && repeatedWrite(write, dots, hint.container, hint.sequence);
+  }
+
+  /**
+   * Coordinates a client's write on what the hints hold of the key, and keeps it for `target`. The counter of its dot
+   * is stored together with the hint and outlives it: otherwise a later write could get the dot of one that an owner
+   * already has (rule C6). Errors: sibling-limit, idempotency-mismatch, overloaded (no space), disk-full,
+   * storage-failed; nothing was stored.
+   */
+  coordinate(write: WriteToStore, target: MemberNumber, actor: Actor): LocalWrite {
+    const repeated = this.repeat(write);
+    if (repeated !== undefined) return repeated;
+    const { hints, replicas, versions } = this.deps;
+    const { partition, key } = write;
+    const hint = hints.mergedHint(key);
+    const before: Container = hint?.container ?? EMPTY_CONTAINER;
+    const dot = this.nextDot(partition, actor);
+    const series = this.series.get(key);
+    const isLatest = series !== undefined && series.last.counter > replicas.of(partition).ownDots.lastOperationAsOwner;
+    // Otherwise the hint with the latest state of the sums was delivered, and the remaining ones have an earlier one.
+    const continuesSeries = isLatest && hint !== undefined && hasDot(hint.dots, series.last);
+    const firstCounter = continuesSeries ? series.firstCounter : dot.counter;
+    const mayContinue: MayContinue = (_, next, sum) => sum.actor === next.actor && sum.counter >= firstCounter;
+    const newWrite = versions.make(write, dot, before, EMPTY_DOTS, mayContinue);
+    const { covered, dots, visibleDots, sums, timestamp } = newWrite;
+    const filled = fill(newWrite.stored, dotSetOf(dots));
+    if (write.change.kind !== 'delete') replicas.capacity.checkWrite(key, before, filled);
+    const last = dots.at(-1) ?? dot;
+    const counter = { key: counterKey(partition), value: encodeCounter(last) };
+    const sequence = versions.reserveTimestamps(this.addHint(target, write, filled, dots, [counter]));
+    replicas.of(partition).ownDots.lastOutsideClock = last;
+    if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
+    return {
+      dot,
+      dots: visibleDots,
+      sentDots: visibleDots,
+      sums,
+      filled,
+      delta: undefined,
+      covered,
+      timestamp,
+      sequence,
+    };
+  }
+
+  /** Call it with every change of a hint, so that the expiry index keeps no entries of delivered values for years. */
+  hintChanged: HintChanged = ({ target, partition, key }, before, after) => {
+    const { hints, replicas } = this.deps;
+    if (![before, after].some(({ siblings }) => statsOf(siblings).collectable.length > 0)) return;
+    try {
+      const others = hints.hintsOf(key, target).map(({ container }) => container);
+      const containers = [replicas.of(partition).container(key), ...others];
+      replicas.expiryIndex.changed(
+        partition,
+        key,
+        unionOfSiblings([...containers, before]),
+        unionOfSiblings([...containers, after]),
+      );
+    } catch (error) {
+      // A missing or stale entry is harmless.
+      if (!(error instanceof StoreError)) throw error;
+    }
+  };
+
+  private remember(key: ObjectKey, series: OperationSeries): void {
+    this.series.delete(key);
+    this.series.set(key, series);
+    for (const oldest of this.series.keys()) {
+      if (this.series.size <= SERIES_MAX) break;
+      this.series.delete(oldest);
+    }
+  }
+
+  private nextDot(partition: Partition, actor: Actor): Dot {
+    const replica = this.deps.replicas.of(partition);
+    replica.ownDots.lastOutsideClock ??= this.storedCounter(partition);
+    return { actor, counter: replica.lastOwnCounter(actor) + 1 };
+  }
+
+  /** The last dot that a previous incarnation gave as a fallback. Damage is harmless: that was another actor. */
+  private storedCounter(partition: Partition): Dot | undefined {
+    try {
+      const record = this.deps.store.meta(counterKey(partition));
+      return record === undefined ? undefined : decodeCounter(record);
+    } catch (error) {
+      if (error instanceof StoreError || error instanceof DecodeError) return undefined;
+      throw error;
+    }
+  }
+
+  /** Errors: overloaded if there is no space. */
+  private addHint(
+    target: MemberNumber,
+    address: KeyAddress,
+    container: Container,
+    dots: readonly Dot[],
+    extraChanges: readonly MetaChange[] = [],
+  ): Sequence {
+    const writes = hintedWrites(container, dotSetOf(dots));
+    const sequence = this.deps.hints.add(target, address, writes, 'required', extraChanges);
+    if (sequence !== undefined) return sequence;
+    const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
+    throw new StoreError('overloaded', 'no room for more hints for unreachable nodes', details);
+  }
+}
+
+/** Merges all siblings, whatever the contexts cover. */
+const unionOfSiblings = (containers: readonly Container[]): Container =>
+  containers.map(({ siblings }) => ({ siblings, context: EMPTY_DOTS })).reduce(merge, EMPTY_CONTAINER);
+
+/** `hint-counter/PARTITION -> actor | counter varint`: the last dot that this node gave there as a fallback. */
+export const COUNTERS = 'hint-counter/';
+export const counterKey = (partition: Partition): string => `${COUNTERS}${partition}`;
+
+function encodeCounter(dot: Dot): Uint8Array {
+  const out = new ByteWriter();
+  writeDot(out, dot);
+  return out.copy();
+}
+
+/** Errors: DecodeError. */
+export function decodeCounter(bytes: Uint8Array): Dot {
+  const source = new ByteReader(bytes);
+  const dot = readDot(source);
+  source.end();
+  return dot;
+}
+
+export interface HintHandlerDeps extends FallbackDeps {
+  readonly fallback: Fallback;
+  readonly admit: Admit;
+}
+
+export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDeps): RequestHandler {
+  return (body, request) => {
+    const hint = readHintRequest(body);
+    admit('hint', hint);
+    const sequence = fallback.storeHint(hint);
+    const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
+    return request.replyAfter(flush, ACK);
+  };
+}
+
+/**
+ * Returns what the hints hold of a key, once that is durable. An empty reply proves nothing. It waits like other reads,
+ * because the hints of an outdated data folder must be checked first (rule C9).
+ */
+export function readHintHandler({ hints, store, admit, replicas }: HintHandlerDeps): RequestHandler {
+  const out = new ByteWriter();
+  return async (body, request) => {
+    const address = readReadRequest(body);
+    admit('readHint', address);
+    const hint = hints.mergedHint(address.key);
+    if (hint !== undefined && hint.sequence !== 0)
+      await store.durable(hint.sequence, replicas.ownership.durability(address.epoch));
+    writeHintReply(out.reset(), hint);
+    request.reply(out.view());
+  };
+}

@@ -1,0 +1,159 @@
+/** The stored records of hints, and the unreadable ones among them. */
+
+import { StoreError } from '../../contracts/errors.ts';
+import type { Clock, Logger, Sequence } from '../../contracts/ports.ts';
+import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { type HintedWrites, readHinted, writeHinted } from '../../core/causality/hinted-writes.ts';
+import {
+  decodedObjectKey,
+  type MemberNumber,
+  memberNumber,
+  type ObjectKey,
+  type Partition,
+  partition as partitionOf,
+} from '../../core/ids.ts';
+
+/** A `required` hint counts towards a write quorum. An `optional` one does not, and is skipped if space is short. */
+export type HintKind = 'required' | 'optional';
+
+export interface HintHeader {
+  readonly partition: Partition;
+  /** In ms since 1970. */
+  readonly createdMs: number;
+  readonly kind: HintKind;
+}
+
+export interface HintRecord extends HintHeader {
+  readonly writes: HintedWrites;
+}
+
+/** `hint/TARGET/OBJECT-KEY -> version u8 | flags u8 | createdMs varint | partition varint | the writes` */
+export const HINTS = 'hint/';
+const VERSION = 1;
+const REQUIRED_FLAG = 1;
+
+export const hintKey = (target: MemberNumber, key: ObjectKey): string => `${HINTS}${target}/${key}`;
+
+export function parseHintKey(name: string): { readonly target: MemberNumber; readonly key: ObjectKey } {
+  const end = name.indexOf('/', HINTS.length);
+  return { target: memberNumber(Number(name.slice(HINTS.length, end))), key: decodedObjectKey(name.slice(end + 1)) };
+}
+
+const scratch = new ByteWriter();
+
+/** Valid until the next call: copy what is kept. */
+export function encodeHint({ partition, createdMs, kind, writes }: HintRecord): Uint8Array {
+  const out = scratch.reset().u8(VERSION);
+  out.u8(kind === 'required' ? REQUIRED_FLAG : 0).varint(Math.max(0, Math.round(createdMs)));
+  writeHinted(out.varint(partition), writes);
+  return out.view();
+}
+
+/** Versions are views into the bytes. Errors: DecodeError. */
+export function decodeHint(bytes: Uint8Array): HintRecord {
+  const source = new ByteReader(bytes);
+  const header = readHeader(source);
+  const writes = readHinted(source);
+  source.end();
+  return { ...header, writes };
+}
+
+/** Errors: DecodeError. */
+export function readHeader(source: ByteReader): HintHeader {
+  const version = source.u8();
+  if (version !== VERSION) throw new DecodeError(`hint version ${version}`);
+  const kind = (source.u8() & REQUIRED_FLAG) === 0 ? 'optional' : 'required';
+  const createdMs = source.varint();
+  return { kind, createdMs, partition: partitionOf(source.varint()) };
+}
+
+/** A hint that cannot be read for this long is damaged: an intermittent disk error has passed by then. */
+const UNREADABLE_MS = 60_000;
+const RECHECK_MS = 1000;
+const RECHECKED_MAX = 100;
+/** Further ones are only counted: a failing disk must not fill the log. */
+const LOGGED_MAX = 100;
+
+export const HINT_SET_ASIDE = 'a hint cannot be read: what it holds for its owner is kept back';
+
+/** Names a hint in one of its states. */
+export interface HintState {
+  readonly target: MemberNumber;
+  readonly key: ObjectKey;
+  /** Changes whenever the hint does. */
+  readonly sequence: Sequence;
+}
+
+/** Unreadable hints. Each may be the only copy of an acknowledged write, so it is logged, counted and retried. */
+export class DamagedHints {
+  /** For each key the targets, with the sequence of the hint's last change. */
+  private readonly keys = new Map<ObjectKey, Map<MemberNumber, Sequence>>();
+  count = 0;
+  private logged = 0;
+  private lastFoundMs = 0;
+  private recheckAtMs = 0;
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly logger: Logger,
+  ) {}
+
+  /** Whether some were found so recently that they may still become readable. */
+  get mayBeReadLater(): boolean {
+    return this.count > 0 && this.clock.monotonicMs() - this.lastFoundMs < UNREADABLE_MS;
+  }
+
+  has(target: MemberNumber, key: ObjectKey): boolean {
+    return this.keys.get(key)?.has(target) === true;
+  }
+
+  hasAny(key: ObjectKey): boolean {
+    return this.keys.has(key);
+  }
+
+  note(target: MemberNumber, key: ObjectKey, sequence: Sequence, error: StoreError): void {
+    const targets = this.keys.get(key) ?? new Map<MemberNumber, Sequence>();
+    this.keys.set(key, targets.set(target, sequence));
+    this.count++;
+    this.lastFoundMs = this.clock.monotonicMs();
+    this.recheckAtMs = Math.max(this.recheckAtMs, this.lastFoundMs + RECHECK_MS);
+    if (this.logged++ < LOGGED_MAX)
+      this.logger.error({ record: hintKey(target, key), reason: error.message }, HINT_SET_ASIDE);
+  }
+
+  markRepaired(target: MemberNumber, key: ObjectKey): void {
+    const targets = this.keys.get(key);
+    if (targets?.delete(target) !== true) return;
+    if (targets.size === 0) this.keys.delete(key);
+    this.count--;
+    if (this.logged <= LOGGED_MAX) this.logger.warn({ record: hintKey(target, key) }, 'a hint can be read after all');
+  }
+
+  /** Forgets the hints of all keys with this prefix, and returns the names of their records. */
+  takeAll(prefix: ObjectKey): readonly string[] {
+    const taken = [...this.keys].filter(([key]) => key.startsWith(prefix));
+    for (const [key, targets] of taken) {
+      this.keys.delete(key);
+      this.count -= targets.size;
+    }
+    return taken.flatMap(([key, targets]) => Array.from(targets.keys(), (target) => hintKey(target, key)));
+  }
+
+  due(): readonly HintState[] {
+    const nowMs = this.clock.monotonicMs();
+    if (this.count === 0 || nowMs < this.recheckAtMs) return [];
+    this.recheckAtMs = nowMs + RECHECK_MS;
+    const due: HintState[] = [];
+    let left = Math.min(RECHECKED_MAX, this.keys.size);
+    for (const [key, targets] of this.keys) {
+      if (left-- === 0) break;
+      // Moves the key to the end, for round-robin.
+      this.keys.delete(key);
+      this.keys.set(key, targets);
+      for (const [target, sequence] of targets) due.push({ target, key, sequence });
+    }
+    return due;
+  }
+}
+
+export const damagedHint = (): StoreError => new StoreError('storage-failed', 'a damaged hint');

@@ -1,0 +1,105 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { DecodeError } from '../../core/bytes.ts';
+import { type Container, decodeContainer } from '../../core/causality/container.ts';
+import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
+
+/** Damage is an error, never an absence (H1). `bytes`: undefined if unreadable. Errors: storage-failed. */
+export function decodeStored(partition: Partition, bytes: Uint8Array | undefined): Container {
+  try {
+    if (bytes === undefined) throw new DecodeError('an unreadable record');
+    return decodeContainer(bytes);
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    throw new StoreError('storage-failed', `a damaged record in partition ${partition}`, {}, { cause: error });
+  }
+}
+
+/**
+ * Returns the failure of work on stored records, and rethrows a bug. {@link decodeStored} leaves versions encoded, so a
+ * malformed one shows only when it is used. That must fail the work on its key, and not end the node.
+ */
+export function storeErrorOf(error: unknown): StoreError {
+  rethrowIfBug(error);
+  if (error instanceof StoreError) return error;
+  return new StoreError('storage-failed', `a malformed record: ${error.message}`, {}, { cause: error });
+}
+
+export function rethrowIfBug(error: unknown): asserts error is StoreError | DecodeError {
+  if (!(error instanceof StoreError || error instanceof DecodeError)) throw error;
+}
+
+export function tryRead<T>(read: () => T): T | StoreError {
+  try {
+    return read();
+  } catch (error) {
+    return storeErrorOf(error);
+  }
+}
+
+/** One finding. If the key is written again and damaged again, that is another one. */
+export interface DamagedKey {
+  readonly partition: Partition;
+  readonly key: ObjectKey;
+  /** When its repair was last tried, on the monotonic clock. */
+  triedMs: number;
+  /** Since when the other nodes cannot provide everything that it had. */
+  incompleteSinceMs: number | undefined;
+}
+
+/** The maximum number of findings. More are found once these are repaired. */
+const KEYS_MAX = 10_000;
+
+export class DamageTotals {
+  count = 0;
+  /** Owners that an operator has declared lost, so repair does not wait for them. Reset once nothing is damaged. */
+  readonly excepted = new Set<MemberNumber>();
+}
+
+/** Keys of a partition with unreadable records. Every use fails until they are restored from the other owners. */
+export class DamagedKeys {
+  /** Allocated lazily, since every write checks the size. */
+  private findings: Map<ObjectKey, DamagedKey> | undefined;
+  /** Counts every failed read, even one beyond the limit of findings. A repair does not reset it. */
+  failedReads = 0;
+
+  constructor(
+    private readonly partition: Partition,
+    private readonly totals: DamageTotals,
+  ) {}
+
+  get size(): number {
+    return this.findings?.size ?? 0;
+  }
+
+  note(key: ObjectKey): void {
+    this.failedReads++;
+    if (this.has(key) || this.totals.count >= KEYS_MAX) return;
+    this.findings ??= new Map();
+    this.findings.set(key, { partition: this.partition, key, triedMs: 0, incompleteSinceMs: undefined });
+    this.totals.count++;
+  }
+
+  has(key: ObjectKey): boolean {
+    return this.findings?.has(key) === true;
+  }
+
+  isCurrent(finding: DamagedKey): boolean {
+    return this.findings?.get(finding.key) === finding;
+  }
+
+  /** Whether it was damaged. */
+  markRepaired(key: ObjectKey): boolean {
+    if (this.findings?.delete(key) !== true) return false;
+    if (--this.totals.count === 0) this.totals.excepted.clear();
+    return true;
+  }
+
+  list(): Iterable<DamagedKey> {
+    return this.findings?.values() ?? [];
+  }
+
+  /** Call it when the replica is dropped: nothing needs to be restored. */
+  clear(): void {
+    for (const key of this.findings?.keys() ?? []) this.markRepaired(key);
+  }
+}

@@ -1,0 +1,31 @@
+import type { Dot } from '../../core/causality/dot.ts';
+import type { ObjectKey } from '../../core/ids.ts';
+
+const DOTS_MAX = 256;
+const NO_DOTS: readonly Dot[] = [];
+
+/**
+ * The dots with which an owner has deleted losers in one partition, until its next write to their key names them to the
+ * other owners. Anti-entropy would bring them too, but until then a busy key would leave a gap in those owners' clocks
+ * for each. So they may be forgotten at any time.
+ */
+export class UnsentDeletes {
+  private byKey: Map<ObjectKey, Dot[]> | undefined;
+  private size = 0;
+
+  add(key: ObjectKey, dots: readonly Dot[]): void {
+    if (this.byKey === undefined || this.size >= DOTS_MAX) [this.byKey, this.size] = [new Map(), 0];
+    this.size += dots.length;
+    const known = this.byKey.get(key);
+    if (known === undefined) this.byKey.set(key, [...dots]);
+    else known.push(...dots);
+  }
+
+  take(key: ObjectKey): readonly Dot[] {
+    const dots = this.byKey?.get(key);
+    if (dots === undefined) return NO_DOTS;
+    this.byKey?.delete(key);
+    this.size -= dots.length;
+    return dots;
+  }
+}

@@ -1,0 +1,36 @@
+import type { Container, CoordinatedWrite } from '../../core/causality/container.ts';
+import type { Dot } from '../../core/causality/dot.ts';
+import type { DotSet } from '../../core/causality/dot-set.ts';
+import type { Timestamp } from '../../core/causality/timestamp.ts';
+import type { SumState } from '../../core/kinds/crdt/sum-states.ts';
+import type { ForwardedWrite } from '../../rpc/protocol.ts';
+
+/** A write as its coordinator stores it. The node that received it may have fixed its place among the key's writes. */
+export interface WriteToStore extends ForwardedWrite {
+  /** Default: a new one, later than all siblings. A CRDT operation also gets one if its entries are later than this. */
+  readonly timestamp?: Timestamp | undefined;
+  /** Default: the timestamp. */
+  readonly rank?: Timestamp | undefined;
+  /** For a blind put that has read a majority: the zone of that majority, or `ALL_ZONES`. */
+  readonly checkedIn?: string | undefined;
+  /** The context is what the node has read for the write: the client has sent none. */
+  readonly isBlind?: boolean | undefined;
+}
+
+/** The fields of a client's write that versions are made of. */
+export type ClientWrite = Omit<WriteToStore, 'epoch' | 'partition' | 'w' | 'pw' | 'sloppy' | 'returnValue'>;
+
+/** CRDT counters: whether the writer of `next` may add to the sum that an earlier write has left. */
+export type MayContinue = (causalClock: DotSet, next: Dot, earlier: Dot) => boolean;
+
+export interface NewWrite extends CoordinatedWrite {
+  /** The write's own dot, and those that follow it if it has several siblings. */
+  readonly dots: readonly Dot[];
+  /** The dots that are returned to the client, which may cover them with a later write. */
+  readonly visibleDots: readonly Dot[];
+  /** The states of CRDT counter sums that the client knows now. */
+  readonly sums: readonly SumState[];
+  /** The delta of a CRDT operation: its new siblings and, as context, their dots and those that it has replaced. */
+  readonly delta?: Container | undefined;
+  readonly timestamp: Timestamp;
+}

@@ -1,0 +1,214 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { type Container, dotsOf, replaceCovered } from '../../core/causality/container.ts';
+import type { Dot } from '../../core/causality/dot.ts';
+import { addDots, type DotSet, dotSetOf, hasDot } from '../../core/causality/dot-set.ts';
+import { type Sibling, siblingsIn } from '../../core/causality/sibling-list.ts';
+import { expiryTimeMs, type Timestamp } from '../../core/causality/timestamp.ts';
+import type { ObjectKey } from '../../core/ids.ts';
+import { applyOperation, type OperationDelta, OperationRejection } from '../../core/kinds/crdt/apply-operation.ts';
+import {
+  contextWithout,
+  coverable,
+  decodeEntries,
+  encodeEntry,
+  hasPermanentEntry,
+  outlivesValue,
+  receiptPagesIn,
+  typesIn,
+  type ValueType,
+} from '../../core/kinds/crdt/entries.ts';
+import { affectedBy } from '../../core/kinds/crdt/entry-index.ts';
+import { predatesFold } from '../../core/kinds/crdt/fold-duplicates.ts';
+import type { Operation } from '../../core/kinds/crdt/operation.ts';
+import { fieldHash } from '../../core/kinds/crdt/receipt-list.ts';
+import { LatestStates, NO_STATES, type SumState } from '../../core/kinds/crdt/sum-states.ts';
+import { removedSums, statesRemoved } from '../../core/kinds/crdt/sums.ts';
+import { hasCrdtEntries } from '../../core/kinds/encoded-version.ts';
+import { lastTimestamp, visible } from '../../core/kinds/reduction.ts';
+import { statsOf } from '../../core/kinds/sibling-stats.ts';
+import type { CrdtType } from '../../core/kinds/version.ts';
+import type { HybridClock } from '../hybrid-clock.ts';
+import type { ClientWrite, MayContinue, NewWrite } from './client-write.ts';
+
+export interface CrdtOperationsDeps {
+  readonly hlc: Pick<HybridClock, 'next'>;
+  readonly nowMs: () => number;
+  /** 0..2^64-1. */
+  readonly hash64: (text: string) => bigint;
+  readonly lwwUntil: (key: ObjectKey) => Timestamp;
+  /** How long an operation is recognised by its `Idempotency-Key`. */
+  readonly receiptMs: number;
+}
+
+interface KeyBefore {
+  readonly container: Container;
+  readonly causalClock: DotSet;
+  readonly mayContinue: MayContinue;
+}
+
+/** Receipts expire at multiples of this, or each operation would cause another scan of its key when it expires. */
+const RECEIPT_EXPIRY_STEP_MS = 10_000;
+/** A number holds 53 of a hash's 64 bits. */
+const FINGERPRINT_SHIFT = 11n;
+
+/** Applies operations on CRDTs (counters, sets and maps), each as one write of several siblings. */
+export class CrdtOperations {
+  constructor(
+    private readonly deps: CrdtOperationsDeps,
+    private readonly digest: (write: ClientWrite) => number,
+  ) {}
+
+  /** Errors: wrong-type, value-too-large, bad-context. */
+  make(
+    write: ClientWrite,
+    operation: Operation,
+    dot: Dot,
+    { container, causalClock, mayContinue }: KeyBefore,
+  ): NewWrite {
+    const { key, ttlMs, context, idempotencyKey, sums: seen = NO_STATES } = write;
+    const { type } = operation;
+    const { hlc, receiptMs } = this.deps;
+    const nowMs = Math.floor(this.deps.nowMs());
+    if (seen.length > 0) checkRemovable(write, container, removedBy(operation, seen));
+    const affected = affectedBy(container.siblings, operation, nowMs, ttlMs !== undefined);
+    if (affected === undefined) this.checkType(key, container, type);
+    const latest = affected?.lastTimestamp ?? lastTimestamp(container.siblings);
+    // An assignment that arrives late must not overtake one that has followed it at other owners.
+    const timestamp = write.timestamp !== undefined && write.timestamp > latest ? write.timestamp : hlc.next(latest);
+    const { covered, added, sums, unseen } = applyOrReject(affected?.siblings ?? container.siblings, operation, {
+      dot,
+      causalClock,
+      context,
+      nowMs,
+      timestamp,
+      sums: seen,
+      expiresMs: ttlMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, ttlMs),
+      continues: (earlier) => mayContinue(causalClock, dot, earlier),
+      receipt:
+        idempotencyKey === undefined
+          ? undefined
+          : {
+              fingerprint: this.fingerprint(idempotencyKey),
+              digest: this.digest(write),
+              expiresMs:
+                Math.ceil(expiryTimeMs(timestamp, nowMs, receiptMs) / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS,
+            },
+    });
+    const dots = added.length === 0 ? [dot] : added.map((sibling) => sibling.dot);
+    const replaced = siblingsIn(container.siblings, covered);
+    const isCoverable = (one: Sibling): boolean => !outlivesValue(one) && !hasDot(unseen, one.dot);
+    return {
+      stored: replaceCovered(container, causalClock, covered, added),
+      // The client has not seen what was read for a blind operation.
+      covered: context === undefined || write.isBlind ? coverable(covered, replaced) : context,
+      dots,
+      visibleDots: added.length === 0 ? dots : added.filter(isCoverable).map((sibling) => sibling.dot),
+      sums: write.isBlind && seen.length > 0 ? withoutStates(sums, seen) : sums,
+      timestamp,
+      delta: { siblings: added, context: addDots(covered, dots) },
+    };
+  }
+
+  /** Adds to a delete the counter sums that it removes: they may have grown at owners that have not seen it yet. */
+  withRemovedSums(deleted: NewWrite, write: ClientWrite, before: KeyBefore): NewWrite {
+    const { context, sums = NO_STATES } = write;
+    checkRemovable(write, before.container, sums);
+    if (sums.length === 0 && !hasCrdtEntries(before.container.siblings)) return deleted;
+    const { hlc } = this.deps;
+    const [dot] = deleted.dots;
+    const { container, causalClock, mayContinue } = before;
+    if (dot === undefined) return deleted;
+    const { entries } = decodeEntries(container.siblings);
+    const continues = (earlier: Dot): boolean => mayContinue(causalClock, dot, earlier);
+    const states = statesRemoved(entries, { causalClock, context, sums, continues }, () => true);
+    if (states.length === 0) return deleted;
+    const { entry, replaced } = removedSums(entries, states);
+    const head = {
+      timestamp: hlc.next(lastTimestamp(deleted.stored.siblings)),
+      expiresMs: undefined,
+      sinceMs: undefined,
+    };
+    const added = { dot: { ...dot, counter: dot.counter + 1 }, version: encodeEntry('counter', entry, head) };
+    const stored = replaceCovered(deleted.stored, causalClock, dotSetOf(replaced), [added]);
+    return { ...deleted, stored, dots: [dot, added.dot] };
+  }
+
+  /**
+   * What a plain write covers of a key with CRDT entries. Receipts stay for retries, and removals for entries that have
+   * yet to arrive. Errors: wrong-type, unless it deletes or the entries have expired.
+   */
+  coveredByValue({ key, change }: ClientWrite, context: DotSet | undefined, container: Container): DotSet {
+    const types = this.typesIn(key, container);
+    if (change.kind === 'put' && types.some((type) => type !== 'value')) throw wrongType(types, 'value');
+    const staying = container.siblings.filter(outlivesValue);
+    return contextWithout(context ?? dotsOf(container), container.siblings, staying);
+  }
+
+  receiptWith(
+    siblings: readonly Sibling[],
+    idempotencyKey: string,
+  ): { dots: readonly Dot[]; digest: number } | undefined {
+    const fingerprint = this.fingerprint(idempotencyKey);
+    for (const { sibling, list } of receiptPagesIn(statsOf(siblings).bookkeeping)) {
+      const [receipt] = list.with(fingerprint);
+      if (receipt === undefined) continue;
+      const { counter, dots, digest } = receipt;
+      const { actor } = sibling.dot;
+      return { dots: Array.from({ length: Math.max(1, dots) }, (_, i) => ({ actor, counter: counter + i })), digest };
+    }
+    return undefined;
+  }
+
+  /** Errors: wrong-type. */
+  private checkType(key: ObjectKey, container: Container, type: CrdtType): void {
+    if (hasPermanentEntry(container.siblings, type)) return;
+    const types = this.typesIn(key, container);
+    if (types.length > 0 && !types.includes(type)) throw wrongType(types, type);
+  }
+
+  private typesIn(key: ObjectKey, { siblings }: Container): readonly ValueType[] {
+    const { nowMs, lwwUntil } = this.deps;
+    return typesIn(visible(siblings, lwwUntil(key), nowMs()));
+  }
+
+  private fingerprint(idempotencyKey: string): number {
+    return Number(this.deps.hash64(idempotencyKey) >> FINGERPRINT_SHIFT);
+  }
+}
+
+function removedBy({ steps }: Operation, seen: readonly SumState[]): readonly SumState[] {
+  const removals = steps.filter((step) => step.kind === 'remove' && step.member === undefined);
+  const fields = new Set(removals.map(({ field }) => fieldHash(field)));
+  return seen.filter(({ field }) => fields.has(field));
+}
+
+/** Errors: bad-context. */
+function checkRemovable({ isBlind }: ClientWrite, { siblings }: Container, seen: readonly SumState[]): void {
+  if (isBlind || seen.length === 0 || !predatesFold(siblings, seen)) return;
+  const detail = 'Causal-Context: expected a newer one, since duplicate increments were subtracted after its read';
+  throw new StoreError('bad-context', detail, { field: 'Causal-Context', retryable: false });
+}
+
+function withoutStates(states: readonly SumState[], others: readonly SumState[]): readonly SumState[] {
+  const known = new LatestStates(others);
+  return states.filter((state) => !known.has(state));
+}
+
+function applyOrReject(
+  siblings: readonly Sibling[],
+  operation: Operation,
+  ctx: Parameters<typeof applyOperation>[2],
+): OperationDelta {
+  try {
+    return applyOperation(siblings, operation, ctx);
+  } catch (error) {
+    if (!(error instanceof OperationRejection)) throw error;
+    const code = error.reason === 'wrong-type' ? 'wrong-type' : 'value-too-large';
+    throw new StoreError(code, error.message, { retryable: false });
+  }
+}
+
+function wrongType(current: readonly ValueType[], requested: ValueType): StoreError {
+  const detail = `the key holds a ${current.join(' and a ')}, not a ${requested}: delete it first, or take another key`;
+  return new StoreError('wrong-type', detail, { retryable: false });
+}

@@ -1,0 +1,159 @@
+import { StoreError } from '../../contracts/errors.ts';
+import type { Sequence } from '../../contracts/ports.ts';
+import { ByteWriter } from '../../core/bytes.ts';
+import { type Container, coordinateWrite, dotsOf } from '../../core/causality/container.ts';
+import type { Dot } from '../../core/causality/dot.ts';
+import { type DotSet, hasDot, union } from '../../core/causality/dot-set.ts';
+import type { Sibling } from '../../core/causality/sibling-list.ts';
+import { expiryTimeMs, NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
+import { encodeOperation } from '../../core/kinds/crdt/operation.ts';
+import { NO_STATES } from '../../core/kinds/crdt/sum-states.ts';
+import { hasCrdtEntries } from '../../core/kinds/encoded-version.ts';
+import { LWW_FOREVER } from '../../core/kinds/kind.ts';
+import type { Receipt } from '../../core/kinds/receipt.ts';
+import { isForwardedName, receiptsLifeMs, receiptsOf, receiptWith } from '../../core/kinds/receipts.ts';
+import { lastTimestamp, visible } from '../../core/kinds/reduction.ts';
+import { valuesIn } from '../../core/kinds/sibling-stats.ts';
+import { encodeVersion, headOf, NO_CONTENT } from '../../core/kinds/version.ts';
+import type { HybridClock } from '../hybrid-clock.ts';
+import type { ClientWrite, MayContinue, NewWrite } from './client-write.ts';
+import { CrdtOperations, type CrdtOperationsDeps } from './crdt-operations.ts';
+import { touchValues } from './touch-values.ts';
+
+export interface NewVersionsDeps extends CrdtOperationsDeps {
+  readonly hlc: Pick<HybridClock, 'next' | 'reserve'>;
+  readonly checksum32: (bytes: Uint8Array) => number;
+}
+
+/** Creates versions of clients' writes, and recognises retries of applied writes. */
+export class NewVersions {
+  private readonly scratch = new ByteWriter();
+  private readonly operations: CrdtOperations;
+
+  constructor(private readonly deps: NewVersionsDeps) {
+    this.operations = new CrdtOperations(deps, (write) => this.digest(write));
+  }
+
+  /**
+   * The container after the write; stores nothing. A fallback's clock is empty. Errors: wrong-type, value-too-large,
+   * and those of {@link touchValues}.
+   */
+  make(write: ClientWrite, dot: Dot, container: Container, causalClock: DotSet, mayContinue: MayContinue): NewWrite {
+    const { change } = write;
+    if (change.kind === 'operate')
+      return this.operations.make(write, change.operation, dot, { container, causalClock, mayContinue });
+    if (change.kind === 'touch') {
+      const nowMs = this.deps.nowMs();
+      const shown = visible(container.siblings, this.deps.lwwUntil(write.key), nowMs);
+      return touchValues(write, dot, { container, visible: shown, causalClock, nowMs });
+    }
+    // Later than all siblings, replaced or not: under LWW, the write must not lose to an earlier one.
+    const latest = Math.max(write.rank ?? NO_TIMESTAMP, lastTimestamp(container.siblings)) as Timestamp;
+    const timestamp = write.timestamp ?? this.deps.hlc.next(latest);
+    const isOvertaken = write.timestamp !== undefined && timestamp <= latest;
+    let seen = write.context ?? (isOvertaken ? earlierThan(timestamp, container) : undefined);
+    // A blind put may replace the writes that race it under any setting. So these need not wait for an LWW proof.
+    if (seen !== undefined && write.isBlind && change.kind === 'put' && this.deps.lwwUntil(write.key) === LWW_FOREVER)
+      seen = union(seen, earlierThan(timestamp, container));
+    const context = hasCrdtEntries(container.siblings) ? this.operations.coveredByValue(write, seen, container) : seen;
+    const version = this.encode(write, dot, container, context ?? dotsOf(container), timestamp);
+    const { stored, covered } = coordinateWrite(container, causalClock, dot, version, context);
+    const written = { stored, covered, dots: [dot], visibleDots: [dot], sums: NO_STATES, timestamp };
+    if (change.kind === 'put') return written;
+    return this.operations.withRemovedSums(written, write, { container, causalClock, mayContinue });
+  }
+
+  /** `covered` has the dots of the siblings that it replaces. Undefined for a delete that needs no tombstone. */
+  private encode(
+    write: ClientWrite,
+    dot: Dot,
+    before: Container,
+    covered: DotSet,
+    timestamp: Timestamp,
+  ): Uint8Array | undefined {
+    const { nowMs, lwwUntil } = this.deps;
+    const { key, change, ttlMs, rank, checkedIn } = write;
+    const isLww = lwwUntil(key) === LWW_FOREVER;
+    // LWW losers leave their receipts in tombstones, which go once a later write has those. The receipt of a value is
+    // not taken: that would make the value lose by rank (rule C14), even if the bucket keeps siblings by now.
+    const replaced = before.siblings.filter(
+      (one) => hasDot(covered, one.dot) || (isLww && headOf(one.version).isTombstone),
+    );
+    const receipts = this.receipts(write, dot, replaced, covered, timestamp);
+    const isTombstone = change.kind === 'delete';
+    if (isTombstone && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;
+    const lifeMs = isTombstone && receipts.length > 0 ? receiptsLifeMs(receipts) : ttlMs;
+    const { value, contentType, meta } = change.kind === 'put' ? change : NO_CONTENT;
+    return encodeVersion({
+      timestamp,
+      expiresMs: lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs(), lifeMs),
+      isTombstone,
+      rank,
+      checkedIn,
+      receipts,
+      value,
+      contentType,
+      meta,
+    });
+  }
+
+  reserveTimestamps(sequence: Sequence): Sequence {
+    return this.deps.hlc.reserve(sequence);
+  }
+
+  /** The dots of an earlier attempt with the same `Idempotency-Key`. Errors: idempotency-mismatch. */
+  dotsOfFirstAttempt(write: ClientWrite, { siblings }: Container): readonly Dot[] | undefined {
+    const receipt = this.receiptOf(write.idempotencyKey, write.change.kind === 'operate', siblings);
+    if (receipt === undefined || receipt.digest === this.digest(write)) return receipt?.dots;
+    const detail = 'Idempotency-Key: expected a new one, since another write to this key came with it';
+    throw new StoreError('idempotency-mismatch', detail, { field: 'Idempotency-Key', retryable: false });
+  }
+
+  receiptOf(
+    name: string | undefined,
+    isOperation: boolean,
+    siblings: readonly Sibling[],
+  ): { readonly dots: readonly Dot[]; readonly digest: number } | undefined {
+    if (name === undefined) return undefined;
+    if (isOperation) return this.operations.receiptWith(siblings, name);
+    const receipt = receiptWith(valuesIn(siblings), name);
+    return receipt && { dots: [receipt.dot], digest: receipt.digest };
+  }
+
+  /** The write's own receipt, if it has one, and those that it inherits. */
+  private receipts(
+    write: ClientWrite,
+    dot: Dot,
+    replaced: readonly Sibling[],
+    covered: DotSet,
+    timestamp: Timestamp,
+  ): readonly Receipt[] {
+    const { idempotencyKey } = write;
+    // Legacy: older contexts have receipts without timestamps. This can go with those in `readFacts`.
+    const seen = write.receipts
+      ?.filter((one) => hasDot(covered, one.dot))
+      .map((one) => ({ ...one, timestamp: one.timestamp || timestamp }));
+    const earlier = receiptsOf(replaced, seen);
+    return idempotencyKey === undefined
+      ? earlier
+      : [{ idempotencyKey, digest: this.digest(write), dot, timestamp }, ...earlier];
+  }
+
+  /** The hash for receipts, which must stay stable. It omits the TTL: a bucket's may change before a retry. */
+  digest({ change, idempotencyKey = '' }: Pick<ClientWrite, 'change' | 'idempotencyKey'>): number {
+    // No other write has this name.
+    if (isForwardedName(idempotencyKey)) return 0;
+    const { checksum32 } = this.deps;
+    const out = this.scratch.reset();
+    if (change.kind === 'put') {
+      out.string(change.contentType);
+      for (const [name, text] of change.meta) out.string(name).string(text);
+      out.u32(checksum32(change.value));
+    } else if (change.kind === 'operate') out.string('').u32(checksum32(encodeOperation(change.operation)));
+    return checksum32(out.view()) >>> 0;
+  }
+}
+
+/** What an LWW put without a context replaces. Later writes may have overtaken it. */
+const earlierThan = (timestamp: Timestamp, { siblings }: Container): DotSet =>
+  dotsOf({ siblings: siblings.filter(({ version }) => headOf(version).timestamp < timestamp) });

@@ -1,0 +1,102 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { ByteReader, ByteWriter } from '../../core/bytes.ts';
+import { type Partition, partition as partitionOf } from '../../core/ids.ts';
+import { type Counts, NO_COUNTS, sameCounts } from '../../core/kinds/weight.ts';
+import type { StateWrite } from '../devices.ts';
+import { bucketRowBounds, bucketRowKey, bucketRowName, type CheckedTable, STALE_COUNTS_KEY } from './state-format.ts';
+
+/**
+ * Release 0.6.0 counts pages, and this one the entries of their heads. The list's generation is offset by more than any
+ * real one, so that each release takes the other's rows for stale.
+ */
+const GENERATION_OFFSET = 2 ** 48;
+
+/**
+ * The records of `StoredCounts` in the state table: the rows, and the list of stale partitions.
+ *
+ * Release 0.5.0 changes objects and ignores these records. Like outlines, the list names its generation, which ends
+ * then. Without a list of the current generation, all partitions are stale.
+ */
+export class CountTable {
+  private readonly listed: Set<Partition>;
+  private isListWritten: boolean;
+  private readonly out = new ByteWriter();
+
+  constructor(
+    private readonly table: CheckedTable,
+    private readonly generation: number,
+    used: Iterable<Partition>,
+  ) {
+    const listed = this.readList();
+    this.listed = new Set(listed ?? used);
+    this.isListWritten = listed !== undefined;
+  }
+
+  /** The partitions that are stale on disk, as of the next transaction. */
+  get stale(): ReadonlySet<Partition> {
+    return this.listed;
+  }
+
+  markStale(partition: Partition): void {
+    if (!this.listed.has(partition)) this.isListWritten = false;
+    this.listed.add(partition);
+  }
+
+  markExact(partition: Partition): void {
+    if (this.listed.delete(partition)) this.isListWritten = false;
+  }
+
+  /** The list, if it has changed since the last call. */
+  staleWrites(): readonly StateWrite[] {
+    if (this.isListWritten) return [];
+    this.isListWritten = true;
+    this.out.reset().varint(GENERATION_OFFSET + this.generation);
+    for (const partition of this.listed) this.out.varint(partition);
+    return [this.table.entry(STALE_COUNTS_KEY, this.out.view())];
+  }
+
+  /** Undefined if the row is unreadable. */
+  read(partition: Partition, bucket: string): Counts | undefined {
+    return unlessUnreadable(() => {
+      const value = this.table.get(bucketRowKey(partition, bucket), 'the counts of a bucket');
+      return value === undefined ? NO_COUNTS : decodeRow(value);
+    });
+  }
+
+  /** A damaged row has no counts. Errors: storage-failed. */
+  *range(
+    partition: Partition,
+    after: string | undefined,
+  ): Generator<{ readonly bucket: string; readonly counts: Counts | undefined }, void> {
+    for (const { key, value } of this.table.range(bucketRowBounds(partition, after), 'the counts of buckets'))
+      yield { bucket: bucketRowName(key), counts: value && decodeRow(value) };
+  }
+
+  write(partition: Partition, bucket: string, counts: Counts): StateWrite {
+    const value = this.out.reset().varint(counts.keys).varint(counts.expiring).varint(counts.bytes).view();
+    return this.table.entry(bucketRowKey(partition, bucket), sameCounts(counts, NO_COUNTS) ? undefined : value);
+  }
+
+  private readList(): readonly Partition[] | undefined {
+    const value = unlessUnreadable(() => this.table.get(STALE_COUNTS_KEY, 'the list of stale counts'));
+    const source = value && new ByteReader(value);
+    if (source?.varint() !== GENERATION_OFFSET + this.generation) return undefined;
+    const partitions: Partition[] = [];
+    while (source.remaining > 0) partitions.push(partitionOf(source.varint()));
+    return partitions;
+  }
+}
+
+function decodeRow(value: Uint8Array): Counts {
+  const source = new ByteReader(value);
+  return { keys: source.varint(), expiring: source.varint(), bytes: source.varint() };
+}
+
+function unlessUnreadable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof StoreError) return undefined;
+    throw error;
+  }
+}

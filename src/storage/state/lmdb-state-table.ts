@@ -1,0 +1,203 @@
+import { mkdir, open as openFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { open, type RootDatabase } from 'lmdb';
+import type { CountedTable, StateEntry, StateSpace, StateWrite } from '../devices.ts';
+import {
+  type CopyOnWrite,
+  checkSpace,
+  copyOnWriteOf,
+  diskSpaceOf,
+  isNoSpace,
+  withFileInMemory,
+  writeZeros,
+} from '../disk.ts';
+import {
+  addedByRemovalsMax,
+  addedPagesMax,
+  checkHeader,
+  countEntries,
+  countPages,
+  type PageCounts,
+  removeHalfCreated,
+  writtenPagesMax,
+} from './lmdb-file.ts';
+import { STORE_KEY } from './state-format.ts';
+
+export const STATE_FILE = 'state.mdb';
+
+/**
+ * The state as one LMDB environment. Why these options:
+ *
+ * - `overlappingSync: false`: otherwise a value can be read before it is durable, and stays visible after a failed
+ *   flush.
+ * - `mapSize`: address space only, the file grows with its content; remapping a growing file would stall readers.
+ * - no `useWritemap`: a stray pointer could damage the file. No `noReadAhead`: with read-ahead a restarted node warms
+ *   up faster.
+ * - no compression, cache or encoding: values are checksummed bytes, and the memtable is the cache.
+ */
+export class LmdbStateTable implements CountedTable {
+  /** The number of free pages at the latest {@link releasePages}. */
+  private freePages = 0;
+
+  private constructor(
+    /** Must be updated when the file is renamed. */
+    public path: string,
+    private readonly database: RootDatabase<Uint8Array, Uint8Array>,
+
+    /** Blocks are allocated to the file at least up to here. */
+    private fileBytes: number,
+    private readonly removals: number,
+
+    /** Whether writing to allocated pages needs free disk space. */
+    readonly copyOnWrite: CopyOnWrite,
+  ) {}
+
+  /** `isNew`: nothing was ever stored. A transaction with up to `removals` removals succeeds even on a full disk. */
+  static async open(folder: string, isNew: boolean, removals: number, name = STATE_FILE): Promise<LmdbStateTable> {
+    await mkdir(folder, { recursive: true });
+    const path = join(folder, name);
+    if (isNew) await removeHalfCreated(path);
+    const fileBytes = await checkHeader(path);
+    const database = await withFileInMemory(`${path}-lock`, () =>
+      open<Uint8Array, Uint8Array>({
+        path,
+        encoding: 'binary',
+        keyEncoding: 'binary',
+        overlappingSync: false,
+        mapSize: MAP_BYTES,
+        maxDbs: 1,
+        maxReaders: 32,
+      }),
+    );
+    return new LmdbStateTable(path, database, fileBytes, removals, await copyOnWriteOf(path));
+  }
+
+  /** Copies the value to Node's shared slab. `getBinary` would allocate an array: 1 us more, of 2.6 per read. */
+  get(key: Uint8Array): Uint8Array | undefined {
+    const reused = this.database.getBinaryFast(key);
+    if (reused === undefined) return undefined;
+    const value = Buffer.allocUnsafe(reused.length);
+    value.set(reused.subarray(0, reused.length));
+    return value;
+  }
+
+  range(start: Uint8Array, end: Uint8Array, isReverse = false): Iterable<StateEntry> {
+    return this.database.getRange(
+      isReverse ? { start: end, end: start, reverse: true, exclusiveStart: true, inclusiveEnd: true } : { start, end },
+    );
+  }
+
+  /** LMDB counts an entry in 0.07 us; reading it takes 2. */
+  count(start: Uint8Array, end: Uint8Array): number {
+    return this.database.getKeysCount({ start, end });
+  }
+
+  async write(batch: readonly StateWrite[]): Promise<void> {
+    await this.preallocate(batch);
+    try {
+      await this.database.batch(() => {
+        for (const { key, value, isLast } of batch) {
+          if (value === undefined) this.database.remove(key);
+          else if (isLast) this.database.put(key, value, APPEND);
+          else this.database.put(key, value);
+        }
+      });
+    } catch (error) {
+      throw await reasonOf(error);
+    }
+  }
+
+  get entries(): number {
+    return countEntries(this.database.getStats());
+  }
+
+  space(): StateSpace {
+    const { total, free, pageBytes } = this.pages();
+    const bytes = total * pageBytes;
+    const ahead = this.copyOnWrite === 'no' ? Math.max(0, this.fileBytes - bytes) : 0;
+    return { bytes, reusable: free * pageBytes, ahead };
+  }
+
+  close(): Promise<void> {
+    return this.database.close();
+  }
+
+  addedBytesMax(batch: readonly StateWrite[]): number {
+    const pages = this.pages();
+    return addedPagesMax(pages, batch) * pages.pageBytes;
+  }
+
+  private pages(): PageCounts {
+    return countPages(this.database.getStats());
+  }
+
+  /**
+   * Allocates disk space before LMDB needs it, because even removals copy pages, and would fail on a full disk. When
+   * the disk is nearly full, this first writes the blocks that the batch may need, and then those that a batch of
+   * removals may need after others have filled the disk.
+   */
+  private async preallocate(batch: readonly StateWrite[]): Promise<void> {
+    const pages = this.pages();
+    if (this.copyOnWrite !== 'no') {
+      await checkSpace(this.path, writtenPagesMax(pages, batch) * pages.pageBytes + COPIED_BYTES);
+      return this.releasePages(pages);
+    }
+    const needed = (pages.total + addedPagesMax(pages, batch)) * pages.pageBytes;
+    const wanted = needed + addedByRemovalsMax(pages, this.removals) * pages.pageBytes;
+    if (wanted > this.fileBytes) {
+      const { free } = await diskSpaceOf(this.path);
+      if (free > wanted - this.fileBytes + AMPLE_BYTES) return;
+    }
+    await this.releasePages(pages);
+    this.fileBytes = Math.max(this.fileBytes, pages.total * pages.pageBytes);
+    await this.extend(needed);
+    await this.extend(wanted).catch((error: unknown) => {
+      if (!isNoSpace(error)) throw error;
+    });
+  }
+
+  /**
+   * Makes an empty transaction, so that the next one can reuse the pages that the last one has freed. They can be
+   * reused by the next but one, once no reader uses the snapshot before it. Otherwise large values would take disk
+   * space right after removals have freed some within the file.
+   */
+  private async releasePages({ free }: PageCounts): Promise<void> {
+    const record = free > this.freePages ? this.get(STORE_KEY) : undefined;
+    if (record !== undefined) {
+      await this.database.put(STORE_KEY, record);
+      this.database.resetReadTxn();
+    }
+    this.freePages = free;
+  }
+
+  private async extend(end: number): Promise<void> {
+    if (end <= this.fileBytes) return;
+    await checkSpace(this.path, end - this.fileBytes);
+    const file = await openFile(this.path, 'r+');
+    try {
+      await writeZeros(file, this.fileBytes, end);
+      this.fileBytes = end;
+    } finally {
+      await file.close();
+    }
+  }
+}
+
+/** lmdb-js accepts options in place of the version, as for `putSync`. Its types do not say so. */
+const APPEND = { append: true } as unknown as number;
+/** With this much free, no other process fills the disk during one transaction. */
+const AMPLE_BYTES = 256 << 20;
+const MAP_BYTES = 2 ** 38;
+/** Space that counts as free, but that a copy-on-write file system may need for its own trees. */
+const COPIED_BYTES = 2 << 20;
+
+/** Unwraps lmdb-js's error. Its `commitError` is a promise that counts as unhandled unless it is awaited. */
+async function reasonOf(error: unknown): Promise<unknown> {
+  if (!(error instanceof Error) || !('commitError' in error)) return error;
+  try {
+    await error.commitError;
+    return error;
+  } catch (reason) {
+    return reason;
+  }
+}

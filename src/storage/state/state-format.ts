@@ -1,0 +1,313 @@
+/**
+ * Keys and values of the state table.
+ *
+ *     1                                  -> version u8 | completed varint (every change up to it is in the table)
+ *                                           | generation of the outlines, varint (not written by 0.5.0)
+ *     2 | partition                      -> the partition's clock, a dot set
+ *     3 | meta key                       -> a meta record
+ *     4 | partition | object key         -> a stored object
+ *     4 | partition | 0xff | object key  -> a tombstone
+ *     5 | partition                      -> the number of its objects in the table, plus 1; 0: some have vanished
+ *     6 | generation | partition | key   -> the outline of a large object, see `Outlines`
+ *     7 | partition | bucket             -> keys | expiring keys | bytes, varints, see `StoredCounts`
+ *     8                                  -> generation | the partitions whose counts are stale, varints
+ *
+ * A partition is a big-endian u16, a generation a u48. Keys are UTF-8, which has no byte 0xff, so tombstones follow
+ * all other objects. A checksum follows each value, see `CheckedTable`.
+ */
+
+import { StoreError } from '../../contracts/errors.ts';
+import type { Sequence } from '../../contracts/ports.ts';
+import { ByteReader, ByteWriter, bufferOf } from '../../core/bytes.ts';
+import { type DotSet, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
+import { decodedObjectKey, type ObjectKey, type Partition, partition as partitionOf } from '../../core/ids.ts';
+import { ASCENDING, type KeyOrder } from '../../core/key-order.ts';
+import type { Checksum32, StateTable, StateWrite } from '../devices.ts';
+
+export const STORE_KEY = Buffer.of(1);
+const CLOCKS = 2;
+const META = 3;
+const OBJECTS = 4;
+const COUNTS = 5;
+const OUTLINES = 6;
+const BUCKET_ROWS = 7;
+export const STALE_COUNTS_KEY = Buffer.of(8);
+const STATE_VERSION = 1;
+
+export type Bounds = readonly [start: Buffer, end: Buffer];
+
+export const EVERYTHING: Bounds = [Buffer.alloc(0), Buffer.of(0xff)];
+export const ALL_CLOCKS: Bounds = [Buffer.of(CLOCKS), Buffer.of(CLOCKS + 1)];
+export const ALL_COUNTS: Bounds = [Buffer.of(COUNTS), Buffer.of(COUNTS + 1)];
+export const ALL_OBJECTS: Bounds = [Buffer.of(OBJECTS), Buffer.of(OBJECTS + 1)];
+
+export function clockKey(partition: Partition): Buffer {
+  return Buffer.of(CLOCKS, partition >>> 8, partition & 0xff);
+}
+
+export function countKey(partition: Partition): Buffer {
+  return Buffer.of(COUNTS, partition >>> 8, partition & 0xff);
+}
+
+export type StateKey =
+  | { readonly kind: 'clock'; readonly partition: Partition }
+  | { readonly kind: 'meta'; readonly key: string }
+  | { readonly kind: 'object'; readonly partition: Partition; readonly key: ObjectKey }
+  | { readonly kind: 'own' };
+
+/** Parses a key of the table. `own`: records that the store keeps for itself. */
+export function parseStateKey(key: Uint8Array): StateKey {
+  if (key[0] === CLOCKS) return { kind: 'clock', partition: keyPartition(key) };
+  if (key[0] === META) return { kind: 'meta', key: metaKeyText(key) };
+  if (key[0] === OBJECTS) return { kind: 'object', partition: keyPartition(key), key: objectKeyText(key) };
+  return { kind: 'own' };
+}
+
+export function keyPartition(key: Uint8Array): Partition {
+  return partitionOf(bufferOf(key).readUInt16BE(1));
+}
+
+export function metaStateKey(key: string): Buffer {
+  return Buffer.concat([Buffer.of(META), Buffer.from(key)]);
+}
+
+export function metaKeyText(key: Uint8Array): string {
+  return bufferOf(key).toString('utf8', 1);
+}
+
+export function metaBounds(prefix: string): Bounds {
+  const start = metaStateKey(prefix);
+  return [start, prefixEnd(start)];
+}
+
+export function objectStateKey(partition: Partition, key: ObjectKey): Buffer {
+  const bytes = Buffer.allocUnsafe(KEY_AT + Buffer.byteLength(key));
+  bytes[0] = OBJECTS;
+  bytes.write(key, bytes.writeUInt16BE(partition, 1));
+  return bytes;
+}
+
+export function tombstoneStateKey(partition: Partition, key: ObjectKey): Buffer {
+  return prefixed(tombstonePrefix(partition), key);
+}
+
+function prefixed(prefix: Buffer, key: ObjectKey): Buffer {
+  const bytes = Buffer.allocUnsafe(prefix.length + Buffer.byteLength(key));
+  bytes.set(prefix);
+  bytes.write(key, prefix.length);
+  return bytes;
+}
+
+export function objectKeyText(key: Uint8Array): ObjectKey {
+  const start = key[KEY_AT] === TOMBSTONE ? KEY_AT + 1 : KEY_AT;
+  return decodedObjectKey(bufferOf(key).toString('utf8', start));
+}
+
+/** The offset of the text of an object's key, or of the mark of a tombstone. */
+const KEY_AT = 3;
+const TOMBSTONE = 0xff;
+
+const valuePrefix = (partition: Partition): Buffer => Buffer.of(OBJECTS, partition >>> 8, partition & 0xff);
+const tombstonePrefix = (partition: Partition): Buffer =>
+  Buffer.of(OBJECTS, partition >>> 8, partition & 0xff, TOMBSTONE);
+
+export function objectBounds(partition: Partition): Bounds {
+  const all = valuePrefix(partition);
+  return [all, prefixEnd(all)];
+}
+
+/** The bounds of the partition's objects, without tombstones that are stored apart. */
+export const valueBounds = (partition: Partition): Bounds => [valuePrefix(partition), tombstonePrefix(partition)];
+
+export function tombstoneBounds(partition: Partition): Bounds {
+  const all = tombstonePrefix(partition);
+  return [all, prefixEnd(all)];
+}
+
+/** What a scan has left of a partition's values, tombstones or outlines after the key `after`. */
+export function boundsAfter(all: Bounds, after: ObjectKey | undefined, order: KeyOrder): Bounds {
+  return after === undefined ? all : splitAt(all, prefixed(all[0], after), order).after;
+}
+
+/** The parts of the bounds that a scan reads before and after the key. */
+export function splitAt([start, end]: Bounds, key: Buffer, order: KeyOrder): Record<'before' | 'after', Bounds> {
+  const below: Bounds = [start, key];
+  const above: Bounds = [keyAfter(key), end];
+  return order.isReverse ? { before: above, after: below } : { before: below, after: above };
+}
+
+const GENERATION_BYTES = 6;
+const OUTLINE_KEY_AT = KEY_AT + GENERATION_BYTES;
+
+function outlinePrefix(generation: number, partition: Partition): Buffer {
+  const prefix = Buffer.allocUnsafe(OUTLINE_KEY_AT);
+  prefix[0] = OUTLINES;
+  prefix.writeUInt16BE(partition, prefix.writeUIntBE(generation, 1, GENERATION_BYTES));
+  return prefix;
+}
+
+export function outlineStateKey(generation: number, partition: Partition, key: ObjectKey): Buffer {
+  return prefixed(outlinePrefix(generation, partition), key);
+}
+
+export function outlineKeyText(key: Uint8Array): ObjectKey {
+  return decodedObjectKey(bufferOf(key).toString('utf8', OUTLINE_KEY_AT));
+}
+
+export function outlineBounds(generation: number, partition: Partition): Bounds {
+  const all = outlinePrefix(generation, partition);
+  return [all, prefixEnd(all)];
+}
+
+export function outdatedOutlineBounds(generation: number): Bounds {
+  return [Buffer.of(OUTLINES), outlinePrefix(generation, partitionOf(0))];
+}
+
+/** Bucket names are ASCII. As Latin-1, even a damaged one leads back to its record. */
+export function bucketRowKey(partition: Partition, bucket: string): Buffer {
+  const key = Buffer.allocUnsafe(KEY_AT + bucket.length);
+  key[0] = BUCKET_ROWS;
+  key.write(bucket, key.writeUInt16BE(partition, 1), 'latin1');
+  return key;
+}
+
+export const bucketRowName = (key: Uint8Array): string => bufferOf(key).toString('latin1', KEY_AT);
+
+export function bucketRowBounds(partition: Partition, after: string | undefined): Bounds {
+  const all = bucketRowKey(partition, '');
+  return [after === undefined ? all : keyAfter(bucketRowKey(partition, after)), prefixEnd(all)];
+}
+
+/** The immediate successor in byte order. */
+export function keyAfter(key: Uint8Array): Buffer {
+  return Buffer.concat([key, Buffer.of(0)]);
+}
+
+/** The first key after all keys that start with `prefix`, which must not be all 0xff. */
+function prefixEnd(prefix: Uint8Array): Buffer {
+  let length = prefix.length;
+  while (length > 0 && prefix[length - 1] === 0xff) length--;
+  const end = Buffer.from(prefix.subarray(0, length));
+  end[length - 1] = (end[length - 1] ?? 0) + 1;
+  return end;
+}
+
+export function clockValue(causalClock: DotSet): Uint8Array {
+  const out = new ByteWriter();
+  writeDotSet(out, causalClock);
+  return out.copy();
+}
+
+export function readClock(value: Uint8Array): DotSet {
+  const source = new ByteReader(value);
+  const causalClock = readDotSet(source);
+  source.end();
+  return causalClock;
+}
+
+/** `count` is undefined if some objects have vanished. */
+export function countValue(count: number | undefined): Uint8Array {
+  return new ByteWriter().varint(count === undefined ? 0 : count + 1).copy();
+}
+
+export function readCount(value: Uint8Array): number | undefined {
+  const source = new ByteReader(value);
+  const code = source.varint();
+  source.end();
+  return code === 0 ? undefined : code - 1;
+}
+
+export function storeRecord(completed: Sequence, generation: number): Uint8Array {
+  return new ByteWriter().u8(STATE_VERSION).varint(completed).varint(generation).copy();
+}
+
+/** The completed sequence. Undefined if another version of the software wrote the table. */
+export function completedOf(record: Uint8Array): Sequence | undefined {
+  const source = new ByteReader(record);
+  return source.u8() === STATE_VERSION ? source.varint() : undefined;
+}
+
+/** The generation of the outlines. If the record names none, a new one begins: sequences never decrease. */
+export function generationOf(record: Uint8Array): number {
+  const source = new ByteReader(record.subarray(1));
+  const completed = source.varint();
+  return source.remaining === 0 ? completed : source.varint();
+}
+
+/**
+ * The state table with a checksum of key and value after each value. So damage is an error, never an absence or another
+ * key's value. An unreadable entry is a `StoreError`, which names `where`.
+ */
+export class CheckedTable {
+  constructor(
+    private readonly table: StateTable,
+    private readonly checksum32: Checksum32,
+  ) {}
+
+  get(key: Uint8Array, where: string): Uint8Array | undefined {
+    let stored: Uint8Array | undefined;
+    try {
+      stored = this.table.get(key);
+    } catch (error) {
+      throw unreadable(where, error);
+    }
+    if (stored === undefined) return undefined;
+    const value = this.verified(key, stored);
+    if (value === undefined) throw damaged(where);
+    return value;
+  }
+
+  /** A damaged entry has no value: it must not hide the others. */
+  *range(
+    [start, end]: Bounds,
+    where: string,
+    order = ASCENDING,
+  ): Generator<{ readonly key: Uint8Array; readonly value: Uint8Array | undefined }, void> {
+    try {
+      for (const { key, value } of this.table.range(start, end, order.isReverse))
+        yield { key, value: this.verified(key, value) };
+    } catch (error) {
+      throw unreadable(where, error);
+    }
+  }
+
+  /** The number of entries, including damaged ones. */
+  count([start, end]: Bounds, where: string): number {
+    try {
+      return this.table.count(start, end);
+    } catch (error) {
+      throw unreadable(where, error);
+    }
+  }
+
+  /** Encodes an entry. Its key and value are in one buffer, over which the checksum is computed. */
+  entry(key: Uint8Array, value: Uint8Array | undefined): StateWrite {
+    if (value === undefined) return { key, value: undefined };
+    const length = key.length + value.length;
+    const both = Buffer.allocUnsafe(length + CHECKSUM_BYTES);
+    both.set(key);
+    both.set(value, key.length);
+    both.writeUInt32LE(this.checksum32(both.subarray(0, length)) >>> 0, length);
+    return { key: both.subarray(0, key.length), value: both.subarray(key.length) };
+  }
+
+  private verified(key: Uint8Array, stored: Uint8Array): Uint8Array | undefined {
+    const value = bufferOf(stored);
+    const length = value.length - CHECKSUM_BYTES;
+    if (length < 0) return undefined;
+    const content = value.subarray(0, length);
+    const checksum = this.checksum32(checked.reset().raw(key).raw(content).view());
+    return checksum >>> 0 === value.readUInt32LE(length) ? content : undefined;
+  }
+}
+
+const CHECKSUM_BYTES = 4;
+const checked = new ByteWriter();
+
+export function damaged(where: string): StoreError {
+  return new StoreError('storage-failed', `Stored data is damaged: the checksum does not match (${where}).`);
+}
+
+function unreadable(where: string, cause: unknown): StoreError {
+  return new StoreError('storage-failed', `Stored data cannot be read (${where}).`, {}, { cause });
+}
