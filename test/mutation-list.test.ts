@@ -5,8 +5,8 @@ import { describe, expect, it } from 'vitest';
 import { compiledText } from './simulator/mutations/mutant.ts';
 import { type Mutation, mutated } from './simulator/mutations/mutation.ts';
 import { MUTATIONS } from './simulator/mutations/mutations.ts';
-import { RACE_SCENARIOS } from './simulator/race-scenarios.ts';
-import { scenarioNames } from './simulator/scenarios.ts';
+import { RACE_SCENARIOS } from './simulator/scenarios/race-scenarios.ts';
+import { scenarioNames } from './simulator/scenarios/scenarios.ts';
 import { typescriptFiles } from './tidy/source-text.ts';
 
 const mutation = (change: Partial<Mutation>): Mutation => ({

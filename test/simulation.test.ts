@@ -2,12 +2,12 @@
 
 import { randomInt } from 'node:crypto';
 import { afterAll, describe, expect, inject, it } from 'vitest';
-import { OPERATION_STATES } from './simulator/operation-coverage.ts';
-import { readPlan } from './simulator/plan-file.ts';
+import { OPERATION_STATES } from './simulator/planning/operation-coverage.ts';
+import { readPlan } from './simulator/planning/plan-file.ts';
 import { Pool } from './simulator/pool.ts';
-import { RACE_SCENARIOS } from './simulator/race-scenarios.ts';
 import { replayCommand } from './simulator/report.ts';
-import { NAMED_RUNS, PLANS } from './simulator/seeds.ts';
+import { RACE_SCENARIOS } from './simulator/scenarios/race-scenarios.ts';
+import { NAMED_RUNS, PLANS } from './simulator/scenarios/seeds.ts';
 import { Tally } from './simulator/totals.ts';
 import { looksForNewCases, times } from './support/times.ts';
 

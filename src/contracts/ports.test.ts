@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { NodeLife, simulatedClock, World } from '../../test/simulator/world.ts';
+import { NodeLife, simulatedClock, World } from '../../test/simulator/world/world.ts';
 import { endsWithin, sleep } from './ports.ts';
 
 it('endsWithin does not take a long pause of the process for slow work', async () => {

@@ -14,9 +14,9 @@ import {
 } from '../../src/features/linearizable/paxos/linearizable-write.ts';
 import type { RequestResult } from '../../src/features/linearizable/paxos/proposer.ts';
 import type { ProposedReply } from '../../src/features/linearizable/paxos/updates.ts';
-import type { Dice } from '../simulator/chance.ts';
 import type { Held, RegisterInput, RegisterOutput } from '../simulator/linearizability/agreed-register.ts';
 import type { Operation } from '../simulator/linearizability/model.ts';
+import type { Dice } from '../simulator/world/chance.ts';
 import { swapFor } from './paxos-request.ts';
 
 const MINUTE_MS = 60_000;

@@ -1,6 +1,6 @@
-import { Dice } from '../simulator/chance.ts';
 import { linearizableRegister } from '../simulator/linearizability/agreed-register.ts';
 import { checkLinearizable, describeViolation } from '../simulator/linearizability/check-linearizable.ts';
+import { Dice } from '../simulator/world/chance.ts';
 import { KEYS } from './paxos-owner.ts';
 import { PaxosWorld, type WorldOptions } from './paxos-world.ts';
 

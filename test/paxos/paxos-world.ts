@@ -10,7 +10,7 @@ import type { ReplyAfterFlush } from '../../src/features/linearizable/acceptor/a
 import { floorAfterLoss } from '../../src/features/linearizable/paxos/acceptor.ts';
 import { isNack } from '../../src/features/linearizable/paxos/ballot.ts';
 import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
-import type { Dice } from '../simulator/chance.ts';
+import type { Dice } from '../simulator/world/chance.ts';
 import { type Client, Clients } from './paxos-clients.ts';
 import { KEYS, Owner, type OwnerStore, PARTITION } from './paxos-owner.ts';
 import { Request } from './paxos-request.ts';

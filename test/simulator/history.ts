@@ -4,8 +4,8 @@ import { compareDots, formatDot, sameDot } from '../../src/core/causality/dot.ts
 import { type DotSet, hasDot } from '../../src/core/causality/dot-set.ts';
 import type { Epoch, NodeId, ObjectKey } from '../../src/core/ids.ts';
 import { headOf } from '../../src/core/kinds/version.ts';
-import { isForwarded, type Minted } from './observed-store.ts';
-import type { Operation } from './plan.ts';
+import type { Operation } from './planning/plan.ts';
+import { isForwarded, type Minted } from './world/observed-store.ts';
 
 const RECEIPTS_KEPT = 8;
 

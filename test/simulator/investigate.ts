@@ -1,11 +1,11 @@
-import { type Fault, operationsOf, type Plan, type Scheduled, schedulesOf } from './plan.ts';
-import { planText } from './plan-file.ts';
-import { planOf } from './plan-kinds.ts';
+import { type Fault, operationsOf, type Plan, type Scheduled, schedulesOf } from './planning/plan.ts';
+import { planText } from './planning/plan-file.ts';
+import { planOf } from './planning/plan-kinds.ts';
 import type { Pool } from './pool.ts';
 import { replayCommand } from './report.ts';
 import { type Report, type RunResult, runPlan } from './run-seed.ts';
-import { CALM } from './simulated-network.ts';
 import { Trace } from './trace.ts';
+import { CALM } from './world/simulated-network.ts';
 
 const SHRINK_RUNS_MAX = 1500;
 const SHRINK_MS_MAX = 90_000;

@@ -1,9 +1,9 @@
 import { EMPTY_DOTS, hasDot } from '../../src/core/causality/dot-set.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { shownBy, type WriteEvent } from './history.ts';
-import { hintsOf, type Machine, settledVoters } from './machine.ts';
-import type { Rotting } from './rotting.ts';
 import type { Simulation } from './simulation.ts';
+import { hintsOf, type Machine, settledVoters } from './world/machine.ts';
+import type { Rotting } from './world/rotting.ts';
 
 /**
  * Which disks hold what was acknowledged. Without it the injector would sooner or later destroy the last copy of

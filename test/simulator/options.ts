@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import { messageOf } from '../../src/contracts/errors.ts';
-import type { PlanKind } from './plan-kinds.ts';
-import { FEATURES, type Feature } from './swarm.ts';
+import type { PlanKind } from './planning/plan-kinds.ts';
+import { FEATURES, type Feature } from './planning/swarm.ts';
 
 export interface SimulateOptions {
   /** The first seed; the others follow it. */

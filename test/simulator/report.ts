@@ -1,4 +1,4 @@
-import type { Draw } from './plan-kinds.ts';
+import type { Draw } from './planning/plan-kinds.ts';
 import type { Report } from './run-seed.ts';
 import { isJudgement, missingStates, type Totals } from './totals.ts';
 

@@ -31,8 +31,8 @@ import {
   checkRefusals,
   checkReplacements,
 } from './checkers/writes.ts';
-import { operationsOf, type Plan } from './plan.ts';
-import { type Draw, planOf } from './plan-kinds.ts';
+import { operationsOf, type Plan } from './planning/plan.ts';
+import { type Draw, planOf } from './planning/plan-kinds.ts';
 import { Simulation, textOf, type Violation } from './simulation.ts';
 import { Tally } from './totals.ts';
 import type { Trace } from './trace.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { drawPlan } from './draw-plan.ts';
 import { type ShrinkLimits, shrink } from './investigate.ts';
-import type { Fault, Plan } from './plan.ts';
-import { parsePlan, planText } from './plan-file.ts';
+import { drawPlan } from './planning/draw-plan.ts';
+import type { Fault, Plan } from './planning/plan.ts';
+import { parsePlan, planText } from './planning/plan-file.ts';
 
 const SEED = 2;
 const PATIENT: ShrinkLimits = { runsMax: 10_000, isOver: () => false, atOnce: 2 };

@@ -3,8 +3,8 @@ import type { GetRequest, GetResult, KeyApi, WriteRequest, WriteResult } from '.
 import { type NodeId, objectKey } from '../../src/core/ids.ts';
 import { repliesFromSummary } from '../../src/redis/keys/update.ts';
 import { encodeReply } from '../../src/redis/protocol/reply.ts';
-import { isOfLinearizableBucket } from './agreed-keys.ts';
 import type { Simulation } from './simulation.ts';
+import { isOfLinearizableBucket } from './workloads/agreed-keys.ts';
 
 /** A client's request, as its node has served it. Times are those of the plan. */
 export interface TimedRequest extends Ending {

@@ -1,10 +1,10 @@
 import { median } from '../../bench/statistics.ts';
 import { OBJECTS_VANISHED } from '../../src/membership/membership.ts';
-import { AILMENT_NAMES } from './bad-node-plan.ts';
 import type { Excuse } from './excuses.ts';
-import type { PlanKind } from './plan-kinds.ts';
+import { AILMENT_NAMES } from './planning/bad-node-plan.ts';
+import type { PlanKind } from './planning/plan-kinds.ts';
+import type { Feature } from './planning/swarm.ts';
 import type { Report } from './run-seed.ts';
-import type { Feature } from './swarm.ts';
 
 /** What many runs came to. */
 export class Totals {

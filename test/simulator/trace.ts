@@ -2,7 +2,7 @@ import { ByteReader, DecodeError } from '../../src/core/bytes.ts';
 import type { NodeId } from '../../src/core/ids.ts';
 import { ENVELOPE } from '../../src/rpc/envelope.ts';
 import { METHOD } from '../../src/rpc/protocol.ts';
-import type { Fate } from './simulated-network.ts';
+import type { Fate } from './world/simulated-network.ts';
 
 /**
  * What happened, readable: the last lines before a failure. Kept only where somebody asks, since it costs most of the

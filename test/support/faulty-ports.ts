@@ -11,7 +11,7 @@ import type {
 import type { ClusterIdentity } from '../../src/core/cluster/cluster-identity.ts';
 import type { NodeId } from '../../src/core/ids.ts';
 import type { DiskSpace } from '../../src/storage/disk.ts';
-import type { NodeLife } from '../simulator/world.ts';
+import type { NodeLife } from '../simulator/world/world.ts';
 import { DiskCapacity } from './disk-capacity.ts';
 import { MemoryLogDevice, MemoryStateTable, type Settle } from './memory-devices.ts';
 

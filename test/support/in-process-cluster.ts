@@ -7,7 +7,7 @@ import type { OwnVersions } from '../../src/rpc/transport/handshake.ts';
 import { openStore } from '../../src/storage/open-store.ts';
 import { loadHashes } from '../../src/system/hash.ts';
 import { tokenMacs } from '../../src/system/token-mac.ts';
-import { NodeLife } from '../simulator/world.ts';
+import { NodeLife } from '../simulator/world/world.ts';
 import { clockOf, FaultyTransport, type Loses, TestDisk } from './faulty-ports.ts';
 import { ManualClock } from './manual-clock.ts';
 import { MemoryNetwork } from './memory-network.ts';

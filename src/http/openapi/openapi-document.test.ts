@@ -1,4 +1,4 @@
-/** Compares the description with what the server accepts. test/cluster/openapi.test.ts does so for responses. */
+/** Compares the description with what the server accepts. test/cluster/http/openapi.test.ts does so for responses. */
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { afterAll, describe, expect, test } from 'vitest';
 import { startHttp } from '../../../test/support/http-server.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { NodeLife } from '../../../test/simulator/world.ts';
+import { NodeLife } from '../../../test/simulator/world/world.ts';
 import { clockOf } from '../../../test/support/faulty-ports.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { MemoryLogDevice, MemoryStateTable } from '../../../test/support/memory-devices.ts';

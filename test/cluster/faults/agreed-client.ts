@@ -1,7 +1,7 @@
 import { Agent } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Dice } from '../../simulator/chance.ts';
 import type { Condition } from '../../simulator/linearizability/agreed-register.ts';
+import type { Dice } from '../../simulator/world/chance.ts';
 import type {
   Attempt,
   LinearizableHistory,

@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Dice } from '../../simulator/chance.ts';
-import { eventually, send } from '../http-request.ts';
-import type { RealCluster } from '../real-cluster.ts';
+import { Dice } from '../../simulator/world/chance.ts';
+import { eventually, send } from '../support/http-request.ts';
+import type { RealCluster } from '../support/real-cluster.ts';
 import { LINEARIZABLE_BUCKET, LinearizableClient } from './agreed-client.ts';
 import { type LinearizableHistory, LinearizableKeys } from './agreed-history.ts';
 import { checkLinearizableKey } from './check-agreed.ts';

@@ -1,6 +1,6 @@
 import { Agent } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
-import { type Answer, headerOf, jsonOf, send } from '../http-request.ts';
+import { type Answer, headerOf, jsonOf, send } from '../support/http-request.ts';
 import { disagreements, type Showing, showTheSameValues } from './check-ledger.ts';
 import { BUCKET, contextIn, isShared, isShowing, type Serving, shownIds } from './store-client.ts';
 

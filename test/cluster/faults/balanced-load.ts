@@ -1,7 +1,7 @@
 import { metric, parseMetrics } from '../../../bench/cluster/metrics.ts';
-import { Dice } from '../../simulator/chance.ts';
-import { send } from '../http-request.ts';
-import type { RealCluster } from '../real-cluster.ts';
+import { Dice } from '../../simulator/world/chance.ts';
+import { send } from '../support/http-request.ts';
+import type { RealCluster } from '../support/real-cluster.ts';
 import { agreement, Inspection } from './agreement.ts';
 import { checkKey, type Violation } from './check-ledger.ts';
 import { Ledger, SharedKeys } from './ledger.ts';

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Program } from '../../support/child-process.ts';
-import type { RealCluster } from '../real-cluster.ts';
+import type { RealCluster } from '../support/real-cluster.ts';
 import { agreement } from './agreement.ts';
 import type { FaultReport, Findings, Workload } from './fault-report.ts';
 

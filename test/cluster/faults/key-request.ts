@@ -1,5 +1,5 @@
 import type { Agent } from 'node:http';
-import { type Answer, jsonOf, type Sent, send } from '../http-request.ts';
+import { type Answer, jsonOf, type Sent, send } from '../support/http-request.ts';
 
 /** A request for one key of a bucket that refuses conflicts. */
 export interface KeyRequest {

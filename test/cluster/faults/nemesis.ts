@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Dice } from '../../simulator/chance.ts';
-import type { RealCluster } from '../real-cluster.ts';
+import type { Dice } from '../../simulator/world/chance.ts';
+import type { RealCluster } from '../support/real-cluster.ts';
 import { withoutDebts } from './agreement.ts';
 
 export type FaultKind =

@@ -1,5 +1,5 @@
-import { Dice } from '../../simulator/chance.ts';
-import type { RealCluster } from '../real-cluster.ts';
+import { Dice } from '../../simulator/world/chance.ts';
+import type { RealCluster } from '../support/real-cluster.ts';
 import { Inspection } from './agreement.ts';
 import { checkKey, survivors } from './check-ledger.ts';
 import type { Findings, Workload } from './fault-report.ts';

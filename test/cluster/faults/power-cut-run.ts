@@ -1,5 +1,5 @@
-import { Dice } from '../../simulator/chance.ts';
-import { RealCluster } from '../real-cluster.ts';
+import { Dice } from '../../simulator/world/chance.ts';
+import { RealCluster } from '../support/real-cluster.ts';
 import { LinearizableWorkload } from './agreed-workload.ts';
 import { DiskImage, type FileSystem } from './disk-image.ts';
 import { type FaultReport, Findings } from './fault-report.ts';

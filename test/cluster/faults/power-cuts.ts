@@ -1,8 +1,8 @@
 import { on } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Dice } from '../../simulator/chance.ts';
+import type { Dice } from '../../simulator/world/chance.ts';
 import type { Program } from '../../support/child-process.ts';
-import type { RealCluster } from '../real-cluster.ts';
+import type { RealCluster } from '../support/real-cluster.ts';
 import type { DiskImage } from './disk-image.ts';
 import type { Findings } from './fault-report.ts';
 import type { Faults } from './fault-rounds.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { jsonOf, send } from '../http-request.ts';
+import { jsonOf, send } from '../support/http-request.ts';
 import type { Violation } from './check-ledger.ts';
 import type { Serving } from './store-client.ts';
 

@@ -5,9 +5,9 @@ import { parseDot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../../src/core/causality/dot-set.ts';
 import { objectKey } from '../../../src/core/ids.ts';
 import { openContext, TOKEN_MAC_BYTES } from '../../../src/core/kinds/context-token.ts';
-import type { Dice } from '../../simulator/chance.ts';
-import { type Answer, headerOf, jsonOf, type Sent, send } from '../http-request.ts';
-import type { RealCluster } from '../real-cluster.ts';
+import type { Dice } from '../../simulator/world/chance.ts';
+import { type Answer, headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
+import type { RealCluster } from '../support/real-cluster.ts';
 import type { Ledger, OpenWrite, Outcome, SharedKeys, Told } from './ledger.ts';
 
 /** What a client knows of a key: the context to send, and the writes that it was shown with it. */

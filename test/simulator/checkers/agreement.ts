@@ -3,7 +3,6 @@ import type { EntryId } from '../../../src/core/raft/types.ts';
 import type { MetadataGroup } from '../../../src/membership/raft-group/metadata-group.ts';
 import { commandIn } from '../../../src/membership/raft-group/raft-storage.ts';
 import { RaftSafety } from '../../raft/raft-safety.ts';
-import type { RegisterCall } from '../clients.ts';
 import {
   type Held,
   linearizableRegister,
@@ -20,8 +19,9 @@ import {
   settingsRegister,
 } from '../linearizability/model.ts';
 import { simplified } from '../linearizability/simplified-history.ts';
-import type { Machine } from '../machine.ts';
 import type { Simulation } from '../simulation.ts';
+import type { RegisterCall } from '../workloads/clients.ts';
+import type { Machine } from '../world/machine.ts';
 
 /** Changes of a bucket's properties and fresh reads of them are linearizable, whoever leads and whatever is lost. */
 export function checkMetadata(simulation: Simulation): void {

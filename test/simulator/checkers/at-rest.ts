@@ -6,9 +6,9 @@ import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import { locationOf } from '../../../src/core/cluster/member-location.ts';
 import { type Location, machineIn } from '../../../src/core/ring/location.ts';
 import { shownBy } from '../history.ts';
-import type { Machine } from '../machine.ts';
-import type { Plan } from '../plan.ts';
+import type { Plan } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
+import type { Machine } from '../world/machine.ts';
 import { ownedContainers, storedTombstones } from './stored-data.ts';
 
 /** A node's clock may be slow, and a time-out may be noticed a moment late. */

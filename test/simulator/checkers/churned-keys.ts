@@ -4,10 +4,10 @@ import { hasDot, withoutFloors } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import { bucketOf, keyOf, type ObjectKey } from '../../../src/core/ids.ts';
 import { decodeVersion, headOf } from '../../../src/core/kinds/version.ts';
-import { type ChurnedWrite, isChurned, isLasting, isStrict, kindOf, valueWrittenBy } from '../churn.ts';
 import type { WriteEvent } from '../history.ts';
-import type { Machine } from '../machine.ts';
 import type { Simulation } from '../simulation.ts';
+import { type ChurnedWrite, isChurned, isLasting, isStrict, kindOf, valueWrittenBy } from '../workloads/churn.ts';
+import type { Machine } from '../world/machine.ts';
 import { ALL, partitionsOf } from './remains.ts';
 
 interface ChurnedKey {

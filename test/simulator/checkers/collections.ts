@@ -6,9 +6,9 @@ import { pageIn } from '../../../src/features/collections/pages/page-store.ts';
 import { isPageKey, pageKeyOf } from '../../../src/features/collections/tree/page.ts';
 import { referencesOfHead, referencesOfPage } from '../../../src/features/collections/tree/page-format.ts';
 import type { Excuse } from '../excuses.ts';
-import { type CollectionRead, type CollectionWrite, membersOf } from '../large-collections.ts';
 import type { Simulation } from '../simulation.ts';
-import type { Workload } from '../workload.ts';
+import { type CollectionRead, type CollectionWrite, membersOf } from '../workloads/large-collections.ts';
+import type { Workload } from '../workloads/workload.ts';
 import { ALL, partitionsOf } from './remains.ts';
 import { ownedContainers } from './stored-data.ts';
 

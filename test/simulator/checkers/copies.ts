@@ -7,8 +7,8 @@ import type { Partition } from '../../../src/core/ids.ts';
 import { isLinearizable } from '../../../src/core/kinds/encoded-version.ts';
 import { ballotOf, compareBallots } from '../../../src/features/linearizable/paxos/ballot.ts';
 import type { WriteEvent } from '../history.ts';
-import { hintsOf, type Machine } from '../machine.ts';
 import type { Simulation } from '../simulation.ts';
+import { hintsOf, type Machine } from '../world/machine.ts';
 
 const CHECK_INTERVAL_MS = 200;
 

@@ -10,10 +10,10 @@ import { mergedValues } from '../../../src/core/kinds/crdt/merged-value.ts';
 import type { Step } from '../../../src/core/kinds/crdt/operation.ts';
 import { isRemoval } from '../../../src/core/kinds/encoded-version.ts';
 import { permanent, visible } from '../../../src/core/kinds/reduction.ts';
-import { digitsShown, type Fields, fieldsOf, isBrief, type TypedEvent } from '../data-types.ts';
-import type { Machine } from '../machine.ts';
 import type { Simulation } from '../simulation.ts';
-import { digitsOf } from '../typed-operations.ts';
+import { digitsShown, type Fields, fieldsOf, isBrief, type TypedEvent } from '../workloads/data-types.ts';
+import { digitsOf } from '../workloads/typed-operations.ts';
+import type { Machine } from '../world/machine.ts';
 import { whyStillStored } from './wrong-clocks.ts';
 
 const CHECKER = 'data types';

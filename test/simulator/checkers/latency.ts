@@ -1,5 +1,5 @@
-import type { BadSpell } from '../bad-node-plan.ts';
-import { idOf } from '../cluster-shape.ts';
+import type { BadSpell } from '../planning/bad-node-plan.ts';
+import { idOf } from '../planning/cluster-shape.ts';
 import type { Simulation } from '../simulation.ts';
 import type { TimedRequest } from '../stopwatch.ts';
 

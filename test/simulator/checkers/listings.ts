@@ -1,10 +1,10 @@
 import { StoreError } from '../../../src/contracts/errors.ts';
 import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../../src/coordinator/api.ts';
 import { keyOf, objectKey } from '../../../src/core/ids.ts';
-import { type FeedReader, valuesIn } from '../feed-readers.ts';
 import type { WriteEvent } from '../history.ts';
-import type { Listing } from '../listings.ts';
 import type { Simulation } from '../simulation.ts';
+import { type FeedReader, valuesIn } from '../workloads/feed-readers.ts';
+import type { Listing } from '../workloads/listings.ts';
 import { livingKeys } from './remains.ts';
 
 /**

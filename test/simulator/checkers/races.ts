@@ -5,12 +5,12 @@ import { LWW_FOREVER } from '../../../src/core/kinds/kind.ts';
 import { reduce } from '../../../src/core/kinds/reduction.ts';
 import { ALL_ZONES, decodeVersion } from '../../../src/core/kinds/version.ts';
 import type { Excuse } from '../excuses.ts';
-import type { Machine } from '../machine.ts';
-import type { Fault } from '../plan.ts';
-import { NEVER, type Race, type RacingRead, type RacingWrite } from '../race.ts';
-import { describeWrite, isInFlight } from '../racing-clients.ts';
+import type { Fault } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
-import { wallMsOf } from '../world.ts';
+import { NEVER, type Race, type RacingRead, type RacingWrite } from '../workloads/race.ts';
+import { describeWrite, isInFlight } from '../workloads/racing-clients.ts';
+import type { Machine } from '../world/machine.ts';
+import { wallMsOf } from '../world/world.ts';
 import { ownedContainers } from './stored-data.ts';
 
 /** Timestamps count whole milliseconds. */

@@ -3,7 +3,7 @@ import { olderMember } from '../../../src/core/cluster/member-status.ts';
 import { receiptPagesIn } from '../../../src/core/kinds/crdt/entries.ts';
 import { PROTOCOL_VERSION } from '../../../src/rpc/protocol.ts';
 import type { Simulation } from '../simulation.ts';
-import { whenStored } from '../when-stored.ts';
+import { whenStored } from '../world/when-stored.ts';
 import { ownedContainers } from './stored-data.ts';
 
 /** Of `limits.objectBytes`, as docs/data-types.md states it. */

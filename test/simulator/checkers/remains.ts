@@ -16,9 +16,9 @@ import { visible } from '../../../src/core/kinds/reduction.ts';
 import { headOf } from '../../../src/core/kinds/version.ts';
 import { type DueKey, ExpiryIndex } from '../../../src/replica/expiry/expiry-index.ts';
 import { HINTS } from '../../../src/replica/hints/hint-records.ts';
-import { isChurned } from '../churn.ts';
-import { isTyped } from '../data-types.ts';
 import type { Simulation } from '../simulation.ts';
+import { isChurned } from '../workloads/churn.ts';
+import { isTyped } from '../workloads/data-types.ts';
 import { storedTombstones } from './stored-data.ts';
 import { whyStillStored } from './wrong-clocks.ts';
 

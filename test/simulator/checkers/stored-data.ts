@@ -14,10 +14,10 @@ import { headOf } from '../../../src/core/kinds/version.ts';
 import { CONTENT_CORRUPT, CONTENT_DIFFERS } from '../../../src/repair/anti-entropy/content-repair.ts';
 import { CONTENT_MISMATCH, COUNTS_CORRECTED } from '../../../src/repair/anti-entropy/content-scan.ts';
 import { dotName } from '../history.ts';
-import type { Machine } from '../machine.ts';
-import { isForwarded } from '../observed-store.ts';
-import { isRacing } from '../racing-clients.ts';
 import type { Simulation } from '../simulation.ts';
+import { isRacing } from '../workloads/racing-clients.ts';
+import type { Machine } from '../world/machine.ts';
+import { isForwarded } from '../world/observed-store.ts';
 
 interface OwnedContainer {
   readonly machine: Machine;

@@ -1,6 +1,6 @@
 import type { Excuse } from '../excuses.ts';
-import type { Machine } from '../machine.ts';
 import type { Simulation } from '../simulation.ts';
+import type { Machine } from '../world/machine.ts';
 
 /**
  * Why an owner may still store something whose time is over: its clock is wrong, so it drops nothing; or the clocks are

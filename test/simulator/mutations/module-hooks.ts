@@ -14,7 +14,7 @@ const PRODUCT = new URL('src/', DIST).href;
 const SIMULATOR = new URL('test/simulator/', DIST).href;
 /** What judges is not what is judged: but for its machines, the simulator uses these parts of the unbroken product. */
 const JUDGED_WITH = ['core/causality/', 'core/kinds/', 'system/token-mac.js'].map((path) => PRODUCT + path);
-const MACHINE = new URL('machine.js', SIMULATOR).href;
+const MACHINE = new URL('world/machine.js', SIMULATOR).href;
 const PARAMETER = '?mutant=';
 
 export const resolve: ResolveHook = async (specifier, context, nextResolve) => {

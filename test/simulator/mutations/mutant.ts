@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Pool } from '../pool.ts';
 import type { Job } from '../run-seed.ts';
-import { scenarioNamed } from '../scenarios.ts';
+import { scenarioNamed } from '../scenarios/scenarios.ts';
 import type { Violation } from '../simulation.ts';
 import type { Mutation } from './mutation.ts';
 

@@ -1,4 +1,4 @@
-import type { Feature } from '../swarm.ts';
+import type { Feature } from '../planning/swarm.ts';
 
 /** A product broken on purpose, in one place: data, so that the product itself needs no hooks. */
 export interface Mutation {

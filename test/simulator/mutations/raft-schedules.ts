@@ -1,7 +1,7 @@
 import { messageOf } from '../../../src/contracts/errors.ts';
 import { type ChaosStep, RaftChaos } from '../../raft/raft-chaos.ts';
-import { Dice } from '../chance.ts';
 import type { Violation } from '../simulation.ts';
+import { Dice } from '../world/chance.ts';
 
 /** What can happen, as `RaftChaos` numbers it, and how often it usually does. */
 const HAPPENINGS: readonly (readonly [choice: number, weight: number])[] = [

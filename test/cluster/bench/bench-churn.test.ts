@@ -1,0 +1,38 @@
+/** `npm run bench -- churn` for a moment. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { ChurnedBucket } from '../../../bench/churn/churned-bucket.ts';
+import { readLongRuns } from '../../../bench/report/long-runs.ts';
+import { LocalCluster } from '../../../src/testing/local-cluster.ts';
+import { Program } from '../../support/child-process.ts';
+
+it('the benchmark of churn reads all figures, and says that they are too few', { timeout: 120_000 }, async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'quorate-churn-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const report = join(folder, 'runs.jsonl');
+  const few = ['--minutes', '0.01', '--keys', '20', '--connections', '2', '--rate', '50', '--report', report];
+  const { code, stdout, stderr } = await new Program('bench/run.js', ['churn', ...few]).finish();
+  expect({ code, stderr }).toEqual({ code: 1, stderr: '' });
+  expect(stdout.toString()).toMatch(/^\d s( +[\d.,]+){10}$/m);
+  expect(stdout.toString()).toMatch(/^churn-redis +0 +\d+$/m);
+  for (const name of ['memory MB', 'disk MB', 'objects', 'redis listing ms', 'server µs/op'])
+    expect(stdout.toString()).toMatch(new RegExp(`^${name} +cannot be judged `, 'm'));
+  const tooFew = [expect.stringMatching(/^\d readings are too few: churn for longer$/)];
+  expect(readLongRuns(report)).toMatchObject([{ command: 'npm run bench -- churn --rate 50', failures: tooFew }]);
+});
+
+it('says what has failed, and why', async () => {
+  const cluster = await LocalCluster.start({ nodes: 1, settings: { limits: { valueBytes: 1024 } } });
+  await cluster.during(async () => {
+    for (const kind of ['lww', 'redis'] as const) {
+      const bucket = await ChurnedBucket.open(kind, cluster, { keys: 1, value: 2000, connections: 1 });
+      const running = bucket.run();
+      bucket.stop();
+      await running;
+      const line = /^at [\d.]+ s, insert of churn-\w+\/key-0-0 failed after \d+ ms \((413|ERR)\) .*1024/;
+      expect(bucket.described).toEqual([expect.stringMatching(line)]);
+    }
+  });
+});

@@ -1,0 +1,76 @@
+/** A bucket is listed while clients write to it and a node dies. Real processes. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import { quorate } from '../../support/command-line.ts';
+import { jsonOf, send } from '../support/http-request.ts';
+import { RealCluster } from '../support/real-cluster.ts';
+
+const KEYS = Array.from({ length: 2200 }, (_, i) => `kept/${String(i).padStart(4, '0')}`);
+const WRITERS = 16;
+
+let cluster: RealCluster;
+let client: QuorateClient;
+
+beforeAll(async () => {
+  cluster = await RealCluster.create({ nodes: 4 });
+  await cluster.start();
+  client = new QuorateClient(cluster.ids.map((id) => cluster.url(id)));
+  const rest = KEYS.values();
+  const write = async (): Promise<void> => {
+    for (const key of rest) await client.put('b', key, key, { w: 'all', sloppy: false, timeoutMs: 20_000 });
+  };
+  await Promise.all(Array.from({ length: WRITERS }, write));
+});
+afterAll(() => cluster.remove());
+
+async function keysOf(prefix: string): Promise<readonly string[]> {
+  const found: string[] = [];
+  for await (const key of client.keys('b', { prefix })) found.push(key);
+  return found;
+}
+
+it('has every key, each time, while a node dies and writes go on', async () => {
+  let isOver = false;
+  const writing = async (writer: number): Promise<void> => {
+    // Some fail while the death is not noticed yet.
+    for (let i = 0; !isOver; i++) await client.put('b', `kept/${writer}/${i}`, 'new').catch(() => {});
+  };
+  const writers = [writing(1), writing(2)];
+  try {
+    for (let round = 0; round < 6; round++) {
+      const listed = keysOf('kept/');
+      if (round === 2) await cluster.kill(['n2']);
+      const keys = await listed;
+      expect(keys).toEqual([...new Set(keys)].sort());
+      expect(keys.filter((key) => /^kept\/\d{4}$/.test(key))).toEqual(KEYS);
+    }
+  } finally {
+    isOver = true;
+    await Promise.all(writers);
+  }
+});
+
+it('streams the bucket to whoever reads lines', async () => {
+  const headers = { Accept: 'application/x-ndjson' };
+  const { body } = await send(cluster.httpPort('n1'), '/v1/kv/b?end=kept/1000&values=true', { headers });
+  const lines = body.toString().trimEnd().split('\n');
+  expect(JSON.parse(lines.pop() ?? '')).toEqual({ cursor: null, complete: true });
+  const items = lines.map((line) => JSON.parse(line)).filter(({ key }) => KEYS.includes(key));
+  expect(items.map(({ key, siblings: [only] }) => [key, only.value])).toEqual(
+    KEYS.slice(0, 1000).map((key) => [key, key]),
+  );
+});
+
+it('is printed by `quorate list`', async () => {
+  const args = ['list', 'b', '--start', 'kept/0005', '--end', 'kept/0008', '--url', cluster.url('n3')];
+  expect((await quorate(args)).stdout.toString()).toBe('kept/0005\nkept/0006\nkept/0007\n');
+});
+
+it('names the bucket among those without properties', async () => {
+  expect(jsonOf(await send(cluster.httpPort('n4'), '/v1/buckets'))).toMatchObject({
+    buckets: [],
+    others: ['b'],
+    complete: true,
+    usage: [{ bucket: 'b' }],
+  });
+});

@@ -1,0 +1,113 @@
+/** Each node can return to the previous release, with its data and all later writes. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { releasedProgram } from '../../support/releases.ts';
+import { eventually, headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
+import { RealCluster } from '../support/real-cluster.ts';
+
+const released = await releasedProgram();
+const JSON_TYPE = { 'Content-Type': 'application/json' };
+const BUCKETS = { plain: {}, named: {}, last: { conflict: 'lww' }, locks: { conflict: 'refuse' } };
+
+describe('a node that returns to the release before', { timeout: 400_000 }, () => {
+  let cluster: RealCluster;
+  const rounds: string[] = [];
+  beforeAll(async () => {
+    cluster = await RealCluster.create({ timeouts: { drainNotice: '0ms' } });
+    await Promise.all(cluster.ids.map((id) => launch(id, released)));
+    for (const [bucket, properties] of Object.entries(BUCKETS))
+      await ask('n1', `buckets/${bucket}`, { method: 'PUT', headers: JSON_TYPE, body: JSON.stringify(properties) });
+  });
+  afterAll(() => cluster.remove());
+
+  const launch = (id: string, main?: string) =>
+    cluster.says(cluster.launch(id, cluster.file, main), new RegExp(`^ready ${id} `, 'm'));
+  const ask = async (id: string, path: string, sent?: Sent) => {
+    const answer = await send(cluster.httpPort(id), `/v1/${path}`, sent);
+    if (answer.status >= 400 && answer.status !== 404) throw new Error(`${path}: ${answer.status} ${answer.body}`);
+    return answer;
+  };
+  /** `main` left out: this release. */
+  const restart = async (id: string, main?: string): Promise<void> => {
+    await cluster.kill([id], 'SIGTERM');
+    await launch(id, main);
+    await eventually(async () => (await send(cluster.httpPort(id), '/readyz')).status === 200);
+  };
+
+  /** Writes data of every kind through all nodes, each key several times. */
+  const write = async (round: string): Promise<void> => {
+    rounds.push(round);
+    for (const [at, id] of cluster.ids.entries()) {
+      const put = (path: string, body: string, headers: Sent['headers'] = {}) =>
+        ask(id, `kv/${path}`, { method: 'PUT', body, headers });
+      const named = (name: string) => ({ 'Idempotency-Key': `${round} ${id} ${name}` });
+      for (const bucket of Object.keys(BUCKETS)) {
+        for (let i = 0; i < 12; i++)
+          await put(`${bucket}/${i % 4}`, `${round} ${id} ${i}`, bucket === 'plain' ? {} : named(`${i}`));
+        await put(`${bucket}/${round}-gone`, 'once', named('once'));
+        await ask(id, `kv/${bucket}/${round}-gone`, { method: 'DELETE', headers: named('gone') });
+        await put(`${bucket}/${round}-ending?ttl=1h`, id);
+      }
+      const context = headerOf(await ask(id, 'kv/named/nothing'), 'causal-context');
+      await put(`named/${round}-twins`, id, { ...named('twins'), 'Causal-Context': context }).catch(() => undefined);
+      const operate = (path: string, operation: object, name: string) =>
+        ask(id, `types/${path}`, {
+          method: 'POST',
+          headers: { ...JSON_TYPE, ...named(name) },
+          body: JSON.stringify(operation),
+        });
+      await operate('counter/plain/sum', { increment: at + 1 }, 'sum');
+      await operate('set/plain/set', { add: [`${round} ${id}`, 'all'] }, 'set');
+      await operate('set/plain/set', { remove: ['all'] }, 'removed');
+      await operate('map/plain/map', { update: { count: { increment: 1 }, last: id } }, 'map');
+    }
+  };
+
+  /** All that the node itself has: `r=1` asks it alone. */
+  const contents = async (id: string) => {
+    const perRound = rounds.flatMap((round) => ['gone', 'ending', 'twins'].map((name) => `${round}-${name}`));
+    const keys = ['0', '1', '2', '3', 'sum', 'set', 'map', ...perRound];
+    const found: Record<string, unknown> = {};
+    for (const path of Object.keys(BUCKETS).flatMap((bucket) => keys.map((key) => `${bucket}/${key}`))) {
+      const answer = await ask(id, `kv/${path}${path.startsWith('locks') ? '' : '?r=1'}`);
+      const { expires, etag } = answer.headers;
+      found[path] = [
+        answer.status,
+        // Releases word their errors differently.
+        answer.status === 300 ? jsonOf(answer).siblings : answer.status === 200 && String(answer.body),
+        expires,
+        etag,
+      ];
+    }
+    return found;
+  };
+
+  it('has its data and all that was written since, and can be upgraded again', async () => {
+    await write('old');
+    await restart('n1');
+    await restart('n2');
+    await write('mixed');
+    const before = await contents('n1');
+    await restart('n1', released);
+    expect(await contents('n1')).toEqual(before);
+    await write('back');
+    await restart('n1');
+    expect(await contents('n1')).toEqual(await contents('n3'));
+  });
+
+  it('fetches its data from upgraded nodes if it has lost its folder', async () => {
+    const before = await contents('n1');
+    await cluster.kill(['n1'], 'SIGTERM');
+    cluster.wipe('n1');
+    await launch('n1', released);
+    await expect.poll(() => contents('n1'), { timeout: 60_000 }).toEqual(before);
+  });
+
+  it('can do so after the last upgrade too, since both releases have the same folder format', async () => {
+    await restart('n1');
+    await restart('n3');
+    await write('new');
+    const before = await contents('n1');
+    await restart('n1', released);
+    expect(await contents('n1')).toEqual(before);
+  });
+});

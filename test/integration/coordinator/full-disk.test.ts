@@ -1,0 +1,107 @@
+/** Writes with full disks: those that add data are refused and have no effect, deletes and reads continue. */
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
+
+const KEY = 'k';
+let cluster: InProcessCluster;
+let owners: readonly string[];
+const owner = (place: number): string => owners[place] ?? '';
+
+const write = (node: string, value: string, more: Partial<WriteRequest> = {}): Promise<WriteResult> =>
+  cluster.settle(cluster.node(node).api.keys.write(put(KEY, value, more)));
+const read = async (node: string, r: number): Promise<readonly string[]> =>
+  valuesOf(await cluster.settle(cluster.node(node).api.keys.get(get(KEY, { r }))));
+
+async function start(nodes: number): Promise<void> {
+  cluster = new InProcessCluster({ nodes, n: 3 });
+  await cluster.start();
+  owners = cluster.node('n1').api.ringOf('b', KEY).preferenceList.slice(0, 3);
+}
+
+/** Fills or frees the disks, and waits until the nodes have noticed. */
+async function fill(isFull: boolean, ids: readonly string[]): Promise<void> {
+  for (const id of ids) cluster.disk(id).isFull = isFull;
+  await cluster.pass(1100);
+}
+
+describe('where all disks are full', () => {
+  beforeEach(async () => {
+    await start(3);
+    await write('n1', 'old');
+    await fill(true, cluster.ids);
+  });
+
+  it('a value is refused by every node, and was not applied', async () => {
+    for (const node of cluster.ids) {
+      expect(await errorOf(write(node, 'new'))).toMatchObject({
+        code: 'disk-full',
+        details: { outcome: 'not_applied', retryable: true },
+      });
+    }
+    expect(await read('n1', 3)).toEqual(['old']);
+  });
+
+  it('a removal goes on, on all owners', async () => {
+    expect((await cluster.settle(cluster.node('n1').api.keys.write(remove(KEY, { w: 3 })))).quorum).toMatchObject({
+      owners: 3,
+    });
+    expect(await read('n2', 3)).toEqual([]);
+  });
+
+  it('values are taken again once there is room', async () => {
+    await fill(false, cluster.ids);
+    await write('n1', 'new', { w: 3 });
+    expect(await read('n2', 3)).toEqual(['new']);
+  });
+});
+
+describe('an owner with a full disk', () => {
+  beforeEach(async () => {
+    await start(3);
+    await fill(true, [owner(0)]);
+  });
+
+  it('leaves the write to another one, which names it and why', async () => {
+    const { quorum } = await write(owner(0), 'new', { w: 2 });
+    expect(quorum).toMatchObject({ owners: 2 });
+    expect(await errorOf(write(owner(0), 'newer', { w: 3 }))).toMatchObject({
+      details: { failed: [{ node: owner(0), reason: 'no space left on the disk' }] },
+    });
+  });
+
+  it('leaves a value untouched where too few others have room', async () => {
+    await fill(true, [owner(1)]);
+    for (const node of cluster.ids) {
+      expect(await errorOf(write(node, 'new', { w: 2 }))).toMatchObject({
+        code: 'disk-full',
+        details: {
+          outcome: 'not_applied',
+          failed: expect.arrayContaining([expect.objectContaining({ node: owner(1) })]),
+        },
+      });
+    }
+    expect(cluster.store(owner(2)).stats().objects).toBe(0);
+    await write(owner(0), 'new', { w: 1 });
+    expect(await read(owner(2), 1)).toEqual(['new']);
+  });
+
+  it('takes in what a read needs on it, while part of what is kept free is left', async () => {
+    await write(owner(1), 'new', { w: 2 });
+    const disk = cluster.disk(owner(0));
+    disk.isFull = false;
+    disk.freeBytes = 40e6;
+    await cluster.pass(1100);
+    expect(cluster.store(owner(0)).hasSpaceFor(1)).toBe(false);
+    expect(await read(owner(0), 3)).toEqual(['new']);
+  });
+
+  it('takes in what it lacks when it has room again', async () => {
+    await write(owner(1), 'new', { w: 2 });
+    await cluster.pass(10_000);
+    expect(cluster.store(owner(0)).stats().objects).toBe(0);
+    await fill(false, [owner(0)]);
+    await cluster.until(() => cluster.store(owner(0)).stats().objects === 1, 'the value to arrive');
+  });
+});

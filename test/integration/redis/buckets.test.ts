@@ -1,0 +1,55 @@
+import { expect, it } from 'vitest';
+import { StoreError } from '../../../src/contracts/errors.ts';
+import { Buckets } from '../../../src/redis/buckets.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { errorOf } from '../../support/requests.ts';
+
+it('opens a bucket in the place of a node that was lost while it did, or says which node that needs', async () => {
+  const cluster = new InProcessCluster({ partitions: 2 });
+  await cluster.start();
+  const { api } = cluster.node('n2');
+  void errorOf(cluster.node('n1').api.putBucket('cache', { conflict: 'refuse' }, 5000));
+  while (api.bucket('cache').conflict !== 'refuse') await cluster.pass(1);
+  await cluster.crash('n1');
+  const buckets = new Buckets(api, cluster.clock);
+  expect(await cluster.settle(errorOf(buckets.whenWritable('cache')))).toMatchObject({
+    message: expect.stringMatching(/^cache cannot become linearizable: n1/),
+  });
+  await cluster.launch('n1');
+  // Another node is faster, and a client has already written the first key.
+  const { putBucket } = api;
+  api.putBucket = async (...change) => {
+    await putBucket.apply(api, change);
+    throw new StoreError('conflict', 'the bucket must never have been used');
+  };
+  await cluster.settle(buckets.whenWritable('cache'));
+  expect(buckets.isReady('cache')).toBe(true);
+});
+
+it('has reads wait while another client has the bucket created', async () => {
+  const cluster = new InProcessCluster({ partitions: 2 });
+  await cluster.start();
+  const { api } = cluster.node('n2');
+  const buckets = new Buckets(api, cluster.clock);
+  expect(buckets.whenReadable('cache')).toBeUndefined();
+  const creation = cluster.node('n1').api.putBucket('cache', { conflict: 'refuse' }, 5000);
+  while (api.bucket('cache').conflict !== 'refuse') await cluster.pass(1);
+  const read = { bucket: 'cache', key: 'a', timeoutMs: 1000 };
+  expect(await cluster.settle(errorOf(api.keys.get(read)))).toMatchObject({ code: 'not-ready' });
+  await cluster.settle(Promise.all([creation, buckets.whenReadable('cache')]));
+  expect((await cluster.settle(api.keys.get(read))).siblings).toEqual([]);
+  expect(buckets.whenReadable('cache')).toBeUndefined();
+});
+
+it('lets a read complete the creation of a bucket that a crash has interrupted', async () => {
+  const cluster = new InProcessCluster({ partitions: 2 });
+  await cluster.start();
+  const { api } = cluster.node('n2');
+  void errorOf(cluster.node('n1').api.putBucket('cache', { conflict: 'refuse' }, 5000));
+  while (api.bucket('cache').conflict !== 'refuse') await cluster.pass(1);
+  await cluster.crash('n1');
+  await cluster.launch('n1');
+  expect(api.consistency('cache')).toBe('converting');
+  await cluster.settle(Promise.resolve(new Buckets(api, cluster.clock).whenReadable('cache')));
+  expect(api.consistency('cache')).toBe('linearizable');
+});

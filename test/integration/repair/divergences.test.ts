@@ -1,0 +1,68 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { METHOD } from '../../../src/rpc/protocol.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { requestMethod } from '../../support/messages.ts';
+import { put } from '../../support/requests.ts';
+
+let cluster: InProcessCluster;
+const api = (node: string) => cluster.node(node).api;
+const writeSome = async (keys: readonly string[]): Promise<void> => {
+  for (const key of keys) await cluster.settle(api('n1').keys.write(put(key, 'v')));
+};
+
+describe('what owners say of each other', () => {
+  beforeEach(async () => {
+    cluster = new InProcessCluster({ partitions: 1 });
+    await cluster.start();
+    await writeSome(['a', 'b']);
+    await cluster.until(() => api('n1').sync().unheard === 0, 'all to have been asked');
+    await cluster.pass(4000);
+  });
+
+  it('is nothing while they have the same', () => {
+    expect(api('n1').sync()).toMatchObject({ oldestMs: null, partitions: [] });
+  });
+
+  it('is asked for by one of two, not by both', async () => {
+    let queried = 0;
+    cluster.loses = (from, to, message) => {
+      if (from !== 'n3' && to !== 'n3' && requestMethod(message) === METHOD.unchanged) queried++;
+      return false;
+    };
+    await cluster.pass(60_000);
+    // Each waits for 2 s, plus or minus one, and the first one asks: every 1.67 s. If both asked, there would be 60
+    // requests.
+    expect(queried).toBeGreaterThan(30);
+    expect(queried).toBeLessThan(45);
+  });
+
+  it('is asked about every partition only after something has changed', async () => {
+    let compared = 0;
+    cluster.loses = (_from, _to, message) => {
+      if (requestMethod(message) === METHOD.sync) compared++;
+      return false;
+    };
+    await cluster.pass(30_000);
+    expect(compared).toBe(0);
+    await writeSome(['c']);
+    await cluster.pass(10_000);
+    expect(compared).toBeGreaterThan(0);
+    compared = 0;
+    await cluster.pass(30_000);
+    expect(compared).toBe(0);
+  });
+
+  it('is how much the one that is away lacks, and since when, and no more once it is back and has it', async () => {
+    await cluster.crash('n3');
+    await cluster.pass(2000);
+    await writeSome(['a', 'b', 'c', 'd', 'e']);
+    await cluster.pass(10_000);
+    const { oldestMs, partitions } = api('n1').sync();
+    expect(partitions).toMatchObject([{ peer: 'n3', missingHere: 0, missingThere: 5 }]);
+    expect(oldestMs).toBeGreaterThan(6000);
+    await cluster.pass(5000);
+    expect(api('n1').sync().oldestMs).toBe((oldestMs ?? 0) + 5000);
+    await cluster.start(['n3']);
+    await cluster.until(() => api('n1').sync().oldestMs === null, 'n3 to have all', 10_000);
+  });
+});

@@ -1,0 +1,240 @@
+import { type Container, decodeContainer, versionOf } from '../../../../src/core/causality/container.ts';
+import { compareDots, formatDot, sameDot } from '../../../../src/core/causality/dot.ts';
+import {
+  type DotSet,
+  EMPTY_DOTS,
+  equalDotSets,
+  hasDot,
+  isSubset,
+  union,
+} from '../../../../src/core/causality/dot-set.ts';
+import type { Sibling, Siblings } from '../../../../src/core/causality/sibling-list.ts';
+import type { Timestamp } from '../../../../src/core/causality/timestamp.ts';
+import { compareCopies } from '../../../../src/core/causality/touch.ts';
+import { consistencyOf, lwwUntil } from '../../../../src/core/cluster/bucket-properties.ts';
+import { bucketOf, type ObjectKey } from '../../../../src/core/ids.ts';
+import { outlivesValue } from '../../../../src/core/kinds/crdt/entries.ts';
+import { mergedValues } from '../../../../src/core/kinds/crdt/merged-value.ts';
+import { isCrdtEntry, isLinearizable } from '../../../../src/core/kinds/encoded-version.ts';
+import { reduce, visible } from '../../../../src/core/kinds/reduction.ts';
+import { headOf, pagedHeadIn } from '../../../../src/core/kinds/version.ts';
+import { BackupTable } from '../../../../src/features/backups/backup-table.ts';
+import type { RestoredFolder } from '../../../../src/features/backups/merged-backups.ts';
+import type { RestoredCluster } from '../../../../src/features/backups/restored-cluster.ts';
+import { pageIn } from '../../../../src/features/collections/pages/page-store.ts';
+import { isPageKey, pageKeyOf } from '../../../../src/features/collections/tree/page.ts';
+import { referencesOfHead, referencesOfPage } from '../../../../src/features/collections/tree/page-format.ts';
+import type { Checksum32 } from '../../../../src/storage/devices.ts';
+import { parseStateKey } from '../../../../src/storage/state/state-format.ts';
+import { ownedContainers } from '../../checkers/stored-data.ts';
+import type { Excuse } from '../../excuses.ts';
+import type { Simulation } from '../../simulation.ts';
+import { fieldsOf, isTyped } from '../data-types.ts';
+import { digitsOf } from '../typed-operations.ts';
+import type { NodeBackup } from './take-backup.ts';
+import { byKey, type JournalEntry } from './write-journal.ts';
+
+interface Restore {
+  readonly original: Simulation;
+  readonly restored: Simulation;
+  readonly cluster: RestoredCluster;
+  readonly backups: readonly NodeBackup[];
+  readonly writes: readonly JournalEntry[];
+  /** Those that the restored nodes make of their own accord. */
+  readonly laterWrites: readonly JournalEntry[];
+}
+
+/**
+ * Judges the keys of a restored cluster by the journal of all writes, so it needs no knowledge of their workloads.
+ *
+ * 1. Its clocks have every write that a node had when its backup began. That includes the acknowledged ones: other
+ *    checkers show that these are on the nodes' disks.
+ * 2. The value of a write that it knows is there, unless it has expired, or another such write has replaced it.
+ * 3. No value is there that a write in its clocks has replaced, or whose bucket was deleted.
+ * 4. Collections have all their pages, and no increment counts twice.
+ */
+export class RestoredData {
+  private readonly keys: readonly ObjectKey[];
+
+  constructor(private readonly restore: Restore) {
+    this.keys = [...byKey(restore.writes).keys()].filter((key) => !isPageKey(key));
+  }
+
+  /** A key on which the owners do not agree yet. */
+  divergence(): string | undefined {
+    for (const key of this.keys) {
+      const [first, ...others] = ownedContainers(this.restore.restored, key);
+      if (first === undefined) return `${key} has no owner`;
+      const namesIn = ({ siblings }: Container) => String(this.shown(key, siblings).map(({ dot }) => formatDot(dot)));
+      for (const { causalClock, stored, machine } of others)
+        if (!equalDotSets(causalClock, first.causalClock) || namesIn(stored) !== namesIn(first.stored))
+          return `${key} differs between ${first.machine.id} and ${machine.id}`;
+    }
+    return undefined;
+  }
+
+  check(): void {
+    const { original, restored, backups, writes, laterWrites } = this.restore;
+    const journal = byKey([...writes, ...laterWrites]);
+    const held = byKey(backups.flatMap((backup) => backup.held.siblings));
+    for (const key of this.keys) {
+      const [owner] = ownedContainers(restored, key);
+      if (owner === undefined) continue;
+      const { causalClock, stored } = owner;
+      const current = (journal.get(key) ?? []).filter((write) => !this.isOfEarlierBucket(write));
+      const saved = this.savedDots(key);
+      if (!isSubset(saved, causalClock)) this.report(key, 'its clock lacks writes that a node had before its backup');
+      const known = union(causalClock, stored.context);
+      this.checkKept(
+        key,
+        stored,
+        current.filter((write) => isIn(known, write)),
+        held.get(key) ?? [],
+      );
+      this.checkGone(
+        key,
+        stored,
+        current.filter((write) => isIn(causalClock, write)),
+      );
+      this.checkPages(key, stored);
+      this.checkSums(key, stored);
+      original.tally.judged('backups');
+    }
+  }
+
+  private savedDots(key: ObjectKey): DotSet {
+    const partition = this.restore.original.partitionOf(key);
+    return this.restore.backups
+      .flatMap(({ held }) => [held.clocks.get(partition) ?? EMPTY_DOTS, held.hinted.get(key) ?? EMPTY_DOTS])
+      .reduce(union);
+  }
+
+  /** `held`: the siblings at the beginning of the backups, with the expiry that touches had given them by then. */
+  private checkKept(key: ObjectKey, stored: Container, known: readonly JournalEntry[], held: Siblings): void {
+    const { original } = this.restore;
+    const left = known
+      .filter((write) => !original.retirements.isLost(write))
+      .flatMap(({ added }) => added)
+      .filter((sibling) => replacementOf(sibling, known, this.lwwUntil(key)) === undefined)
+      .map((sibling) => held.filter(({ dot }) => sameDot(dot, sibling.dot)).reduce(laterCopy, sibling));
+    const clocks = this.restore.backups.map(({ held }) => held.clocks.get(original.partitionOf(key)) ?? EMPTY_DOTS);
+    const touches = known.filter(({ write }) => write?.change.kind === 'touch');
+    const areTouchesHeld = touches.every((touch) => clocks.some((causalClock) => isIn(causalClock, touch)));
+    for (const { dot, version } of this.shown(key, left)) {
+      const found = versionOf(stored, dot);
+      // A touch may have shortened its life: one during the backups, or one after which a node has dropped it.
+      const copies = held.filter((one) => sameDot(one.dot, dot)).length;
+      const isHeld = copies > 0 && copies === clocks.filter((causalClock) => hasDot(causalClock, dot)).length;
+      if (touches.length > 0 && !(areTouchesHeld && isHeld)) continue;
+      const mayHaveExpired = !original.isTimeSteady && left.some((one) => headOf(one.version).expiresMs !== undefined);
+      if (found === undefined || Buffer.compare(found, version) !== 0)
+        this.report(
+          key,
+          `${formatDot(dot)} is ${found ? 'changed' : 'lost'}`,
+          mayHaveExpired ? 'clocks differed' : undefined,
+        );
+    }
+  }
+
+  private checkGone(key: ObjectKey, stored: Container, inClock: readonly JournalEntry[]): void {
+    const applied = inClock.filter((write) => !this.restore.original.retirements.isLost(write));
+    for (const sibling of this.shown(key, stored.siblings)) {
+      const name = formatDot(sibling.dot);
+      const later = replacementOf(sibling, applied, this.lwwUntil(key));
+      if (later !== undefined) this.report(key, `${name} is back, although ${formatDot(later.dot)} has replaced it`);
+      if (!inClock.some(({ added }) => added.some(({ dot }) => sameDot(dot, sibling.dot))))
+        this.report(key, `${name} was not written to the current bucket of that name`, this.warningOf(key));
+    }
+  }
+
+  /** The warning covers only the keys that have a record or a hint in the backup that it names. */
+  private warningOf(key: ObjectKey): Excuse | undefined {
+    const { backups, cluster } = this.restore;
+    const entries = backups
+      .filter(({ identity }) => cluster.outdated.includes(identity.node))
+      .flatMap(({ source }) => [...source.entries()].flat());
+    const isThere = entries.some((entry) => Buffer.from(entry.key).toString().endsWith(key));
+    return isThere ? 'the restore warned of deleted buckets' : undefined;
+  }
+
+  private checkPages(key: ObjectKey, { siblings }: Container): void {
+    const heads = this.shown(key, siblings).flatMap(({ version }) => pagedHeadIn(version) ?? []);
+    const waiting = heads.flatMap((head) => referencesOfHead(head));
+    if (heads.length > 0) this.restore.original.tally.note('a large collection was restored');
+    for (const { name } of waiting) {
+      const copies = ownedContainers(this.restore.restored, pageKeyOf(key, name)).map(({ stored }) => pageIn(stored));
+      const [page] = copies;
+      if (page === undefined || copies.includes(undefined)) return this.report(key, `an owner lacks page ${name}`);
+      waiting.push(...referencesOfPage({ name, bytes: page.bytes }));
+    }
+  }
+
+  /** In the CRDT workload, each increment has a digit of its own in the sum. */
+  private checkSums(key: ObjectKey, { siblings }: Container): void {
+    for (const { type, json } of isTyped(key) ? mergedValues(visible(siblings, this.lwwUntil(key), this.nowMs)) : [])
+      for (const sum of fieldsOf(type, json).values())
+        if (typeof sum === 'number' && digitsOf(sum)?.every((times) => times <= 1) !== true)
+          this.report(key, `an increment counts twice in ${sum}`);
+  }
+
+  /** A bucket becomes linearizable only while it is empty, which ends its earlier values like a deletion. */
+  private isOfEarlierBucket({ key, epoch, added }: JournalEntry): boolean {
+    const { state } = this.restore.cluster;
+    const bucket = bucketOf(key);
+    const consistency = consistencyOf(state, bucket);
+    if (consistency === 'linearizable' && added.some(({ version }) => !isLinearizable(version))) return true;
+    const ended = state.deletions?.ended ?? [];
+    return consistency === 'deleting' || ended.some((one) => one.bucket === bucket && one.epoch > epoch);
+  }
+
+  /** The siblings that make up what a client sees now. */
+  private shown(key: ObjectKey, siblings: Siblings): Siblings {
+    const all = visible(ascending(siblings), this.lwwUntil(key), this.nowMs);
+    return all.filter((one) => !isCrdtEntry(one.version) || !outlivesValue(one));
+  }
+
+  private lwwUntil(key: ObjectKey): Timestamp {
+    return lwwUntil(this.restore.cluster.state, key);
+  }
+
+  private get nowMs(): number {
+    return Math.max(...this.restore.restored.machines.flatMap(({ node }) => node?.membership.peerClocks.nowMs() ?? []));
+  }
+
+  private report(key: ObjectKey, what: string, excuse?: Excuse): void {
+    if (excuse === undefined) this.restore.restored.violated('data', `${key}: ${what}`);
+    else this.restore.original.violatedUnless(excuse, 'backups', `${key}: ${what}`);
+  }
+}
+
+/** A restore must not make what no node would store: other siblings beside a linearizable version. */
+export function checkFolders(restored: Simulation, folders: readonly RestoredFolder[], checksum32: Checksum32): void {
+  for (const { identity, target } of folders)
+    for (const { key, value } of [...new BackupTable(target, checksum32).entries()].flat()) {
+      const parsed = parseStateKey(key);
+      if (parsed.kind !== 'object') continue;
+      const { siblings } = decodeContainer(value);
+      if (siblings.length > 1 && siblings.some(({ version }) => isLinearizable(version)))
+        restored.violated('data', `${parsed.key} has ${siblings.length} versions in the folder of ${identity.node}`);
+    }
+}
+
+/** A write that has seen and replaced the sibling, or else one that beats it by its ballot, timestamp or rank. */
+function replacementOf(sibling: Sibling, writes: readonly JournalEntry[], until: Timestamp): JournalEntry | undefined {
+  const covers = ({ replaced, write }: JournalEntry): boolean =>
+    replaced.some((dot) => sameDot(dot, sibling.dot)) ||
+    ((write?.change.kind === 'put' || write?.change.kind === 'delete') &&
+      hasDot(write.context ?? EMPTY_DOTS, sibling.dot));
+  const beats = (other: Sibling): boolean => {
+    if (sameDot(other.dot, sibling.dot)) return false;
+    const both = ascending([sibling, other]);
+    return !(isCrdtEntry(sibling.version) ? reduce(both, until) : visible(both, until, 0)).includes(sibling);
+  };
+  return writes.find(covers) ?? writes.find(({ added }) => added.some(beats));
+}
+
+const isIn = (dots: DotSet, { dot, added }: JournalEntry): boolean =>
+  hasDot(dots, dot) || added.some((sibling) => hasDot(dots, sibling.dot));
+
+const ascending = (siblings: Siblings): Siblings => siblings.toSorted((a, b) => compareDots(a.dot, b.dot));
+const laterCopy = (a: Sibling, b: Sibling): Sibling => (compareCopies(b.version, a.version) > 0 ? b : a);

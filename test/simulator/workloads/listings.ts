@@ -1,0 +1,160 @@
+import { StoreError } from '../../../src/contracts/errors.ts';
+import type { ListedEntry, ListKeysResult } from '../../../src/coordinator/api.ts';
+import { epoch, type NodeId, type ObjectKey, objectKey } from '../../../src/core/ids.ts';
+import type { KeyBounds } from '../../../src/core/key-range.ts';
+import type { Answer, Siblings, WriteEvent } from '../history.ts';
+import { isHealthy } from '../planning/bad-node-plan.ts';
+import type { Operation } from '../planning/plan.ts';
+import type { Simulation } from '../simulation.ts';
+import { roll } from '../world/chance.ts';
+import type { Machine } from '../world/machine.ts';
+
+/** A client that goes through the keys of the bucket, each page from the next node. */
+export interface Listing {
+  readonly operation: Operation;
+  readonly bounds: KeyBounds;
+  readonly limit: number;
+  readonly reverse: boolean;
+  /** The values that all owners had on their disks when it began. */
+  readonly held: readonly WriteEvent[];
+  readonly pages: ListedPage[];
+  /** It came to the end, every page with the keys of all partitions. */
+  isWhole: boolean;
+}
+
+export interface ListedPage {
+  readonly node: NodeId;
+  /** Of the node's process. */
+  readonly life: number;
+  keys: readonly string[] | undefined;
+  completedMs: number | undefined;
+}
+
+/** What of an entry a read of one owner would have answered. */
+type Opened = (
+  key: ObjectKey,
+  found: NonNullable<ListedEntry['found']>,
+) => Pick<Extract<Answer, { kind: 'read' }>, 'context'> & { readonly siblings: Siblings };
+
+/** The numbers of the reads that listings stand for. */
+const FIRST_READ = 2_000_000;
+
+export class Listings {
+  readonly all: Listing[] = [];
+  private readId = FIRST_READ;
+
+  constructor(
+    private readonly simulation: Simulation,
+    private readonly opened: Opened,
+  ) {}
+
+  async run(operation: Operation): Promise<void> {
+    const { spells = [] } = this.simulation.plan;
+    const { bounds, limit, reverse, values } = this.draw(operation.id);
+    const listing: Listing = { operation, bounds, limit, reverse, held: this.held(), pages: [], isWhole: false };
+    this.all.push(listing);
+    let cursor: string | undefined;
+    let isComplete = true;
+    do {
+      const machines = this.simulation.machines.filter(({ index }) =>
+        isHealthy(spells, index, this.simulation.sinceReadyMs),
+      );
+      const machine = machines[(operation.node + listing.pages.length) % machines.length];
+      const request = { bucket: 'b', ...bounds, cursor, limit, reverse, values, timeoutMs: operation.timeoutMs };
+      const page = machine && (await this.page(machine, listing, request));
+      if (page === undefined) return;
+      cursor = page.cursor;
+      isComplete &&= page.isComplete;
+    } while (cursor !== undefined);
+    this.simulation.tally.note(isComplete ? 'a listing was whole' : 'a listing lacked partitions');
+    listing.isWhole = isComplete;
+  }
+
+  private async page(
+    machine: Machine,
+    { pages, operation }: Listing,
+    request: Parameters<NonNullable<Machine['node']>['api']['keys']['list']>[0],
+  ): Promise<ListKeysResult | undefined> {
+    const { world, tally } = this.simulation;
+    const { node } = machine;
+    const view = node?.membership.view;
+    if (node === undefined || view === undefined) return undefined;
+    const page: ListedPage = {
+      ...{ node: machine.id, life: machine.lifeNumber },
+      ...{ keys: undefined, completedMs: undefined },
+    };
+    pages.push(page);
+    const invokedMs = world.nowMs;
+    try {
+      const result = await machine.ask(({ keys }) => keys.list(request));
+      page.keys = result.entries.map(({ key }) => key);
+      // Where it may have changed meanwhile, only what all nodes have is due.
+      const n = node.membership.view === view ? view.state.n : this.simulation.plan.shape.nodes;
+      for (const entry of result.entries) this.noteRead(machine, operation, invokedMs, entry, n);
+      return result;
+    } catch (error) {
+      if (error instanceof StoreError) tally.note(`listing refused: ${error.code}`);
+      else this.simulation.violated('crash', `a listing failed in a way that is no answer: ${String(error)}`);
+      return undefined;
+    } finally {
+      page.completedMs = world.nowMs;
+    }
+  }
+
+  /** What a listing shows under a key is a read of one owner, and judged as one. */
+  private noteRead(
+    machine: Machine,
+    operation: Operation,
+    invokedMs: number,
+    { key, found }: ListedEntry,
+    n: number,
+  ): void {
+    if (found === undefined) return;
+    const { history, world } = this.simulation;
+    const object = objectKey('b', key);
+    history.begin({
+      operation: { ...operation, id: this.readId++, kind: 'get', key: Number(key.slice(1)), sloppy: false },
+      key: object,
+      node: machine.id,
+      life: machine.lifeNumber,
+      invokedMs,
+      sent: undefined,
+      isForged: false,
+      completedMs: world.nowMs,
+      answer: {
+        kind: 'read',
+        ...this.opened(object, found),
+        ...{ required: 1, owners: 1, fallbacks: 0, epoch: epoch(0) },
+        n,
+      },
+    });
+  }
+
+  private held(): readonly WriteEvent[] {
+    const { simulation } = this;
+    const { history, machines, faults } = simulation;
+    return [...history.keys()].flatMap((key) => {
+      const owners = machines.filter(({ id }) => simulation.owns(id, simulation.partitionOf(key)));
+      return history
+        .eventsOf(key)
+        .filter(({ version }) => version !== undefined)
+        .filter(({ partition, dot }) => owners.every((owner) => faults.rotting.holds(owner, partition, key, dot)));
+    });
+  }
+
+  private draw(id: number): Pick<Listing, 'bounds' | 'limit' | 'reverse'> & { readonly values: boolean } {
+    const { seed, shape } = this.simulation.plan;
+    const key = (name: number): string => `k${Math.floor(shape.keys * roll(seed, name, id))}`;
+    const isDrawn = (name: number): boolean => roll(seed, name, id) < 0.2;
+    return {
+      bounds: {
+        prefix: isDrawn(64) ? key(65).slice(0, 2) : undefined,
+        start: isDrawn(66) ? key(67) : undefined,
+        end: isDrawn(68) ? key(69) : undefined,
+      },
+      limit: 1 + Math.floor(60 * roll(seed, 70, id) ** 2),
+      reverse: roll(seed, 171, id) < 0.4,
+      values: roll(seed, 71, id) < 0.5,
+    };
+  }
+}

@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import { describeCommands } from '../../../../src/redis/command-list.ts';
+import { COMMANDS_ON_KEYS } from '../../../../src/redis/commands/table.ts';
+import { KEYSPACE_COMMANDS } from '../../../../src/redis/keys/key-space.ts';
+import { COMBINATIONS } from '../../../../src/redis/procedures/combinations.ts';
+import { MOVES } from '../../../../src/redis/procedures/moves.ts';
+import { SCRIPT_NAMES } from '../../../../src/redis/scripts/script-plan.ts';
+import { drawPlan } from '../../planning/draw-plan.ts';
+import { drawFeatures } from '../../planning/swarm.ts';
+
+const NOT_DRAWN = {
+  'they only read':
+    'MGET SINTER SUNION SDIFF SINTERCARD ZINTER ZUNION ZDIFF ZINTERCARD OBJECT MEMORY EVAL_RO EVALSHA_RO',
+  'every operation of the kind `watched` sends it': 'WATCH',
+};
+
+/** A command on keys counts as a write unless its table says that it is none. */
+function possibleWrites(): readonly string[] {
+  const listed = (describeCommands(Object.keys(KEYSPACE_COMMANDS), ['LIST']) as string[]).map((one) =>
+    one.toUpperCase(),
+  );
+  const writes = [...listed, ...COMMANDS_ON_KEYS.keys()].filter(
+    (name) => (COMMANDS_ON_KEYS.get(name) ?? KEYSPACE_COMMANDS[name])?.isWrite !== false,
+  );
+  return [...writes, ...Object.keys({ ...MOVES, ...COMBINATIONS }), ...SCRIPT_NAMES];
+}
+
+it('draws every Redis command that may write in ordinary seeds, or says why not', () => {
+  const seeds = [...Array(200).keys()].filter((seed) => drawFeatures(seed).has('redis'));
+  const operations = seeds.flatMap((seed) => drawPlan(seed).redisOperations ?? []);
+  const drawn = new Set(operations.flatMap(({ commands }) => commands.map(([name]) => name)));
+  const missing = new Set(possibleWrites().filter((name) => !drawn.has(name)));
+  expect(missing).toEqual(new Set(Object.values(NOT_DRAWN).flatMap((names) => names.split(' '))));
+  expect(operations.some(({ kind }) => kind === 'watched')).toBe(true);
+});

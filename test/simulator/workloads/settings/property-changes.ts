@@ -1,0 +1,120 @@
+import type { EffectiveProperties } from '../../../../src/admin/api.ts';
+import type { GetResult, QuorumReport } from '../../../../src/coordinator/api.ts';
+import { bucketOf, keyOf } from '../../../../src/core/ids.ts';
+import type { QuorumLevel } from '../../../../src/core/quorum/quorum-spec.ts';
+import { changeTo, put } from '../../../support/requests.ts';
+import type { Simulation } from '../../simulation.ts';
+import { BucketWorkload, type Verdict } from './bucket-workload.ts';
+import { type Call, QUORUMS, type Quorums, readKey, send, TIMEOUT_MS, textsIn } from './call.ts';
+import { watchHintReports } from './hint-reports.ts';
+import { PropertyHistory } from './property-history.ts';
+import type { PropertyOperation, Update, Writer } from './property-plan.ts';
+
+/** Long enough for a change to outlast a fault of its node, and to be committed late. */
+const CHANGE_TIMEOUT_MS = 8000;
+
+/** With the bucket's properties as its node showed them. */
+type Read = GetResult & { readonly properties: EffectiveProperties };
+
+/** Operators who change the properties of buckets, and clients who write to those concurrently. */
+export class PropertyChanges extends BucketWorkload<PropertyOperation> {
+  private readonly histories = new Map<string, PropertyHistory>();
+
+  constructor(simulation: Simulation) {
+    super(simulation, 'properties', simulation.plan.propertyOperations);
+  }
+
+  override begin(): void {
+    if (this.operations.length > 0) watchHintReports(this.simulation);
+    super.begin();
+  }
+
+  protected run(operation: PropertyOperation): void {
+    if (operation.kind !== 'change') return this.update(operation);
+    const { node, bucket, properties } = operation;
+    const call = send(
+      this.simulation,
+      node,
+      `set ${bucket} to ${JSON.stringify(properties)}`,
+      ({ api }, leftOf) => api.putBucket(bucket, properties, leftOf(CHANGE_TIMEOUT_MS)),
+      () => this.simulation.tally.note(`a bucket in use was set to ${properties.conflict}`),
+    );
+    this.historyOf(bucket).changed({ isLww: properties.conflict === 'lww', call });
+  }
+
+  protected conclude(): Promise<void> {
+    return this.complete(this.writtenKeys, (key, node) =>
+      this.read(node, bucketOf(key), keyOf(key), 'all', (result) => {
+        const verdicts = this.historyOf(bucketOf(key)).verdictsOn(keyOf(key), result, this.simulation.world.nowMs);
+        for (const verdict of verdicts) this.judge(key, verdict);
+      }),
+    );
+  }
+
+  private update(update: Update): void {
+    const { id, node, bucket, key, quorums, writers } = update;
+    this.read(node, bucket, key, quorums, (read) => {
+      for (const [index, writer] of writers.entries()) this.write(update, writer, `v${id}.${index}`, read);
+    });
+  }
+
+  private read(node: number, bucket: string, key: string, quorums: Quorums, onDone: (read: Read) => void): Call {
+    return send<Read>(
+      this.simulation,
+      node,
+      `get ${bucket} ${key} (${quorums})`,
+      async (serving) => ({
+        properties: serving.api.bucket(bucket),
+        ...(await readKey(serving, bucket, key, quorums)),
+      }),
+      (read, { name }) => {
+        if (quorums === 'bucket') this.judge(name, this.hasLevel(read.quorum, read.properties.r));
+        onDone(read);
+      },
+    );
+  }
+
+  private write({ kind, bucket, key, quorums }: Update, { node, ttlMs }: Writer, name: string, read: Read): void {
+    const text = kind === 'delete' ? undefined : name;
+    const idempotencyKey = kind === 'keyed put' ? name : undefined;
+    const request = put(key, '', { bucket, change: changeTo(text), context: read.context, idempotencyKey, ttlMs });
+    const properties: Partial<EffectiveProperties> = {};
+    const seen = textsIn(read);
+    const call = send(
+      this.simulation,
+      node,
+      `${kind} ${bucket} ${key} ${name} over [${seen}] (${quorums}, ttl ${ttlMs})`,
+      ({ api, keys }, leftOf) => {
+        Object.assign(properties, api.bucket(bucket));
+        return keys.write({ ...request, ...QUORUMS[quorums], timeoutMs: leftOf(TIMEOUT_MS) });
+      },
+      ({ quorum }, done) => {
+        if (quorums === 'bucket') this.judge(done.name, this.hasLevel(quorum, properties.w));
+      },
+    );
+    this.historyOf(bucket).wrote({
+      key,
+      text,
+      seen,
+      ttlMs,
+      wasReadAsLww: read.properties.conflict === 'lww',
+      properties,
+      call,
+    });
+  }
+
+  /** While `n` changes, it differs between partitions. */
+  private hasLevel({ required, epoch }: QuorumReport, level: QuorumLevel | undefined): Verdict {
+    const state = this.simulation.stateAt(epoch);
+    if (state === undefined || state.ownership.some(({ owners }) => owners.length !== state.n)) return undefined;
+    if (level !== 'one' && level !== 'quorum' && level !== 'all') return undefined;
+    const due = { one: 1, quorum: Math.floor(state.n / 2) + 1, all: state.n }[level];
+    return required === due ? 'kept' : { broken: `needed ${required} replicas, and the bucket asks for ${level}` };
+  }
+
+  private historyOf(bucket: string): PropertyHistory {
+    const history = this.histories.get(bucket) ?? new PropertyHistory(this.clocks, this.simulation.plan.shape.siblings);
+    this.histories.set(bucket, history);
+    return history;
+  }
+}

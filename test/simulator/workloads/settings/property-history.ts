@@ -1,0 +1,116 @@
+import type { GetResult, SiblingView } from '../../../../src/coordinator/api.ts';
+import { type BucketProperties, parseTtl, UNLIMITED } from '../../../../src/core/cluster/bucket-properties.ts';
+import type { Verdict } from './bucket-workload.ts';
+import { type Call, isDone, precedes, textsIn } from './call.ts';
+import type { ClockBounds } from './clock-bounds.ts';
+
+/** A change back to siblings takes effect after this time (docs/consistency.md). */
+const CHANGE_BACK_MS = 1000;
+
+interface Change {
+  readonly isLww: boolean;
+  readonly call: Call;
+}
+
+interface Write {
+  readonly key: string;
+  /** Undefined for a delete. */
+  readonly text: string | undefined;
+  /** The values of the read whose context it has. */
+  readonly seen: readonly string[];
+  readonly ttlMs: number | undefined;
+  readonly wasReadAsLww: boolean;
+  /** As its node showed them when it got the write. */
+  readonly properties: BucketProperties;
+  readonly call: Call;
+}
+
+/**
+ * The changes and writes of one bucket, and what they promise of its last values (rules C11 and C18):
+ *
+ * 1. An acknowledged value is there, unless it has expired, a writer had read it, or a write may have beaten it before
+ *    the bucket left `lww` for the last time.
+ * 2. It is gone if an acknowledged write had read it, or has certainly beaten it under `lww`.
+ * 3. It has its own `ttl`, or the one that the bucket had at its write.
+ */
+export class PropertyHistory {
+  private readonly changes: Change[] = [];
+  private readonly writes: Write[] = [];
+
+  constructor(
+    private readonly clocks: ClockBounds,
+    private readonly siblingsMax: number,
+  ) {}
+
+  changed(change: Change): void {
+    if (!change.call.isRejected) this.changes.push(change);
+  }
+
+  wrote(write: Write): void {
+    this.writes.push(write);
+  }
+
+  /** `result` is from all owners, and has been returned at `nowMs`. */
+  verdictsOn(key: string, result: GetResult, nowMs: number): readonly Verdict[] {
+    const writes = this.writes.filter((write) => write.key === key && !write.call.isRejected);
+    const shown = textsIn(result);
+    const mayEnd = (write: Write): boolean =>
+      write.text === undefined || this.clocks.earliest(write.call) + ttlMsOf(write) <= this.clocks.latest(nowMs);
+    const missing = writes.filter((write) => isDone(write.call) && !mayEnd(write) && !shown.includes(write.text ?? ''));
+    if (missing.length > 0 && shown.length === 0 && !writes.some(mayEnd)) return [{ broken: 'no write has won' }];
+    return [
+      ...result.siblings.map((sibling) => this.mayStay(sibling, writes, nowMs)),
+      ...missing.map((write) => this.mayGo(write, writes)),
+    ];
+  }
+
+  private mayStay({ value, expiresMs = UNLIMITED }: SiblingView, writes: readonly Write[], nowMs: number): Verdict {
+    const { clocks } = this;
+    const text = Buffer.from(value).toString();
+    const write = writes.find((one) => one.text === text);
+    if (write === undefined) return { broken: `shows ${text}, whose write was rejected` };
+    const beats = (other: Write): boolean => clocks.areInOrder(write.call, other.call) && this.isUnderLww(other);
+    const successor = writes.find((other) => isDone(other.call) && (other.seen.includes(text) || beats(other)));
+    if (successor !== undefined) return { broken: `shows ${text} after ${successor.call.name}` };
+    const ttlMs = ttlMsOf(write);
+    const hasTtl = clocks.earliest(write.call) + ttlMs <= expiresMs && expiresMs <= clocks.latest(nowMs) + ttlMs;
+    return hasTtl ? 'kept' : { broken: `${text} expires at ${expiresMs}, with a ttl of ${ttlMs} ms` };
+  }
+
+  private mayGo(write: Write, writes: readonly Write[]): Verdict {
+    const { clocks, lwwUntilMs } = this;
+    const others = writes.filter((other) => other !== write);
+    const mayBeat = ({ call }: Write): boolean =>
+      !clocks.areInOrder(call, write.call) &&
+      Math.max(clocks.earliest(call), clocks.earliest(write.call)) <= lwwUntilMs;
+    if (others.some((other) => other.seen.includes(write.text ?? '') || mayBeat(other))) return 'kept';
+    const mayHaveReadFullKey = ({ wasReadAsLww, call }: Write): boolean =>
+      wasReadAsLww &&
+      write.call.calledMs < call.calledMs &&
+      writes.filter((one) => one.call.calledMs < call.calledMs).length > this.siblingsMax / 2;
+    if (others.some(mayHaveReadFullKey)) return { excused: 'losers may have filled the key' };
+    return { broken: `has lost ${write.call.name}` };
+  }
+
+  /** The latest time, by the nodes' clocks, until which the last write may have won. */
+  private get lwwUntilMs(): number {
+    const endOf = ({ call }: Change): number =>
+      Math.min(
+        ...this.changes.filter((next) => !next.isLww && precedes(call, next.call)).map((next) => next.call.doneMs),
+      );
+    return this.clocks.latest(Math.max(...this.changes.filter(({ isLww }) => isLww).map(endOf))) + CHANGE_BACK_MS;
+  }
+
+  /** Whether its node knew of `lww`, and no change back can have come before its timestamp. */
+  private isUnderLww({ properties, call }: Write): boolean {
+    const lasts = (change: Change): boolean =>
+      this.changes.every(
+        (other) => other.isLww || precedes(other.call, change.call) || this.clocks.areInOrder(call, other.call),
+      );
+    return (
+      properties.conflict === 'lww' && this.changes.some((one) => one.isLww && precedes(one.call, call) && lasts(one))
+    );
+  }
+}
+
+const ttlMsOf = ({ ttlMs, properties }: Write): number => ttlMs ?? parseTtl(properties.ttl ?? '') ?? UNLIMITED;

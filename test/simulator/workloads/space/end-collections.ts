@@ -1,0 +1,28 @@
+import { objectKey } from '../../../../src/core/ids.ts';
+import { checkCollections, expectAllPages, expectNoPages } from '../../checkers/collections.ts';
+import type { Simulation } from '../../simulation.ts';
+import { COLLECTIONS_BUCKET } from '../large-collections.ts';
+import { LastClient } from './last-client.ts';
+
+/** After the faults: each owner gets all pages, the collections are read and shrunk, and their pages must go. */
+export async function endCollections(simulation: Simulation): Promise<void> {
+  const { collections, world, violations } = simulation;
+  const { types } = collections;
+  if (types.length === 0) return;
+  const expectSuccess = async (request: () => Promise<string | undefined>): Promise<void> => {
+    const failure = violations.length === 0 ? await simulation.found(request()) : undefined;
+    if (failure !== undefined) simulation.violated('collections', `after healing, ${failure}`);
+  };
+  await simulation.until(simulation.network.lateUntilMs - world.nowMs, () => false);
+  const keys = types.map((type) => objectKey(COLLECTIONS_BUCKET, type));
+  await expectAllPages(simulation, keys);
+  await expectSuccess(() => collections.readAll());
+  const clients = types.map((type) => new LastClient(simulation, type));
+  for (const client of clients) await client.expectLittleGarbage();
+  await clients[0]?.setQuota(undefined);
+  await expectSuccess(() => collections.shrink(types.slice(1)));
+  await expectSuccess(() => collections.readAll());
+  if (violations.length === 0) checkCollections(simulation);
+  await clients[0]?.run();
+  await expectNoPages(simulation, collections);
+}

@@ -1,0 +1,373 @@
+import type { ClusterConfig } from '../../../src/config/cluster-config.ts';
+import { StoreError } from '../../../src/contracts/errors.ts';
+import type { Clock, Logger, PeerAddress, Random, Store } from '../../../src/contracts/ports.ts';
+import type { KeyApi } from '../../../src/coordinator/api.ts';
+import { type Dot, sameDot } from '../../../src/core/causality/dot.ts';
+import { nextConfiguration } from '../../../src/core/cluster/metadata-configuration.ts';
+import type { NodeId, ObjectKey } from '../../../src/core/ids.ts';
+import { invariant } from '../../../src/core/invariant.ts';
+import type { MetadataLogLimits } from '../../../src/membership/raft-group/raft-storage.ts';
+import { createNode, type Node } from '../../../src/node/node.ts';
+import { SurvivingFolder } from '../../../src/recovery/surviving-folder.ts';
+import type { SyncLimits } from '../../../src/repair/anti-entropy/sync-messages.ts';
+import type { StoredHint } from '../../../src/replica/hints/hint-store.ts';
+import type { ClientWrite } from '../../../src/replica/writes/client-write.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
+import { timeLeft } from '../../../src/serving/socket-backlog.ts';
+import { openStore } from '../../../src/storage/open-store.ts';
+import type { Hashes } from '../../../src/system/hash.ts';
+import { tokenMacs } from '../../../src/system/token-mac.ts';
+import { mix, roll } from './chance.ts';
+import { ObservedStore, type StoreObserver, type WriteOf } from './observed-store.ts';
+import { SimulatedDisk } from './simulated-disk.ts';
+import type { SimulatedNetwork } from './simulated-network.ts';
+import { type ClockError, NodeLife, simulatedClock, type World } from './world.ts';
+
+export interface MachineOptions {
+  readonly world: World;
+  readonly network: SimulatedNetwork;
+  readonly config: ClusterConfig;
+  readonly hashes: Hashes;
+  readonly id: NodeId;
+  readonly index: number;
+  readonly clock: ClockError;
+  readonly metadataLog: MetadataLogLimits | undefined;
+  /** Until its first restart, the others take the node for one of the release before. */
+  readonly startsAsPrevious: boolean;
+  readonly exchange: SyncLimits | undefined;
+  readonly digestBytes: number | undefined;
+  readonly dotLogMax: number | undefined;
+  readonly remembersWrites: true | undefined;
+  readonly retirementMs: number | undefined;
+  readonly antiEntropy: boolean | undefined;
+  readonly splicedBytes: number | undefined;
+  readonly observer: MachineObserver;
+}
+
+export interface MachineObserver extends StoreObserver {
+  log(id: NodeId, level: string, message: string, fields: object): void;
+  /** The process has ended by itself. */
+  died(id: NodeId, error: Error): void;
+  /** For the tally. */
+  noted(what: string): void;
+  /** Returns the keys through which the node's clients are served. */
+  serving(id: NodeId, keys: KeyApi): KeyApi;
+}
+
+/** A node as its clients reach it. */
+export type Serving = Pick<Node, 'api' | 'membership'> & {
+  readonly keys: KeyApi;
+  readonly ports: { readonly clock: Clock; readonly random: Random; readonly logger: Logger };
+};
+
+/** What is left of a change's time-out. Errors: not-ready. */
+type LeftOf = (timeoutMs: number) => number;
+
+const STORE_LIMITS = { checkpointBytes: 4000, checkpointDelayMs: 200, batchEntries: 8, spareSegments: 1 };
+
+/** A machine with its disk and clock, and the process that runs on it, if one does. */
+export class Machine {
+  readonly id: NodeId;
+  readonly index: number;
+  readonly disk: SimulatedDisk;
+  readonly clock: ClockError;
+  private life: NodeLife | undefined;
+  private lives = 0;
+  private current: { readonly node: Node; readonly store: Store; readonly serving: Serving } | undefined;
+  /** The last one that the process has noticed, on its own clock. */
+  private lastPause = { beganMs: 0, endedMs: 0 };
+  private lostFolder = false;
+  /** How often its folder was lost. */
+  losses = 0;
+  /** When its folder was last lost, and when its last process ended. */
+  lostMs = Number.NEGATIVE_INFINITY;
+  endedMs = Number.NEGATIVE_INFINITY;
+  /** Raft ids under which this machine has made promises that its disk has forgotten. */
+  readonly forsworn = new Set<number>();
+  /** Down on purpose until the fault is over. */
+  isHeldDown = false;
+  /** Another process runs in its place: see {@link Guests}. */
+  isDisplaced = false;
+  diedOf: Error | undefined;
+  /** It was a member, and its folder is refused for good. */
+  hasLeft = false;
+
+  constructor(readonly options: MachineOptions) {
+    this.id = options.id;
+    this.index = options.index;
+    this.clock = options.clock;
+    this.disk = new SimulatedDisk(options.world, options.index, (what) => options.observer.noted(what));
+  }
+
+  private get address(): PeerAddress {
+    const own = this.options.config.nodes.find(({ id }) => id === this.id);
+    invariant(own !== undefined, 'every machine is in cluster.yaml');
+    return { host: own.host, port: own.rpc };
+  }
+
+  /** Undefined while no process runs, or it has not opened its store yet. */
+  get node(): Node | undefined {
+    return this.current?.node;
+  }
+
+  get store(): Store | undefined {
+    return this.current?.store;
+  }
+
+  /**
+   * Its folder was emptied or an older copy put back, and it has yet to get all data, or the metadata group enough
+   * voters.
+   */
+  get isLost(): boolean {
+    if (this.lostFolder && this.isRestored) this.lostFolder = false;
+    return this.lostFolder;
+  }
+
+  /**
+   * What a client is answered by the process that runs now. A request to a paused one waits in its socket. Never
+   * settles if the process ends before it answers.
+   */
+  ask<Answer>(request: (node: Serving, leftOf: LeftOf) => Promise<Answer>): Promise<Answer> {
+    const { life } = this;
+    const node = this.current?.serving;
+    invariant(life !== undefined && node !== undefined, 'a client is connected to a process');
+    const serve = async (): Promise<Answer> => request(node, (timeoutMs) => this.timeLeft(node, timeoutMs));
+    return new Promise((resolve, reject) => life.run(() => void serve().then(resolve, reject)));
+  }
+
+  /** As the HTTP server does it. All that has waited in sockets is read at the moment at which the process goes on. */
+  private timeLeft({ membership }: Serving, timeoutMs: number): number {
+    const nowMs = membership.pauseDetector.check();
+    const { beganMs, endedMs } = this.lastPause;
+    return timeLeft(timeoutMs, endedMs === nowMs ? Math.floor(nowMs - beganMs) : 0);
+  }
+
+  /** When its processes began. */
+  readonly startedMs: number[] = [];
+
+  loseFolder(): void {
+    this.losses++;
+    this.lostMs = this.options.world.nowMs;
+    this.lostFolder = true;
+  }
+
+  leave(): void {
+    this.hasLeft = true;
+    this.lostFolder = false;
+  }
+
+  /** With an empty folder, as a node that the cluster has never seen. */
+  begin(): void {
+    this.hasLeft = false;
+    this.disk.wipe();
+  }
+
+  private get isRestored(): boolean {
+    const { permissions, metadata, view } = this.current?.node.membership ?? {};
+    if (permissions?.mayCoordinate !== true || metadata === undefined || view === undefined) return false;
+    return metadata.id === view.member(this.id)?.raft && nextConfiguration(view.state, () => true) === undefined;
+  }
+
+  get isRunning(): boolean {
+    return this.life !== undefined;
+  }
+
+  /** Which life of the process this is, or was the last. */
+  get lifeNumber(): number {
+    return this.lives;
+  }
+
+  /**
+   * At the moment when a pause ends, a node goes by heartbeats that have waited for it: its time may lag until it has
+   * read the later ones.
+   */
+  knowsPast(wallMs: number): boolean {
+    const membership = this.node?.membership;
+    if (membership === undefined || wallMs > membership.peerClocks.nowMs()) return false;
+    return this.options.world.nowMs * this.clock.rate > membership.detector.resumedMs;
+  }
+
+  get isPaused(): boolean {
+    return this.life?.isPaused ?? false;
+  }
+
+  /** Whether this node serves, and knows that the other one does. */
+  sees(other: Machine): boolean {
+    const membership = this.current?.node.membership;
+    if (membership?.permissions.actor === undefined) return false;
+    return other === this || membership.detector.mayCoordinate(other.id, this.options.world.nowMs * this.clock.rate);
+  }
+
+  start(): void {
+    if (this.life !== undefined || this.isDisplaced) return;
+    const life = new NodeLife();
+    this.life = life;
+    this.lives++;
+    this.startedMs.push(this.options.world.nowMs);
+    this.diedOf = undefined;
+    this.run(life).catch((error: unknown) => this.die(life, error));
+  }
+
+  pause(): void {
+    this.life?.pause();
+  }
+
+  resume(): void {
+    this.life?.resume();
+  }
+
+  /** `silently`: no peer is told by its system. */
+  crash(power: boolean, silently: boolean): void {
+    if (this.life === undefined) return;
+    this.end(silently);
+    if (power) this.disk.powerCut();
+    else this.disk.processEnded();
+  }
+
+  /** `quorate recover` on this machine's folder. No process may run on it. Rejects when the disk fails. */
+  async recover(): Promise<void> {
+    const { world, hashes } = this.options;
+    const life = new NodeLife();
+    const clock = simulatedClock(world, this.clock, life);
+    const { checksum32 } = hashes;
+    try {
+      const options = { ...this.disk.devices(life), clock, logger: this.logger(), checksum32, failed: () => {} };
+      const store = await openStore(options);
+      await new SurvivingFolder(store).bootstrap(this.random());
+      await store.close();
+    } finally {
+      life.end();
+      this.disk.processEnded();
+    }
+  }
+
+  private async run(life: NodeLife): Promise<void> {
+    const { world, network, config, hashes, observer, splicedBytes } = this.options;
+    const clock = simulatedClock(world, this.clock, life);
+    const logger = this.logger();
+    const random = this.random();
+    const failed = (error: Error) => this.die(life, error);
+    const { checksum32, hash64 } = hashes;
+    const engine = await openStore({
+      ...this.disk.devices(life),
+      disk: { name: this.id, keptBytes: 0, space: () => this.disk.space() },
+      clock,
+      logger,
+      checksum32,
+      failed,
+      limits: { ...STORE_LIMITS, ...(splicedBytes === undefined ? {} : { splicedBytes, outlinedBytes: splicedBytes }) },
+    });
+    if (life.isOver) return;
+    const store = new ObservedStore(
+      engine,
+      observer,
+      () => node.membership.permissions.actor,
+      (dot, asFallback) => writeOf(dot, asFallback),
+    );
+    if (!this.options.remembersWrites) store.takeLogged();
+    const node: Node = createNode(config, this.id, {
+      ...{ clock, logger, store, hash64, checksum32, tokenMacs },
+      random,
+      transport: network.transport(this.id, life, this.address),
+      onFatal: failed,
+      digestBytes: this.options.digestBytes,
+      dotLogMax: this.options.dotLogMax,
+      protocol: this.options.startsAsPrevious && this.lives === 1 ? PROTOCOL_VERSION_MIN : PROTOCOL_VERSION,
+      retirementMs: this.options.retirementMs,
+      antiEntropy: this.options.antiEntropy,
+      ...(this.options.metadataLog && { metadataLog: this.options.metadataLog }),
+      ...(this.options.exchange && { exchange: this.options.exchange }),
+    });
+    const writeOf = watchWrites(node);
+    node.membership.pauseDetector.onEnd((beganMs, endedMs) => {
+      this.lastPause = { beganMs, endedMs };
+    });
+    const { api, membership } = node;
+    const ports = { clock, random, logger };
+    this.current = { node, store, serving: { api, membership, ports, keys: observer.serving(this.id, api.keys) } };
+    await node.start();
+  }
+
+  private die(life: NodeLife, error: unknown): void {
+    if (life.isOver || life !== this.life) return;
+    this.diedOf = error instanceof Error ? error : new Error(String(error));
+    this.end(false);
+    this.disk.processEnded();
+    this.options.observer.died(this.id, this.diedOf);
+  }
+
+  private end(silently: boolean): void {
+    this.life?.end();
+    this.endedMs = this.options.world.nowMs;
+    this.life = undefined;
+    this.current = undefined;
+    this.options.network.ended(this.address, silently);
+  }
+
+  private logger(): Logger {
+    const log = (level: string) => (fields: object, message: string) => {
+      this.options.observer.log(this.id, level, message, fields);
+    };
+    return { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') };
+  }
+
+  private random() {
+    const seed = mix(this.options.world.seed, mix(this.index, this.lives));
+    let drawn = 0;
+    const next = (): number => roll(seed, drawn++);
+    return { next, bytes: (length: number) => Uint8Array.from({ length }, () => Math.floor(next() * 256)) };
+  }
+}
+
+/**
+ * Returns a function that tells for which write the node is storing a new dot. The store cannot tell: a put that loses
+ * at once leaves nothing in it but the dot.
+ *
+ * An owner also mints dots outside of writes, to delete losers. That may be the dot of a write that it has just rejected.
+ */
+function watchWrites({ replicas }: Node): WriteOf {
+  // biome-ignore lint/complexity/useLiteralKeys: TypeScript lets private members be read in this form only
+  const { versions } = replicas['deps'];
+  const [make, coordinate] = [versions.make.bind(versions), replicas.coordinate.bind(replicas)];
+  let last: { readonly write: ClientWrite; readonly dot: Dot } | undefined;
+  let isCoordinating = false;
+  versions.make = (write, dot, ...rest) => {
+    last = { write, dot };
+    return make(write, dot, ...rest);
+  };
+  replicas.coordinate = (write, actor) => {
+    isCoordinating = true;
+    try {
+      return coordinate(write, actor);
+    } finally {
+      isCoordinating = false;
+    }
+  };
+  return (dot, asFallback) =>
+    (isCoordinating || asFallback) && last && sameDot(last.dot, dot) ? last.write : undefined;
+}
+
+/**
+ * What the machine keeps of a key for others. None while its disk gives errors: what cannot be read is not relied upon.
+ */
+export function hintsOf({ node }: Machine, key: ObjectKey): readonly StoredHint[] {
+  try {
+    return node?.hints.hintsOf(key) ?? [];
+  } catch (error) {
+    if (error instanceof StoreError) return [];
+    throw error;
+  }
+}
+
+/**
+ * The machines that vote in the metadata group, as the one knows it that has applied most of the log. None while others
+ * are to vote.
+ */
+export function settledVoters(machines: readonly Machine[]): readonly Machine[] {
+  const applied = ({ node }: Machine): number => node?.membership.raftMetrics?.applied ?? 0;
+  const [latest] = machines.toSorted((a, b) => applied(b) - applied(a));
+  const state = latest?.node?.membership.view?.state;
+  if (state === undefined || nextConfiguration(state, () => true) !== undefined) return [];
+  const voting = state.members.filter(({ raft }) => state.metadata.voters.includes(raft));
+  return machines.filter((machine) => voting.some(({ id }) => id === machine.id));
+}
