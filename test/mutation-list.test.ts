@@ -10,7 +10,15 @@ import { scenarioNames } from './simulator/scenarios/scenarios.ts';
 import { typescriptFiles } from './tidy/source-text.ts';
 
 const mutation = (change: Partial<Mutation>): Mutation => ({
-  ...{ name: 'm', rule: 'C1', file: 'a.js', find: 'b', replace: 'c', checkers: ['clocks'], seedsMax: 1 },
+  ...{
+    name: 'm',
+    rule: 'sync-within-one-run',
+    file: 'a.js',
+    find: 'b',
+    replace: 'c',
+    checkers: ['clocks'],
+    seedsMax: 1,
+  },
   ...change,
 });
 

@@ -1,12 +1,12 @@
-/** A test or a mutation guards each rule of `docs/inside/rules.md`, and names it: `H3: ...`, or `... (law 1, H3)`. */
+/** A test or a mutation guards each rule of `docs/inside/rules.md`, and names it in its title. */
 import { expect, it } from 'vitest';
 import { MUTATIONS } from './simulator/mutations/mutations.ts';
 import { describedRules } from './tidy/document-rules.ts';
 import { projectFile, typescriptFiles } from './tidy/source-text.ts';
 
-const NAMED = /(?:'|\()(?:[^'()]*, )?([A-Z]\d+)(?:: |\))/g;
+const NAMED = /([a-z]+(?:-[a-z]+)+)[:,)]/g;
 /** Promises to clients, which the simulator's checkers are about. */
-const PROMISES = /^I\d|^W$|^liveness$/;
+const PROMISES = /^(?:unique-dots|clock-matches-data|replicas-converge|no-resurrection)$/;
 
 const rules = describedRules(projectFile('docs/inside/rules.md')).filter((rule) => !PROMISES.test(rule));
 const sentences = ['src', 'test']

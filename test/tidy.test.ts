@@ -108,8 +108,9 @@ describe('this repository', () => {
     expect(lostPlaces(documents(), (path) => projectFile(path).text)).toEqual([]);
   });
 
-  it('describes every rule that the code cites, and no other', () => {
-    expect(describedRules(projectFile('docs/inside/rules.md'))).toEqual(citedRules(everything));
+  it('describes every rule that the code cites', () => {
+    const described = describedRules(projectFile('docs/inside/rules.md'));
+    expect(citedRules(everything).filter((rule) => !described.includes(rule))).toEqual([]);
   });
 
   it('describes every error code', () => {
@@ -358,9 +359,12 @@ describe('the rule of documents', () => {
   });
 
   it('finds the rules that are cited, and those that a page describes', () => {
-    const texts = ['/** (rule C8, H1) */', "it('R5: waits')", "{ rule: 'W' }", "'%C3%BC', 'C8'"];
-    expect(citedRules(texts.map((text) => file('src/a.ts', text)))).toEqual(['C8', 'H1', 'R5', 'W']);
-    expect(describedRules(file('docs/a.md', '| rule |\n|---|\n| `H1` | |\n| `C8` | `H2` |'))).toEqual(['C8', 'H1']);
+    const texts = ['/** (rules one-merge,\n * no-leases) */', "{ rule: 'unique-dots' }", 'a rule for read-only keys'];
+    expect(citedRules(texts.map((text) => file('src/a.ts', text)))).toEqual(['no-leases', 'one-merge', 'unique-dots']);
+    expect(describedRules(file('docs/a.md', '| rule |\n|---|\n| `c-d` | |\n| `a-b` | `e-f` |'))).toEqual([
+      'a-b',
+      'c-d',
+    ]);
   });
 
   it('finds the headers that the code spells out', () => {

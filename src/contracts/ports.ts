@@ -181,7 +181,7 @@ export interface Store {
   /**
    * The sequence of the last change that affects the key, or 0 if that is already on disk. It may be a change of the
    * object or its removal, or one of the clock by {@link Store.applyClock}, which may imply that there is no object
-   * (rule C7).
+   * (rule reply-after-flush).
    */
   unflushed(partition: Partition, key: ObjectKey): Sequence;
   /** The sequence of the object's last change: while that stays, so do its bytes. Undefined after a checkpoint. */

@@ -83,7 +83,7 @@ export class MembershipView {
     return new FallbackPlacement(sides, (member) => this.machines.get(member) ?? member.id);
   }
 
-  /** When the partition's owners last changed. A request from an older view is rejected (H22). */
+  /** When the partition's owners last changed. A request from an older view is rejected (rule epoch-check). */
   since(partition: Partition): Epoch {
     const since = this.stages[partition];
     invariant(since !== undefined, 'a partition of the cluster');

@@ -346,8 +346,9 @@ export class Membership {
   }
 
   /**
-   * Handles the loss of a write that this process made. The partition must catch up before it is served (C8), and later
-   * writes need a new incarnation, or they could reuse the lost write's dot (H1).
+   * Handles the loss of a write that this process made. The partition must catch up before it is served (rule
+   * catch-up-after-loss), and later writes need a new incarnation, or they could reuse the lost write's dot (rule
+   * loss-is-noticed).
    */
   onLostWrite(partition: Partition): void {
     if (this.catchUp.isPending(partition) && this.permissions.safeActor === undefined) return;
@@ -393,7 +394,10 @@ export class Membership {
     return this.propose((origin) => ({ kind: 'retire', origin, ...retirement }), timeoutMs);
   }
 
-  /** The owners with which the partition has yet to sync (C8). One declared lost counts only while it is up. */
+  /**
+   * The owners with which the partition has yet to sync (rule catch-up-after-loss). One declared lost counts only while
+   * it is up.
+   */
   waitsFor(view: MembershipView, partition: Partition): readonly Member[] {
     const { self, clock } = this.options;
     const nowMs = clock.monotonicMs();

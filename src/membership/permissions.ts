@@ -13,8 +13,8 @@ export const CATCHING_UP = 'compares its data with other owners, and serves each
  *
  * Without an incarnation it applies the writes of other nodes, but coordinates none, and reads wait: this data folder
  * may be an older copy. If there is no metadata leader, a folder that is not empty serves reads provisionally. A
- * partition that is catching up (C8) neither serves reads nor coordinates writes, since it may lack writes that a
- * quorum has acknowledged.
+ * partition that is catching up (rule catch-up-after-loss) neither serves reads nor coordinates writes, since it may
+ * lack writes that a quorum has acknowledged.
  */
 export class Permissions {
   private ownActor: Actor | undefined;
@@ -61,7 +61,9 @@ export class Permissions {
     return this.waiting.size;
   }
 
-  /** Undefined after a lost write, until the next incarnation: a new write could reuse its dot (H1). */
+  /**
+   * Undefined after a lost write, until the next incarnation: a new write could reuse its dot (rule loss-is-noticed).
+   */
   get safeActor(): Actor | undefined {
     return this.hasLostWrite ? undefined : this.ownActor;
   }

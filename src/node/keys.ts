@@ -111,7 +111,10 @@ export class Keys implements KeyApi {
     throw Object.assign(error, shown === undefined ? { returnsValue: false } : { current: shown });
   }
 
-  /** Callers have checked that a bucket is linearizable before they make a condition or pages (rule C15). */
+  /**
+   * Callers have checked that a bucket is linearizable before they make a condition or pages (rule
+   * bucket-stays-deleted).
+   */
   private isForDeletedBucket(
     { bucket, key, condition, staged, readIn }: WriteRequest,
     isLinearizable: boolean,

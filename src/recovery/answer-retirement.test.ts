@@ -57,7 +57,7 @@ describe('asked what it holds of ended actors, a node', () => {
     expect(await query()).toMatchObject({ kind: 'refused', reason: expect.stringContaining('to be delivered first') });
   });
 
-  it('waits for a hint that it cannot read, and in the end speaks without one that is damaged (H21)', async () => {
+  it('waits for a hint that it cannot read, and in the end speaks without one that is damaged (isolate-damage)', async () => {
     keep('k');
     keep('damaged');
     disk.store.applyMeta([{ key: `hint/3/${key('damaged')}`, value: Uint8Array.of(9) }]);

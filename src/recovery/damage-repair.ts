@@ -37,12 +37,12 @@ const UNREADABLE_MS = 60_000;
 
 /**
  * Restores damaged records from the other replicas. Until every other owner has replied, the key cannot be served here
- * (rule C8).
+ * (rule catch-up-after-loss).
  *
  * A node whose clock contains a dot has the effect of that write. So if the other owners' clocks together cover this
  * node's, their copies together have everything that was in the record. If they do not, a fallback may have the rest as
- * a hint (H18), and every node is asked for its hints. Then the owners are queried again, because a fallback drops a
- * hint as soon as the owner has acknowledged it.
+ * a hint (rule hints-never-expire), and every node is asked for its hints. Then the owners are queried again, because a
+ * fallback drops a hint as soon as the owner has acknowledged it.
  *
  * The restored record is read together with this node's clock, so a write that no node has any more counts as deleted
  * from then on.
@@ -108,7 +108,8 @@ export class DamageRepair {
     const all = [this.ownHints(damaged), ...hints, ...again];
     if (all.includes('silent')) return waitForSilent(damaged);
     if (!covers(all, lost) && !this.isOverdue(damaged)) return undefined;
-    // Without another replica the record stays an error, never absent (H1), unless the others were declared lost.
+    // Without another replica the record stays an error, never absent (rule loss-is-noticed), unless the others were
+    // declared lost.
     return owners.some((owner) => this.isDeclaredLost(owner)) || again.some((reply) => typeof reply === 'object')
       ? copiesIn(all)
       : undefined;
@@ -193,7 +194,7 @@ function failureOf(outcome: Exclude<CallOutcome, { kind: 'reply' }>): KeyReply {
   return outcome.kind === 'refused' && outcome.code === 'storage-failed' ? 'unreadable' : 'silent';
 }
 
-/** Hints have no clock, and so say nothing of other writes (rule C6). */
+/** Hints have no clock, and so say nothing of other writes (rule hints-list-dots). */
 function hintReply(container: Container = EMPTY_CONTAINER): KeyReply {
   return { container, causalClock: EMPTY_DOTS };
 }

@@ -64,8 +64,8 @@ async function dropFormerPartitions(deps: FolderDeps, view: MembershipView): Pro
 }
 
 /**
- * Drops what a backup has of buckets that were deleted since (rule C15), and yields after each step. Catching up is not
- * enough: it removes only the writes that another owner has seen.
+ * Drops what a backup has of buckets that were deleted since (rule bucket-stays-deleted), and yields after each step.
+ * Catching up is not enough: it removes only the writes that another owner has seen.
  */
 function* dropDeletedBuckets(
   { store, hints, catchUp, logger }: FolderDeps,
@@ -101,12 +101,13 @@ function* dropKeys(store: Store, partition: Partition, prefix: ObjectKey): Gener
 }
 
 /**
- * Empties the partitions in which a restored folder has writes that were retired as lost (rules C9, H24).
+ * Empties the partitions in which a restored folder has writes that were retired as lost (rules agreed-retirement,
+ * rejoin-after-loss).
  *
  * Such a write reached only this folder, before the folder was lost. No node reported it when its actor was retired, so
  * every owner's floor claims it. Here it has overwritten other writes, whose dots are in this clock. If only the stray
  * write were removed, those would look deleted too, and every owner would delete them. The clock does not show which
- * they are, so the whole partition is fetched again (rule C8).
+ * they are, so the whole partition is fetched again (rule catch-up-after-loss).
  */
 async function dropStrayWrites(deps: FolderDeps, view: MembershipView): Promise<void> {
   const { self, store, hints, catchUp, logger } = deps;
@@ -143,11 +144,12 @@ const firstKeys = (store: Store, partition: Partition): readonly StoredObject[] 
   store.scan(partition, undefined, KEYS_PER_STEP, STEP_BYTES);
 
 /**
- * Removes from the clocks the dots of keys that have vanished from the disk (H1, invariant 3).
+ * Removes from the clocks the dots of keys that have vanished from the disk (rule loss-is-noticed, rule
+ * clock-matches-data).
  *
  * A dot in the clock without an object means "overwritten or deleted", so the other owners would delete those keys too.
  * Which keys are gone is unknown. So the clock is reduced to the dots of the remaining siblings, and the partition
- * catches up (rule C8).
+ * catches up (rule catch-up-after-loss).
  *
  * For the remaining keys, the old clock is still right: each gets it as its own context until the new clock has caught
  * up. Otherwise writes that they have overwritten would come back as siblings.

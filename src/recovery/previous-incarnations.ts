@@ -34,7 +34,7 @@ const PROMISES = 'ended/';
 const VERSION = 1;
 
 /**
- * Decides which writes of previous incarnations this node still accepts from messages (rule C9).
+ * Decides which writes of previous incarnations this node still accepts from messages (rule agreed-retirement).
  *
  * 1. After a promise: the writes among its entries, those that the clock contains, and those that arrive by hinted
  *    handoff. Anti-entropy is not checked: it brings only what another owner has flushed, and a restored folder is
@@ -54,7 +54,7 @@ export class PreviousIncarnations {
   ) {
     for (const { value } of store.metaWithPrefix(PROMISES)) {
       const promise = tryDecode(() => readPromise(new ByteReader(value)));
-      // A damaged record is an error, and never counts as absent (H1).
+      // A damaged record is an error, and never counts as absent (rule loss-is-noticed).
       if (promise === undefined) throw new StoreError('storage-failed', 'a damaged promise about ended actors');
       this.promises.set(promise.member, promise);
     }
@@ -118,8 +118,8 @@ const CLOCKS_MAX = 1000;
 
 /**
  * Prunes the version vectors of the node's partitions: replaces retired actors by their floor, where a clock covers the
- * agreed entries. Other clocks wait for anti-entropy (rule C9), and those beyond the limit for the next call. Returns
- * the number of entries removed.
+ * agreed entries. Other clocks wait for anti-entropy (rule agreed-retirement), and those beyond the limit for the next
+ * call. Returns the number of entries removed.
  */
 export function pruneRetired(store: Store, view: MembershipView, self: NodeId, limit = CLOCKS_MAX): number {
   const retirements = [...view.state.retirements.values()];
@@ -237,7 +237,10 @@ function* discard(hints: HintStore, isDue: (hint: StoredHint) => boolean): Gener
   }
 }
 
-/** Whether all owners have every write of the hint. This node's counter as a fallback is kept apart (rule C6). */
+/**
+ * Whether all owners have every write of the hint. This node's counter as a fallback is kept apart (rule
+ * hints-list-dots).
+ */
 function isRetired({ partition, dots }: StoredHint, retirements: RetiredMembers): boolean {
   return dots.every((entry) => {
     const retirement = retirements.get(actorMember(entry.actor));

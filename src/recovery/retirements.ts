@@ -1,7 +1,7 @@
 /**
  * Prunes version vectors: retires the actors of previous incarnations, so that clocks do not grow with every restart
- * (rule C9). The leader of the metadata group queries every member in three rounds which writes it has of the actors
- * under which a restarted member wrote before:
+ * (rule agreed-retirement). The leader of the metadata group queries every member in three rounds which writes it has
+ * of the actors under which a restarted member wrote before:
  *
  *     query    a member and an incarnation -> what flushed clocks and hints hold of its actors up to that one
  *     promise  the same, with the entries that all owners reported -> the same, once the member has durably promised
@@ -217,7 +217,10 @@ function hasRestarted({ state }: MembershipView, { number, grant: incarnation, s
   return retired === undefined ? starts.length > 1 || raft !== firstRaftId(number) : incarnation > retired.floor + 1;
 }
 
-/** Replies with a consistent state: after the promise has taken effect, and once both are flushed (rule C3). */
+/**
+ * Replies with a consistent state: after the promise has taken effect, and once both are flushed (rule
+ * sync-flushed-only).
+ */
 export async function handleRetirement(deps: HandlerDeps, request: RetirementRequest): Promise<RetirementReply> {
   const { self, store, hints, previous, permissions } = deps;
   const view = deps.currentView();

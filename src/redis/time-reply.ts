@@ -8,7 +8,8 @@ let lastMicroseconds = 0;
 /**
  * Returns the reply of `TIME`, which is later at each call, as it is in Redis: rate limiters use it as a unique member.
  * The clock alone would not do, since all commands of a Paxos round get the same reading. An update that is computed
- * again gets another time, which is harmless: its replies and its value come from the same computation (rule L12).
+ * again gets another time, which is harmless: its replies and its value come from the same computation (rule
+ * atomic-updates).
  */
 export function timeReply(nowMs: number): Reply {
   const now = Math.floor(nowMs * 1000);

@@ -106,7 +106,7 @@ const nat = fc.nat({ max: 11 });
 const which = fc.constantFrom(0, 1, 2, 3, 3, 3, 3, 3, 3);
 const kind = fc.constantFrom('increment', 'increment', 'deliver', 'change', 'arrive', 'lose', 'compare');
 
-it('a counter has each increment once, whoever owns it and stands in for its owners meanwhile (H32)', async () => {
+it('a counter has each increment once, whoever owns it and stands in for its owners meanwhile (crdt-counts-once)', async () => {
   const events = fc.array(fc.record({ kind, at: which, other: nat, hasRoom: fc.boolean() }), {
     minLength: 20,
     maxLength: 40,

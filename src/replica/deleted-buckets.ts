@@ -1,4 +1,4 @@
-/** Keeps the data of a deleted bucket from being stored again (rule C15). */
+/** Keeps the data of a deleted bucket from being stored again (rule bucket-stays-deleted). */
 
 import { StoreError } from '../contracts/errors.ts';
 import type { Siblings } from '../core/causality/sibling-list.ts';
@@ -45,7 +45,7 @@ export function keyPrefixesOf(bucket: string): readonly ObjectKey[] {
 
 /**
  * Whether these are eventually consistent values in a linearizable bucket. It was empty when it became linearizable
- * (rule L9), so they were deleted before that, and have come back with a backup.
+ * (rule convert-when-empty), so they were deleted before that, and have come back with a backup.
  *
  * A node's state proves that only while the node has an incarnation: then no deletion of the bucket can have ended
  * without its report.

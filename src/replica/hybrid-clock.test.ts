@@ -27,7 +27,7 @@ describe('a hybrid clock', () => {
     expect(timestampMs(given[3] ?? NO_TIMESTAMP)).toBe(1_000_000);
   });
 
-  it('exceeds what it has heard and what a write covers (C11)', () => {
+  it('exceeds what it has heard and what a write covers (causal-timestamps)', () => {
     const hlc = open();
     hlc.observe(timestampAt(1_000_400));
     expect(hlc.next(NO_TIMESTAMP)).toBe(timestampAt(1_000_400) + 1);
@@ -54,7 +54,7 @@ describe('a hybrid clock', () => {
     expect(hlc.next(NO_TIMESTAMP)).toBe(timestampAt(1_000_500) + 1);
   });
 
-  it('gives no stamp again after a restart, though the wall clock has gone back (H6)', () => {
+  it('gives no stamp again after a restart, though the wall clock has gone back (monotonic-timestamps)', () => {
     const hlc = open();
     const last = hlc.next(NO_TIMESTAMP);
     hlc.reserve(0);

@@ -10,7 +10,7 @@ const RECORD = 'last-stamp';
 
 /**
  * This node's hybrid logical clock (HLC). It receives the timestamps of all messages and context tokens, and so exceeds
- * that of every write that this node can cover, including deleted ones (rule C11).
+ * that of every write that this node can cover, including deleted ones (rule causal-timestamps).
  */
 export class HybridClock {
   /** The latest timestamp that was given or received. */
@@ -37,7 +37,8 @@ export class HybridClock {
 
   /**
    * Call it when a write is stored, whose last change is `sequence`, or a promise is given. The returned sequence must
-   * be durable before the acknowledgement: then later starts only give later timestamps (H6, L2).
+   * be durable before the acknowledgement: then later starts only give later timestamps (rules monotonic-timestamps,
+   * keep-promises).
    */
   reserve(sequence: Sequence): Sequence {
     if (this.last > this.reserved) this.reserveMore();

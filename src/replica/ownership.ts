@@ -17,12 +17,12 @@ interface PreviousStage {
 }
 
 /**
- * Compares the view of the cluster on which a message was sent with this node's own (H22).
+ * Compares the view of the cluster on which a message was sent with this node's own (rule epoch-check).
  *
  * A partition changes its owners in *stages*, each with its own quorums. Requests of one stage may meet replicas in the
  * next. Neighbouring stages have intersecting quorums, so a replica continues to serve the earlier one for
  * {@link GRACE_MS}. After that it is *fenced*: it rejects whatever is older than the current stage. The next stage
- * begins only once the owners are fenced (H23).
+ * begins only once the owners are fenced (rule staged-handover).
  */
 export class Ownership {
   private view: MembershipView | undefined;

@@ -55,7 +55,7 @@ describe('a replica is asked', () => {
     expect(() => replicas.ownership.check(address)).toThrow(expect.objectContaining({ code: 'conflict' }));
   });
 
-  it('only on a view that is no older than the partition\u2019s latest change (H22)', () => {
+  it('only on a view that is no older than the partition\u2019s latest change (epoch-check)', () => {
     const { state } = new MembershipView(new History(createCommand()).present);
     const ownership = state.ownership.map((each) => ({ ...each, since: epoch(4) }));
     view = new MembershipView({ ...state, epoch: epoch(7), ownership });
@@ -134,7 +134,7 @@ describe('a write from another owner', () => {
     expect(siblings()).toEqual(['own', '1', '2', '3', '4']);
   });
 
-  it('is rejected by a node without an incarnation, if only a write of its own could keep a receipt (H31)', () => {
+  it('is rejected by a node without an incarnation, if only a write of its own could keep a receipt (idempotent-retries)', () => {
     const { dot } = replicas.coordinate({ ...clientWrite(address, 'own'), idempotencyKey: 'once' }, mine);
     expect(() => replicas.merge(remote(['1'], dotSetOf([dot])))).toThrow(
       expect.objectContaining({ code: 'not-ready' }),
@@ -254,7 +254,7 @@ describe('keys that are stored with a context', () => {
 });
 
 describe('a damaged record', () => {
-  it('is an error, never an absence (H1)', () => {
+  it('is an error, never an absence (loss-is-noticed)', () => {
     disk.store.apply(address.partition, address.key, Uint8Array.of(9, 9, 9), []);
     expect(() => coordinate(address, mine, 'v', undefined)).toThrow(
       expect.objectContaining({ code: 'storage-failed' }),

@@ -27,7 +27,10 @@ import type { WriteToStore } from './writes/client-write.ts';
 import type { NewVersions } from './writes/new-versions.ts';
 import { Quotas } from './writes/quotas.ts';
 
-/** One key of this replica. It may be returned once `sequence` is durable (rule C7); 0 means that it already is. */
+/**
+ * One key of this replica. It may be returned once `sequence` is durable (rule reply-after-flush); 0 means that it
+ * already is.
+ */
 export interface ReadSnapshot {
   readonly causalClock: DotSet;
   /** The stripped container, encoded; undefined if there is none. */

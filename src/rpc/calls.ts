@@ -45,7 +45,7 @@ export interface CallsOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** This node's hybrid logical clock, which every message carries (C11). Default: none. */
+  /** This node's hybrid logical clock, which every message carries (rule causal-timestamps). Default: none. */
   readonly hlc?: MessageClock;
   /** By method, 0..255. They also serve batched requests: see `BATCH_METHODS`. */
   readonly requests: ReadonlyMap<number, RequestHandler>;

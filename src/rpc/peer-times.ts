@@ -10,9 +10,9 @@ interface PeerTime {
 }
 
 /**
- * Estimates the peers' monotonic clocks, so that a message can carry its deadline on the clock of its receiver (H33). A
- * receiver alone cannot tell how long a message was in flight: after a pause of its process, all waiting messages look
- * new.
+ * Estimates the peers' monotonic clocks, so that a message can carry its deadline on the clock of its receiver (rule
+ * no-late-writes). A receiver alone cannot tell how long a message was in flight: after a pause of its process, all
+ * waiting messages look new.
  *
  * The estimate is too low by the time that the fastest heartbeat took. So a deadline may come too early, and never too
  * late, whichever of the two processes was paused.

@@ -3,7 +3,7 @@
  *
  * They are encoded by hand with `ByteWriter`: in a cluster of three nodes on two cores, this serves 1.1-1.3x as many
  * requests as generic serialization. The rest (Raft, introductions, forwarded errors) is msgpack, see `membership/`.
- * Every message about a partition carries the epoch of the sender's view (H22).
+ * Every message about a partition carries the epoch of the sender's view (rule epoch-check).
  */
 
 import { StoreError } from '../contracts/errors.ts';
@@ -236,7 +236,7 @@ function readDigest(source: ByteReader): Container {
 
 /** Replicates a write to another owner: the coordinator's filled container, and the dots of the writes. */
 export interface ReplicateRequest extends KeyAddress {
-  /** Hinted handoff. Only such a message may bring writes of previous incarnations (rule C9). */
+  /** Hinted handoff. Only such a message may bring writes of previous incarnations (rule agreed-retirement). */
   readonly isHintDelivery?: boolean;
   /** A read waits for this repair, so even a full disk accepts it. Otherwise the key could not be read. */
   readonly writeBack?: boolean;

@@ -29,9 +29,9 @@ const QUIET_TICKS = 2;
 const POLL_MS = 20;
 
 /**
- * Estimates how long a request may have waited in its socket's buffer (H33). After a pause of this process, requests
- * that were sent meanwhile look new, although their clients may have timed out. So everything that arrives on a
- * connection counts as older by the length of the pause, until its buffer has been found empty.
+ * Estimates how long a request may have waited in its socket's buffer (rule no-late-writes). After a pause of this
+ * process, requests that were sent meanwhile look new, although their clients may have timed out. So everything that
+ * arrives on a connection counts as older by the length of the pause, until its buffer has been found empty.
  */
 export class SocketBacklog {
   private readonly sources = new Set<Source>();
@@ -98,8 +98,8 @@ export class SocketBacklog {
 }
 
 /**
- * The rest of a change's timeout after `waitedMs`. No change starts after its deadline (H33): the client may have
- * retried it elsewhere, and others may have written since. Errors: not-ready.
+ * The rest of a change's timeout after `waitedMs`. No change starts after its deadline (rule no-late-writes): the
+ * client may have retried it elsewhere, and others may have written since. Errors: not-ready.
  */
 export function timeLeft(timeoutMs: number, waitedMs: number): number {
   if (waitedMs < timeoutMs) return timeoutMs - waitedMs;

@@ -50,8 +50,8 @@ const ROW_STORED_BYTES = storedBytes(32);
  * The keys and bytes of each bucket in each partition. The state table has a row for each pair that is not empty.
  * Memory holds only the rows that have changed since the last checkpoint.
  *
- * 1. Every transaction leaves the rows true for the objects in the table (rule C17). So the log needs no record of
- *    them: its replay changes them like any write.
+ * 1. Every transaction leaves the rows true for the objects in the table (rule atomic-counts). So the log needs no
+ *    record of them: its replay changes them like any write.
  * 2. Otherwise the partition is *stale*, and the table says so. That happens if an object has vanished, if an object
  *    is unreadable when it is replaced, if a row is damaged, and if the folder comes from a backup or an earlier release.
  * 3. A recount corrects the rows. The partition stays stale on disk until a checkpoint has written all of them.

@@ -364,7 +364,7 @@ const insertedBytes = (records: readonly LogRecord[]): number =>
 /**
  * The number of objects that the state table has of each partition. The table holds these numbers too, and every commit
  * keeps them true. So a start detects objects that have vanished from the disk. They leave no bad checksum: without the
- * number they would look deleted, and the other owners would delete them too (H1).
+ * number they would look deleted, and the other owners would delete them too (rule loss-is-noticed).
  */
 class ObjectCounts {
   /** Partitions with more or fewer objects on disk than were written there. */

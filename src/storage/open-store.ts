@@ -93,11 +93,11 @@ interface Replay {
  * together, from sequence `first` on. Byte strings in them are views: copy what is kept. All of them are on disk, since
  * the state must not run ahead of the log there. `logged` gets all writes that the log has, up to the last change.
  *
- * If the next change is missing, either a power cut tore the end of the log, or something damaged the log (R12). It is
- * damage if any later group says that the change had been flushed. Otherwise it was never acknowledged as durable, and
- * it is dropped with all that follows. Damage to the last group that was flushed looks like a torn end, since no later
- * group vouches for it. Changes up to `completed` are in the state already, so it does not matter if they are missing
- * here.
+ * If the next change is missing, either a power cut tore the end of the log, or something damaged the log (rule
+ * torn-tail-only). It is damage if any later group says that the change had been flushed. Otherwise it was never
+ * acknowledged as durable, and it is dropped with all that follows. Damage to the last group that was flushed looks
+ * like a torn end, since no later group vouches for it. Changes up to `completed` are in the state already, so it does
+ * not matter if they are missing here.
  */
 async function replayLog(
   { checksum32, logger }: StoreSettings,

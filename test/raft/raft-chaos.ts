@@ -31,7 +31,10 @@ interface ChaosHost {
   /** What was written, some of it not flushed. */
   written: StoredState;
   outstanding: Ready | undefined;
-  /** The ids that have gone for good, as far as it has applied the log: it no longer hears them (R7). */
+  /**
+   * The ids that have gone for good, as far as it has applied the log: it no longer hears them (rule
+   * removed-leader-resigns).
+   */
   readonly gone: Set<number>;
 }
 

@@ -39,8 +39,8 @@ import { actor, bytesOf } from './causality.ts';
  *
  * The first line says clock and not context: a blind write's answer covers what it replaced, not what that had replaced
  * before, so a context that a client hands on may name a write and not what it covers. Once the clocks are equal the
- * lines meet. A write that nobody has when its actor is retired is lost (rule C9): it is not a sibling, and what it
- * covered is there, unless something that is there covered the lost write.
+ * lines meet. A write that nobody has when its actor is retired is lost (rule agreed-retirement): it is not a sibling,
+ * and what it covered is there, unless something that is there covered the lost write.
  */
 interface Write {
   readonly key: string;
@@ -60,7 +60,10 @@ interface Message {
 class Replica {
   causalClock: DotSet = EMPTY_DOTS;
   readonly objects = new Map<string, Container>();
-  /** The replicas with which a wiped one must still exchange before it may be read, or asked for its data (rule C8). */
+  /**
+   * The replicas with which a wiped one must still exchange before it may be read, or asked for its data (rule
+   * catch-up-after-loss).
+   */
   readonly missing = new Set<Replica>();
   actor: Actor;
 
@@ -218,7 +221,7 @@ export class World {
   /**
    * Wipes the disk of a replica, one at a time. Writes that it alone had are lost. Repairs of reads that it had
    * answered are dropped: they name no write, so if one arrived after all clocks are equal, only a comparison of
-   * contents would notice it (rule C10).
+   * contents would notice it (rule compare-content).
    */
   wipe(replica: Replica): void {
     const others = this.replicas.filter((other) => other !== replica);

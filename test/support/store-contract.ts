@@ -229,7 +229,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect(store.unflushed(p1, key('other'))).toBe(0);
     });
 
-    it('counts what the clock took in beside the objects as a change of every key of the partition (C7)', async () => {
+    it('counts what the clock took in beside the objects as a change of every key of the partition (reply-after-flush)', async () => {
       const absorbed = store.applyClock(p1, dotSetOf([dot(1)]));
       expect(store.unflushed(p1, key('a'))).toBe(absorbed);
       expect(store.unflushed(p2, key('a'))).toBe(0);

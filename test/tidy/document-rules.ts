@@ -66,18 +66,18 @@ function anchorsOf(text: string): ReadonlySet<string> {
   return new Set([...names, ...Array.from(text.matchAll(/<a id="([\w-]+)">/g), ([, name = '']) => name)]);
 }
 
-/**
- * Rules as comments, tests and mutations cite them: `(rule C8, H1)`, `R5: ...`, `rule: 'W'`. An escape like `%C3` is
- * not a citation, nor is an alternative like `i8|I8`.
- */
+const RULE_NAME = /[a-z]+(?:-[a-z]+)+/g;
+const CITATION = new RegExp(String.raw`\b[Rr]ules?(?:(?:: '|,?[\s*/]+(?:and )?)${RULE_NAME.source})+`, 'g');
+
+/** Rules that comments and mutations cite by name. */
 export function citedRules(files: readonly SourceFile[]): readonly string[] {
-  const names = files.flatMap(({ text }) => text.match(/(?<![\w%|])[CHILR]\d{1,2}\b|(?<=\brule: ')\w+(?=')/g) ?? []);
+  const names = files.flatMap(({ text }) => text.match(CITATION) ?? []).flatMap((list) => list.match(RULE_NAME) ?? []);
   return [...new Set(names)].sort();
 }
 
-/** Rules that the page has a row for: `` | `C8` | ... ``. */
+/** Rules that the page has a row for: `` | `one-merge` | ... ``. */
 export function describedRules({ text }: SourceFile): readonly string[] {
-  return [...text.matchAll(/^\| `(\w+)` \|/gm)].map(([, name]) => name ?? '').sort();
+  return [...text.matchAll(/^\| `([\w-]+)` \|/gm)].map(([, name]) => name ?? '').sort();
 }
 
 /**

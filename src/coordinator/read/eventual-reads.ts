@@ -93,7 +93,7 @@ function resultOf(
 
 /**
  * Covers the sibling or its CRDT entries, also if it was deleted. Other deleted dots may be copies of a sibling that the
- * client has not read, and a write that covers one copy replaces all (C14).
+ * client has not read, and a write that covers one copy replaces all (rule ranked-races).
  */
 function contextOfSibling(asked: Dot, returned: readonly SiblingView[], container: Container): DotSet {
   if (returned.length > 0) return dotSetOf(returned.flatMap(({ dot, merged }) => merged?.dots ?? [dot]));

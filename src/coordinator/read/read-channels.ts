@@ -83,7 +83,7 @@ class QueryChannel implements Channel<Query, ReadReply> {
 
   private readNow({ read, contact }: Query, listener: LocalListener<ReadReply>): void {
     let reply = NO_HINT;
-    /** Must be durable before the reply (C7); 0 if it already is. */
+    /** Must be durable before the reply (rule reply-after-flush); 0 if it already is. */
     let sequence: Sequence = 0;
     try {
       if (isOwner(contact)) {

@@ -206,7 +206,7 @@ describe('a read that fetches an omitted value', () => {
   });
 });
 
-describe('a read that writes back (H11)', () => {
+describe('a read that writes back (monotonic-reads)', () => {
   it('sends the result to all stale owners, and responds when enough have it', () => {
     const { read } = repliedWith([NEW], { zones: 'aaaa', r: 3 });
     read.has('n2', OLD);

@@ -50,7 +50,8 @@ const NONE: readonly never[] = [];
  *
  * 1. `querying`: asks as many nodes as must reply, and merges their replies.
  * 2. `fetching`: a sibling is known only from a digest. Asks for its version.
- * 3. `writing-back`: too few owners have the result for the next read to find it (H11). Sends it to them.
+ * 3. `writing-back`: too few owners have the result for the next read to find it (rule monotonic-reads). Sends it to
+ *    them.
  * 4. `repairing`: the client has its response. After the last reply, the owners that are stale get the result (read
  *    repair). Fallbacks hold only hints, and are not repaired.
  *

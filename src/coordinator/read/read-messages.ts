@@ -48,7 +48,7 @@ export type ReadReply = Found | { readonly kind: 'no-hint' } | { readonly kind: 
 
 export interface Found {
   readonly kind: 'found';
-  /** Filled, and durable at the node (C7). A digest has no versions. */
+  /** Filled, and durable at the node (rule reply-after-flush). A digest has no versions. */
   readonly container: Container;
   readonly hidden: HiddenWrites;
 }

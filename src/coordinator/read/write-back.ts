@@ -10,7 +10,7 @@ import type { ReadQuorum } from './read-quorum.ts';
 
 /**
  * Chooses the owners that are sent a read's result before the response, and counts those that have it. They must be
- * enough for every later quorum to include one of them (H11):
+ * enough for every later quorum to include one of them (rule monotonic-reads):
  *
  * 1. As many owners as had to reply, in the same zones. If a fallback was needed, `pr` owners are enough.
  * 2. While the partition changes its owners, as many of the other side. That is not needed if nothing was found, or if

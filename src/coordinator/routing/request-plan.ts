@@ -40,7 +40,10 @@ const ownerOf = ({ owner }: Contact): Member => owner;
 
 const isUnreachable = ({ status }: Contact): boolean => status === 'suspect' || status === 'down';
 
-/** The quorum of the request, else of its bucket or the cluster (H13). Errors: bad-parameter if it exceeds N. */
+/**
+ * The quorum of the request, else of its bucket or the cluster (rule exact-quorums). Errors: bad-parameter if it
+ * exceeds N.
+ */
 export function requireQuorum(
   { state }: MembershipView,
   kind: 'r' | 'w',
@@ -90,7 +93,7 @@ export interface PlanDeps {
  * 1. steady owners. This node comes first, then its zone, then near nodes;
  * 2. owners that are flapping, slow or stalled, the slowest last;
  * 3. fallbacks, one for each owner that is unreachable, stalled or full (Dynamo 4.6, only with a sloppy quorum), and
- *    none that would put the replicas on fewer machines (H34);
+ *    none that would put the replicas on fewer machines (rule fallback-machine-spread);
  * 4. owners that are suspected, have no incarnation yet, or are resyncing: they may reject or delay the request.
  *
  * While the partition changes its owners, writes go to those of both sides, and one that serves reads coordinates them.

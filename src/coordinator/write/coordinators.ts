@@ -12,7 +12,10 @@ interface Attempt {
   failure: Failure | undefined;
 }
 
-/** The nodes that were asked to coordinate one write, and what the client may be told if none succeeds (H10). */
+/**
+ * The nodes that were asked to coordinate one write, and what the client may be told if none succeeds (rule
+ * honest-outcomes).
+ */
 export class Coordinators {
   private attempts: Attempt[] = [];
 

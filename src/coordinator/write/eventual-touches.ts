@@ -1,4 +1,7 @@
-/** A client's touch of a key in an eventual bucket (rule C16): a read, and then a write for the values that it found. */
+/**
+ * A client's touch of a key in an eventual bucket (rule latest-touch-wins): a read, and then a write for the values
+ * that it found.
+ */
 
 import { StoreError } from '../../contracts/errors.ts';
 import { dotSetOf } from '../../core/causality/dot-set.ts';
@@ -10,7 +13,10 @@ import { readEventual } from '../read/eventual-reads.ts';
 import { type EventualDeps, runWrite, taskOf } from './eventual-writes.ts';
 import { changed } from './fixed-write.ts';
 
-/** The value may go between the read and the write. Only another read can tell that for certain (rule C7). */
+/**
+ * The value may go between the read and the write. Only another read can tell that for certain (rule
+ * reply-after-flush).
+ */
 const ATTEMPTS_MAX = 3;
 
 /** Errors: not-found, wrong-type, not-supported, and those of reads and writes. */

@@ -57,8 +57,8 @@ export function writeEventual(deps: EventualDeps, request: WriteRequest, batchSi
 const LWW_RETRY_MS_MIN = 2 * PROOF_DELAY_MS.urgent;
 
 /**
- * Under LWW, a key reaches the limit of siblings only with losers that wait for a proof (rule C18). Its owner has asked
- * the metadata leader for one, so the write is tried again.
+ * Under LWW, a key reaches the limit of siblings only with losers that wait for a proof (rule drop-on-proof). Its owner
+ * has asked the metadata leader for one, so the write is tried again.
  */
 function runLwwWrite(
   deps: EventualDeps,

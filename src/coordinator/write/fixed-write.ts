@@ -1,6 +1,6 @@
 /**
- * What a write must read, and how that fixes its place among the key's writes (rules C13 and H31). Once fixed, a write
- * replaces the same values wherever and however late it is stored.
+ * What a write must read, and how that fixes its place among the key's writes (rules read-before-write and
+ * idempotent-retries). Once fixed, a write replaces the same values wherever and however late it is stored.
  */
 import { EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';

@@ -27,9 +27,10 @@ import type {
  *
  * - `collecting`: the write goes to all others in the plan during the local flush. Hinted handoff: a fallback keeps it
  *   for each owner that is unreachable or fails meanwhile. The client gets its response once enough nodes have the
- *   write durably; with `returnValue`, this node must be one of them (C7). There is no rollback: a write that missed
- *   its quorum may have been applied, and the response says so (H10).
- * - `responded`: after the last reply or timeout, this node keeps hints for the owners that still lack the write (H14).
+ *   write durably; with `returnValue`, this node must be one of them (rule reply-after-flush). There is no rollback: a
+ *   write that missed its quorum may have been applied, and the response says so (rule honest-outcomes).
+ * - `responded`: after the last reply or timeout, this node keeps hints for the owners that still lack the write (rule
+ *   hint-for-slow-owner).
  */
 export class ReplicationMachine implements Machine<WriteMessage, WriteReply, AppliedWrite> {
   private state: 'collecting' | 'responded' = 'collecting';
@@ -142,7 +143,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     };
   }
 
-  /** Has the epoch of this node's view, which may differ from that of the forwarding node (H23). */
+  /** Has the epoch of this node's view, which may differ from that of the forwarding node (rule staged-handover). */
   private request(mayBeDelta: boolean): ReplicateRequest {
     const { view, write } = this.task;
     const { sentDots: dots, filled } = this.written;

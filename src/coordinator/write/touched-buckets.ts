@@ -2,8 +2,8 @@ import { StoreError } from '../../contracts/errors.ts';
 import type { Membership } from '../../membership/membership.ts';
 
 /**
- * Marks a bucket in the cluster state before its first touch (rule C16). Only in such buckets must replicas keep expired
- * values as tombstones, until they are sure to have missed no touch.
+ * Marks a bucket in the cluster state before its first touch (rule latest-touch-wins). Only in such buckets must
+ * replicas keep expired values as tombstones, until they are sure to have missed no touch.
  *
  * A replica drops a value at once only if a read of the metadata, begun after the value's expiry, has shown no mark. A
  * touch that follows the mark then comes after the expiry too, and fails.

@@ -53,7 +53,7 @@ const summaryChannel = ({ summaries, batched }: StoreDeps): ChannelOf<'summary'>
 const storeChannel = (deps: StoreDeps): ChannelOf<'store'> => ({
   hedge: new HedgeDelay(WRITES),
   local(message, timeoutMs, listener) {
-    // After a pause of the process, replies may be handled before timers (H33).
+    // After a pause of the process, replies may be handled before timers (rule no-late-writes).
     if (timeoutMs < 1) throw new Rejection('not-ready', 'the write timed out before it began');
     if (deps.calls.isStopped) throw new Rejection('not-ready', 'this node is stopping');
     listener.done(storeHere(deps, message));

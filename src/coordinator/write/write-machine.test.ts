@@ -101,7 +101,7 @@ class Put {
 const KEYED = { idempotencyKey: 'a' };
 
 describe('at an owner, a blind put', () => {
-  it('takes the merged context and the latest timestamp of a majority (C13)', () => {
+  it('takes the merged context and the latest timestamp of a majority (read-before-write)', () => {
     const put = new Put('n2');
     expect(put.on('start')).toEqual(['summary n2', 'summary n3']);
     expect([put.summary('n2', 9), put.summary('n3', 7)]).toEqual([[], ['final n2']]);
@@ -121,7 +121,7 @@ describe('at an owner, a blind put', () => {
     }
   });
 
-  it('is repeated by the owner that has its receipt (H31)', () => {
+  it('is repeated by the owner that has its receipt (idempotent-retries)', () => {
     const put = new Put('n1', KEYED);
     put.on('start');
     put.summary('n1', 1);
@@ -142,7 +142,7 @@ describe('at an owner, a blind put', () => {
     expect(put.stored[0]?.checkedIn).toBeUndefined();
   });
 
-  it('is not applied if its deadline comes during the read (H10)', () => {
+  it('is not applied if its deadline comes during the read (honest-outcomes)', () => {
     const put = new Put('n1');
     put.on('start');
     expect([put.on('deadline'), put.summary('n2', 1)]).toEqual([['fail'], []]);
@@ -158,7 +158,7 @@ describe('at a node that is no owner', () => {
     return { put, effects: put.summary('n2', 2) };
   }
 
-  it('all copies of a put are the same write (H3)', () => {
+  it('all copies of a put are the same write (hedge-same-write)', () => {
     const { put, effects } = afterRead();
     expect([effects, put.on('timer'), put.fails('n2'), put.on('timer')]).toEqual([
       ['final n1'],
@@ -170,7 +170,7 @@ describe('at a node that is no owner', () => {
     expect(put.stored[0]).toMatchObject({ timestamp: 2, idempotencyKey: expect.stringContaining('name') });
   });
 
-  it('a keyed put reads again, and takes nothing from that read but its receipt (H31)', () => {
+  it('a keyed put reads again, and takes nothing from that read but its receipt (idempotent-retries)', () => {
     const { put, effects } = afterRead(KEYED);
     expect([effects, put.summary('n1', 8), put.summary('n2', 9)]).toEqual([
       ['summary n1', 'summary n2'],
@@ -181,7 +181,7 @@ describe('at a node that is no owner', () => {
     expect(afterRead(KEYED).put.summary('n1', 8, { hasWrite: true })).toEqual(['repeat n1']);
   });
 
-  it("an owner's error is not passed on as `not_applied` while another owner may have the write (H10)", () => {
+  it("an owner's error is not passed on as `not_applied` while another owner may have the write (honest-outcomes)", () => {
     const { put } = afterRead();
     put.on('timer');
     const error = new StoreError('sibling-limit', 'too many', { outcome: 'not_applied' });

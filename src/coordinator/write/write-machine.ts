@@ -65,11 +65,12 @@ const LOCAL_MAJORITY = { total: 'local_quorum', owners: 0 } as const;
  * be hedged: see `isRepeatable` and `isHedged`.
  *
  * - `reading`: a write that replaces values which its client has not read gets them from a majority's summaries, as in
- *   ABD (C13). That fixes its context and timestamp. A summary with its receipt shows that it is a retry (H31).
+ *   ABD (rule read-before-write). That fixes its context and timestamp. A summary with its receipt shows that it is a
+ *   retry (rule idempotent-retries).
  * - `confirming`: a keyed write reads once more, for its receipt alone. Its first attempt may have reached a majority
  *   between two replies, and the later reply may show a write that has followed that attempt.
  * - `storing`: an owner stores the write itself. Another node forwards it, and after the hedge delay to the next owner
- *   too: all copies have one context, timestamp and name, so they count as one write (H3).
+ *   too: all copies have one context, timestamp and name, so they count as one write (rule hedge-same-write).
  * - `replicating`: this node has stored it, and {@link ReplicationMachine} does the rest.
  */
 export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWrite> {

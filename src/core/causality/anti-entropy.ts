@@ -30,8 +30,8 @@ export function fillForKey(theirs: Container, theirClock: DotSet, mine: Containe
 
 /**
  * Drops late writes from a container that arrives during a full comparison, for a key that the comparison has passed
- * (rule C2). Our clock adopts `startClock` when the comparison ends. So a write that `startClock` has, and that is not
- * here, was overwritten or deleted.
+ * (rule adopt-clock-last). Our clock adopts `startClock` when the comparison ends. So a write that `startClock` has,
+ * and that is not here, was overwritten or deleted.
  */
 export function withoutReplaced(arriving: Container, mine: Container, startClock: DotSet): Container {
   const isLate = ({ dot }: Sibling): boolean => hasDot(startClock, dot) && !hasSibling(mine, dot);
@@ -41,8 +41,8 @@ export function withoutReplaced(arriving: Container, mine: Container, startClock
 }
 
 /**
- * Repairs damage: adds the siblings that our replica of a key has lost (rule C10). `shared` is the clock that both
- * owners had when the comparison began; later writes are left to normal syncs.
+ * Repairs damage: adds the siblings that our replica of a key has lost (rule compare-content). `shared` is the clock
+ * that both owners had when the comparison began; later writes are left to normal syncs.
  *
  * If two owners have equal clocks and different siblings, one of the replicas is damaged, and nobody can say which. A
  * merge would take the missing sibling for overwritten and delete the healthy copy as well. So each owner adds what it

@@ -40,7 +40,7 @@ const has = (container: Container, at: Dot) => container.siblings.some((sibling)
 const encode = (container: Container) => Uint8Array.from(encodeContainer(container));
 
 describe('container', () => {
-  it('law 1: merge is associative, commutative and idempotent (H5)', () => {
+  it('law 1: merge is associative, commutative and idempotent (one-merge)', () => {
     fc.assert(
       fc.property(anyContainer, anyContainer, anyContainer, (a, b, c) => {
         expect(merge(merge(a, b), c)).toEqual(merge(a, merge(b, c)));
@@ -250,7 +250,7 @@ describe('a coordinated write', () => {
     expect(isEmptyContainer(copy.stored())).toBe(true);
   });
 
-  it('leaves exactly two siblings when two writers go on with what each last wrote (H2)', () => {
+  it('leaves exactly two siblings when two writers go on with what each last wrote (replace-only-seen)', () => {
     const copy = new ReplicaCopy();
     const contexts: DotSet[] = [EMPTY_DOTS, EMPTY_DOTS];
     for (let turn = 0; turn < 100; turn++) {

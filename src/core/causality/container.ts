@@ -7,17 +7,18 @@
  *
  * Absence is information. A filled container that has a dot in its context but no such sibling says that the value was
  * overwritten or deleted. So a read error must never become an empty container, and a context must never be merged into
- * a clock: the context also has dots of other keys, whose values this replica may not have seen (invariant 3).
+ * a clock: the context also has dots of other keys, whose values this replica may not have seen (rule
+ * clock-matches-data).
  *
  * Laws, with `⊔` = {@link merge}, on filled containers of one key:
  * 1. `⊔` is associative, commutative and idempotent. Every message that brings another replica's container is merged by
- *    it (H5).
+ *    it (rule one-merge).
  * 2. A sibling of `a ⊔ b` is a sibling of both, or of one whose dot the other's context lacks. If both have it, its
  *    expiry is that of the later touch ({@link ./touch.ts}).
  * 3. The context has the dots of all siblings; `strip(fill(stored, clock), clock) = stored` for a stripped `stored`.
  * 4. A client's write adds one sibling, or none if it deletes. It removes exactly the siblings that its context has
- *    (H2); a blind write, one without a context, removes all. The new context has the dots of the old one, those of the
- *    client's, the new dot, and no others.
+ *    (rule replace-only-seen); a blind write, one without a context, removes all. The new context has the dots of the
+ *    old one, those of the client's, the new dot, and no others.
  *
  * Sources: Goncalves et al., "DottedDB: Anti-Entropy without Merkle Trees, Deletes without Tombstones" (SRDS 2017), 4;
  * "Concise Server-Wide Causality Management for Eventually Consistent Data Stores" (DAIS 2015), 4.

@@ -5,10 +5,11 @@
  * replica that missed a stretch of writes pays for one run, not for each write that follows.
  *
  * A *floor* stands for every dot of every actor of one member up to an incarnation. It replaces the entries of previous
- * incarnations once all replicas agree on them (rule C9). It is the entry of the actor (member, that incarnation) with
- * all counters, and the first entry of its member.
+ * incarnations once all replicas agree on them (rule agreed-retirement). It is the entry of the actor (member, that
+ * incarnation) with all counters, and the first entry of its member.
  *
- * Why not a plain version vector (`actor -> highest counter`): it would claim the writes in the gaps (rule C5).
+ * Why not a plain version vector (`actor -> highest counter`): it would claim the writes in the gaps (rule
+ * exact-dot-sets).
  *
  * Laws, with `∪` = {@link union}, `\` = {@link subtract}, `⊆` = {@link isSubset}:
  * 1. `∪` is associative, commutative, idempotent, with {@link EMPTY_DOTS} as its neutral element.

@@ -81,7 +81,7 @@ describe('a write at a fallback', () => {
     );
   });
 
-  it('without hints replaces nothing, not even what it wrote itself before (C5)', () => {
+  it('without hints replaces nothing, not even what it wrote itself before (exact-dot-sets)', () => {
     const later = write(EMPTY_CONTAINER, '7.1.2', 'later').filled;
     expect(later.context).toEqual(dots('7.1.2'));
     expect(textsOf(dotsIn(dotsOf(merge(containerOf([dot('7.1.1')]), later))))).toEqual(['7.1.1', '7.1.2']);

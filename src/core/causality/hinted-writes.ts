@@ -1,9 +1,9 @@
 /**
  * Hinted handoff: the writes to one key that an unreachable owner has missed, merged into one container.
  *
- * A fallback has no clock of the partition: it knows what its hints hold, and nothing else (rule C6). A write that it
- * coordinates is `coordinateWrite` on what the hints hold and an empty clock. Even its own earlier dots are not in that
- * write's context: an owner may have them, and this fallback may have forgotten their keys.
+ * A fallback has no clock of the partition: it knows what its hints hold, and nothing else (rule hints-list-dots). A
+ * write that it coordinates is `coordinateWrite` on what the hints hold and an empty clock. Even its own earlier dots
+ * are not in that write's context: an owner may have them, and this fallback may have forgotten their keys.
  *
  * Laws, with `⊕` = {@link mergeHinted}:
  * 1. `⊕` is associative, commutative and idempotent, and merges containers as replicas do.

@@ -1,6 +1,7 @@
 /**
- * A touch is *late* if an owner has dropped the expired value before it gets the touch (rule C16). There the value
- * counts as deleted, but no write says so. Other owners would keep it, although their clocks are equal to that one.
+ * A touch is *late* if an owner has dropped the expired value before it gets the touch (rule latest-touch-wins). There
+ * the value counts as deleted, but no write says so. Other owners would keep it, although their clocks are equal to
+ * that one.
  */
 import { type Container, hasSibling, type MergedWrite } from './container.ts';
 import { type DotSet, hasDot } from './dot-set.ts';

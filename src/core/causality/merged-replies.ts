@@ -38,7 +38,7 @@ interface ReplicaReply<N> {
  * it while a write to any key is in flight, so every read would start a needless repair.
  *
  * Why report deletions: if one replica has seen a delete and the next has never seen the value, both show nothing. A
- * third one that still has the value would show it again (H11). `K` is reported for the same reason.
+ * third one that still has the value would show it again (rule monotonic-reads). `K` is reported for the same reason.
  *
  * The dots of `D` may be named to a replica that merges `m`, because `m` shows their siblings or covers them (invariant
  * 3). Those of `K` are not named, since there may be thousands. `m` covers them, so they reach the key's context now

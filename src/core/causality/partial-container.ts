@@ -13,8 +13,8 @@
  * `m ⊔ restoreVersions(p) = m ⊔ t`, or {@link MissingVersions} names the versions that must be sent. It holds whichever
  * versions are omitted, so a sender may go by an outdated clock of the receiver.
  *
- * The law relies on a dot naming one value, for ever. So a version with a touch is never omitted (rule C16). A repair
- * of damage cannot rely on dots, and must request all versions (rule C10).
+ * The law relies on a dot naming one value, for ever. So a version with a touch is never omitted (rule
+ * latest-touch-wins). A repair of damage cannot rely on dots, and must request all versions (rule compare-content).
  *
  * A CRDT operation sends a delta: a container with its new siblings and, as context, their dots and those that it has
  * replaced. That is enough for an owner that has applied all of the replaced writes ({@link checkReplaced}). Otherwise

@@ -90,7 +90,7 @@ describe('replicas of a partition', () => {
     );
   });
 
-  it('keep one sibling of each writer that goes on from its own last answer, wherever it writes (H2)', () => {
+  it('keep one sibling of each writer that goes on from its own last answer, wherever it writes (replace-only-seen)', () => {
     const turn = fc.record({ writer: fc.nat({ max: 1 }), at: pick, deliveries: fc.array(pick, { maxLength: 3 }) });
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 5 }), fc.array(turn, { maxLength: 40, size: 'max' }), (size, turns) => {

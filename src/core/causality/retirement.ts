@@ -1,5 +1,5 @@
 /**
- * Garbage collection of clocks: the retirement of previous incarnations (rule C9), as pure functions.
+ * Garbage collection of clocks: the retirement of previous incarnations (rule agreed-retirement), as pure functions.
  *
  * Each incarnation of a node writes as a new actor, so clocks would grow with every restart. Once the owners of each
  * partition agree on the dots of a member's previous incarnations, the *entries*, these are replaced by a floor: "every

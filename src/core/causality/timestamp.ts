@@ -3,7 +3,8 @@
  * of events within each.
  *
  * A write gets a greater timestamp than every write that it covers, whatever the wall clocks say. So the order of
- * timestamps never contradicts causality, and last-write-wins (LWW) has the same winner everywhere (rule C11).
+ * timestamps never contradicts causality, and last-write-wins (LWW) has the same winner everywhere (rule
+ * causal-timestamps).
  */
 export type Timestamp = number & { readonly __timestamp: unique symbol };
 

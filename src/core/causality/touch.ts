@@ -1,6 +1,7 @@
 /**
- * A touch changes the expiry of a value in place (rule C16). The value keeps its dot, so every write that covers the
- * value also covers all its touches, seen or not. A touch adds no sibling, so it cannot undo a delete or a put.
+ * A touch changes the expiry of a value in place (rule latest-touch-wins). The value keeps its dot, so every write that
+ * covers the value also covers all its touches, seen or not. A touch adds no sibling, so it cannot undo a delete or a
+ * put.
  *
  * The expiry is a last-write-wins register within the sibling. Of two copies of a sibling, a merge keeps the later one:
  * 1. A value without a touch is the earliest.

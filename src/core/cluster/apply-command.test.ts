@@ -176,7 +176,7 @@ describe('settings and buckets', () => {
 });
 
 describe('a proposal', () => {
-  it('is applied once, and gives the first result again (R10)', () => {
+  it('is applied once, and gives the first result again (apply-commands-once)', () => {
     const history = running();
     history.apply(settingsCommand(1, { r: 1 }));
     const before = history.state;

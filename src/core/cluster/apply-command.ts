@@ -4,7 +4,7 @@
  *
  * 1. Every node applies the same commands in the same order, so all hold the same state.
  * 2. A rejected command changes nothing but the record of its proposal. A command that is applied twice has no second
- *    effect, and the same result (R10).
+ *    effect, and the same result (rule apply-commands-once).
  * 3. `create` takes effect once.
  * 4. The epoch grows by one with every change that requests can notice: not with a retirement or a change of the
  *    metadata group, and with an incarnation only if an address changes.
@@ -206,7 +206,8 @@ function changeBucket(state: ClusterState, { bucket, properties, stamp: timestam
   if (problem !== undefined) return rejected(state, 'invalid', problem);
   if (deletionOf(state, bucket) !== undefined) return rejected(state, 'moved', `${bucket} is being deleted`);
   const before = state.buckets.get(bucket);
-  // Such a command was made for the deleted bucket. The new one would become linearizable unchecked (L9).
+  // Such a command was made for the deleted bucket. The new one would become linearizable unchecked (rule
+  // convert-when-empty).
   const skipsConversion = properties.conflict === 'refuse' && stage !== 'closed' && before?.conflict !== 'refuse';
   if (skipsConversion && state.deletions?.ended.some((one) => one.bucket === bucket))
     return rejected(state, 'moved', `${bucket} was deleted meanwhile`);

@@ -1,5 +1,5 @@
 /**
- * The deletion of a bucket, as the cluster state records it (rule C15).
+ * The deletion of a bucket, as the cluster state records it (rule bucket-stays-deleted).
  *
  * 1. It *begins* with one command. A member that has applied it stores nothing more of the bucket.
  * 2. Each member *purges* what it holds, and reports that.

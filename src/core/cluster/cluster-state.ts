@@ -35,7 +35,7 @@ export interface ClusterState {
   /** Absent until a bucket is deleted for the first time. */
   readonly deletions?: Deletions;
   readonly metadata: MetadataConfiguration;
-  /** The last proposal of each member, for deduplication (R10). */
+  /** The last proposal of each member, for deduplication (rule apply-commands-once). */
   readonly proposals: ReadonlyMap<NodeId, AppliedProposal>;
   /** The last retirement of each member, with entries of some earlier ones for late replicas and messages. */
   readonly retirements: ReadonlyMap<MemberNumber, Retirement>;
@@ -100,7 +100,7 @@ export interface Member extends NewMember, Located, Announcement {
   readonly protocol: number;
   /**
    * The member's id in the metadata group: at first its number. A member whose folder was lost or restored from a copy
-   * gets a new one, because it cannot keep what it promised under the old one (R3).
+   * gets a new one, because it cannot keep what it promised under the old one (rule new-id-after-loss).
    */
   readonly raft: RaftId;
 }

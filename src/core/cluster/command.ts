@@ -86,7 +86,8 @@ export interface IncarnationCommand {
 
 /**
  * Readmits a member whose data folder was lost or restored from a copy, with its current folder. It gets a new Raft id,
- * because what it promised under the old one is forgotten (R3), and must catch up with its data (C8).
+ * because what it promised under the old one is forgotten (rule new-id-after-loss), and must catch up with its data
+ * (rule catch-up-after-loss).
  */
 export interface ReadmitCommand {
   readonly kind: 'readmit';
@@ -100,7 +101,10 @@ export interface ReadmitCommand {
   readonly store: string;
 }
 
-/** Changes the metadata group by one step, if it is still as in `from`. The leader proposes one at a time (R5). */
+/**
+ * Changes the metadata group by one step, if it is still as in `from`. The leader proposes one at a time (rule
+ * one-voter-at-a-time).
+ */
 export interface ReconfigureCommand {
   readonly kind: 'reconfigure';
   readonly from: MetadataConfiguration;
@@ -125,7 +129,7 @@ export interface BucketCommand {
   readonly stage?: ConversionStage;
 }
 
-/** Marks a bucket before its first touch (C16). */
+/** Marks a bucket before its first touch (rule latest-touch-wins). */
 export interface TouchedCommand {
   readonly kind: 'touched';
   readonly origin: Origin;
@@ -148,7 +152,10 @@ export interface PurgedCommand {
   readonly since: Epoch;
 }
 
-/** Retires previous incarnations of one member, with the entries that the owners of every partition agree on (C9). */
+/**
+ * Retires previous incarnations of one member, with the entries that the owners of every partition agree on (rule
+ * agreed-retirement).
+ */
 export interface RetireCommand extends Retirement {
   readonly kind: 'retire';
   readonly origin: Origin;

@@ -165,7 +165,7 @@ describe('the voters', () => {
     away: fc.uniqueArray(fc.integer({ min: 1, max: 11 }), { maxLength: 4 }),
   });
 
-  it('change one at a time, and a majority of them can always be reached (laws 1-4, R5, R6)', () => {
+  it('change one at a time, and a majority of them can always be reached (laws 1-4, one-voter-at-a-time, vote-by-log)', () => {
     fc.assert(
       fc.property(group, ({ texts, voters, away }) => {
         const members = membersOf(texts);

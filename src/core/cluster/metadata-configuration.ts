@@ -8,7 +8,7 @@
  * Laws, for any number of steps from {@link nextConfiguration}:
  * 1. A step adds or removes at most one voter, so that majorities before and after it share a voter (Raft dissertation
  *    4.1).
- * 2. A new voter had the whole log before, as a learner (R6).
+ * 2. A new voter had the whole log before, as a learner (rule vote-by-log).
  * 3. A voter is removed only if a majority of the others can be reached. A voter that is to be replaced goes after its
  *    replacement has come, unless its Raft id is obsolete: then its vote is lost anyway.
  * 4. The steps come to an end. Then the voters are spread over zones as evenly as possible, and so over the machines of

@@ -3,7 +3,7 @@
  * its data folder.
  *
  * The folder may lack the end of the lost log, which may have given incarnations, epochs and Raft ids that nobody left
- * knows. None of them may be given again, or two writes could get the same dot (invariant 2). All of them are log
+ * knows. None of them may be given again, or two writes could get the same dot (rule unique-dots). All of them are log
  * indexes or lower numbers. So the new log starts far above any index that the lost one can have reached, and no other
  * code has to know about recoveries.
  *
@@ -13,7 +13,7 @@
  * 2. Cluster id, secret, members, owners, settings, buckets and retirements stay, and partitions that were to get other
  *    owners still are. Requests with an epoch from before are rejected.
  * 3. Earlier starts are forgotten, so that every other folder counts as an old copy: it keeps its objects and catches
- *    up (C8).
+ *    up (rule catch-up-after-loss).
  * 4. Two recoveries from folders of one group get different numbers, except in one of 2^43 cases.
  */
 

@@ -77,7 +77,10 @@ export function unfitQuorums(
   });
 }
 
-/** Whether reads see all acknowledged writes (I6). Levels by zone count as overlapping: n does not decide them. */
+/**
+ * Whether reads see all acknowledged writes (rule quorums-intersect). Levels by zone count as overlapping: n does not
+ * decide them.
+ */
 function overlap(r: QuorumLevel, w: QuorumLevel, n: number): boolean {
   if (isByZone(r) || isByZone(w)) return true;
   return (resolveLevel(r, n) ?? n) + (resolveLevel(w, n) ?? n) > n;

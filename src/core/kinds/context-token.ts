@@ -2,12 +2,13 @@
  * The `Causal-Context` token: a context, authenticated for one key of one cluster.
  *
  * `base64url( format, timestamp, dot set, facts, 16 bytes of MAC )`, at most 4,096 characters. The timestamp is not
- * below that of any write that the context covers (rule C11). The facts are receipts (H31) and states of sums (H32), if
- * there are any: the next write may be coordinated by an owner that has yet to get them, or has later ones. Tokens of
- * release 0.1.0 have neither. The MAC is over all that comes before it, under the cluster's secret, bound to bucket and
- * key: a token of another key, or a damaged one, must not erase anything (H4). A context over the limit is narrowed:
- * receipts go first, then the oldest sums, exceptions that are not siblings', and whole actors and floors from the
- * oldest incarnation up. Covering less is always safe; it can only leave siblings, and sums that have grown.
+ * below that of any write that the context covers (rule causal-timestamps). The facts are receipts (rule
+ * idempotent-retries) and states of sums (rule crdt-counts-once), if there are any: the next write may be coordinated
+ * by an owner that has yet to get them, or has later ones. Tokens of release 0.1.0 have neither. The MAC is over all
+ * that comes before it, under the cluster's secret, bound to bucket and key: a token of another key, or a damaged one,
+ * must not erase anything (rule signed-contexts). A context over the limit is narrowed: receipts go first, then the
+ * oldest sums, exceptions that are not siblings', and whole actors and floors from the oldest incarnation up. Covering
+ * less is always safe; it can only leave siblings, and sums that have grown.
  */
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { type Actor, actorIncarnation, sameDot } from '../causality/dot.ts';

@@ -1,6 +1,7 @@
 /**
- * What a node tells of a key before a write that has not read it itself (rule C13): no values, only what the write
- * needs to replace them. The merged summaries of a majority serve the write as a client's `Causal-Context` would.
+ * What a node tells of a key before a write that has not read it itself (rule read-before-write): no values, only what
+ * the write needs to replace them. The merged summaries of a majority serve the write as a client's `Causal-Context`
+ * would.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from '../bytes.ts';
 import { type DotSet, readDotSet, union, writeDotSet } from '../causality/dot-set.ts';

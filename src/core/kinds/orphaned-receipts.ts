@@ -1,5 +1,5 @@
 /**
- * Receipts that a merge would lose (rule H31).
+ * Receipts that a merge would lose (rule idempotent-retries).
  *
  * A write inherits the receipts of the siblings that its coordinator holds, and a few from its client's context. If
  * the coordinator has missed a sibling that the context covers, the write may lack some of that sibling's receipts, and

@@ -35,7 +35,7 @@ function settled(siblings: readonly Sibling[], step = 1): readonly Sibling[] {
   return inOrder([...siblings.filter((one) => !covered.includes(one.dot)), ...added]);
 }
 
-describe('a value loses (C14)', () => {
+describe('a value loses (ranked-races)', () => {
   it('to a higher put if both have read the same majority', () => {
     expect(names(losersAmong([checked('1.1.1', 5), checked('2.1.1', 3)]))).toEqual(['2.1.1']);
     const inRome = { checkedIn: 'rome' };

@@ -1,5 +1,5 @@
 /**
- * The one order that decides between racing writes, and between copies of one write (rule C14).
+ * The one order that decides between racing writes, and between copies of one write (rule ranked-races).
  *
  * Versions are ordered by rank, then by name, then by dot. The rank is the timestamp, except for two writes whose
  * retries must not overtake what came after their first attempt: a keyed write with a context ranks just above that

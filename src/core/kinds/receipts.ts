@@ -1,6 +1,6 @@
 /**
  * Idempotency records: what a key remembers of writes with an `Idempotency-Key`, so that no retry is applied twice
- * (H31).
+ * (rule idempotent-retries).
  *
  * Each sibling has its own receipt, and of the writes that it has replaced, directly or through others, the latest
  * {@link RECEIPTS_KEPT}. So a key remembers the writes whose value is still there, and the latest 8 others.

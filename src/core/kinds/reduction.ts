@@ -2,7 +2,7 @@
  * Conflict resolution and garbage collection: which siblings a replica may drop or hide on its own.
  *
  * A dot in the clock without its sibling already means "gone", so these decisions need no agreement: the next sync
- * spreads them. They must only be the same everywhere in the end, hence every version has a timestamp (H5).
+ * spreads them. They must only be the same everywhere in the end, hence every version has a timestamp (rule one-merge).
  *
  * Laws, with `r` = {@link reduce} for one `lwwUntil`:
  * 1. `r` keeps at least one sibling of any that it is given, and `r(r(s)) = r(s)`.

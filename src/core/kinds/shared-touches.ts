@@ -1,7 +1,7 @@
 /**
  * A retry or a hedge can store one put under two dots, and a touch changes only the copy that it has read. If the other
- * copy arrives later and wins (rule C14), the value would expire in spite of the touch. So copies share their latest
- * touch as soon as they meet (rule C16).
+ * copy arrives later and wins (rule ranked-races), the value would expire in spite of the touch. So copies share their
+ * latest touch as soon as they meet (rule latest-touch-wins).
  *
  * Why not let the touched copy win? An owner that has missed the touch would delete that one, and none would be left.
  */

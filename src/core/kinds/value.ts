@@ -95,8 +95,8 @@ function compareTimestamps(a: Candidate, b: Candidate): number {
  *   last one.
  * - A tombstone that hides an older version stays as long as that. If the older version has no order, only a write that
  *   covers both ends this.
- * - An expired value leaves a tombstone while this replica may have missed a touch (rule C16). Without its sibling, the
- *   value would count as deleted, and the other owners would drop it too.
+ * - An expired value leaves a tombstone while this replica may have missed a touch (rule latest-touch-wins). Without
+ *   its sibling, the value would count as deleted, and the other owners would drop it too.
  */
 function withoutExpired(
   siblings: Siblings,

@@ -23,7 +23,7 @@ export interface LatencyModel {
 export interface ReadsAfter {
   /** They do not show the write. */
   readonly stale: number;
-  /** They return the write, but must first write it back to owners that lack it (rule H11). */
+  /** They return the write, but must first write it back to owners that lack it (rule monotonic-reads). */
   readonly writtenBack: number;
 }
 

@@ -49,7 +49,7 @@ export function isWithin(level: QuorumLevel, n: number): boolean {
   return isByZone(level) || resolveLevel(level, n) !== undefined;
 }
 
-/** Why the quorum cannot be met with n owners. Nothing is lowered to fit (H13). */
+/** Why the quorum cannot be met with n owners. Nothing is lowered to fit (rule exact-quorums). */
 export function quorumProblem({ total, owners }: Quorum, n: number): QuorumProblem | undefined {
   if (!isWithin(total, n)) return { part: 'total', reason: expected(1, n, total) };
   if (owners === 0) return undefined;

@@ -170,7 +170,7 @@ describe('the tally of a write', () => {
     expect([tally.owners, tally.fallbacks]).toEqual([2, 0]);
   });
 
-  it('never counts a fallback towards pw (H9)', () => {
+  it('never counts a fallback towards pw (fallback-is-no-owner)', () => {
     const tally = writeOf(3, 2, 2);
     tally.addFallback(9, 1);
     expect(addAll(tally, '9+ 2+ 3+')).toBe('pending pending met');

@@ -19,13 +19,13 @@ type ReplyState = 'unqueried' | 'queried' | 'acked' | { readonly reason: string 
  * Each owner has a *slot*. It is taken once the owner or one of its fallbacks has acked, and lost once all of these
  * have failed. Laws:
  * 1. `met` iff each requirement has `total` of its slots taken, at least `owners` of them by the owners themselves
- *    (H9).
+ *    (rule fallback-is-no-owner).
  * 2. `failed` iff for some requirement too few slots, or too few owners, are left.
  * 3. `met` and `failed` are final and mutually exclusive.
  * 4. Only the first reply of a node counts.
  * 5. The outcome after a set of replies does not depend on their order.
  * 6. Once every node has replied, the outcome is not `pending`.
- * 7. Without fallbacks, a met write and a met read with `r + w > n` have an owner in common (I6).
+ * 7. Without fallbacks, a met write and a met read with `r + w > n` have an owner in common (rule quorums-intersect).
  *
  * Law 3 constrains the caller: a fallback for an owner is named before that owner's failure is added.
  */

@@ -28,7 +28,7 @@ function tickLeader(raft: RaftState): void {
   broadcastHeartbeat(raft);
 }
 
-/** Whether a quorum, the leader included, was active since the last check (R4). */
+/** Whether a quorum, the leader included, was active since the last check (rule stable-leader). */
 function checkQuorum(raft: RaftState): boolean {
   const isActive = (id: RaftId): boolean => id === raft.id || raft.progress.get(id)?.recentlyActive === true;
   const result = voteOfQuorum(raft.configuration, isActive);
@@ -66,7 +66,7 @@ function requestVotes(raft: RaftState, kind: 'vote' | 'pre-vote', isTransfer = f
 
 /**
  * Grants a vote if it is free and the candidate's log is at least as up to date (Raft 5.4.1). This node need not be a
- * voter in its own configuration: the candidate may know a later one (R6).
+ * voter in its own configuration: the candidate may know a later one (rule vote-by-log).
  */
 export function handleVoteRequest(raft: RaftState, message: MessageOf<'vote' | 'pre-vote'>): void {
   const isPreVote = message.kind === 'pre-vote';
@@ -85,7 +85,7 @@ export function handleVoteReply(raft: RaftState, message: MessageOf<'vote-reply'
   if (raft.role === awaitedBy) countVote(raft, message.from, message.granted);
 }
 
-/** Must follow the flush of the candidate's own vote, which counts only then (R1). */
+/** Must follow the flush of the candidate's own vote, which counts only then (rule persist-before-send). */
 export function countOwnVote(raft: RaftState): void {
   if (raft.role === 'candidate') countVote(raft, raft.id, true);
 }

@@ -33,7 +33,7 @@ export type MessageBody =
   /**
    * The sender's log does not match at `rejectedIndex`. It can match at `hintIndex` at the latest, and only if the
    * leader's term there is at most `hintTerm` (0: unknown). So the search takes one round trip for each term, not for
-   * each entry (R9).
+   * each entry (rule fast-log-repair).
    */
   | {
       readonly kind: 'append-rejected';

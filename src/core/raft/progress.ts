@@ -6,7 +6,8 @@ import { invariant } from '../invariant.ts';
  * for `recentlyActive` and `sentCommit` they change them only through the methods.
  *
  * - `probe`: it is not known where the logs match. One append at a time, until the member replies to it or a heartbeat.
- * - `replicate`: appends are sent before earlier ones are acknowledged, at most `inflightMax` of them (R13).
+ * - `replicate`: appends are sent before earlier ones are acknowledged, at most `inflightMax` of them (rule
+ *   bounded-replication).
  * - `snapshot`: the member needs entries that are compacted. It gets only heartbeats until the snapshot has arrived.
  */
 export class Progress {

@@ -20,8 +20,8 @@ const to1 = (from: number, messageTerm: number, body: MessageBody, to = 1): Raft
   ...body,
 });
 
-describe('R1: term, vote and entries are on disk before any message that depends on them', () => {
-  it('R1: the Ready that grants a vote also holds it, must be flushed, and gives nothing more until that is done', () => {
+describe('persist-before-send: term, vote and entries are on disk before any message that depends on them', () => {
+  it('persist-before-send: the Ready that grants a vote also holds it, must be flushed, and gives nothing more until that is done', () => {
     const host = RaftNetwork.of(3).host(2);
     host.node.step(to1(1, 2, { kind: 'vote', lastIndex: logIndex(10), lastTerm: term(1) }, 2));
     const ready = host.node.ready();
@@ -34,7 +34,7 @@ describe('R1: term, vote and entries are on disk before any message that depends
     expect(host.node.ready()).toBeUndefined();
   });
 
-  it('R1: a node that crashes after it has promised its vote does not promise it to another', () => {
+  it('persist-before-send: a node that crashes after it has promised its vote does not promise it to another', () => {
     const host = RaftNetwork.of(3).host(2);
     host.node.step(to1(1, 2, { kind: 'vote', lastIndex: logIndex(10), lastTerm: term(1) }, 2));
     host.process();
@@ -43,7 +43,7 @@ describe('R1: term, vote and entries are on disk before any message that depends
     expect(restarted.process()).toMatchObject([{ kind: 'vote-reply', granted: false }]);
   });
 
-  it('R1: the Ready that accepts an append holds its entries and must be flushed', () => {
+  it('persist-before-send: the Ready that accepts an append holds its entries and must be flushed', () => {
     const network = RaftNetwork.of(3);
     network.elect(1);
     network.propose(1, 'x');
@@ -54,7 +54,7 @@ describe('R1: term, vote and entries are on disk before any message that depends
     expect(ready).toMatchObject({ mustFlush: true, entries: [{ index: 12 }] });
   });
 
-  it('R1: a lone node leads, commits and gives out entries to apply only after its own flush', () => {
+  it('persist-before-send: a lone node leads, commits and gives out entries to apply only after its own flush', () => {
     const host = RaftNetwork.of(1).host(1);
     host.node.campaign();
     expect(host.node.status().role).toBe('candidate');
@@ -72,7 +72,7 @@ describe('R1: term, vote and entries are on disk before any message that depends
     expect(host.node.ready()?.committed).toMatchObject([{ index: 12 }]);
   });
 
-  it('R1: entries replaced while their flush was under way are written again, and not counted as written before', () => {
+  it('persist-before-send: entries replaced while their flush was under way are written again, and not counted as written before', () => {
     const host = RaftNetwork.of(3).host(2);
     const append = (from: number, messageTerm: number): RaftMessage => {
       const entries = [11, 12].map((index) => ({ index: logIndex(index), term: term(messageTerm), data: bytes('x') }));
@@ -91,8 +91,8 @@ describe('R1: term, vote and entries are on disk before any message that depends
   });
 });
 
-describe('R2: commitment by counting', () => {
-  it('R2: an entry of an earlier term is not committed by counting, but along with one of the own term', () => {
+describe('commit-own-term: commitment by counting', () => {
+  it('commit-own-term: an entry of an earlier term is not committed by counting, but along with one of the own term', () => {
     // Figure 8: 2/11 reaches a majority under the leader of term 4, and could still be replaced by 3/11.
     const network = new RaftNetwork();
     network.add(1, stored(voters(1, 2, 3), { terms: [2], term: 3 }));
@@ -123,8 +123,8 @@ describe('what a follower commits', () => {
   });
 });
 
-describe('R3: a lost disk', () => {
-  it('R3: a node that lacks what it acknowledged to the leader stops for good', () => {
+describe('new-id-after-loss: a lost disk', () => {
+  it('new-id-after-loss: a node that lacks what it acknowledged to the leader stops for good', () => {
     const network = RaftNetwork.of(3);
     network.elect(1);
     network.propose(1, 'x');
@@ -142,14 +142,14 @@ describe('R3: a lost disk', () => {
     expect(rolledBack.node.propose(bytes('x'))).toEqual({ kind: 'refused', reason: 'no-leader' });
   });
 
-  it('R3: what is meant for an earlier life of a node, under another id, is dropped', () => {
+  it('new-id-after-loss: what is meant for an earlier life of a node, under another id, is dropped', () => {
     const host = RaftNetwork.of(3).host(1);
     host.node.step(to1(2, 5, { kind: 'heartbeat', commit: logIndex(10), round: 0 }, 7));
     expect(host.node.ready()).toBeUndefined();
     expect(host.node.status().term).toBe(1);
   });
 
-  it('R3: neither votes nor acknowledgements of ids outside the configuration count', () => {
+  it('new-id-after-loss: neither votes nor acknowledgements of ids outside the configuration count', () => {
     const network = RaftNetwork.of(3);
     network.node(1).campaign();
     network.process(1);
@@ -177,8 +177,8 @@ describe('a vote', () => {
   });
 });
 
-describe('R4: pre-vote and check-quorum together', () => {
-  it('R4: a node whose term ran ahead is taken back in, instead of staying outside for ever', () => {
+describe('stable-leader: pre-vote and check-quorum together', () => {
+  it('stable-leader: a node whose term ran ahead is taken back in, instead of staying outside for ever', () => {
     const network = RaftNetwork.of(3);
     network.elect(1);
     network.add(3, { ...network.host(3).disk, hardState: { term: term(9), vote: raftId(3), commit: logIndex(11) } });
@@ -195,7 +195,7 @@ describe('R4: pre-vote and check-quorum together', () => {
     expect(network.node(3).status().term).toBeGreaterThan(9);
   });
 
-  it('R4: with one link of three cut, the leader that a quorum hears stays', () => {
+  it('stable-leader: with one link of three cut, the leader that a quorum hears stays', () => {
     const network = RaftNetwork.of(3);
     network.elect(1);
     for (let tick = 0; tick < 40; tick++) {
@@ -213,10 +213,10 @@ describe('R4: pre-vote and check-quorum together', () => {
   });
 });
 
-describe('R6: learners', () => {
+describe('vote-by-log: learners', () => {
   const configuration = { voters: ids(1, 2), outgoing: [], learners: ids(3) };
 
-  it('R6: whoever is asked votes by the log rule, a learner and a node without any configuration too', () => {
+  it('vote-by-log: whoever is asked votes by the log rule, a learner and a node without any configuration too', () => {
     for (const disk of [stored(configuration), joiningState()]) {
       const host = new RaftHost(raftConfig(3), disk);
       host.node.step(to1(2, 2, { kind: 'vote', lastIndex: logIndex(10), lastTerm: term(1) }, 3));
@@ -227,7 +227,7 @@ describe('R6: learners', () => {
     expect(behind.process()).toMatchObject([{ kind: 'vote-reply', granted: false }]);
   });
 
-  it('R6: a learner receives the log, counts for nothing and never campaigns', () => {
+  it('vote-by-log: a learner receives the log, counts for nothing and never campaigns', () => {
     const network = new RaftNetwork();
     for (const id of [1, 2, 3]) network.add(id, stored(configuration));
     network.elect(1, 1, 2);
@@ -246,8 +246,8 @@ describe('R6: learners', () => {
   });
 });
 
-describe('R8: snapshots', () => {
-  it('R8: a received snapshot is given out once, with configuration and term, and with the commit index of the same change', () => {
+describe('atomic-snapshot: snapshots', () => {
+  it('atomic-snapshot: a received snapshot is given out once, with configuration and term, and with the commit index of the same change', () => {
     const host = new RaftHost(raftConfig(3), joiningState());
     const snapshot = { index: logIndex(20), term: term(4), configuration: voters(1, 2, 3), data: bytes('state') };
     host.node.step(to1(1, 5, { kind: 'snapshot', snapshot }, 3));
@@ -270,7 +270,7 @@ describe('R8: snapshots', () => {
     expect(restarted.node.status()).toMatchObject({ applied: 20, commit: 20, term: 5, configuration: voters(1, 2, 3) });
   });
 
-  it('R8: a snapshot of what is committed here changes nothing, and one of what is in the log only commits it', () => {
+  it('atomic-snapshot: a snapshot of what is committed here changes nothing, and one of what is in the log only commits it', () => {
     const host = new RaftHost(raftConfig(3), stored(voters(1, 2, 3), { terms: [2, 2, 2], commit: 12 }));
     const snapshot = { index: logIndex(11), term: term(2), configuration: voters(1), data: bytes('old') };
     host.node.step(to1(1, 2, { kind: 'snapshot', snapshot }, 3));
@@ -280,7 +280,7 @@ describe('R8: snapshots', () => {
     expect(host.node.status()).toMatchObject({ commit: 13, configuration: voters(1, 2, 3) });
   });
 
-  it('R8: entries that arrive while the snapshot is being written follow it', () => {
+  it('atomic-snapshot: entries that arrive while the snapshot is being written follow it', () => {
     const host = new RaftHost(raftConfig(3), stored(voters(1, 2, 3), { terms: [1, 1] }));
     const snapshot = { index: logIndex(20), term: term(4), configuration: voters(1, 2, 3), data: bytes('state') };
     host.node.step(to1(1, 5, { kind: 'snapshot', snapshot }, 3));

@@ -53,7 +53,7 @@ export class RaftLog {
     return this.entries.at(-1)?.term ?? this.start.term;
   }
 
-  /** The size of all uncommitted data, entries of earlier leaders included (R13). */
+  /** The size of all uncommitted data, entries of earlier leaders included (rule bounded-replication). */
   get uncommittedBytes(): number {
     return this.between(this.committed, this.lastIndex).reduce((bytes, entry) => bytes + entry.data.length, 0);
   }
@@ -107,7 +107,8 @@ export class RaftLog {
 
   /**
    * The last entry at or before `index` whose term is at most `atMost`. A log with term `atMost` at `index` can match
-   * this one there at the latest (R9). Term 0 means that the entry is compacted, so its term is unknown.
+   * this one there at the latest (rule fast-log-repair). Term 0 means that the entry is compacted, so its term is
+   * unknown.
    */
   findConflictByTerm(index: LogIndex, atMost: Term): EntryId {
     for (let at = index; at > 0; at = logIndex(at - 1)) {

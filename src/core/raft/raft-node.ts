@@ -15,10 +15,11 @@ import type { Configuration, Entry, HardState, RaftId, Snapshot, StoredState } f
  * 1. Write, in one atomic change: `snapshot`, which replaces the stored snapshot and the whole stored log; then
  *    `entries`, which replace the stored log from the index of the first one on; then `hardState`.
  * 2. If `mustFlush`, wait until that is on disk. If this fails, stop for good: the next steps rely on it.
- * 3. Call `advance()`. The node's own vote and its own copy of the entries count only from now on (R1).
+ * 3. Call `advance()`. The node's own vote and its own copy of the entries count only from now on (rule
+ *    persist-before-send).
  * 4. Send `messages`, in any order. They promise what step 1 wrote.
  * 5. Apply `snapshot`, then `committed`, to the state machine, in order, before any other call of the machine. The
- *    state after a snapshot and its index must become durable together (R8).
+ *    state after a snapshot and its index must become durable together (rule atomic-snapshot).
  * 6. Serve each of `reads` once everything up to its `index` is applied.
  *
  * The process may crash between any two steps. After a restart, entries may be handed out to be applied again.
@@ -103,7 +104,7 @@ export class RaftNode {
   /**
    * Proposes an entry that changes the configuration, at the leader only. Call {@link reconfigure} when it is applied.
    * It may add or remove one voter (dissertation 4.1). Rejected until the previous change is applied and an entry of
-   * this leader's term is committed (R5): an earlier leader may have left a change in the log.
+   * this leader's term is committed (rule one-voter-at-a-time): an earlier leader may have left a change in the log.
    */
   proposeReconfiguration(data: Uint8Array): ProposeResult {
     const { raft } = this;

@@ -242,7 +242,7 @@ interface Figure7 {
   readonly followers: readonly Terms[];
 }
 
-describe.skipIf(folder === undefined)('fast log rejection (R9)', { tags: 'vectors' }, () => {
+describe.skipIf(folder === undefined)('fast log rejection (fast-log-repair)', { tags: 'vectors' }, () => {
   type FastRow = [Terms, Terms, number, number, number, number, number];
   it.each(rows<FastRow>('fast_log_rejection'))(
     'leader %j, follower %j (compacted to %i): hint term %i at %i, then the append after term %i at %i',

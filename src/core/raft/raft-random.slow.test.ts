@@ -28,7 +28,7 @@ describe('raft under random schedules', () => {
     600_000,
   );
 
-  it('keeps them while members come and go, and leaders hand over (R5, R7)', () => {
+  it('keeps them while members come and go, and leaders hand over (one-voter-at-a-time, removed-leader-resigns)', () => {
     const sum = { changes: 0, transfers: 0 };
     fc.assert(
       fc.property(fc.array(step, { minLength: 600, maxLength: 1_200, size: 'max' }), (steps) => {

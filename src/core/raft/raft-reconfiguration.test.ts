@@ -17,8 +17,8 @@ function led(): RaftNetwork {
   return network;
 }
 
-describe('R5: a change of the configuration', () => {
-  it('R5: is taken by a leader alone, and only once an entry of its term is committed', () => {
+describe('one-voter-at-a-time: a change of the configuration', () => {
+  it('one-voter-at-a-time: is taken by a leader alone, and only once an entry of its term is committed', () => {
     const network = RaftNetwork.of(3);
     network.node(1).campaign();
     while (network.node(1).status().role !== 'leader') {
@@ -34,7 +34,7 @@ describe('R5: a change of the configuration', () => {
     expect(network.node(1).proposeReconfiguration(bytes('x')).kind).toBe('appended');
   });
 
-  it('R5: waits until the one before is applied', () => {
+  it('one-voter-at-a-time: waits until the one before is applied', () => {
     const network = led();
     expect(network.node(1).proposeReconfiguration(bytes('x')).kind).toBe('appended');
     expect(network.node(1).proposeReconfiguration(bytes('y'))).toMatchObject({ kind: 'refused', reason: 'dropped' });
@@ -42,7 +42,7 @@ describe('R5: a change of the configuration', () => {
     expect(network.node(1).proposeReconfiguration(bytes('y')).kind).toBe('appended');
   });
 
-  it('R5: is left alone by a new leader until what its predecessor left is committed', () => {
+  it('one-voter-at-a-time: is left alone by a new leader until what its predecessor left is committed', () => {
     const network = led();
     network.node(1).proposeReconfiguration(bytes('x'));
     network.process(1);
@@ -79,7 +79,7 @@ describe('R5: a change of the configuration', () => {
     expect(network.node(1).status().commit).toBe(12);
   });
 
-  it('R7: a leader that no longer votes steps down', () => {
+  it('removed-leader-resigns: a leader that no longer votes steps down', () => {
     const network = led();
     network.node(1).reconfigure({ voters: ids(2, 3), outgoing: [], learners: [] });
     expect(network.node(1).status()).toMatchObject({ role: 'follower', leader: undefined });

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { bytes, RaftNetwork, stored, voters } from '../../../test/raft/raft-network.ts';
 import { raftId } from './types.ts';
 
-describe('R11: reads without leases', () => {
-  it('R11: the leader answers only after a quorum has answered a heartbeat sent after the read came', () => {
+describe('no-leases: reads without leases', () => {
+  it('no-leases: the leader answers only after a quorum has answered a heartbeat sent after the read came', () => {
     const network = RaftNetwork.of(3);
     network.elect(1);
     network.tick(1);
@@ -21,7 +21,7 @@ describe('R11: reads without leases', () => {
     expect(network.host(1).reads).toMatchObject([{ token: 'a', index: 11 }]);
   });
 
-  it('R11: a leader that was deposed without knowing it confirms nothing', () => {
+  it('no-leases: a leader that was deposed without knowing it confirms nothing', () => {
     const network = RaftNetwork.of(3);
     network.elect(1);
     network.tick(2, 3);
@@ -36,7 +36,7 @@ describe('R11: reads without leases', () => {
     expect(network.node(1).status()).toMatchObject({ role: 'follower', term: 3 });
   });
 
-  it('R11: a new leader answers only once an entry of its own term is committed, and then at that index', () => {
+  it('no-leases: a new leader answers only once an entry of its own term is committed, and then at that index', () => {
     const network = RaftNetwork.of(3);
     network.node(1).campaign();
     for (let hop = 0; hop < 2; hop++) {
@@ -52,7 +52,7 @@ describe('R11: reads without leases', () => {
     expect(network.host(1).reads).toMatchObject([{ token: 'a', index: 11 }]);
   });
 
-  it('R11: a follower asks the leader, and takes each answer once', () => {
+  it('no-leases: a follower asks the leader, and takes each answer once', () => {
     const network = RaftNetwork.of(3);
     network.elect(1);
     network.node(3).readIndex('a');
@@ -63,7 +63,7 @@ describe('R11: reads without leases', () => {
     expect(network.host(1).reads).toEqual([]);
   });
 
-  it('R11: a lone leader confirms at once, and a node that knows no leader refuses', () => {
+  it('no-leases: a lone leader confirms at once, and a node that knows no leader refuses', () => {
     const host = RaftNetwork.of(1).host(1);
     expect(host.node.readIndex('a')).toEqual({ kind: 'refused', reason: 'no-leader' });
     host.node.campaign();
@@ -74,8 +74,8 @@ describe('R11: reads without leases', () => {
   });
 });
 
-describe('R13: limits', () => {
-  it('R13: proposals above the limit of uncommitted bytes are dropped, until something is committed', () => {
+describe('bounded-replication: limits', () => {
+  it('bounded-replication: proposals above the limit of uncommitted bytes are dropped, until something is committed', () => {
     const network = RaftNetwork.of(3, { uncommittedBytesMax: 10 });
     network.elect(1);
     expect(network.node(1).propose(bytes('a'.repeat(30)))).toMatchObject({ kind: 'appended', index: 12 });
@@ -87,7 +87,7 @@ describe('R13: limits', () => {
     expect(network.node(1).propose(bytes('a'))).toEqual({ kind: 'refused', reason: 'dropped' });
   });
 
-  it('R13: bytes that an earlier leader left uncommitted count too', () => {
+  it('bounded-replication: bytes that an earlier leader left uncommitted count too', () => {
     const network = new RaftNetwork();
     for (const id of [1, 2, 3])
       network.add(id, stored(voters(1, 2, 3), { terms: [1, 1, 1, 1] }), { uncommittedBytesMax: 10 });
@@ -101,7 +101,7 @@ describe('R13: limits', () => {
     expect(network.node(1).propose(bytes('a'))).toEqual({ kind: 'refused', reason: 'dropped' });
   });
 
-  it('R13: no more appends are under way to a follower than its window holds', () => {
+  it('bounded-replication: no more appends are under way to a follower than its window holds', () => {
     const network = RaftNetwork.of(3, { inflightAppendsMax: 4 });
     network.elect(1);
     for (let count = 0; count < 50; count++) network.propose(1, 'x');
@@ -111,7 +111,7 @@ describe('R13: limits', () => {
     expect(network.node(2).status().commit).toBe(61);
   });
 
-  it('R13: an append carries no more than its limit, but always an entry', () => {
+  it('bounded-replication: an append carries no more than its limit, but always an entry', () => {
     const network = RaftNetwork.of(3, { appendBytesMax: 100 });
     network.elect(1);
     network.node(1).reportUnreachable(raftId(2));
@@ -123,7 +123,7 @@ describe('R13: limits', () => {
     expect(appends.map((line) => line.slice(line.indexOf('[')))).toEqual(['[2/12 2/13]', '[2/14]', '[2/15]', '[2/16]']);
   });
 
-  it('R13: a leader drops reads beyond the limit, and a follower the oldest, which may be lost', () => {
+  it('bounded-replication: a leader drops reads beyond the limit, and a follower the oldest, which may be lost', () => {
     const network = RaftNetwork.of(3, { pendingReadsMax: 2 });
     network.elect(1);
     const read = (id: number) => ['a', 'b', 'c'].map((token) => network.node(id).readIndex(token).kind);

@@ -34,8 +34,8 @@ export interface RaftConfig {
  *
  * 1. The term never decreases, and a vote is never changed within a term. `role`, `term` and `vote` change only here.
  * 2. Nothing here sends: messages wait in `outbox` until what they promise is on disk.
- * 3. Pre-vote and check-quorum are always on, and need each other (R4): with only one of them, a node that is
- *    partitioned off, or was, can stall the group.
+ * 3. Pre-vote and check-quorum are always on, and need each other (rule stable-leader): with only one of them, a node
+ *    that is partitioned off, or was, can stall the group.
  */
 export class RaftState {
   readonly log: RaftLog;
@@ -50,7 +50,10 @@ export class RaftState {
   /** Ticks since a leader was heard from, or the role changed. At a leader: since it last checked its quorum. */
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** The log lacks entries that this node has acknowledged, so it takes no further part under this id (R3). */
+  /**
+   * The log lacks entries that this node has acknowledged, so it takes no further part under this id (rule
+   * new-id-after-loss).
+   */
   isHalted = false;
   /** No entry after this one changes the configuration. Kept at a leader. */
   lastReconfiguration: LogIndex = logIndex(0);
@@ -149,7 +152,10 @@ export class RaftState {
     own?.becomeReplicate();
   }
 
-  /** Adopts the configuration of a snapshot or an applied entry. A leader that is not a voter in it steps down (R7). */
+  /**
+   * Adopts the configuration of a snapshot or an applied entry. A leader that is not a voter in it steps down (rule
+   * removed-leader-resigns).
+   */
   reconfigure(configuration: Configuration): void {
     invariant(isWellFormed(configuration), 'a configuration names nobody twice');
     this.configuration = configuration;

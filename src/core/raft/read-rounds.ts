@@ -18,7 +18,7 @@ export interface ConfirmedRead extends PendingRead {
  * which the leader's heartbeats carry. Once a quorum has acknowledged that round or a later one, no other leader
  * existed when the read was requested, and the commit index of that moment is safe to read at.
  *
- * There are no leases (R11): after a pause of the process, its clock says nothing about who leads now.
+ * There are no leases (rule no-leases): after a pause of the process, its clock says nothing about who leads now.
  */
 export class ReadRounds {
   round = 0;

@@ -15,7 +15,10 @@ export function beginTerm(raft: RaftState): void {
   broadcastAppend(raft);
 }
 
-/** Appends a proposal at the leader. Returns undefined if too much is uncommitted (R13), or another node is to lead. */
+/**
+ * Appends a proposal at the leader. Returns undefined if too much is uncommitted (rule bounded-replication), or another
+ * node is to lead.
+ */
 export function appendProposal(raft: RaftState, data: Uint8Array): LogIndex | undefined {
   if (raft.transferee !== undefined) return undefined;
   const { uncommittedBytes } = raft.log;
@@ -96,7 +99,7 @@ export function handleAppend(raft: RaftState, message: MessageOf<'append'>): voi
 
 /**
  * The leader's commit index here covers only entries that this node has acknowledged. If the log is shorter, the disk
- * has lost entries, and this node cannot keep any of its promises (R3).
+ * has lost entries, and this node cannot keep any of its promises (rule new-id-after-loss).
  */
 export function handleHeartbeat(raft: RaftState, { from, commit, round }: MessageOf<'heartbeat'>): void {
   if (commit > raft.log.lastIndex) {
@@ -134,7 +137,8 @@ export function handleAccepted(raft: RaftState, { from, index }: MessageOf<'appe
 
 /**
  * Finds the next index where the logs may match. The follower has skipped its terms above the leader's, and the leader
- * skips its own above the follower's, so the search takes one round trip for each term that differs (R9).
+ * skips its own above the follower's, so the search takes one round trip for each term that differs (rule
+ * fast-log-repair).
  */
 export function handleRejected(raft: RaftState, message: MessageOf<'append-rejected'>): void {
   const { from, rejectedIndex, hintIndex, hintTerm } = message;
@@ -161,7 +165,10 @@ function heardFrom(raft: RaftState, id: RaftId): Progress | undefined {
   return progress;
 }
 
-/** Must follow the flush of the leader's own entries, which count towards the quorum only then (R1). */
+/**
+ * Must follow the flush of the leader's own entries, which count towards the quorum only then (rule
+ * persist-before-send).
+ */
 export function acknowledgeOwn(raft: RaftState): void {
   const own = raft.progress.get(raft.id);
   if (own?.accepted(raft.log.persisted) && advanceCommit(raft)) broadcastAppend(raft);
@@ -169,8 +176,8 @@ export function acknowledgeOwn(raft: RaftState): void {
 
 /**
  * Commits what a quorum has on disk. Returns whether the commit index advanced. Only entries of the leader's own term
- * are committed by counting (R2). One of an earlier term may be on a majority and still be replaced by a leader that
- * never had it (Raft, figure 8). It is committed together with a later entry.
+ * are committed by counting (rule commit-own-term). One of an earlier term may be on a majority and still be replaced
+ * by a leader that never had it (Raft, figure 8). It is committed together with a later entry.
  */
 export function advanceCommit(raft: RaftState): boolean {
   const matched = reachedByQuorum(raft.configuration, (id) => raft.progress.get(id)?.match ?? 0);

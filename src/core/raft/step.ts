@@ -16,9 +16,9 @@ import {
 } from './replication.ts';
 
 /**
- * Handles one message: first its term (Raft 5.1), then its contents. Messages to another Raft id are dropped (R3).
- * Requests get a reply even if the sender is not a member here, since it may know a later configuration. Replies count
- * only from members.
+ * Handles one message: first its term (Raft 5.1), then its contents. Messages to another Raft id are dropped (rule
+ * new-id-after-loss). Requests get a reply even if the sender is not a member here, since it may know a later
+ * configuration. Replies count only from members.
  */
 export function step(raft: RaftState, message: RaftMessage): void {
   if (raft.isHalted || message.to !== raft.id || message.from === raft.id) return;
@@ -30,7 +30,7 @@ export function step(raft: RaftState, message: RaftMessage): void {
 function enterTerm(raft: RaftState, message: RaftMessage): boolean {
   const { kind } = message;
   // A node that hears from a leader ignores candidates, except in a transfer. So a partitioned node cannot disrupt the
-  // group (R4).
+  // group (rule stable-leader).
   if ((kind === 'vote' || kind === 'pre-vote') && raft.hasLiveLeader && !message.isTransfer) return false;
   // The term of a pre-vote has not begun yet.
   const isProspective = kind === 'pre-vote' || (kind === 'pre-vote-reply' && message.granted);

@@ -4,7 +4,8 @@ declare const brand: unique symbol;
 
 /**
  * A server of the group, from 1. It names one log, not one machine: a node whose log was lost or rolled back comes back
- * under a new id (R3), because it cannot keep the votes and acknowledgements that it gave under the old one.
+ * under a new id (rule new-id-after-loss), because it cannot keep the votes and acknowledgements that it gave under the
+ * old one.
  */
 export type RaftId = number & { readonly [brand]: 'RaftId' };
 
@@ -31,7 +32,7 @@ export interface Configuration {
   readonly learners: readonly RaftId[];
 }
 
-/** Replaces the log up to and including `index` (R8). `data` is the state machine's. */
+/** Replaces the log up to and including `index` (rule atomic-snapshot). `data` is the state machine's. */
 export interface Snapshot extends EntryId {
   readonly configuration: Configuration;
   readonly data: Uint8Array;

@@ -1,5 +1,5 @@
 /**
- * Which fallback may replace which owner (H34).
+ * Which fallback may replace which owner (rule fallback-machine-spread).
  *
  * The copy of a write for one owner is at that owner or at one of its fallbacks, and moves from the fallback to the
  * owner when the hint is delivered. Laws:

@@ -74,7 +74,7 @@ describe('planOwnership', () => {
     expect(replicasMoved(before, after)).toBe(leastGrowth(second.members, second.partitions, second.n, before));
   });
 
-  it('gives each partition min(N, members) distinct owners in as many distinct zones, and on as many machines, as possible (law 1, H26)', () => {
+  it('gives each partition min(N, members) distinct owners in as many distinct zones, and on as many machines, as possible (law 1, owner-spread)', () => {
     forAllRequests((request, table) => {
       const numbers = request.members.map(({ number }) => number);
       const replicas = Math.min(request.n, numbers.length);

@@ -113,9 +113,9 @@ export function holdings(table: OwnershipTable): Map<MemberNumber, number> {
 type Owners = readonly MemberNumber[];
 
 /**
- * Lets no partition have fewer reachable owners than before, as far as N allows (H30): a reachable current owner
- * replaces a planned one that is unreachable. Otherwise an even plan for fewer replicas could leave a partition to an
- * owner that is lost.
+ * Lets no partition have fewer reachable owners than before, as far as N allows (rule keep-reachable-owners): a
+ * reachable current owner replaces a planned one that is unreachable. Otherwise an even plan for fewer replicas could
+ * leave a partition to an owner that is lost.
  *
  * Where a partition with an unreachable owner is to have fewer owners, a newcomer counts as unreachable too: it has yet
  * to fetch its replica, and enough current owners serve the partition.

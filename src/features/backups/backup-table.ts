@@ -130,7 +130,10 @@ export class BackupTable {
   }
 }
 
-/** Verifies a copy in key order: each entry must be readable, and clocks must cover the objects (invariant 3). */
+/**
+ * Verifies a copy in key order: each entry must be readable, and clocks must cover the objects (rule
+ * clock-matches-data).
+ */
 export class BackupVerifier implements BackupTotals {
   objects = 0;
   highestGrant = 0;

@@ -46,7 +46,7 @@ const KEYS_PER_STEP = 500;
  * Backups of a running cluster differ by the writes that arrived between them. Each table gets the state to which
  * anti-entropy would bring the owners: for every key the merge of the filled containers, and for every partition the
  * union of the clocks. So the restored owners are in sync before they serve. A backup contributes nothing to a bucket
- * that was deleted after it was copied (rule C15).
+ * that was deleted after it was copied (rule bucket-stays-deleted).
  *
  * This is a k-way merge: all backups are read side by side in key order, each entry once. Errors: FatalError, if one of
  * them is damaged.
@@ -100,7 +100,7 @@ interface Copy {
 }
 
 /**
- * Merges and reduces the copies of a key as a replica does (H5). Undefined if nothing is left.
+ * Merges and reduces the copies of a key as a replica does (rule one-merge). Undefined if nothing is left.
  *
  * The settings in a backup may be outdated, so nothing is dropped by LWW or by expiry. The restored owners do that, and
  * delete the losers of racing puts, which takes a write.
@@ -120,8 +120,9 @@ function merged(
 }
 
 /**
- * A page stays if any backup has it. Its deletion is valid only with the version that no longer reaches it (rule L14),
- * and a backup may have the one without the other. The restored owners sweep the pages that they do not need.
+ * A page stays if any backup has it. Its deletion is valid only with the version that no longer reaches it (rule
+ * sweep-older-pages), and a backup may have the one without the other. The restored owners sweep the pages that they do
+ * not need.
  */
 function anyPage(copies: readonly Copy[]): Container {
   const stored = copies.flatMap(({ value }) => (value ? [decodeContainer(value).siblings] : []));

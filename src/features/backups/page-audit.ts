@@ -18,7 +18,8 @@ type Finding = 'complete' | 'incomplete' | 'unfinished';
 const READ_BYTES = 1024;
 
 /**
- * Finds the paged values of a partition that lack pages on this node, as they may on an owner that is behind (rule L13).
+ * Finds the paged values of a partition that lack pages on this node, as they may on an owner that is behind (rule
+ * pages-before-head).
  *
  * It works in steps while the store changes, and must be told of each change. Whenever it {@link PageAudit.isFinished},
  * its result holds for the store at that moment. A change costs only the pages that are new, or above a deleted one.

@@ -53,17 +53,19 @@ const NOWHERE: Addresses = { host: '', http: 0, rpc: 0 };
 /**
  * Creates a cluster from backups of another one's nodes, at most one of each.
  *
- * 1. It has an id and a secret of its own, so it never talks to the old cluster (H7), and rejects its context tokens.
- * 2. Its metadata log begins above every incarnation in any of the backups, so that no dot is reused (invariant 2).
+ * 1. It has an id and a secret of its own, so it never talks to the old cluster (rule cluster-identity), and rejects
+ *    its context tokens.
+ * 2. Its metadata log begins above every incarnation in any of the backups, so that no dot is reused (rule
+ *    unique-dots).
  * 3. Members, owners, settings and buckets are those of the backup with the latest state. Partition moves and
  *    deletions of buckets that were in progress continue.
  * 4. It has no addresses of its members, and so never contacts the old cluster. Each node takes them from its own
  *    cluster.yaml until all have started.
  * 5. The folders get the merge of all backups ({@link mergeBackups}), so that no node has to catch up. This holds only
  *    for the first folder of each node: one that is restored from a copy later has to catch up as always.
- * 6. Retirements are dropped (C9). The backups may be of different days: a floor in the latest one may claim writes
- *    whose value only an older backup has, and examining that backup would drop them. The members agree on retirements
- *    again once they are in sync.
+ * 6. Retirements are dropped (rule agreed-retirement). The backups may be of different days: a floor in the latest one
+ *    may claim writes whose value only an older backup has, and examining that backup would drop them. The members
+ *    agree on retirements again once they are in sync.
  * 7. It has `partitions` partitions; by default, as many as before.
  * 8. Its tokens are those of the latest backup, even if they were removed since, unless `withoutTokens`.
  *

@@ -14,9 +14,9 @@ import type { BackupEntry } from './backup-table.ts';
  *
  * 1. For a key, the clock says that a write whose dot it contains, and which is not a sibling, was overwritten. It has
  *    always contained dots of other keys as well, which say nothing about this one. So it does not matter that some of
- *    those keys are in another partition now (I3).
+ *    those keys are in another partition now (rule clock-matches-data).
  * 2. A dot names one write of its partition. The parts only have fewer writes, and no new dot can equal an old one: the
- *    incarnations of a restored cluster are above all those of the backups (I2).
+ *    incarnations of a restored cluster are above all those of the backups (rule unique-dots).
  *
  * Partitions cannot be merged: each has counters of its own, so two of them have different writes with the same dot. An
  * owner that fetched both would take the second write for a duplicate of the first, and drop it.

@@ -22,9 +22,9 @@ const POLL_MS = 10;
  * 2. It becomes linearizable once every member has confirmed this, and that it has no data of the bucket. Otherwise the
  *    first step is reverted.
  *
- * So eventual writes never mix with those chosen by Paxos: neither would keep its guarantees (rule L9). The leader
- * rejects the second step if the bucket was opened in between. It tells conversions apart by their member, so this node
- * runs one at a time for each bucket: `converting` has their names.
+ * So eventual writes never mix with those chosen by Paxos: neither would keep its guarantees (rule convert-when-empty).
+ * The leader rejects the second step if the bucket was opened in between. It tells conversions apart by their member,
+ * so this node runs one at a time for each bucket: `converting` has their names.
  *
  * Errors: conflict, which is retryable if a member could not be asked or the bucket has changed; and those of
  * {@link Membership.putBucket}.

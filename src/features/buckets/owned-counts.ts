@@ -57,7 +57,10 @@ const YIELD_ROWS = 1000;
 /** With more entries due in the expiry index, a listing is hardly slower. */
 const DUE_MAX = 5000;
 
-/** Replies once the counted writes are durable (rule C7). Omits unreadable partitions. Errors: as `listOwned`. */
+/**
+ * Replies once the counted writes are durable (rule reply-after-flush). Omits unreadable partitions. Errors: as
+ * `listOwned`.
+ */
 export async function countOwned(deps: ListDeps, request: CountsRequest): Promise<readonly PartitionCounts[]> {
   const { store, replicas, clock } = deps;
   const found: PartitionCounts[] = [];

@@ -71,8 +71,8 @@ const KEYS_MAX = 1000;
 const BYTES_MAX = 1024 * 1024;
 
 /**
- * Change feed: returns the changes since the readers' clocks, once they are durable (rule C7). Omits partitions that
- * are unreadable here, or behind the reader's clock. Errors: conflict (as `Ownership.check`).
+ * Change feed: returns the changes since the readers' clocks, once they are durable (rule reply-after-flush). Omits
+ * partitions that are unreadable here, or behind the reader's clock. Errors: conflict (as `Ownership.check`).
  */
 export async function changedKeys(deps: ChangesDeps, request: ChangesRequest): Promise<readonly PartitionChanges[]> {
   const { store } = deps;

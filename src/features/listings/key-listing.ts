@@ -79,8 +79,8 @@ const PAGE_BYTES = 1024 * 1024;
 const KEPT_BYTES = 4096;
 
 /**
- * Lists this node's keys in some of its partitions, once they are durable (rule C7). Errors: conflict (as
- * `Ownership.check`), storage-failed.
+ * Lists this node's keys in some of its partitions, once they are durable (rule reply-after-flush). Errors: conflict
+ * (as `Ownership.check`), storage-failed.
  *
  * A k-way merge: the keys of each partition are in order. From each partition it reads as many keys as it will probably
  * need, and more where these were too few: 1.3 are read for each listed key, as long as the page has several keys of

@@ -103,7 +103,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
 
 /**
  * Waits for a disk that is behind. Returns the time to add to the items' default timeout: none if the client may have
- * given up, and written the keys again (H33). Errors: `overloaded`.
+ * given up, and written the keys again (rule no-late-writes). Errors: `overloaded`.
  */
 async function throttle({ http, ctx, parameters: { timeoutMs } }: BatchRunner, bytes: number): Promise<number> {
   // Half of the timeout is left for the writes.

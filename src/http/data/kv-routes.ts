@@ -129,7 +129,7 @@ export function serverKey(clock: Clock, random: Random): string {
   return keyOfBits((BigInt(Math.max(0, Math.floor(clock.wallMs()))) << 80n) | bitsOf(random.bytes(10)));
 }
 
-/** A retried `POST` must get the key of its first attempt, which has its receipt (H31). */
+/** A retried `POST` must get the key of its first attempt, which has its receipt (rule idempotent-retries). */
 function idempotentKey(idempotencyKey: string): string {
   return keyOfBits(bitsOf(createHash('sha256').update(idempotencyKey, 'latin1').digest().subarray(0, 16)));
 }

@@ -89,8 +89,8 @@ export class RequestContext {
   }
 
   /**
-   * How much of the time since `fromMs` the client is known to have waited (H33). One that has closed its side may have
-   * given up at any time, and after a pause of this process, its close may still be unread.
+   * How much of the time since `fromMs` the client is known to have waited (rule no-late-writes). One that has closed
+   * its side may have given up at any time, and after a pause of this process, its close may still be unread.
    */
   clientWaitedMs(fromMs: number): number {
     return this.socket.readable ? Math.max(0, this.connection.watchedUntilMs() - fromMs) : 0;

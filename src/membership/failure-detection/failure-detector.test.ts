@@ -194,13 +194,13 @@ describe('a peer that is heard of and does not get its work done', () => {
     expect(detector.seenAs(peer, WAITED_MS)).toBe('up');
   });
 
-  it('is not suspected for silence during a short pause of this node (R11)', () => {
+  it('is not suspected for silence during a short pause of this node (no-leases)', () => {
     const detector = heardAt(0);
     detector.resumed(250, 1150);
     expect([1150, 1900, 1901].map((ms) => detector.seenAs(peer, ms))).toEqual(['up', 'up', 'suspect']);
   });
 
-  it('is not judged by a call through which this node itself was paused (R11)', () => {
+  it('is not judged by a call through which this node itself was paused (no-leases)', () => {
     const detector = heardAt(0);
     // Whichever is noticed first, the pause or the timeout of the call.
     detector.timedOut(peer, WAITED_MS, WAITED_MS);
@@ -342,7 +342,7 @@ describe('heartbeats', () => {
     expect(detector.mayCoordinate(peer, clock.monotonicMs())).toBe(true);
   });
 
-  it('make no suspects of the others after a pause of this node itself (R11)', () => {
+  it('make no suspects of the others after a pause of this node itself (no-leases)', () => {
     heartbeats.beat();
     clock.advance(10 * SUSPECT_AFTER_MS);
     heartbeats.beat();

@@ -135,7 +135,7 @@ export class FailureDetector {
     peer.stalledUntilMs = nowMs + STALLED_MS;
   }
 
-  /** This process was paused, so the silence meanwhile says nothing about the others (R11). */
+  /** This process was paused, so the silence meanwhile says nothing about the others (rule no-leases). */
   resumed(beganMs: number, nowMs: number): void {
     this.ranking.resumed(nowMs);
     const pausedMs = nowMs - beganMs;

@@ -147,7 +147,8 @@ export type PauseListener = (beganMs: number, endedMs: number) => void;
 
 /**
  * Detects that this process was paused: by a signal, with its whole machine, or by a disk. Messages that it reads
- * afterwards may have waited in its sockets meanwhile (H33), and the silence of others proves nothing (R11).
+ * afterwards may have waited in its sockets meanwhile (rule no-late-writes), and the silence of others proves nothing
+ * (rule no-leases).
  */
 export class PauseDetector {
   private readonly listeners: PauseListener[] = [];

@@ -25,8 +25,8 @@ const NOTHING: CatchUpRecord = { all: false, closed: [], lost: [], done: [], exc
 const CATCH_UP = 'catch-up';
 
 /**
- * Which partitions of this data folder must catch up (resync) before they are served (C8): all of them after the folder
- * was emptied or restored from a copy, one after its data was damaged.
+ * Which partitions of this data folder must catch up (resync) before they are served (rule catch-up-after-loss): all of
+ * them after the folder was emptied or restored from a copy, one after its data was damaged.
  *
  * A partition has caught up when it has completed a sync with *every* other owner, begun after the loss. With w = 2 of
  * 3, a write may have been acknowledged by this node and one other owner. Until a sync with that owner, a read with r =

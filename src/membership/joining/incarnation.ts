@@ -20,8 +20,8 @@ const RETRY_MS = 100;
 
 /**
  * Requests an incarnation (the right to write) for this start from the metadata group, until it is granted or finally
- * rejected (H1). Undefined if the group has stopped, or a later data folder has the latest incarnation.
- * Errors: FatalError if it is rejected for another reason.
+ * rejected (rule loss-is-noticed). Undefined if the group has stopped, or a later data folder has the latest
+ * incarnation. Errors: FatalError if it is rejected for another reason.
  */
 export async function requestIncarnation(
   { self, protocol, config, folder, clock, logger, removedError }: JoinDeps,

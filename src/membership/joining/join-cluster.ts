@@ -2,12 +2,13 @@
  * How a node with an empty data folder joins its cluster, or creates it with the others.
  *
  * An empty folder is either new, or it has replaced one that was lost, and only other nodes can tell. A member that has
- * forgotten its votes must not vote again (R3), and one that has forgotten its objects must not reply as if there were
- * none (H1). So the node first queries every node that its cluster.yaml leads to:
+ * forgotten its votes must not vote again (rule new-id-after-loss), and one that has forgotten its objects must not
+ * reply as if there were none (rule loss-is-noticed). So the node first queries every node that its cluster.yaml leads
+ * to:
  *
  * 1. If one of them knows a cluster, it looks the node up in the metadata group, with a fresh read. If the member had
  *    no folder yet, this one is registered. If it had another, it is readmitted with this one: under a new Raft id, and
- *    with all data to resync (C8).
+ *    with all data to resync (rule catch-up-after-loss).
  * 2. If the node is not a member of that cluster, it waits until an operator admits it, and takes part from then on.
  * 3. If all voters are new too, and their files agree, they create the cluster. Each records the folders of the others,
  *    so that the loss of one is noticed even before the cluster state names it. A file with `join` never creates one.

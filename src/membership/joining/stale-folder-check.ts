@@ -54,8 +54,8 @@ const NOTHING_KNOWN: LatestStartReply = {
 
 /**
  * Asks the other nodes whether they know a later data folder of this node than the one it runs on. A folder that was
- * restored from a copy has forgotten its votes (R3) and its last writes (H1), so it must not continue as if nothing had
- * happened. The folder of a member that has left must not be used at all.
+ * restored from a copy has forgotten its votes (rule new-id-after-loss) and its last writes (rule loss-is-noticed), so
+ * it must not continue as if nothing had happened. The folder of a member that has left must not be used at all.
  *
  * The nodes also exchange their addresses (gossip). So they find each other even if all have moved, and each knows the
  * new address of only one.

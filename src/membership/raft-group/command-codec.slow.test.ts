@@ -142,7 +142,7 @@ describe('the state as bytes', () => {
     expect(back?.secret).toHaveLength(32);
   });
 
-  it('remembers which proposals were applied, whether the snapshot comes before or after (R10)', () => {
+  it('remembers which proposals were applied, whether the snapshot comes before or after (apply-commands-once)', () => {
     const history = new History(...commands);
     const restored = decodeState(encodeState(history.present));
     for (const command of commands.slice(2)) {

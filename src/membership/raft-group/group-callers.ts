@@ -19,7 +19,7 @@ interface Waiter {
 
 /**
  * This node's own proposals, until they are applied or time out. They are retried, since one can be lost with the
- * leader or on the way to it; the cluster state applies each only once (R10).
+ * leader or on the way to it; the cluster state applies each only once (rule apply-commands-once).
  *
  * Only the oldest is in flight. The state accepts a node's proposals in ascending order: if two were in flight and the
  * first got lost, the second would be applied, and the retry of the first rejected, although it never took effect.

@@ -75,7 +75,8 @@ export interface GroupMembershipOptions extends MembershipOptions {
 
 /**
  * This node's membership in the metadata group. It joins at the start. It rejoins, under another Raft id and with all
- * data to resync, if its data folder turns out to be an older copy or to have lost what it promised (H24, R3).
+ * data to resync, if its data folder turns out to be an older copy or to have lost what it promised (rules
+ * rejoin-after-loss, new-id-after-loss).
  */
 export class GroupMembership {
   readonly requests: ReadonlyMap<number, RequestHandler>;

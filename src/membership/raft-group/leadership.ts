@@ -47,7 +47,8 @@ export class Leadership {
       followers.some(({ id, match, recentlyActive }) => id === member && recentlyActive && match >= commit);
     const to = nextConfiguration(state, isCaughtUp);
     if (to === undefined) return;
-    // The next leader removes this one's vote. If no node takes over, this one does it itself, and steps down (R7).
+    // The next leader removes this one's vote. If no node takes over, this one does it itself, and steps down (rule
+    // removed-leader-resigns).
     if (!to.voters.includes(self) && this.lastTerm !== term) {
       this.lastTerm = term;
       if (this.transferLeadership(to.voters)) return;
@@ -118,7 +119,7 @@ export class RaftTicks {
     });
   }
 
-  /** Catches up by at most one heartbeat interval: a paused process has received no messages (R11). */
+  /** Catches up by at most one heartbeat interval: a paused process has received no messages (rule no-leases). */
   private run(): void {
     const nowMs = this.clock.monotonicMs();
     const passed = Math.round((nowMs - this.lastMs) / TICK_MS);

@@ -42,7 +42,10 @@ export interface MetadataGroupOptions extends LeadershipDeps {
   /** Called with new states, in order. Of those that are applied together, only with the last. */
   readonly onState: (state: ClusterState) => void;
   readonly onFatal: (error: Error) => void;
-  /** Called after the group has stopped because its log lacks acknowledged entries: it needs a new Raft id (R3). */
+  /**
+   * Called after the group has stopped because its log lacks acknowledged entries: it needs a new Raft id (rule
+   * new-id-after-loss).
+   */
   readonly onLostLog: () => void;
   readonly metadataLog: MetadataLogLimits | undefined;
   readonly lostFolders: LostFolders;
@@ -55,8 +58,8 @@ const EAGER_TICKS = 20;
 
 /**
  * Drives the Raft machine, and the replicated cluster state on top of it: processes each `Ready` (writes and flushes
- * before it sends the messages that depend on that, R1), applies committed entries, and retries this node's own
- * proposals until they are applied.
+ * before it sends the messages that depend on that, rule persist-before-send), applies committed entries, and retries
+ * this node's own proposals until they are applied.
  */
 export class MetadataGroup {
   private readonly raft: RaftNode;
@@ -192,7 +195,7 @@ export class MetadataGroup {
     return result;
   }
 
-  /** Linearizable read (R11): waits until all that is committed now is applied. False: no leader in time. */
+  /** Linearizable read (rule no-leases): waits until all that is committed now is applied. False: no leader in time. */
   refresh(timeoutMs: number): Promise<boolean> {
     if (this.isStopped) return Promise.resolve(false);
     const isFresh = this.reads.begin((token) => this.raft.readIndex(token).kind !== 'refused', timeoutMs);
@@ -245,7 +248,8 @@ export class MetadataGroup {
   private admitted(proposal: Uint8Array): Uint8Array {
     const command = this.raft.leader === this.id ? decodeCommand(proposal) : undefined;
     if (command?.kind !== 'bucket') return proposal;
-    // The proposal may have been delayed. Until now, reads have proved the old properties to replicas (rule C18).
+    // The proposal may have been delayed. Until now, reads have proved the old properties to replicas (rule
+    // drop-on-proof).
     const stamp = Math.max(command.stamp, this.options.effectiveAt()) as Timestamp;
     return encodeCommand(this.conversions.admit({ ...command, stamp }, this.state, this.raft.unapplied()));
   }

@@ -6,7 +6,7 @@ import type { RaftId } from '../../core/raft/types.ts';
 
 /**
  * The Raft id of each node. A readmitted node gets a greater one, and a new member may have the name of one that has
- * left, and a lower id. Messages of former ids are ignored (R7).
+ * left, and a lower id. Messages of former ids are ignored (rule removed-leader-resigns).
  */
 export class RaftIds {
   private readonly ids = new Map<NodeId, RaftId>();
@@ -37,8 +37,8 @@ export class RaftIds {
 
   /**
    * Whether a message that the node sent under this id is accepted. An unknown id is: it may be newer than what this
-   * node has applied, and its node may know a later configuration (R6). Errors: DecodeError if the id belongs to
-   * another node.
+   * node has applied, and its node may know a later configuration (rule vote-by-log). Errors: DecodeError if the id
+   * belongs to another node.
    */
   accepts(node: NodeId, id: RaftId): boolean {
     const owner = this.nodeOf(id);

@@ -16,7 +16,7 @@ const ENTRIES = 'raft/entry/';
 /** Padded, so that keys sort by index. */
 const INDEX_DIGITS = 12;
 
-/** Raft's term, vote, log and snapshot, as meta records of the store. Each method is atomic (R8). */
+/** Raft's term, vote, log and snapshot, as meta records of the store. Each method is atomic (rule atomic-snapshot). */
 export class RaftStorage {
   /** The indexes of the stored entries, both ends included; none when `last < first`. */
   private first: LogIndex = logIndex(1);

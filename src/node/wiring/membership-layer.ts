@@ -11,7 +11,9 @@ type Hooks = Required<
   Pick<ConstructorParameters<typeof Membership>[0], 'examine' | 'hasHints' | 'seesQuorums' | 'onView'>
 >;
 
-/** How long background work waits for a read of the metadata. Then it goes on without that proof (rule C18). */
+/**
+ * How long background work waits for a read of the metadata. Then it goes on without that proof (rule drop-on-proof).
+ */
 const CONFIRM_MS = 2000;
 
 export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports: NodePorts, hooks: Hooks) {

@@ -5,7 +5,7 @@ import { typeOf, valueIn } from '../../features/collections/types/stored-value.t
 import { type Condition, REQUEST_MS_MAX } from '../../features/linearizable/paxos/linearizable-write.ts';
 import { isUnchanged, type KeyState, type WatchedState } from '../../features/linearizable/paxos/watched-state.ts';
 
-/** The owners remember a delete for this long, plus the maximum clock skew (rule L6). */
+/** The owners remember a delete for this long, plus the maximum clock skew (rule floor-before-forgetting). */
 const MISSING_KEY_MS_MAX = REQUEST_MS_MAX;
 
 export class WatchedKey {

@@ -32,7 +32,7 @@ const STRIP_PAUSE_MS = 2;
  * ({@link SyncSession}). Each owner pulls for itself, at the rate at which it can store the data.
  *
  * Nothing happens before this node has its incarnation: its folder may be an older copy, which must be examined before
- * anything is compared with it (rule C9).
+ * anything is compared with it (rule agreed-retirement).
  */
 export class AntiEntropy {
   private readonly peers: SyncSchedule;
@@ -136,7 +136,10 @@ export class AntiEntropy {
     }
   }
 
-  /** All peers while this node catches up: a partition is served after a sync with every other owner (rule C8). */
+  /**
+   * All peers while this node catches up: a partition is served after a sync with every other owner (rule
+   * catch-up-after-loss).
+   */
   private duePeers(): readonly NodeId[] {
     const { partners } = this;
     const due = this.peers.take(partners, this.isUrgent ? CATCH_UP_ROUND_MS : ROUND_MS);
@@ -159,7 +162,8 @@ export class AntiEntropy {
 
   /**
    * Sequential, because what one peer has sent need not be fetched from the next. While partitions are moving to this
-   * node, it fetches different ones from all peers in parallel, but never one partition from two (rule C2).
+   * node, it fetches different ones from all peers in parallel, but never one partition from two (rule
+   * adopt-clock-last).
    */
   private async syncWith(peers: readonly NodeId[]): Promise<void> {
     if (!this.options.steps.isDue) {

@@ -1,6 +1,6 @@
 /**
- * Repair of silent data corruption (rule C10). Owners with equal clocks must have equal siblings. Otherwise a bug or a
- * disk has lost, kept or changed something:
+ * Repair of silent data corruption (rule compare-content). Owners with equal clocks must have equal siblings. Otherwise
+ * a bug or a disk has lost, kept or changed something:
  *
  * 1. {@link ContentScan} reads all that is stored, and hashes it. From then on each write keeps the hash up to date.
  * 2. In each sync, owners with equal clocks compare their hashes. {@link ContentChecks} remembers which differ, and
@@ -35,7 +35,7 @@ export interface ContentChecksOptions {
 export const CONTENT_DIFFERS = 'a partition differs from another owner although the clocks are equal';
 export const CONTENT_CORRUPT = 'a partition is corrupt: repairs do not mend it';
 
-/** Some differences are writes in flight: only what was found twice is repaired (H27). */
+/** Some differences are writes in flight: only what was found twice is repaired (rule no-idle-repair). */
 const CHECKS_MIN = 2;
 /** After this many unsuccessful repairs it counts as corruption. By then the peer has repaired its replica too. */
 const REPAIRS_MIN = 2;
@@ -160,8 +160,8 @@ const LOGGED_MAX = 20;
  * same for itself.
  *
  * It begins at a moment at which both clocks are equal, and then goes through all keys in pages. Both replicas change
- * meanwhile (rule C2). So it restores only siblings whose dots were in the clocks at that moment, and skips each key
- * that has changed here since: what such a key lacks may have been overwritten a moment ago.
+ * meanwhile (rule adopt-clock-last). So it restores only siblings whose dots were in the clocks at that moment, and
+ * skips each key that has changed here since: what such a key lacks may have been overwritten a moment ago.
  */
 export class ContentRepair {
   private readonly throttle = new PullThrottle();

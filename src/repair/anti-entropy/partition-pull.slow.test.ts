@@ -224,7 +224,7 @@ const a1 = dot('2.7.1');
 const a2 = dot('2.7.2');
 
 describe('a full comparison', () => {
-  it('takes in the clock of its first piece once the last one has come (C2)', async () => {
+  it('takes in the clock of its first piece once the last one has come (adopt-clock-last)', async () => {
     pieces = [
       { runId: 1, causalClock: dots('2.7.1', '2.7.2', '2.7.3'), keys: { j: containerOf([a1]) } },
       { runId: 1, causalClock: dots('2.7.1', '2.7.2', '2.7.3', '2.7.4'), keys: { k: containerOf([a2]) } },
@@ -233,7 +233,7 @@ describe('a full comparison', () => {
     expect(known()).toEqual(['2.7.1', '2.7.2', '2.7.3']);
   });
 
-  it('brings with each value what that has overwritten, so that when it breaks off no late copy lives beside it (C2)', async () => {
+  it('brings with each value what that has overwritten, so that when it breaks off no late copy lives beside it (adopt-clock-last)', async () => {
     pieces = [
       { runId: 1, causalClock: dots('2.7.1', '2.7.2'), keys: { j: containerOf([a2]) } },
       { runId: 2, causalClock: dots('2.7.1', '2.7.2'), keys: { k: containerOf([]) } },
@@ -290,7 +290,7 @@ describe('a full comparison', () => {
     expect(known()).toEqual(['2.7.1', '2.7.2']);
   });
 
-  it('leaves of each key what both have and what the other one cannot know, whatever comes late meanwhile (C2)', async () => {
+  it('leaves of each key what both have and what the other one cannot know, whatever comes late meanwhile (adopt-clock-last)', async () => {
     await fc.assert(
       fc
         .asyncProperty(anyKeys, anyLate, async (keys, lates) => {
@@ -366,7 +366,7 @@ describe('a full comparison', () => {
     expect(known()).not.toContain('2.7.3001');
   });
 
-  it('ends without its clock when the peer has begun another life, which need not have what the former told of (C1)', async () => {
+  it('ends without its clock when the peer has begun another life, which need not have what the former told of (sync-within-one-run)', async () => {
     pieces = [
       { runId: 1, causalClock: dots('2.7.1', '2.7.2', '2.7.3'), keys: { j: containerOf([a1]) } },
       { runId: 2, causalClock: dots('2.7.1', '2.7.2'), keys: { k: containerOf([a2]) } },
@@ -376,7 +376,7 @@ describe('a full comparison', () => {
   });
 });
 
-it('a pull that ends after its copy was dropped leaves the next one of the partition alone (C2)', async () => {
+it('a pull that ends after its copy was dropped leaves the next one of the partition alone (adopt-clock-last)', async () => {
   store('i', a2, 1);
   pieces = [{ runId: 1, causalClock: dots('2.7.2'), keys: {} }];
   const next = { peer: nodeId('n3'), begunMs: 0, receivedBytes: 0 };

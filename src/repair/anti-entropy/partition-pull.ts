@@ -119,7 +119,7 @@ export class PartitionPull implements Pull {
   private async requestMissing(): Promise<MissingReply | undefined> {
     const { store } = this.deps;
     const { causalClock } = this.replica;
-    // The peer forgets the keys of dots that this node has: they must be durable here (rule C3).
+    // The peer forgets the keys of dots that this node has: they must be durable here (rule sync-flushed-only).
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
     writeMissingRequest(out, { epoch: this.view.epoch, partition: this.partition, causalClock });
@@ -128,8 +128,8 @@ export class PartitionPull implements Pull {
 
   /**
    * Compares every key of the partition, in order and in pages. The peer's clock of the first page is adopted after the
-   * last one. Until then, late copies of the writes in it are dropped for the keys that were passed (rule C2,
-   * {@link PartitionReplica.beginComparison}).
+   * last one. Until then, late copies of the writes in it are dropped for the keys that were passed (rule
+   * adopt-clock-last, {@link PartitionReplica.beginComparison}).
    */
   private async compare(): Promise<void> {
     this.counts.comparisons++;
@@ -163,7 +163,8 @@ export class PartitionPull implements Pull {
    * Continues after the last key that was passed, up to the end of the page or of one read of this node's keys.
    *
    * This is one synchronous step, in this order. If a key was merged but not passed, a late copy of what the peer has
-   * deleted would reappear. If it was passed but not merged, siblings that the peer still has would be lost (rule C2).
+   * deleted would reappear. If it was passed but not merged, siblings that the peer still has would be lost (rule
+   * adopt-clock-last).
    */
   private mergePage(page: CompareReply, comparison: FullComparison): PageProgress {
     const after = comparison.lastKey;

@@ -155,7 +155,7 @@ describe('an owner that is asked whether the clocks are equal', () => {
   });
 });
 
-it('tells nothing before it has its grant: its folder may be an older copy (C9)', async () => {
+it('tells nothing before it has its grant: its folder may be an older copy (agreed-retirement)', async () => {
   disk.store.apply(p0, key, undefined, [dot('2.4.1')]);
   hasIncarnation = false;
   const rejected = { code: 'not-ready' };
@@ -237,7 +237,7 @@ describe('an owner that is compared while it has a delete without the value whic
     take([dot('3.4.1')], containerOf([], dotSetOf([value])));
   });
 
-  it('tells of the value when the turn of its key comes, though it has come late: the clock of the first piece lacks it (C2)', async () => {
+  it('tells of the value when the turn of its key comes, though it has come late: the clock of the first piece lacks it (adopt-clock-last)', async () => {
     const first = await queryCompare(undefined);
     take([value], containerOf([value]));
     const { keys, isLast, runId } = await queryCompare(objectKey('b', 'c'));

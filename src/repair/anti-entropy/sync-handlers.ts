@@ -40,9 +40,9 @@ export interface SyncHandlerDeps {
   readonly digest: (causalClock: DotSet) => bigint;
   readonly retirements: () => Iterable<Retirement>;
   readonly admit: Admit;
-  /** Without an incarnation this node shares nothing: its folder may be an older copy (rule C9). */
+  /** Without an incarnation this node shares nothing: its folder may be an older copy (rule agreed-retirement). */
   readonly hasIncarnation: () => boolean;
-  /** Distinguishes this process from earlier ones (rule C1). Any 32 bits. */
+  /** Distinguishes this process from earlier ones (rule sync-within-one-run). Any 32 bits. */
   readonly runId: number;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly contents: Pick<ContentChecks, 'hashOf' | 'compared'>;
@@ -264,7 +264,10 @@ function takeWhileSmall(keys: Iterable<SentKey>, bytesMax: number): readonly Sen
   return taken;
 }
 
-/** Whether the clock may be shared. It must include every write of views that the requester may have left (H23). */
+/**
+ * Whether the clock may be shared. It must include every write of views that the requester may have left (rule
+ * staged-handover).
+ */
 function mayShareClock(replicas: Replicas, epoch: Epoch, partition: Partition): boolean {
   try {
     replicas.ownership.check({ epoch, partition }, 'holder');

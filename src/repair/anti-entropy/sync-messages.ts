@@ -3,12 +3,12 @@
  *
  *     sync     for each partition a digest of the requester's clock, and the hash of its contents
  *              -> the clocks that differ here, and the partitions whose contents differ although the clocks are equal
- *              (rule C10)
+ *              (rule compare-content)
  *     missing  a partition and the requester's clock -> the keys of the dots that it lacks, as they are stored here
  *     compare  a partition and a key -> the next keys, as they are stored here, without the versions that the
  *              requester has
  *
- * Everything sent was flushed before (rule C3), and each reply shows objects and clock of one moment.
+ * Everything sent was flushed before (rule sync-flushed-only), and each reply shows objects and clock of one moment.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { type Container, decodeContainer, EMPTY_CONTAINER } from '../../core/causality/container.ts';
@@ -211,7 +211,9 @@ export interface ComparedKey extends Pick<SentKey, 'key' | 'object'> {
 }
 
 export interface CompareReply<Key = ReceivedKey> {
-  /** Identifies the responding process. If it has restarted, the comparison must start over (rule C1). */
+  /**
+   * Identifies the responding process. If it has restarted, the comparison must start over (rule sync-within-one-run).
+   */
   readonly runId: number;
   readonly causalClock: DotSet;
   /** The hash of the contents under that clock. Undefined if it is not known. */

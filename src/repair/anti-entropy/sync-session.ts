@@ -20,7 +20,7 @@ export interface SyncSessionDeps extends PullDeps {
   readonly detector: FailureDetector;
   readonly currentView: () => MembershipView | undefined;
   readonly digest: (causalClock: DotSet) => bigint;
-  /** What this node must resync before it serves (rule C8). */
+  /** What this node must resync before it serves (rule catch-up-after-loss). */
   readonly catchUp: CatchUp;
   readonly permissions: Permissions;
   /** Called before a resynced partition is served again. */
@@ -51,7 +51,10 @@ const CALL_MS = 5000;
 
 interface Round {
   readonly view: MembershipView;
-  /** The partitions that were lost when the round began. Earlier clocks say nothing about later losses (rule C8). */
+  /**
+   * The partitions that were lost when the round began. Earlier clocks say nothing about later losses (rule
+   * catch-up-after-loss).
+   */
   readonly lost: ReadonlySet<Partition>;
   /** By peer, the clocks that it has shown, until they are processed. */
   readonly peerClocks: Map<NodeId, Map<Partition, DotSet>>;
@@ -154,7 +157,7 @@ export class SyncSession {
     for (const [peer, clocks] of peerClocks) {
       const theirs = clocks.get(partition);
       clocks.delete(partition);
-      // Never pulls from two peers in parallel (rule C2).
+      // Never pulls from two peers in parallel (rule adopt-clock-last).
       if (theirs === undefined || isSubset(theirs, replica.causalClock)) continue;
       if (!view.owns(self, partition) || replica.pull !== undefined) continue;
       const pull = new PartitionPull(this.options, view, peer, partition, this.pulled);
@@ -232,7 +235,10 @@ export class SyncSession {
     }
   }
 
-  /** A sync is complete once this node has all that the peer's clock has. The last one ends a catch-up (rule C8). */
+  /**
+   * A sync is complete once this node has all that the peer's clock has. The last one ends a catch-up (rule
+   * catch-up-after-loss).
+   */
   private completeCovered({ view, lost }: Round, peer: NodeId, partitions: readonly Partition[]): void {
     const { catchUp, replicas } = this.options;
     const owner = view.member(peer);

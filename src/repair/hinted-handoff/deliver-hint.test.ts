@@ -104,7 +104,7 @@ describe('a hint', () => {
     expect([await deliver(), holders(), hints.count]).toEqual([true, ['n2'], 0]);
   });
 
-  it('goes to all present owners, this node among them, when who it was kept for owns the partition no more (H19)', async () => {
+  it('goes to all present owners, this node among them, when who it was kept for owns the partition no more (hints-follow-owners)', async () => {
     const { hints, deliver, holders } = await keeping([1, 3]);
     expect([await deliver(), holders(), hints.count]).toEqual([true, ['n1', 'n3'], 0]);
   });

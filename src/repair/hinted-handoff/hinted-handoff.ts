@@ -54,9 +54,9 @@ interface Target {
 }
 
 /**
- * Hinted handoff: delivers hints once their owners are back (H16, H20): the oldest first, few at a time, fewer while
- * requests are served, and with exponential backoff if the owner is overloaded. A hint is removed only when its owner
- * has it durably, and only if it has not changed since (H17).
+ * Hinted handoff: delivers hints once their owners are back (rules durable-hints, paced-handoff): the oldest first, few
+ * at a time, fewer while requests are served, and with exponential backoff if the owner is overloaded. A hint is
+ * removed only when its owner has it durably, and only if it has not changed since (rule hint-until-durable).
  */
 export class HintedHandoff {
   private readonly ownerClocks: OwnerClocks;
@@ -218,9 +218,9 @@ const DELIVERY_MS = 2000;
 const DOTS_PER_MESSAGE = 4096;
 
 /**
- * Sends one hint to its owner, or to all current owners if that one no longer owns the partition (H19), and removes it
- * once they have it durably. The merge is idempotent, so it may be sent twice. Returns false if the hint stays. Errors:
- * storage-failed.
+ * Sends one hint to its owner, or to all current owners if that one no longer owns the partition (rule
+ * hints-follow-owners), and removes it once they have it durably. The merge is idempotent, so it may be sent twice.
+ * Returns false if the hint stays. Errors: storage-failed.
  */
 export async function deliverHint(deps: DeliverDeps, target: MemberNumber, key: ObjectKey): Promise<boolean> {
   const { hints, store, currentView } = deps;

@@ -13,7 +13,8 @@ const TIMEOUT_MS = 2000;
 
 /**
  * Read repair: sends the merged result of a read to stale replicas. A repair is a merge, never an overwrite, and
- * carries the epoch of the read (H12). It spreads only durable writes, because replies to reads await durability (C7).
+ * carries the epoch of the read (rule repair-merges). It spreads only durable writes, because replies to reads await
+ * durability (rule reply-after-flush).
  */
 export class ReadRepairs {
   private running = 0;
@@ -53,13 +54,13 @@ export class ReadRepairs {
     });
   }
 
-  /** Repairs this node before the response (H11). `done` may be called synchronously. */
+  /** Repairs this node before the response (rule monotonic-reads). `done` may be called synchronously. */
   writeBackLocally(update: ReplicateRequest, timeoutMs: number, done: ReplicateCallback): void {
     this.counts.writtenBack++;
     replicate(this.deps, this.deps.self, update, timeoutMs, done);
   }
 
-  /** Repairs another owner before the response (H11). `update` is an encoded `ReplicateRequest`. */
+  /** Repairs another owner before the response (rule monotonic-reads). `update` is an encoded `ReplicateRequest`. */
   writeBackTo(owner: NodeId, update: Uint8Array, timeoutMs: number, done: CallDone): void {
     this.counts.writtenBack++;
     this.deps.calls.call(owner, METHOD.replicate, update, timeoutMs, done);

@@ -86,11 +86,11 @@ const allTell = (partition: Partition, causalClock: DotSet): void => {
 };
 const kept = () => disk.store.scan(moved, undefined, 10).length;
 
-describe('a former owner (C12)', () => {
+describe('a former owner (drop-after-handover)', () => {
   it.each([
     ['have told nothing yet', []],
     ['do not all have its last write', [written, EMPTY_DOTS]],
-  ])('keeps its copy while the present owners %s (C12)', async (_, clocks) => {
+  ])('keeps its copy while the present owners %s (drop-after-handover)', async (_, clocks) => {
     for (const [index, causalClock] of clocks.entries()) tell(`n${2 + index}`, moved, causalClock);
     await steps.run();
     expect([kept(), proposed]).toEqual([1, []]);

@@ -37,8 +37,8 @@ const TIME_SLICE_MS = 1000;
  *    itself is that of {@link ../anti-entropy/anti-entropy.ts}, and this only counts. Owners that stay do the same: a write may have
  *    been acknowledged by the others.
  * 2. Once the partition is switched, it has to reject earlier views.
- * 3. As a former owner it keeps its replica until every current one has all of it on disk (rule C12), and then drops
- *    it.
+ * 3. As a former owner it keeps its replica until every current one has all of it on disk (rule drop-after-handover),
+ *    and then drops it.
  */
 export class OwnershipSteps {
   private drainedMs: number | undefined;

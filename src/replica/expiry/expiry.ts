@@ -19,7 +19,7 @@ export interface ExpiryDeps {
   };
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
-  /** Whether the key's bucket has touches (rule C16). */
+  /** Whether the key's bucket has touches (rule latest-touch-wins). */
   readonly hasTouches: (key: ObjectKey) => boolean;
   /** Updates the view, from which those two come, by a read of the metadata that a majority confirms. */
   readonly confirmView: (done: (isConfirmed: boolean) => void) => void;
@@ -74,7 +74,7 @@ const pauseFor = (wastedMs: number): number => Math.min(PAUSE_MS_MAX, PAUSE_PER_
  * Drops expired values, and tombstones that are no longer needed. Every replica does so by itself.
  *
  * What one replica drops counts as deleted at all others. Whether it may go depends on the bucket's settings, and this
- * node's view of them may be outdated. So each sweep begins with a read of the metadata (rule C18).
+ * node's view of them may be outdated. So each sweep begins with a read of the metadata (rule drop-on-proof).
  */
 export class Expiry {
   private readonly expiryIndex: ExpiryIndex;

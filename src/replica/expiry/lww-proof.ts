@@ -20,7 +20,8 @@ export interface LwwProofDeps {
 export const PROOF_DELAY_MS = { normal: 500, urgent: 10 } as const;
 
 /**
- * Proves up to which timestamp a bucket has used last-write-wins (LWW), so that losers may be dropped (rule C18).
+ * Proves up to which timestamp a bucket has used last-write-wins (LWW), so that losers may be dropped (rule
+ * drop-on-proof).
  *
  * This node's view alone does not prove that: the bucket may have changed to keeping siblings while the node was paused
  * or cut off. So it takes a timestamp, and then reads the metadata. If the bucket still uses LWW, any change comes after

@@ -14,12 +14,15 @@ interface Precondition {
   readonly role: PartitionRole;
   /**
    * - `acceptsWrites`: the node has an incarnation, or has lost no data since the last one. Otherwise it would not know
-   *   whose writes to reject (rule C9).
+   *   whose writes to reject (rule agreed-retirement).
    * - `hasIncarnation`: the metadata group has numbered this start, so the data folder is not an outdated copy.
    * - `mayRead`: the node has an incarnation, or no leader can be found.
    */
   readonly readiness?: 'acceptsWrites' | 'hasIncarnation' | 'mayRead';
-  /** The message carries a write: it must not come from a previous incarnation (rule C9), nor outpace the disk. */
+  /**
+   * The message carries a write: it must not come from a previous incarnation (rule agreed-retirement), nor outpace the
+   * disk.
+   */
   readonly isWrite?: boolean;
 }
 
@@ -74,7 +77,7 @@ export function admission({ ownership, permissions, store, checkIncarnation, cur
   };
 }
 
-/** Rejects an eventual write to a linearizable or converting bucket (rule L9). Errors: conflict. */
+/** Rejects an eventual write to a linearizable or converting bucket (rule convert-when-empty). Errors: conflict. */
 export function checkEventualAllowed(
   view: MembershipView | undefined,
   { key, container }: Pick<ReplicateRequest, 'key' | 'container'>,

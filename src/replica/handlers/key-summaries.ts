@@ -44,11 +44,17 @@ export interface KeySummariesDeps {
   readonly lwwUntilOf: (key: ObjectKey) => Timestamp;
 }
 
-/** Serves the read before a write (rule C13). It waits for no flush: a dot that a crash takes back names nothing. */
+/**
+ * Serves the read before a write (rule read-before-write). It waits for no flush: a dot that a crash takes back names
+ * nothing.
+ */
 export class KeySummaries {
   constructor(private readonly deps: KeySummariesDeps) {}
 
-  /** Errors: conflict, not-ready; storage-failed, since an unreadable record or hint is not an empty one (H1). */
+  /**
+   * Errors: conflict, not-ready; storage-failed, since an unreadable record or hint is not an empty one (rule
+   * loss-is-noticed).
+   */
   of(request: SummaryRequest): KeySummary {
     const { replicas, hints, admit, permissions } = this.deps;
     const { partition, key, ofHints } = request;

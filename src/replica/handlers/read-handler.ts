@@ -20,7 +20,10 @@ export interface ReadHandlerDeps {
 /** Containers up to this size are sent in full even to a digest read: a second request would cost more. */
 const DIGEST_BYTES = 1024;
 
-/** Serves another node's read with this replica's clock and stored container, once both are durable (rule C7). */
+/**
+ * Serves another node's read with this replica's clock and stored container, once both are durable (rule
+ * reply-after-flush).
+ */
 export function readHandler(deps: ReadHandlerDeps): RequestHandler {
   const { replicas, store, clock, admit, permissions, digestBytes = DIGEST_BYTES } = deps;
   const out = new ByteWriter();

@@ -35,7 +35,8 @@ export function writeIngester({ replicas, store, admit }: IngestDeps): IngestWri
     admit('replicate', write);
     const sequence = replicas.merge(write);
     if (sequence === 0) return undefined;
-    // The sender then deletes its hint, so the write must be on disk, whatever the durability setting (H17).
+    // The sender then deletes its hint, so the write must be on disk, whatever the durability setting (rule
+    // hint-until-durable).
     return store.durable(
       sequence,
       write.isHintDelivery === true ? 'flush' : replicas.ownership.durability(write.epoch),

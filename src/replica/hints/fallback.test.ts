@@ -112,7 +112,7 @@ describe('a fallback', () => {
     expect(containers()).toEqual(['3.9.2']);
   });
 
-  it('mints a dot once, also when its hints have long been delivered and the store was opened again (C6)', () => {
+  it('mints a dot once, also when its hints have long been delivered and the store was opened again (hints-list-dots)', () => {
     put('v');
     for (const hint of hints.hintsOf(address.key)) hints.delivered(hint);
     open();

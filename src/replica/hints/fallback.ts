@@ -76,7 +76,7 @@ export class Fallback {
   /**
    * Coordinates a client's write on what the hints hold of the key, and keeps it for `target`. The counter of its dot
    * is stored together with the hint and outlives it: otherwise a later write could get the dot of one that an owner
-   * already has (rule C6). Errors: sibling-limit, idempotency-mismatch, overloaded (no space), disk-full,
+   * already has (rule hints-list-dots). Errors: sibling-limit, idempotency-mismatch, overloaded (no space), disk-full,
    * storage-failed; nothing was stored.
    */
   coordinate(write: WriteToStore, target: MemberNumber, actor: Actor): LocalWrite {
@@ -215,7 +215,7 @@ export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDep
 
 /**
  * Returns what the hints hold of a key, once that is durable. An empty reply proves nothing. It waits like other reads,
- * because the hints of an outdated data folder must be checked first (rule C9).
+ * because the hints of an outdated data folder must be checked first (rule agreed-retirement).
  */
 export function readHintHandler({ hints, store, admit, replicas }: HintHandlerDeps): RequestHandler {
   const out = new ByteWriter();

@@ -45,7 +45,7 @@ describe('the hints of a node', () => {
     expect(test.store.metaWithPrefix('hint/')).toHaveLength(2);
   });
 
-  it('are found again after a restart, the oldest first (H16)', () => {
+  it('are found again after a restart, the oldest first (durable-hints)', () => {
     for (const name of ['z', 'm', 'c']) {
       hints.add(a, at(name), write('1.1.1'), 'required');
       test.clock.advance(10);
@@ -84,7 +84,7 @@ describe('the hints of a node', () => {
     expect(again().count).toBe(0);
   });
 
-  it('stay when they have changed since they were sent (H17)', () => {
+  it('stay when they have changed since they were sent (hint-until-durable)', () => {
     hints.add(a, at('k'), write('1.1.1'), 'required');
     const sent = mustHold(a, 'k');
     hints.add(a, at('k'), write('1.1.2'), 'required');
@@ -125,7 +125,7 @@ describe('a hint that cannot be read', () => {
     hints.add(b, at('l'), write('1.1.1'), 'required');
   });
 
-  it('is set aside and told of, and holds up no other (H21)', () => {
+  it('is set aside and told of, and holds up no other (isolate-damage)', () => {
     damage('l');
     expect(hints.hint(a, key('l'))).toBeUndefined();
     expect([[...hints.keysFor(a)], hints.damaged.count]).toEqual([[key('k'), key('m')], 1]);
@@ -141,7 +141,7 @@ describe('a hint that cannot be read', () => {
     expect(logged()).toEqual([HINT_SET_ASIDE]);
   });
 
-  it('is an error and never an absence, for its key alone (H1)', () => {
+  it('is an error and never an absence, for its key alone (loss-is-noticed)', () => {
     damage('l');
     for (const store of [hints, again()]) {
       expect(() => store.mergedHint(key('l'))).toThrow('a damaged hint');
@@ -207,7 +207,7 @@ describe('a hint that cannot be read', () => {
 describe('room for hints', () => {
   const names = Array.from({ length: 1000 }, (_, i) => `k${i}`);
 
-  it('is bounded: at the limit more are refused, and none goes (H18)', () => {
+  it('is bounded: at the limit more are refused, and none goes (hints-never-expire)', () => {
     const small = new HintStore(test.store, test.clock, 3000, test.logger);
     const kept = names.filter((name) => small.add(a, at(name), write('1.1.1'), 'required') !== undefined);
     expect(kept.length).toBeGreaterThan(5);

@@ -25,7 +25,10 @@ import {
 interface HintEntry extends HintHeader {
   /** The space that the hint takes in the store and in memory. */
   readonly bytes: number;
-  /** Changes with the hint. It must be durable before the hint leaves this node (C3, C7); 0 if it already is. */
+  /**
+   * Changes with the hint. It must be durable before the hint leaves this node (rules sync-flushed-only,
+   * reply-after-flush); 0 if it already is.
+   */
   readonly sequence: Sequence;
 }
 
@@ -66,14 +69,14 @@ const OPTIONAL_SHARE = 0.5;
  * own store. Only an index is in memory.
  *
  * 1. A hint stays until {@link HintStore.delivered} names the very state that was delivered. Nothing expires.
- * 2. At the limit of `bytesMax` new hints are rejected, and none is dropped (H18).
+ * 2. At the limit of `bytesMax` new hints are rejected, and none is dropped (rule hints-never-expire).
  * 3. The hints for one owner are listed in the order in which they were created. One that was unreadable for a while
  *    comes last.
- * 4. An unreadable hint is set aside and does not block others (H21). Its record stays in the store. Until it can be
- *    read, this node serves no reads or writes of its key: either would treat the hint as absent.
+ * 4. An unreadable hint is set aside and does not block others (rule isolate-damage). Its record stays in the store.
+ *    Until it can be read, this node serves no reads or writes of its key: either would treat the hint as absent.
  * 5. Retirements and the examination of a folder miss a hint while it is unreadable. If it has a write that may have
- *    been retired as lost (C9), it is neither served nor extended: its context would delete live values, and no owner
- *    would accept it.
+ *    been retired as lost (rule agreed-retirement), it is neither served nor extended: its context would delete live
+ *    values, and no owner would accept it.
  */
 export class HintStore {
   private readonly targets = new Map<MemberNumber, TargetHints>();
@@ -172,7 +175,10 @@ export class HintStore {
     }
   }
 
-  /** Merges the key's hints for all targets. `sequence` must be durable before a reply. Errors: storage-failed (H1). */
+  /**
+   * Merges the key's hints for all targets. `sequence` must be durable before a reply. Errors: storage-failed (rule
+   * loss-is-noticed).
+   */
   mergedHint(key: ObjectKey): (HintedWrites & { readonly sequence: Sequence }) | undefined {
     const hints = this.hintsOf(key);
     if (this.damaged.hasAny(key)) throw damagedHint();
@@ -230,7 +236,10 @@ export class HintStore {
     yield* this.keysFor(target);
   }
 
-  /** Removes a hint that its owner has on disk. Keeps it and returns false if it has changed since the read (H17). */
+  /**
+   * Removes a hint that its owner has on disk. Keeps it and returns false if it has changed since the read (rule
+   * hint-until-durable).
+   */
   delivered({ target, partition, key, sequence, container }: StoredHint): boolean {
     const entry = this.targets.get(target)?.entries.get(key);
     if (this.isClosed || entry === undefined || entry.sequence !== sequence) return false;

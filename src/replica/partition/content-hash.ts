@@ -17,8 +17,8 @@ interface HashScan {
 
 /**
  * An incremental hash of a partition's contents, in place of a Merkle tree: the XOR of the hashes of all
- * {@link permanent} siblings, updated with every change (rule C10). Contexts are omitted, like siblings that a replica
- * may drop by itself: they may differ between healthy replicas.
+ * {@link permanent} siblings, updated with every change (rule compare-content). Contexts are omitted, like siblings
+ * that a replica may drop by itself: they may differ between healthy replicas.
  *
  * Owners with equal clocks have equal siblings and so equal hashes, unless a key shows a write that neither clock has.
  * An example is a delete that arrived only as part of another write's context. So there is a hash only while the clock

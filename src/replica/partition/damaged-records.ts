@@ -3,7 +3,10 @@ import { DecodeError } from '../../core/bytes.ts';
 import { type Container, decodeContainer } from '../../core/causality/container.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
 
-/** Damage is an error, never an absence (H1). `bytes`: undefined if unreadable. Errors: storage-failed. */
+/**
+ * Damage is an error, never an absence (rule loss-is-noticed). `bytes`: undefined if unreadable. Errors:
+ * storage-failed.
+ */
 export function decodeStored(partition: Partition, bytes: Uint8Array | undefined): Container {
   try {
     if (bytes === undefined) throw new DecodeError('an unreadable record');

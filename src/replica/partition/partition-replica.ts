@@ -229,8 +229,8 @@ export class PartitionReplica {
   }
 
   /**
-   * Reduces a changed container, and deletes the values that lose by their rank (rule C14), if this node may write.
-   * `added` are the dots of the change, and the result has those of the delete after them. Stores nothing.
+   * Reduces a changed container, and deletes the values that lose by their rank (rule ranked-races), if this node may
+   * write. `added` are the dots of the change, and the result has those of the delete after them. Stores nothing.
    */
   settled(key: ObjectKey, container: Container, added: readonly Dot[]): MergedWrite {
     const stored = this.reduced(key, container);
@@ -241,8 +241,9 @@ export class PartitionReplica {
   }
 
   /**
-   * Keeps what a merge would lose of either side: receipts that nothing else has (H31), and the touch of a put's other
-   * copy (C16). Errors: not-ready, if that takes a write and this node has no incarnation yet. A sync brings it later.
+   * Keeps what a merge would lose of either side: receipts that nothing else has (rule idempotent-retries), and the
+   * touch of a put's other copy (rule latest-touch-wins). Errors: not-ready, if that takes a write and this node has no
+   * incarnation yet. A sync brings it later.
    */
   private withRemnants(key: ObjectKey, merged: MergedWrite, mine: Siblings, theirs: Siblings): MergedWrite {
     const { stored, added } = merged;
@@ -275,8 +276,8 @@ export class PartitionReplica {
 
   /**
    * Call it before each chunk of a full comparison is sent. In the end the peer adopts the clock of the first chunk
-   * (rule C2). That may have a delete, but not yet a write which the delete covers: only the key's context names that.
-   * So contexts do not shrink until all chunks are sent, even if the clock catches up with them.
+   * (rule adopt-clock-last). That may have a delete, but not yet a write which the delete covers: only the key's
+   * context names that. So contexts do not shrink until all chunks are sent, even if the clock catches up with them.
    *
    * Returns how many have shrunk so far. If that changes between two chunks, the comparison must start over.
    */
@@ -288,7 +289,7 @@ export class PartitionReplica {
   /**
    * Replaces `before` by `after`, which must have been {@link PartitionReplica.reduced}. If that has dropped a value,
    * it adds a write of this owner, so that the others fetch the key. They may have stored it under other settings, and
-   * would keep the value although their clocks are equal to this one (invariant 4).
+   * would keep the value although their clocks are equal to this one (rule replicas-converge).
    */
   apply(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
     const dots = this.unannounced?.has(key)
@@ -476,7 +477,7 @@ export class PartitionReplica {
 
   /**
    * Removes a key of a deleted bucket, by a write of this owner if it may write. It needs no context, since no value of
-   * the bucket is accepted any more (rule C15). False if a context must stay for now.
+   * the bucket is accepted any more (rule bucket-stays-deleted). False if a context must stay for now.
    */
   purge(key: ObjectKey): boolean {
     const before = this.readable(key);
@@ -546,7 +547,10 @@ export class PartitionReplica {
     if (this.damaged.markRepaired(key) && this.damaged.size === 0) this.scan = 'due';
   }
 
-  /** A dot of this process above its own counter means that it has lost a write, and would reuse the dot (H1). */
+  /**
+   * A dot of this process above its own counter means that it has lost a write, and would reuse the dot (rule
+   * loss-is-noticed).
+   */
   private checkOwnDot({ actor, counter }: Dot): void {
     if (actor !== this.deps.ownActor() || counter <= this.lastOwnCounter(actor)) return;
     this.deps.onOwnWriteLost(this.partition);

@@ -75,7 +75,7 @@ export class NewVersions {
     const { key, change, ttlMs, rank, checkedIn } = write;
     const isLww = lwwUntil(key) === LWW_FOREVER;
     // LWW losers leave their receipts in tombstones, which go once a later write has those. The receipt of a value is
-    // not taken: that would make the value lose by rank (rule C14), even if the bucket keeps siblings by now.
+    // not taken: that would make the value lose by rank (rule ranked-races), even if the bucket keeps siblings by now.
     const replaced = before.siblings.filter(
       (one) => hasDot(covered, one.dot) || (isLww && headOf(one.version).isTombstone),
     );

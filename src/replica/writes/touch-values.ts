@@ -20,8 +20,8 @@ interface TouchedKey {
 }
 
 /**
- * The container after a touch (rule C16), whose context has the dots of the values that it has read. It skips those
- * that were replaced since, and so takes effect just before that write.
+ * The container after a touch (rule latest-touch-wins), whose context has the dots of the values that it has read. It
+ * skips those that were replaced since, and so takes effect just before that write.
  *
  * Errors: Rejection if this owner lacks one of the values, or finds it expired: it may have missed a write. not-found
  * if no value is left; not-supported.

@@ -19,7 +19,8 @@ export function isRejection(code: ErrorCode): code is RejectionCode {
 }
 
 /**
- * This node refuses to coordinate the request, and nothing of it was stored anywhere: another node may (H3).
+ * This node refuses to coordinate the request, and nothing of it was stored anywhere: another node may (rule
+ * hedge-same-write).
  *
  * Between nodes a rejection is a failed request. Every other outcome is a reply, errors included. So a failure with one
  * of these codes proves that nothing was stored.

@@ -1,6 +1,6 @@
 /**
- * Nodes that are started where they must not be: a second time, or on the data folder of another cluster (H7). Real
- * folders, real processes.
+ * Nodes that are started where they must not be: a second time, or on the data folder of another cluster (rule
+ * cluster-identity). Real folders, real processes.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

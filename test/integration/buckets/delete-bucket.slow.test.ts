@@ -41,7 +41,7 @@ async function started(options: InProcessOptions = {}) {
   };
 }
 
-describe('the deletion of a bucket (C15)', () => {
+describe('the deletion of a bucket (bucket-stays-deleted)', () => {
   it('removes keys, tombstones and properties from every node, and nothing of other buckets', async () => {
     const { cluster, api, write, remove, stored } = await started({ nodes: 4 });
     await cluster.settle(api().putBucket('b', { conflict: 'lww', ttl: '1d' }, 2000));

@@ -14,7 +14,7 @@ async function duringConversion() {
   return { ...world, step };
 }
 
-describe('a conversion to linearizable (L9)', () => {
+describe('a conversion to linearizable (convert-when-empty)', () => {
   it.each([false, true])(
     'fails if the bucket has taken writes since its check (closed again: %s)',
     async (isClosed) => {

@@ -1,4 +1,4 @@
-/** Rule L14. */
+/** Rule sweep-older-pages. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { List } from '../../../src/features/collections/types/list.ts';
 import { pagedValue } from '../../../src/features/collections/types/stored-value.ts';

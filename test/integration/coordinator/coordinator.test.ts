@@ -73,7 +73,7 @@ describe('a coordinator', () => {
     expect(valuesOf(await read('n1', get('two', { r: 'all' })))).toEqual(['merged']);
   });
 
-  it('leaves two siblings, however often two writers with stale contexts take turns (H2)', async () => {
+  it('leaves two siblings, however often two writers with stale contexts take turns (replace-only-seen)', async () => {
     let [left, right] = [(await read('n1', get('turns'))).context, (await read('n2', get('turns'))).context];
     for (let i = 0; i < 10; i++) {
       left = (await write('n1', put('turns', `left ${i}`, { context: left }))).context;
@@ -82,7 +82,7 @@ describe('a coordinator', () => {
     expect([...valuesOf(await read('n3', get('turns', { r: 'all' })))].sort()).toEqual(['left 9', 'right 9']);
   });
 
-  it('refuses a context of another key, of another cluster, or a damaged one, and stores nothing (H4)', async () => {
+  it('refuses a context of another key, of another cluster, or a damaged one, and stores nothing (signed-contexts)', async () => {
     const { context } = await write('n1', put('token', 'v'));
     const other = await write('n1', put('token-other', 'v'));
     const foreign = tokenMacs('other', new Uint8Array(32));
@@ -103,7 +103,7 @@ describe('a coordinator', () => {
     expect(valuesOf(await read('n3', get('token', { r: 'all' })))).toEqual(['v']);
   });
 
-  it('names the level that is above n, and lowers nothing (H13)', async () => {
+  it('names the level that is above n, and lowers nothing (exact-quorums)', async () => {
     expect(await errorOf(read('n1', get('k', { r: 4 })))).toMatchObject({
       code: 'bad-parameter',
       details: { field: 'r' },

@@ -89,7 +89,7 @@ describe('a write of a key that its first owner cannot read', () => {
     expect(valuesOf({ siblings: removed.siblings ?? [] })).toEqual(['after']);
   });
 
-  it('is stored once, and nothing of it where it was refused (H3)', async () => {
+  it('is stored once, and nothing of it where it was refused (hedge-same-write)', async () => {
     const before = clocks();
     // Neither replication nor a hint brings the first owner the write that it refused to coordinate.
     const { loses } = cluster;
@@ -103,7 +103,7 @@ describe('a write of a key that its first owner cannot read', () => {
     for (const node of owners) expect(valuesOf(await read(node, { r: 'all' }))).toEqual(['after']);
   });
 
-  it('leaves a hint for that owner, which stays until the record is mended (H14)', async () => {
+  it('leaves a hint for that owner, which stays until the record is mended (hint-for-slow-owner)', async () => {
     const others = owners.slice(1);
     await write(owner(1), 'after', { sloppy: false });
     await cluster.pass(100);
@@ -154,7 +154,7 @@ describe('where fallbacks can stand in', () => {
 describe('a write of a key that no owner can read', () => {
   beforeEach(() => start({}, 3));
 
-  it('is refused as not applied, with the reason of each, and stored nowhere (H10)', async () => {
+  it('is refused as not applied, with the reason of each, and stored nowhere (honest-outcomes)', async () => {
     const before = clocks();
     for (const node of owners) {
       const error = await errorOf(write(node, 'after', { w: 1 }));
@@ -173,7 +173,7 @@ describe('a write of a key that no owner can read', () => {
   });
 });
 
-describe('a blind write whose read needs an owner with a transient read error (H1)', () => {
+describe('a blind write whose read needs an owner with a transient read error (loss-is-noticed)', () => {
   /** Leaves two owners running. Only the first has the latest value, and its next read of the key fails. */
   beforeEach(async () => {
     await start({}, 0);

@@ -37,7 +37,7 @@ describe('in a cluster of three', () => {
     await cluster.start();
   });
 
-  it('a write that cannot have its quorum is refused before anything is stored anywhere (H10)', async () => {
+  it('a write that cannot have its quorum is refused before anything is stored anywhere (honest-outcomes)', async () => {
     for (const id of ['n2', 'n3']) await cluster.crash(id);
     await cluster.pass(1);
     const { ms, value } = await elapsed(errorOf(api('n1').keys.write(put('k', 'v'))));
@@ -61,7 +61,7 @@ describe('in a cluster of three', () => {
     expect(valuesOf(await cluster.settle(api('n1').keys.get(get('k', { r: 1 }))))).toEqual(['v']);
   });
 
-  it('a write that misses its quorum at the deadline says who has it and who may, and stays (H10)', async () => {
+  it('a write that misses its quorum at the deadline says who has it and who may, and stays (honest-outcomes)', async () => {
     cluster.loses = (from, _, message) => from === 'n1' && requestMethod(message) === METHOD.replicate;
     const key = keyFirstOwnedBy('n1');
     // The rest of a deadline is rarely an integer, unlike the figure in the message.
@@ -138,7 +138,7 @@ describe('in a cluster of three', () => {
     expect([...(value.details.pending ?? [])].sort()).toEqual(['n2', 'n3']);
   });
 
-  it('no node shows a value that is not yet on its disk (C7)', async () => {
+  it('no node shows a value that is not yet on its disk (reply-after-flush)', async () => {
     for (const id of cluster.ids) cluster.disk(id).hold();
     const written = api('n1').keys.write(put('k', 'v', { timeoutMs: 60_000 }));
     await cluster.pass(5);
@@ -153,7 +153,7 @@ describe('in a cluster of three', () => {
     cluster.disk('n1').release();
   });
 
-  it('nor an absence that is a delete not yet on its disk (C7)', async () => {
+  it('nor an absence that is a delete not yet on its disk (reply-after-flush)', async () => {
     const { context } = await write('n1', put('k', 'v', { w: 'all' }));
     for (const id of cluster.ids) cluster.disk(id).hold();
     const deleted = api('n1').keys.write(remove('k', { context, timeoutMs: 60_000 }));
@@ -177,7 +177,7 @@ describe('in a cluster of three', () => {
     expect((await cluster.settle(shown)).siblings).toHaveLength(1);
   });
 
-  it('a node that was paused does not refuse writes because of its own silence (R11)', async () => {
+  it('a node that was paused does not refuse writes because of its own silence (no-leases)', async () => {
     cluster.pause('n1');
     await cluster.pass(900);
     cluster.resume('n1');
@@ -291,7 +291,7 @@ describe('a write that another owner has to coordinate', () => {
   });
   const owner = (place: number) => ownersOf(key).at(place) ?? nodeId('');
 
-  it('goes to the first live owner, and no further (H3)', async () => {
+  it('goes to the first live owner, and no further (hedge-same-write)', async () => {
     await write(asked, put(key, 'v'));
     expect(forwards).toEqual([{ from: asked, to: owner(0) }]);
   });
@@ -302,7 +302,7 @@ describe('a write that another owner has to coordinate', () => {
     expect(forwards).toEqual([]);
   });
 
-  it('goes to the next owner too when the first is silent, and is one value when both have stored it (H3)', async () => {
+  it('goes to the next owner too when the first is silent, and is one value when both have stored it (hedge-same-write)', async () => {
     const { context } = await write(owner(1), put(key, 'before', { w: 'all' }));
     cluster.pause(owner(0));
     await write(asked, put(key, 'v', { context }));
@@ -360,7 +360,7 @@ describe('a write that another owner has to coordinate', () => {
     expect(forwards.map(({ to }) => to)).toEqual(expect.arrayContaining([second]));
   });
 
-  it('goes to the next owner when the first one has no grant, and the refusing one does not pass it on (H3)', async () => {
+  it('goes to the next owner when the first one has no grant, and the refusing one does not pass it on (hedge-same-write)', async () => {
     const [first, second] = [owner(0), owner(1)];
     const { loses } = cluster;
     cluster.loses = (from, to, message) => isRaft(message) || loses(from, to, message);

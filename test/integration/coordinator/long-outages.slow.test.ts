@@ -60,7 +60,7 @@ async function start({ nodes = 3, idempotencyMs = 10 * MINUTE_MS, objectBytes = 
   };
 }
 
-describe('receipts of increments (C18)', () => {
+describe('receipts of increments (drop-on-proof)', () => {
   it('stay until every owner was heard, also if an owner gets a first attempt late in an outage', async () => {
     const { write, value, links, wait, two, three, bytesOf } = await start({ idempotencyMs: 10_000 });
     await write(operate(PLUS_ONE, { idempotencyKey: 'earlier' }), two);

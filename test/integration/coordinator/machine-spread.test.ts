@@ -1,4 +1,4 @@
-/** H34: fallbacks on machines that run several nodes. */
+/** Rule fallback-machine-spread: fallbacks on machines that run several nodes. */
 import { describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

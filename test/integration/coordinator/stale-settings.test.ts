@@ -31,34 +31,37 @@ async function start(properties: BucketProperties, role: 'leader' | 'follower' =
   };
 }
 
-describe.each(['leader', 'follower'] as const)('a paused %s drops nothing by outdated settings (C18)', (role) => {
-  it('keeps a value that got the first touch of its bucket', async () => {
-    const { cluster, write, stale, other, withholdMetadata, valuesOnceHealed } = await start({}, role);
-    await write(put('k', 'v', { ttlMs: 9000, w: 'all' }));
-    cluster.pause(stale);
-    cluster.loses = (_, to) => to === stale;
-    await cluster.pass(5000);
-    await write(touch('k', HOUR_MS), other);
-    await cluster.pass(6000);
-    withholdMetadata();
-    cluster.resume(stale);
-    await cluster.pass(1000);
-    expect(await valuesOnceHealed()).toEqual(['v']);
-  });
+describe.each(['leader', 'follower'] as const)(
+  'a paused %s drops nothing by outdated settings (drop-on-proof)',
+  (role) => {
+    it('keeps a value that got the first touch of its bucket', async () => {
+      const { cluster, write, stale, other, withholdMetadata, valuesOnceHealed } = await start({}, role);
+      await write(put('k', 'v', { ttlMs: 9000, w: 'all' }));
+      cluster.pause(stale);
+      cluster.loses = (_, to) => to === stale;
+      await cluster.pass(5000);
+      await write(touch('k', HOUR_MS), other);
+      await cluster.pass(6000);
+      withholdMetadata();
+      cluster.resume(stale);
+      await cluster.pass(1000);
+      expect(await valuesOnceHealed()).toEqual(['v']);
+    });
 
-  it('keeps the siblings of a bucket that has left lww', async () => {
-    const world = await start({ conflict: 'lww' }, role);
-    const { cluster, write, read, stale, other } = world;
-    const { context } = await read('k');
-    cluster.pause(stale);
-    world.withholdMetadata();
-    await world.change('siblings');
-    for (const value of ['a', 'b']) await write(put('k', value, { context }), other);
-    cluster.resume(stale);
-    await cluster.pass(1000);
-    expect(await world.valuesOnceHealed()).toEqual(['a', 'b']);
-  });
-});
+    it('keeps the siblings of a bucket that has left lww', async () => {
+      const world = await start({ conflict: 'lww' }, role);
+      const { cluster, write, read, stale, other } = world;
+      const { context } = await read('k');
+      cluster.pause(stale);
+      world.withholdMetadata();
+      await world.change('siblings');
+      for (const value of ['a', 'b']) await write(put('k', value, { context }), other);
+      cluster.resume(stale);
+      await cluster.pass(1000);
+      expect(await world.valuesOnceHealed()).toEqual(['a', 'b']);
+    });
+  },
+);
 
 describe('a node that does not know that a bucket has left lww', () => {
   it('gives no context for the siblings that it hides', async () => {

@@ -259,7 +259,7 @@ describe('a bucket that refuses conflicts', () => {
     await cluster.pass(20_000);
   });
 
-  it('cannot be one that is in use, and then nothing changes (L9)', async () => {
+  it('cannot be one that is in use, and then nothing changes (convert-when-empty)', async () => {
     await write(put('k', 'v', { bucket: 'used' }));
     const epoch = api('n1').cluster().epoch;
     const rejected = await cluster.settle(errorOf(api('n1').putBucket('used', { conflict: 'refuse' }, 2000)));

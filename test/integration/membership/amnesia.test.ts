@@ -1,4 +1,7 @@
-/** H1, H24, R3: a folder that has lost data, until its loss is noticed, and until it has its next grant. */
+/**
+ * Rules loss-is-noticed, rejoin-after-loss, new-id-after-loss: a folder that has lost data, until its loss is noticed,
+ * and until it has its next grant.
+ */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Actor, Dot } from '../../../src/core/causality/dot.ts';
 import { dotSetOf } from '../../../src/core/causality/dot-set.ts';

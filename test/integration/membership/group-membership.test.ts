@@ -1,6 +1,6 @@
 /**
- * H24: a node may lose its place in the metadata group after it was granted a start, and before the grant is on its
- * disk.
+ * Rule rejoin-after-loss: a node may lose its place in the metadata group after it was granted a start, and before the
+ * grant is on its disk.
  */
 import { pack, unpack } from 'msgpackr';
 import { beforeEach, describe, expect, it } from 'vitest';

@@ -1,6 +1,6 @@
 /**
- * H1, H24, R3: a folder that was emptied, or restored from a copy, is recognised; its node comes back, and no write is
- * missing.
+ * Rules loss-is-noticed, rejoin-after-loss, new-id-after-loss: a folder that was emptied, or restored from a copy, is
+ * recognised; its node comes back, and no write is missing.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { dotSetOf } from '../../../src/core/causality/dot-set.ts';
@@ -60,7 +60,7 @@ describe('a member whose folder was emptied', () => {
     await cluster.start();
   });
 
-  it('catches up with every other owner, and then holds what they hold (C8)', async () => {
+  it('catches up with every other owner, and then holds what they hold (catch-up-after-loss)', async () => {
     for (let i = 0; i < 50; i++) await write('n1', `k${i}`, `v${i}`);
     await loseFolder('n2');
     await whole('n2');
@@ -68,7 +68,7 @@ describe('a member whose folder was emptied', () => {
     expect(membershipOf('n2').catchUp.isDone).toBe(true);
   });
 
-  it('gets another folder and another Raft id, and its vote back (H24)', async () => {
+  it('gets another folder and another Raft id, and its vote back (rejoin-after-loss)', async () => {
     const before = memberOf('n2');
     await loseFolder('n2');
     await whole('n2');

@@ -6,7 +6,7 @@ import { requestMethod } from '../../support/messages.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';
 
 /** Three owners. The key's preference list is n2, n3, n1: so n1 reads with n2, and n2 with n3. */
-describe('strict quorum reads are monotonic (H11)', () => {
+describe('strict quorum reads are monotonic (monotonic-reads)', () => {
   let cluster: InProcessCluster;
   let key: string;
   const api = (node: string) => cluster.node(node).api;

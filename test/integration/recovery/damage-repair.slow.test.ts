@@ -39,7 +39,7 @@ async function allHold(setting: Setting, value: string): Promise<void> {
   expect(cluster.fatal).toEqual(new Map());
 }
 
-it('from the fallbacks that have acknowledged a write in place of the other owners (H18)', async () => {
+it('from the fallbacks that have acknowledged a write in place of the other owners (hints-never-expire)', async () => {
   const setting = await started(5);
   const { cluster, others } = setting;
   await writeWithout(setting, others, 'acknowledged', 2);
@@ -49,7 +49,7 @@ it('from the fallbacks that have acknowledged a write in place of the other owne
   await allHold(setting, 'acknowledged');
 });
 
-it('not before a fallback has answered that may have acknowledged a write in place of another owner (C8)', async () => {
+it('not before a fallback has answered that may have acknowledged a write in place of another owner (catch-up-after-loss)', async () => {
   const setting = await started(5);
   const { cluster, others, first, fallbacks } = setting;
   await writeWithout(setting, others, 'acknowledged', 2);
@@ -201,7 +201,7 @@ it('not from an owner that has lost its folder, before the record has had time t
   expect([first, second].map((node) => holds(setting, node, 'acknowledged'))).toEqual([true, true]);
 });
 
-it('from nobody where there is no other owner: it is an error for good, and never absent (H1)', async () => {
+it('from nobody where there is no other owner: it is an error for good, and never absent (loss-is-noticed)', async () => {
   const setting = await started(3, 1);
   const { cluster, first, partition } = setting;
   await write(setting, 'acknowledged', 1);

@@ -74,7 +74,7 @@ describe('an owner with a damaged object', () => {
     expect(cluster.fatal).toEqual(new Map());
   });
 
-  it('shows nothing of it and takes in nothing for it, while one of the other owners cannot be asked (C8)', async () => {
+  it('shows nothing of it and takes in nothing for it, while one of the other owners cannot be asked (catch-up-after-loss)', async () => {
     hintsAreLost = true;
     readsAreLost = true;
     await cluster.stop('n3');

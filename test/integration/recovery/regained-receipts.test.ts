@@ -1,4 +1,7 @@
-/** A replica that is rebuilt from others keeps the receipts that it finds, even those of values that were replaced (H31). */
+/**
+ * A replica that is rebuilt from others keeps the receipts that it finds, even those of values that were replaced (rule
+ * idempotent-retries).
+ */
 import { expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { METHOD } from '../../../src/rpc/protocol.ts';

@@ -1,6 +1,6 @@
 /**
  * A folder that is restored after the actors that wrote to it were retired by owners which had not seen all of their
- * writes (C9, H1).
+ * writes (rules agreed-retirement, loss-is-noticed).
  */
 import { expect, it } from 'vitest';
 import { memberNumber, objectKey } from '../../../src/core/ids.ts';

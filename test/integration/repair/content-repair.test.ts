@@ -54,7 +54,7 @@ describe('an object that one owner has lost', () => {
     expect(logged(CONTENT_DIFFERS)[0]).toContain('"partition":0');
   });
 
-  it('is shown as a divergence until then, and repairs go to zero afterwards (H27)', async () => {
+  it('is shown as a divergence until then, and repairs go to zero afterwards (no-idle-repair)', async () => {
     await cluster.until(() => counts('n2').mismatches > 0, 'the mismatch to be noticed');
     expect(cluster.node('n2').api.sync().partitions).toContainEqual(
       expect.objectContaining({ partition: only, missingHere: 0, missingThere: 0 }),

@@ -8,7 +8,7 @@ const PULLS: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare];
 
 /** A fallback's knowledge of an owner's disk is outdated once that disk is lost. */
 it.each([false, true])(
-  'a hint that counted is kept until its owner, which has lost its folder, has it (H17; a question to it is lost: %s)',
+  'a hint that counted is kept until its owner, which has lost its folder, has it (hint-until-durable; a question to it is lost: %s)',
   async (isLost) => {
     const setting = await started(5);
     const { cluster, partition, first, others, fallbacks } = setting;

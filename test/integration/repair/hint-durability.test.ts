@@ -4,7 +4,7 @@ import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 
-it('a hint stays until its owner has flushed it, also where writes are acknowledged unflushed (H17)', async () => {
+it('a hint stays until its owner has flushed it, also where writes are acknowledged unflushed (hint-until-durable)', async () => {
   const cluster = new InProcessCluster({ nodes: 3, n: 1 });
   await cluster.start();
   await cluster.settle(cluster.node('n1').membership.putSettings({ durability: 'os' }, 5000));

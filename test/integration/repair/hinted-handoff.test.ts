@@ -60,7 +60,7 @@ describe('hints for a node that was away', () => {
     }
   });
 
-  it('are found again by nodes that restart meanwhile (H16)', async () => {
+  it('are found again by nodes that restart meanwhile (durable-hints)', async () => {
     const before = keptInAll();
     for (const id of ['n1', 'n3', 'n4', 'n5']) await cluster.crash(id);
     for (const id of ['n1', 'n3', 'n4', 'n5']) await cluster.launch(id);
@@ -72,7 +72,7 @@ describe('hints for a node that was away', () => {
     for (const key of keys) expect(storedAt('n2', key)).toBeDefined();
   });
 
-  it('stay until they are acknowledged: answers that are lost are waited for, and the hint is sent again (H17)', async () => {
+  it('stay until they are acknowledged: answers that are lost are waited for, and the hint is sent again (hint-until-durable)', async () => {
     const before = keptInAll();
     let sent = 0;
     cluster.loses = (from, to, message) => {
@@ -100,7 +100,7 @@ describe('hints for a node that was away', () => {
     for (const key of keys) expect(storedAt('n2', key)).toBeDefined();
   });
 
-  it('are delivered and go though one of them is damaged, which stays (H21)', async () => {
+  it('are delivered and go though one of them is damaged, which stays (isolate-damage)', async () => {
     const keeper = cluster.ids.find((id) => cluster.isRunning(id) && kept(id) > 1) ?? '';
     const [record] = cluster.store(keeper).metaWithPrefix('hint/');
     cluster.store(keeper).applyMeta([{ key: record?.key ?? '', value: Uint8Array.of(9) }]);
@@ -115,7 +115,7 @@ describe('hints for a node that was away', () => {
     expect(failed).toBe(0);
   });
 
-  it('are not all sent at once (H20)', async () => {
+  it('are not all sent at once (paced-handoff)', async () => {
     let underWay = 0;
     let most = 0;
     cluster.loses = (from, to, message) => {
@@ -139,7 +139,7 @@ describe('hints for a node that was away', () => {
 });
 
 describe('hints for a node whose disk cannot keep up', () => {
-  it('are sent less and less often, and are all delivered once it has time for them (H20)', async () => {
+  it('are sent less and less often, and are all delivered once it has time for them (paced-handoff)', async () => {
     cluster = new InProcessCluster({ nodes: 5, n: 3 });
     await cluster.start();
     let sent = 0;
@@ -179,7 +179,7 @@ describe('the number of hints on their way at once', () => {
     expect(current).toBe(16);
   });
 
-  it('halves with each look that finds requests under way, and is never 0 (H20)', () => {
+  it('halves with each look that finds requests under way, and is never 0 (paced-handoff)', () => {
     expect([16, 8, 3, 1].map((current) => nextInFlightMax(current, 1))).toEqual([8, 4, 1, 1]);
   });
 });

@@ -68,7 +68,7 @@ describe('partitions whose owners change', () => {
     await cluster.until(() => cluster.fatal.has('n5'), 'n5 to have left');
   });
 
-  it('do not let a node go while it cannot read a write that it keeps for another one (H18)', async () => {
+  it('do not let a node go while it cannot read a write that it keeps for another one (hints-never-expire)', async () => {
     await cluster.stop('n1');
     for (const key of KEYS) await write('n2', key, 'kept');
     const keeper = ['n3', 'n4', 'n5'].find((id) => cluster.node(id).hints.count > 0) ?? '';

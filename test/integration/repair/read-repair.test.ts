@@ -41,7 +41,7 @@ describe('a read that finds replicas differing', () => {
       Array.from({ length: 1000 }, (_, i) => `key-${i}`).find((k) => api('n1').ringOf('b', k).owners[0] === 'n1') ?? '';
   });
 
-  it('shows nothing before as many owners have it as must answer (H11)', async () => {
+  it('shows nothing before as many owners have it as must answer (monotonic-reads)', async () => {
     keepWritesFrom('n2', 'n3');
     await write('n1', put(key, 'v', { w: 1 }));
     expect([siblingsAt('n1'), siblingsAt('n2'), siblingsAt('n3')]).toEqual([1, 0, 0]);
@@ -76,7 +76,7 @@ describe('a read that finds replicas differing', () => {
     ]);
   });
 
-  it('merges it at its own node too, and waits for the flush there (H12)', async () => {
+  it('merges it at its own node too, and waits for the flush there (repair-merges)', async () => {
     keepWritesFrom('n2', 'n3');
     await write('n1', put(key, 'v', { w: 1 }));
     mend();
@@ -184,7 +184,7 @@ describe('a read that finds replicas differing', () => {
     for (const id of cluster.ids) expect(stats(id)).toEqual(idle);
   });
 
-  it('repairs once: at rest nothing is sent (H27)', async () => {
+  it('repairs once: at rest nothing is sent (no-idle-repair)', async () => {
     keepWritesFrom('n2', 'n3');
     await write('n1', put(key, 'v', { w: 1 }));
     mend();

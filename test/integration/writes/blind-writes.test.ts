@@ -12,7 +12,7 @@ const EXCHANGES: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compa
 const counted = { kind: 'operate', operation: { type: 'counter', steps: [increment(3)] } } as const;
 
 /** Three owners that converge only through requests. */
-describe('a write without a context (C13)', () => {
+describe('a write without a context (read-before-write)', () => {
   let cluster: InProcessCluster;
   let [first, second, third] = ['', '', ''];
   let empty: string;

@@ -50,7 +50,7 @@ async function start(options: InProcessOptions = {}, conflict: 'siblings' | 'lww
   };
 }
 
-describe('blind puts (C13, C14)', () => {
+describe('blind puts (read-before-write, ranked-races)', () => {
   it.each([3, 5])('that race through all of %i nodes leave one value, and nothing of the others', async (nodes) => {
     const { cluster, owners, begin, read, settled } = await start({ nodes });
     for (let round = 0; round < 5; round++) {
@@ -123,7 +123,7 @@ describe('a write that needs no majority', () => {
     expect(valuesOf(await read(owners[0], 1))).toEqual(['b']);
   });
 
-  it('only adds a sibling if it is a keyed put, so that a retry erases nothing (H31)', async () => {
+  it('only adds a sibling if it is a keyed put, so that a retry erases nothing (idempotent-retries)', async () => {
     const { owners, write, read, isolate, settled } = await start();
     const [alone, other] = owners;
     const { context: empty } = await read(alone);
@@ -175,7 +175,7 @@ it('a write that needs a majority is not applied without one', async () => {
   expect(await settled()).toEqual([]);
 });
 
-it('a retry that is known to be applied never says that nothing was stored (H10)', async () => {
+it('a retry that is known to be applied never says that nothing was stored (honest-outcomes)', async () => {
   const { owners, write, isolate } = await start();
   const once = put('k', 'v', { idempotencyKey: 'a' });
   await write(owners[0], once);
@@ -183,7 +183,7 @@ it('a retry that is known to be applied never says that nothing was stored (H10)
   expect((await errorOf(write(owners[0], { ...once, w: 'all' }))).details.outcome).toBe('unknown');
 });
 
-it('a retry that is in flight to an owner which missed the first attempt does not survive a delete (H31)', async () => {
+it('a retry that is in flight to an owner which missed the first attempt does not survive a delete (idempotent-retries)', async () => {
   const { cluster, owners, begin, write, read, settled } = await start();
   const [missing, second, third] = owners;
   const once = put('k', 'once', { idempotencyKey: 'a', context: (await read(second)).context });
@@ -194,7 +194,7 @@ it('a retry that is in flight to an owner which missed the first attempt does no
   expect(await settled()).toEqual([]);
 });
 
-describe('a write with a context, at an owner that has missed earlier writes (H31)', () => {
+describe('a write with a context, at an owner that has missed earlier writes (idempotent-retries)', () => {
   const keyed = (name: string, more: Partial<WriteRequest> = {}) => put('k', name, { idempotencyKey: name, ...more });
   const losesAllTo = (node: string) => (_: string, to: string, message: Uint8Array) =>
     REPAIRS.includes(requestMethod(message)) || (to === node && requestMethod(message) === METHOD.replicate);
@@ -320,7 +320,7 @@ describe('local_quorum', () => {
   });
 });
 
-describe('a node that is no owner (H3)', () => {
+describe('a node that is no owner (hedge-same-write)', () => {
   it.each(['siblings', 'lww'] as const)('has its late hedge replace nothing later (%s)', async (conflict) => {
     const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 }, conflict);
     const held: Uint8Array[] = [];

@@ -41,7 +41,7 @@ async function start(n: number, conflict: 'siblings' | 'lww' = 'siblings', nodes
   };
 }
 
-describe('a retry without a context, whose coordinator has missed the first attempt (H31)', () => {
+describe('a retry without a context, whose coordinator has missed the first attempt (idempotent-retries)', () => {
   const once = put('k', 'once', { idempotencyKey: 'a' });
 
   /** Returns the cluster once its first owner holds `other`, and has missed that `once` was written and deleted. */

@@ -78,7 +78,7 @@ describe('a sloppy write', () => {
     expect([...keptAt(fallback(0)), ...keptAt(fallback(1))].sort()).toEqual([owner(1), owner(2)].map(numberOf).sort());
   });
 
-  it('never counts fallbacks towards pw (H9)', async () => {
+  it('never counts fallbacks towards pw (fallback-is-no-owner)', async () => {
     await crash(owner(1), owner(2));
     const error = await errorOf(write(owner(0), { w: 'all', pw: 2 }));
     expect(error).toMatchObject({ code: 'quorum-impossible', details: { outcome: 'not_applied' } });
@@ -151,7 +151,7 @@ describe('a strict write', () => {
     expect(fallbacks.flatMap(keptAt)).toEqual([]);
   });
 
-  it('that was acknowledged without an owner that is away leaves a hint at its coordinator (H14)', async () => {
+  it('that was acknowledged without an owner that is away leaves a hint at its coordinator (hint-for-slow-owner)', async () => {
     await crash(owner(2));
     expect(counted(await write(owner(0), { sloppy: false }))).toEqual([2, 0]);
     await cluster.pass(50);
@@ -278,7 +278,7 @@ describe('a sloppy read', () => {
       expect(valuesOf(await read(owner(1), { r: 1 }))).toEqual(['v']);
     });
 
-    it('brings it before the answer to as many owners as pr demands (H11)', async () => {
+    it('brings it before the answer to as many owners as pr demands (monotonic-reads)', async () => {
       const found = await read(owner(0), { r: 'all', pr: 2, explain: true });
       expect([valuesOf(found), counted(found)]).toEqual([['v'], [2, 1]]);
       expect(found.explanation?.writtenBack.map(({ node, durableMs }) => [node, durableMs !== undefined])).toEqual(

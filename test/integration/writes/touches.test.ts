@@ -42,7 +42,7 @@ describe.each(['siblings', 'lww', 'refuse'] as const)('a touch (conflict: %s)', 
   });
 });
 
-describe('a touch in an eventual bucket (C16)', () => {
+describe('a touch in an eventual bucket (latest-touch-wins)', () => {
   it('changes all siblings, and neither their dots nor what an earlier context replaces', async () => {
     const { write, read } = await startWithBucket({});
     const { context } = await read('k');

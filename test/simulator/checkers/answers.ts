@@ -15,10 +15,10 @@ interface AnsweredRead {
 }
 
 /**
- * H11: strict quorum reads are monotonic. A read of `r2` owners that begins after a read of `r1` owners was answered,
- * with `r1 + r2 > n`,
- * 1. shows or covers every value that the first one showed, whether or not the write of it was ever acknowledged;
- * 2. shows no value that the first one's context covered and that it did not show, unless an owner's process has
+ * Rule monotonic-reads: strict quorum reads are monotonic. A read of `r2` owners that begins after a read of `r1`
+ * owners was answered, with `r1 + r2 > n`, 1. shows or covers every value that the first one showed, whether or not the
+ * write of it was ever acknowledged; 2. shows no value that the first one's context covered and that it did not show,
+ * unless an owner's process has
  *    started since the value was removed, or may have had to forget: owners know their late deletions from memory.
  * Of a read that was met with fallbacks, `r1` is its `pr`. If one of several owners was enough while the partition
  * changes its owners, `r1` is 0: such a read tells the other side nothing.
@@ -117,8 +117,8 @@ function mayHaveForgottenDelete({ history, machines, plan }: Simulation, read: R
 }
 
 /**
- * Visible means durable (C7): what a read has shown, acknowledged to its writer or not, is on some owner's disk, or
- * kept for one, for good, until a write covers it. A crash must not take back what somebody has seen.
+ * Visible means durable (rule reply-after-flush): what a read has shown, acknowledged to its writer or not, is on some
+ * owner's disk, or kept for one, for good, until a write covers it. A crash must not take back what somebody has seen.
  */
 export function checkShownValues(simulation: Simulation): void {
   const { history } = simulation;
@@ -145,7 +145,7 @@ export function checkExplanations(simulation: Simulation): void {
   }
 }
 
-/** It shows what was merged, and that as many owners as must answer held what is shown (H11). */
+/** It shows what was merged, and that as many owners as must answer held what is shown (rule monotonic-reads). */
 function checkReadExplanation(simulation: Simulation, request: Request, result: GetResult): void {
   const { explanation, siblings, quorum } = result;
   if (explanation === undefined) return;
@@ -198,9 +198,9 @@ function report(simulation: Simulation, { operation, key, node }: Request, what:
 type Granted = Extract<Answer, { kind: 'read' | 'written' }>;
 
 /**
- * H9, H13: an answer proves what was asked for, and nothing is lowered silently: the quorum is the one of the request
- * against N, so many owners and fallbacks answered (a strict request: owners alone), and those that a write names are
- * distinct, the owners among them owners of the key.
+ * Rules fallback-is-no-owner, exact-quorums: an answer proves what was asked for, and nothing is lowered silently: the
+ * quorum is the one of the request against N, so many owners and fallbacks answered (a strict request: owners alone),
+ * and those that a write names are distinct, the owners among them owners of the key.
  */
 export function checkQuorums(simulation: Simulation): void {
   for (const request of simulation.history.requests) {
@@ -259,8 +259,8 @@ const CLOCK_SLACK = 0.2;
 const PAUSE_MS = 500;
 
 /**
- * H33: no write is begun after its request's deadline, however long the request was under way or waited at a node that
- * stood still. Its client has long repeated it elsewhere, and others have written since.
+ * Rule no-late-writes: no write is begun after its request's deadline, however long the request was under way or waited
+ * at a node that stood still. Its client has long repeated it elsewhere, and others have written since.
  */
 export function checkDeadlines(simulation: Simulation): void {
   const { history, dataTypes } = simulation;

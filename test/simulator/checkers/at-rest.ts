@@ -62,8 +62,9 @@ function pausedMs({ faults }: Plan, { index }: Machine): number {
 }
 
 /**
- * H14-H19, once all faults are over and there was time enough: every hint has reached its owner and is gone; and what
- * was acknowledged is then known to as many owners as were promised, whoever stood in for them.
+ * rules hint-for-slow-owner to hints-follow-owners, once all faults are over and there was time enough: every hint has
+ * reached its owner and is gone; and what was acknowledged is then known to as many owners as were promised, whoever
+ * stood in for them.
  */
 export function checkHints(simulation: Simulation): void {
   for (const text of undelivered(simulation)) simulation.violated('hints', text);
@@ -111,9 +112,9 @@ export const REST_MS = 7000;
 const READ_MS = 10;
 
 /**
- * H27: at rest, repairs go to zero and stay there. All owners are equal by now: from here on every key is read once
- * more, from all of its owners, and whoever repairs anything, or pulls anything from another owner, goes round in
- * circles.
+ * Rule no-idle-repair: at rest, repairs go to zero and stay there. All owners are equal by now: from here on every key
+ * is read once more, from all of its owners, and whoever repairs anything, or pulls anything from another owner, goes
+ * round in circles.
  *
  * There are two exceptions:
  *
@@ -206,8 +207,8 @@ function repairsOf({ node }: Machine, ignored = 0): string {
 const FOLD_MS = 6000;
 
 /**
- * Rule C9, when all is over: a write that was lost with its actor had been acknowledged to nobody and shown to nobody;
- * and where actors were retired every owner has folded them.
+ * Rule agreed-retirement, when all is over: a write that was lost with its actor had been acknowledged to nobody and
+ * shown to nobody; and where actors were retired every owner has folded them.
  */
 export function checkRetirements(simulation: Simulation): void {
   const { history } = simulation;
@@ -253,8 +254,8 @@ export function checkResources(simulation: Simulation): void {
 const MAINTENANCE_CALLS = 0;
 
 /**
- * H1, H24: a machine whose folder was emptied, or put back from before its latest start, is what it was before: with
- * all data and its vote.
+ * Rules loss-is-noticed, rejoin-after-loss: a machine whose folder was emptied, or put back from before its latest
+ * start, is what it was before: with all data and its vote.
  */
 export function checkLostFolders(simulation: Simulation): void {
   for (const machine of simulation.members) {
@@ -266,8 +267,8 @@ export function checkLostFolders(simulation: Simulation): void {
 }
 
 /**
- * R3, to be called while the cluster runs: what was promised under a Raft id and forgotten is not promised again under
- * it; and no folder is given up that was never lost.
+ * rule new-id-after-loss, to be called while the cluster runs: what was promised under a Raft id and forgotten is not
+ * promised again under it; and no folder is given up that was never lost.
  */
 export function watchLostFolders(simulation: Simulation): void {
   for (const { id, node, forsworn, losses } of simulation.machines) {
@@ -284,8 +285,8 @@ export function watchLostFolders(simulation: Simulation): void {
 }
 
 /**
- * H26: every partition has N distinct owners in min(N, zones) distinct zones and on min(N, machines) distinct machines;
- * and all nodes hold the same cluster state for an epoch.
+ * Rule owner-spread: every partition has N distinct owners in min(N, zones) distinct zones and on min(N, machines)
+ * distinct machines; and all nodes hold the same cluster state for an epoch.
  */
 export function checkPlacement(simulation: Simulation): void {
   const { clusterState, plan, machines } = simulation;
@@ -295,7 +296,7 @@ export function checkPlacement(simulation: Simulation): void {
     { groupOf: ({ zone }: Location) => zone, name: 'zones' },
     { groupOf: machineIn, name: 'machines' },
   ];
-  // Moves are drawn, and copies that can be reached come before zones (H30).
+  // Moves are drawn, and copies that can be reached come before zones (rule keep-reachable-owners).
   const isMixed = plan.faults.some(({ kind }) => kind === 'move' || kind === 'fewer');
   // A plan that could not know the machines must leave a warning for the operator.
   const isWarned = ({ node }: Machine): boolean =>

@@ -130,7 +130,7 @@ function incompleteCollection(simulation: Simulation, keys: readonly ObjectKey[]
   return undefined;
 }
 
-/** Rule L14: once no collection is large, no page is left. Names one that is. */
+/** Rule sweep-older-pages: once no collection is large, no page is left. Names one that is. */
 function leftPage(simulation: Simulation, workload: Workload): string | undefined {
   const isOwnPage = (key: ObjectKey): boolean => isPageKey(key) && workload.owns(key);
   for (const { id, store, isLost } of simulation.machines)

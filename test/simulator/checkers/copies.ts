@@ -20,9 +20,9 @@ interface Watched {
 }
 
 /**
- * H34: from its acknowledgement on, a write is on as many hosts as any `w` of its owners are, less those that have lost
- * a disk since. The fault injector spares the last copy of a write, so no other checker would notice a write that has
- * too few copies.
+ * Rule fallback-machine-spread: from its acknowledgement on, a write is on as many hosts as any `w` of its owners are,
+ * less those that have lost a disk since. The fault injector spares the last copy of a write, so no other checker would
+ * notice a write that has too few copies.
  */
 export class CopyWatch {
   private watched: Watched[] = [];

@@ -26,10 +26,10 @@ interface Due {
  *
  * 1. No phantoms: every value that is shown, also by a write's answer, was written, to that key, under that dot.
  * 2. Honest contexts: what a read's or a write's context covers and its siblings do not show had been overwritten or
- *    deleted by then (rule C5: a context is what was seen, not what came before).
+ *    deleted by then (rule exact-dot-sets: a context is what was seen, not what came before).
  * 3. Siblings are concurrent: none of them is covered by a write that another one stands for, or is a copy of it.
- * 4. Invariant 6, strict quorums: a read that begins after a write was acknowledged, with `r + w > n`, shows it or what
- *    covered it, unless all owners that had it have lost their folders before a fallback could give it back.
+ * 4. Rule quorums-intersect, strict quorums: a read that begins after a write was acknowledged, with `r + w > n`, shows
+ *    it or what covered it, unless all owners that had it have lost their folders before a fallback could give it back.
  * 5. Nothing that an acknowledged write covered is shown by such a read (no resurrection), unless it is as in 4.
  */
 export function checkReads(simulation: Simulation): void {

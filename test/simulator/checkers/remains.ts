@@ -30,8 +30,8 @@ const TOMBSTONE_MS_MAX = 30_000;
 const AGAIN_MS = 3_600_000;
 
 /**
- * Invariant 5, its second half: once all owners agree, a deleted key costs zero bytes. A store holds the keys that have
- * a value, each without a context, and nothing else; and nothing of partitions that its node does not own.
+ * Rule no-resurrection, its second half: once all owners agree, a deleted key costs zero bytes. A store holds the keys
+ * that have a value, each without a context, and nothing else; and nothing of partitions that its node does not own.
  *
  * What a context covers and no clock of an owner has was lost with the power of the node that minted it, and nobody can
  * tell any more: such a residue stays. What is left over otherwise, for a person; undefined when nothing is.

@@ -8,9 +8,9 @@ import type { Simulation } from '../simulation.ts';
 import type { Machine } from '../world/machine.ts';
 
 /**
- * Rule C9, at the moment when actors are retired: a write of theirs that is not among the agreed entries was lost. No
- * owner has it in its clock then, and nobody keeps it. It is noted as lost: what it overwrote where it was made was not
- * overwritten.
+ * Rule agreed-retirement, at the moment when actors are retired: a write of theirs that is not among the agreed entries
+ * was lost. No owner has it in its clock then, and nobody keeps it. It is noted as lost: what it overwrote where it was
+ * made was not overwritten.
  */
 export class RetirementWatch {
   private readonly floors = new Map<MemberNumber, number>();

@@ -50,11 +50,12 @@ export function keptContainers(simulation: Simulation, key: ObjectKey): readonly
 }
 
 /**
- * Invariant 3: a dot in a clock means that its effect is incorporated; objects and clock are atomic on disk.
+ * Rule clock-matches-data: a dot in a clock means that its effect is incorporated; objects and clock are atomic on
+ * disk.
  *
  * At every owner, for every write event of the key whose dot the clock has: the sibling is there, or something rightly
- * covers it; and nothing is there that the event covers (invariant 5). And the clock has the dots of all that is
- * stored. A write that was lost with its actor has no effect to be incorporated (rule C9).
+ * covers it; and nothing is there that the event covers (rule no-resurrection). And the clock has the dots of all that
+ * is stored. A write that was lost with its actor has no effect to be incorporated (rule agreed-retirement).
  */
 export function checkClocks(simulation: Simulation): void {
   const { history } = simulation;
@@ -94,15 +95,16 @@ export function checkClocks(simulation: Simulation): void {
 const ALARMS: readonly string[] = [CONTENT_DIFFERS, CONTENT_CORRUPT, CONTENT_MISMATCH, COUNTS_CORRECTED];
 
 /**
- * C10: an alarm about contents means damage. Where the plan does none, owners with equal clocks have equal contents,
- * whatever else happens, and a store has what was written to it. To be called with everything that nodes log.
+ * Rule compare-content: an alarm about contents means damage. Where the plan does none, owners with equal clocks have
+ * equal contents, whatever else happens, and a store has what was written to it. To be called with everything that
+ * nodes log.
  */
 export function watchContents(simulation: Simulation, id: NodeId, message: string, fields: object): void {
   if (!ALARMS.includes(message) || simulation.plan.faults.some(({ kind }) => kind === 'damage')) return;
   simulation.violated('contents', `${id}: ${message} ${JSON.stringify(fields)}`);
 }
 
-/** C10: what was damaged was found, by the node or by another one, and nothing is left of it. */
+/** Rule compare-content: what was damaged was found, by the node or by another one, and nothing is left of it. */
 export function checkContents(simulation: Simulation): void {
   const damaged = simulation.tally.count('an object was damaged');
   const found = simulation.tally.count(`log: ${CONTENT_DIFFERS}`);
@@ -116,8 +118,8 @@ export function checkContents(simulation: Simulation): void {
 }
 
 /**
- * Invariant 4: once all owners have exchanged, their clocks and contents are equal. What still differs, for a person;
- * undefined when all owners that have a folder of their own agree on every key.
+ * Rule replicas-converge: once all owners have exchanged, their clocks and contents are equal. What still differs, for
+ * a person; undefined when all owners that have a folder of their own agree on every key.
  */
 export function divergence(simulation: Simulation): string | undefined {
   for (const key of [...simulation.history.keys(), ...simulation.racing.races.keys()]) {
@@ -133,8 +135,9 @@ export function divergence(simulation: Simulation): string | undefined {
 }
 
 /**
- * C14: an owner that deletes losers in a merge sends no message and keeps no hint for it, since the others decide alike.
- * Only anti-entropy is sure to bring them its dots, so a plan without it excuses these dots. The values must still agree.
+ * Rule ranked-races: an owner that deletes losers in a merge sends no message and keeps no hint for it, since the
+ * others decide alike. Only anti-entropy is sure to bring them its dots, so a plan without it excuses these dots. The
+ * values must still agree.
  */
 function undeliverableDots({ plan, history }: Simulation, partition: Partition): DotSet {
   if (plan.shape.antiEntropy !== false) return EMPTY_DOTS;
@@ -163,8 +166,8 @@ function siblings({ stored }: OwnedContainer): string {
 }
 
 /**
- * Invariant 2: a dot is minted once, ever, and names one value. H3: a put has one dot, unless a node that is no
- * owner has named it and forwarded it.
+ * Rule unique-dots: a dot is minted once, ever, and names one value. Rule hedge-same-write: a put has one dot, unless a
+ * node that is no owner has named it and forwarded it.
  */
 export function checkMinting(simulation: Simulation): void {
   for (const { dot, key, partition } of simulation.history.mintedTwice) {

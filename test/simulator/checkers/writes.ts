@@ -8,7 +8,8 @@ import type { Simulation } from '../simulation.ts';
 import { storedDots } from './stored-data.ts';
 
 /**
- * I1: an acknowledged write is, at every later time, present or covered by the context of another write.
+ * Rule no-lost-writes: an acknowledged write is, at every later time, present or covered by the context of another
+ * write.
  *
  * Judged by the sets: every acknowledged dot is a sibling on some owner's disk or in a hint, or some write event
  * rightly covers it. An owner that knows nothing of it is not a loss while another one has it; that all of them have it
@@ -86,10 +87,10 @@ export function checkAcknowledgements(simulation: Simulation): void {
 }
 
 /**
- * Invariant 1, by what clients asked for: an acknowledged put is there, or some request has replaced it that might: a
- * delete, or a put that is there or was replaced itself. A request may replace what its client had seen and, without a
- * context, what had begun before it ended. Two writes that erase each other are lost, though each is covered by the
- * other.
+ * Rule no-lost-writes, by what clients asked for: an acknowledged put is there, or some request has replaced it that
+ * might: a delete, or a put that is there or was replaced itself. A request may replace what its client had seen and,
+ * without a context, what had begun before it ended. Two writes that erase each other are lost, though each is covered
+ * by the other.
  */
 export function checkReplacements(simulation: Simulation): void {
   const { history } = simulation;
@@ -151,8 +152,8 @@ interface Acknowledged {
 }
 
 /**
- * C13: a blind write that needs a majority of the owners replaces what a majority had acknowledged before it began,
- * whatever the clocks say. Judged where owners alone make each two of the three quorums meet, in reads
+ * Rule read-before-write: a blind write that needs a majority of the owners replaces what a majority had acknowledged
+ * before it began, whatever the clocks say. Judged where owners alone make each two of the three quorums meet, in reads
  * during the run and in those of all owners at its end.
  */
 export function checkBlindWrites(simulation: Simulation): void {
@@ -218,8 +219,8 @@ function acknowledged({ history, machines }: Simulation, key: ObjectKey): readon
 const BEFORE_WRITING: ReadonlySet<string> = new Set(['bad-context', 'bad-parameter', 'not-ready']);
 
 /**
- * H10: `not_applied` is a proof. No write that was answered so was ever minted; and H4: no token that this cluster did
- * not give out for the key was ever accepted.
+ * Rule honest-outcomes: `not_applied` is a proof. No write that was answered so was ever minted; and rule
+ * signed-contexts: no token that this cluster did not give out for the key was ever accepted.
  */
 export function checkRefusals(simulation: Simulation): void {
   const { history } = simulation;

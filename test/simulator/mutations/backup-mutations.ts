@@ -6,7 +6,7 @@ const MERGE = { file: 'features/backups/merged-backups.js', checkers: ['backups'
 export const BACKUP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a restore keeps a failed linearizable write beside the acknowledged one',
-    rule: 'H5',
+    rule: 'one-merge',
     find: 'tryDecode(() => reduce(withSharedTouches(siblings, siblings, isLww), NO_TIMESTAMP)) ?? siblings',
     replace: 'siblings',
     features: ['backups', 'linearizable', 'cut'],
@@ -15,7 +15,7 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a restore brings back the keys of a bucket that was deleted between the backups',
-    rule: 'C15',
+    rule: 'bucket-stays-deleted',
     find: 'causalClock.length === 0 || isDeleted',
     replace: 'causalClock.length === 0',
     features: ['backups', 'bucket-deletions'],
@@ -24,7 +24,7 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a restore keeps values that another backup has replaced',
-    rule: 'H5',
+    rule: 'one-merge',
     find: 'fill(value ? decodeContainer(value) : EMPTY_CONTAINER, causalClock)',
     replace: '(value ? decodeContainer(value) : EMPTY_CONTAINER)',
     features: ['backups', 'keys'],
@@ -33,7 +33,7 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a restore drops values that one of the backups lacks',
-    rule: 'I3',
+    rule: 'clock-matches-data',
     find: 'strip(joined(copies), causalClock)',
     replace: 'strip(joined(copies.map(({ value }) => ({ value, causalClock }))), causalClock)',
     features: ['backups', 'crdts'],

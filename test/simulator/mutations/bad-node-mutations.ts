@@ -6,7 +6,7 @@ const among = 'bad-node plans';
 export const BAD_NODE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'no request is hedged',
-    rule: 'latency',
+    rule: 'no-single-wait',
     file: 'coordinator/driver/driver.js',
     find: "if (permit === 'later') {",
     replace: 'if (true) {',
@@ -16,7 +16,7 @@ export const BAD_NODE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'no peer is ranked as slow',
-    rule: 'latency',
+    rule: 'no-single-wait',
     file: 'core/quorum/peer-ranking.js',
     find: 'peer.penaltyMs = Math.min(PENALTY_MS_MAX, leftMs + Math.min(lateMs, sinceMs));',
     replace: 'peer.penaltyMs = 0;',

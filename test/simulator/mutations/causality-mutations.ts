@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts';
 export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'merge drops a sibling that both have',
-    rule: 'H5',
+    rule: 'one-merge',
     file: 'core/causality/container.js',
     find: '!hasSibling(b, dot)',
     replace: 'true',
@@ -13,7 +13,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'merge keeps what the other side knows to be overwritten',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'core/causality/container.js',
     find: '!hasSibling(b, dot)',
     replace: 'false',
@@ -22,7 +22,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a replicated write overwrites what is there',
-    rule: 'H12',
+    rule: 'repair-merges',
     file: 'core/causality/container.js',
     find: 'strip(merge(fill(stored, causalClock), remote), addDots(withNamed, others))',
     replace: 'strip(remote, addDots(withNamed, others))',
@@ -31,7 +31,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "the clock takes in a message's whole context",
-    rule: 'I3',
+    rule: 'clock-matches-data',
     file: 'core/causality/container.js',
     find: 'const named = dots.filter((dot) => !hasDot(causalClock, dot));',
     replace: `const named = [];
@@ -44,7 +44,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'contexts are version vectors',
-    rule: 'C5',
+    rule: 'exact-dot-sets',
     file: 'core/kinds/context-token.js',
     find: 'writeDotSet(scratch.reset().u8(FORMAT).varint(timestamp), context);',
     replace:
@@ -54,7 +54,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'clocks are version vectors',
-    rule: 'C5',
+    rule: 'exact-dot-sets',
     file: 'core/causality/dot-set.js',
     find: 'return runs !== undefined && hasCounter(runs, dot.counter);',
     replace: 'return runs !== undefined && dot.counter <= runs.at(-1);',
@@ -63,7 +63,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a blind write keeps what it replaces',
-    rule: 'H2',
+    rule: 'replace-only-seen',
     checkers: ['clocks', 'resurrection', 'siblings', 'acknowledgements', 'convergence'],
     seedsMax: 5,
     file: 'replica/writes/new-versions.js',
@@ -72,7 +72,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a delete leaves what it covers',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'core/causality/container.js',
     find: 'replaceCovered(stored, causalClock, covered, version',
     replace: 'replaceCovered(stored, causalClock, version === undefined ? [] : covered, version',
@@ -81,7 +81,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a write removes siblings that its context does not cover',
-    rule: 'H2',
+    rule: 'replace-only-seen',
     file: 'core/causality/container.js',
     find: 'siblingsIn(stored.siblings, covered)',
     replace: 'stored.siblings',
@@ -90,7 +90,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'what a delete covers is forgotten once no sibling is left',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'core/causality/container.js',
     find: 'return stripped.siblings.length === 0 && stripped.context.length === 0;',
     replace: 'return stripped.siblings.length === 0;',
@@ -100,7 +100,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the covered part of a context is lost when a container is stored',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'core/causality/container.js',
     find: 'context: isScattered ? context : rest };',
     replace: 'context: [] };',
@@ -109,7 +109,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'every write is the first of its actor',
-    rule: 'I2',
+    rule: 'unique-dots',
     file: 'replica/replicas.js',
     find: 'counter: copy.lastOwnCounter(actor) + 1',
     replace: 'counter: 1',
@@ -118,7 +118,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'every start of a node writes as the same actor',
-    rule: 'H1',
+    rule: 'loss-is-noticed',
     file: 'membership/joining/incarnation.js',
     find: 'actorOf(member.number, result.grant)',
     replace: 'actorOf(member.number, 1)',

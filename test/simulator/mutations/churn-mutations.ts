@@ -6,7 +6,7 @@ const scenario = 'keys are replaced, deleted, and expire all at once, in every k
 export const CHURN_MUTATIONS: readonly Mutation[] = [
   {
     name: 'deletes are remembered for ever where the last write wins',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'core/kinds/value.js',
     find: 'return timestamp > lwwUntil || isStable(timestamp);',
     replace: 'return timestamp > lwwUntil;',
@@ -16,7 +16,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'deletes that were agreed on are remembered for ever',
-    rule: 'L6',
+    rule: 'floor-before-forgetting',
     file: 'core/kinds/linearizable.js',
     find: 'if (head.isTombstone && isStable(head.timestamp, sibling.dot))',
     replace: 'if (false)',
@@ -26,7 +26,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the time at which a value would have ended outlives the value',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'replica/expiry/expiry-index.js',
     find: '...[...obsolete].map((dueMs) => ({ dueMs, value: undefined })),',
     replace: '',
@@ -36,7 +36,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a promise outlives the version that it was given for',
-    rule: 'L2',
+    rule: 'keep-promises',
     file: 'features/linearizable/acceptor/promise-store.js',
     find: 'this.open.delete(record);\n        if',
     replace: 'if',
@@ -46,7 +46,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a remembered delete stays beside the value that follows it',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'storage/checkpoint.js',
     find: "const left = oldRegion === region ? 'nowhere' : oldRegion;",
     replace: "const left = region === 'nowhere' ? oldRegion : 'nowhere';",

@@ -7,7 +7,7 @@ const CHANGE = 'a disk alters an object, in a node that comes back with it';
 export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a checkpoint writes objects without the counts of their buckets',
-    rule: 'C17',
+    rule: 'atomic-counts',
     file: 'storage/checkpoint.js',
     find: 'buckets.advance(partition, key, entry.oldWeight, entry.weight);',
     replace: '',
@@ -16,7 +16,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a key that is removed stays in the counts',
-    rule: 'C17',
+    rule: 'atomic-counts',
     file: 'storage/contents.js',
     find: 'this.buckets.change(partition, key, before.weight, after.weight);',
     replace: 'if (after.weight !== 0) this.buckets.change(partition, key, before.weight, after.weight);',
@@ -25,7 +25,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the hash of the contents misses objects that go',
-    rule: 'C10',
+    rule: 'compare-content',
     file: 'replica/partition/partition-replica.js',
     find: 'this.content.changed(key, before, after, changed);',
     replace: 'if (after.siblings.length > 0) this.content.changed(key, before, after, changed);',
@@ -34,7 +34,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'keys that a count has not come to are counted when they change',
-    rule: 'C10',
+    rule: 'compare-content',
     file: 'replica/partition/content-hash.js',
     find: 'return lastKey !== undefined && compareKeys(key, lastKey) <= 0;',
     replace: 'return true;',
@@ -44,7 +44,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'contents are compared that reflect more than the clock',
-    rule: 'C10',
+    rule: 'compare-content',
     file: 'replica/partition/content-hash.js',
     find: '!isSubset(this.ahead, causalClock)',
     replace: 'false',
@@ -54,7 +54,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'contents are not compared where clocks are equal',
-    rule: 'C10',
+    rule: 'compare-content',
     file: 'repair/anti-entropy/content-repair.js',
     find: 'compared(peer, partition, isSame) {',
     replace: 'compared(peer, partition, isSame) { isSame = true;',
@@ -64,7 +64,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'what differs under equal clocks is merged as usual',
-    rule: 'C10',
+    rule: 'compare-content',
     file: 'repair/anti-entropy/sync-session.js',
     find: 'await new ContentRepair(this.options, view, peer, partition).run();',
     replace: 'await new PartitionPull(this.options, view, peer, partition, this.pulled).compare();',
@@ -74,7 +74,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'of two versions of one dot each owner keeps its own',
-    rule: 'C10',
+    rule: 'compare-content',
     file: 'core/causality/anti-entropy.js',
     find: 'order > 0',
     replace: 'false',
@@ -84,7 +84,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'checksums of what is stored are not looked at',
-    rule: 'H1',
+    rule: 'loss-is-noticed',
     file: 'storage/state/state-format.js',
     find: 'checksum >>> 0 === value.readUInt32LE(length)',
     replace: 'true',
@@ -94,7 +94,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a damaged record is restored from those of the other owners that answer',
-    rule: 'C8',
+    rule: 'catch-up-after-loss',
     file: 'recovery/damage-repair.js',
     find: "if (queried.some((member) => !isUp(member) || this.silent.has(member.id)))\n            return ['silent'];\n        return Promise.all(queried.map(",
     replace: 'return Promise.all(queried.filter(isUp).map(',
@@ -104,7 +104,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a damaged record is restored without what no node can tell at the moment',
-    rule: 'H1',
+    rule: 'loss-is-noticed',
     file: 'recovery/damage-repair.js',
     find: '!covers(all, lost) && !this.isOverdue(damaged)',
     replace: 'false',
@@ -114,7 +114,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a node that is down is passed over without an operator's word when a damaged record is restored",
-    rule: 'C8',
+    rule: 'catch-up-after-loss',
     file: 'recovery/damage-repair.js',
     find: '(isUp(member) || !this.isDeclaredLost(member))',
     replace: 'isUp(member)',
@@ -124,7 +124,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a damaged record is restored from the other owners alone',
-    rule: 'H18',
+    rule: 'hints-never-expire',
     file: 'recovery/damage-repair.js',
     find: '[this.ownHints(damaged), ...hints, ...again]',
     replace: 'replies',
@@ -134,7 +134,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'damaged records are not restored',
-    rule: 'H1',
+    rule: 'loss-is-noticed',
     file: 'repair/anti-entropy/anti-entropy.js',
     find: 'await recovery.restoreDamaged();',
     replace: '',

@@ -13,7 +13,7 @@ const UNHEARD = 'the other owners miss one of several increments';
 export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a node that has started again goes on with its earlier sum at once',
-    rule: 'H32',
+    rule: 'crdt-counts-once',
     file: 'core/kinds/crdt/sums.js',
     find: 'return floorIncarnation(causalClock, actorMember(actor)) >= actorIncarnation(actor) - 1;',
     replace: 'return true;',
@@ -23,7 +23,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an increment that came again at another owner counts twice',
-    rule: 'H32',
+    rule: 'crdt-counts-once',
     file: 'core/kinds/crdt/duplicate-increments.js',
     find: 'counted.filter((one) => one !== original)',
     replace: '[]',
@@ -33,7 +33,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a receipt names its counter only by a hash',
-    rule: 'H32',
+    rule: 'crdt-counts-once',
     file: 'core/kinds/crdt/receipt-list.js',
     find: 'this.namesSums ? bytes.readDoubleLE(start + SINCE) : undefined',
     replace: 'undefined',
@@ -43,7 +43,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a removal names an unseen counter only by a hash',
-    rule: 'H32',
+    rule: 'crdt-counts-once',
     file: 'core/kinds/crdt/apply-operation.js',
     find: "held.of(state) === undefined ? entryName(field, undefined) : ''",
     replace: "''",
@@ -53,7 +53,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an owner takes in what an operation adds, though it lacks what that has replaced',
-    rule: 'H32',
+    rule: 'crdt-counts-once',
     file: 'core/causality/partial-container.js',
     find: 'if (unseen.length > 0)',
     replace: 'if (false)',
@@ -63,7 +63,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a removal takes away what its client had not seen',
-    rule: 'H32',
+    rule: 'crdt-counts-once',
     file: 'core/kinds/crdt/apply-operation.js',
     find: 'if (context === undefined || hasDot(context, one.sibling.dot))',
     replace: '',
@@ -73,7 +73,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a removal forgets what its coordinator has not seen yet',
-    rule: 'H32',
+    rule: 'crdt-counts-once',
     file: 'core/kinds/crdt/apply-operation.js',
     find: 'if (seen.length > 0)',
     replace: 'if (false)',
@@ -83,7 +83,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a removed field leaves its sums behind',
-    rule: 'H32',
+    rule: 'crdt-counts-once',
     file: 'core/kinds/crdt/apply-operation.js',
     find: 'member === undefined ? current.entries : ',
     replace: "member === undefined ? current.entries.filter(({ entry }) => entry.kind !== 'sum') : ",
@@ -93,7 +93,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a removal leaves a sum that has grown since as it was',
-    rule: 'H32',
+    rule: 'crdt-counts-once',
     file: 'core/kinds/crdt/apply-operation.js',
     find: 'this.noteStates(field, current.entries)',
     replace: 'undefined',
@@ -103,7 +103,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a deleted key leaves a sum that has grown since as it was',
-    rule: 'H32',
+    rule: 'crdt-counts-once',
     file: 'replica/writes/crdt-operations.js',
     find: 'if (states.length === 0)',
     replace: '',
@@ -113,7 +113,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a deleted key forgets what its removals wait for',
-    rule: 'H32',
+    rule: 'crdt-counts-once',
     file: 'core/kinds/crdt/entries.js',
     find: '(isRemoval(version) || isReceiptPage(version))',
     replace: 'isReceiptPage(version)',
@@ -123,7 +123,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a counter, set or map is shown until it is dropped',
-    rule: 'H28',
+    rule: 'fixed-expiry',
     file: 'core/kinds/crdt/crdt-kind.js',
     find: 'isValueExpired(value, nowMs) || ',
     replace: '',
@@ -133,7 +133,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a counter, set or map that has expired stays on the disk',
-    rule: 'H28',
+    rule: 'fixed-expiry',
     file: 'core/kinds/crdt/crdt-kind.js',
     find: 'const canDrop = isStable(timestampAt(expiresMs));',
     replace: 'const canDrop = false;',
@@ -143,7 +143,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an outage keeps only the receipts of increments from around its beginning',
-    rule: 'C18',
+    rule: 'drop-on-proof',
     file: 'core/kinds/crdt/crdt-kind.js',
     find: '!list.hasIncrements || isStable(timestampAt(expiredMs))',
     replace: `isStable(timestampAt(expiredMs)) || expiredPages(decoded, nowMs).some((first) =>
@@ -154,7 +154,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a fold drops the receipts of duplicates without subtracting them',
-    rule: 'C18',
+    rule: 'drop-on-proof',
     file: 'replica/expiry/receipt-limits.js',
     find: 'fold.covered, [fold.version]',
     replace: 'fold.covered, []',
@@ -164,7 +164,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the receipts of duplicate increments stay for ever',
-    rule: 'C18',
+    rule: 'drop-on-proof',
     file: 'replica/expiry/receipt-limits.js',
     find: 'if (areMany(final))',
     replace: 'if (false)',

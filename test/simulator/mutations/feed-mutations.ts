@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts';
 export const FEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a reader is not told of a change',
-    rule: 'F1',
+    rule: 'cursor-follows-data',
     file: 'features/feeds/changed-keys.js',
     find: 'entries.push({ key, container });',
     replace: 'if (entries.length !== 1) entries.push({ key, container });',

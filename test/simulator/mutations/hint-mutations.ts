@@ -14,7 +14,7 @@ const AMONG_STAND_INS =
 export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'hints are forgotten when a process ends',
-    rule: 'H16',
+    rule: 'durable-hints',
     file: 'replica/hints/hint-store.js',
     find: '        this.load();',
     replace: '',
@@ -24,7 +24,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'where there is no room the oldest hints go',
-    rule: 'H18',
+    rule: 'hints-never-expire',
     file: 'replica/hints/hint-store.js',
     find: `            this.rejected++;
             return undefined;`,
@@ -36,7 +36,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'hints expire',
-    rule: 'H18',
+    rule: 'hints-never-expire',
     file: 'replica/hints/hint-store.js',
     find: `    totals() {
 `,
@@ -51,7 +51,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a merge overwrites what the hint held',
-    rule: 'C6',
+    rule: 'hints-list-dots',
     file: 'replica/hints/hint-store.js',
     find: 'before === undefined ? writes : mergeHinted(before, writes)',
     replace: 'writes',
@@ -61,7 +61,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a hint lists only the dots of the last write merged into it',
-    rule: 'C6',
+    rule: 'hints-list-dots',
     file: 'core/causality/hinted-writes.js',
     find: 'dots: union(a.dots, b.dots), container',
     replace: 'dots: b.dots, container',
@@ -71,7 +71,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a fallback fills from what it has ever minted',
-    rule: 'C6',
+    rule: 'hints-list-dots',
     file: 'replica/hints/fallback.js',
     find: 'dot, before, EMPTY_DOTS',
     replace: 'dot, before, dot.counter === 1 ? [] : [{ actor, runs: [1, dot.counter - 1] }]',
@@ -81,7 +81,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a fallback counts as an owner',
-    rule: 'H9',
+    rule: 'fallback-is-no-owner',
     file: 'core/quorum/reply-tally.js',
     find: 'this.fallbacks++;',
     replace: 'this.owners++;',
@@ -91,7 +91,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a fallback may share its machine with any owner',
-    rule: 'H34',
+    rule: 'fallback-machine-spread',
     file: 'core/ring/fallback-placement.js',
     find: 'this.keepsSpread([...all, { owner, fallback }])',
     replace: 'true',
@@ -101,7 +101,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a strict write takes fallbacks too',
-    rule: 'H9',
+    rule: 'fallback-is-no-owner',
     file: 'coordinator/routing/request-plan.js',
     find: '!this.isSloppy || missed.length === 0',
     replace: 'missed.length === 0',
@@ -111,7 +111,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'hints for who was away are never delivered',
-    rule: 'H16',
+    rule: 'durable-hints',
     file: 'repair/hinted-handoff/hinted-handoff.js',
     find: 'target.notBeforeMs = nowMs + START_SPREAD_MS * random.next();',
     replace: 'target.notBeforeMs = Number.POSITIVE_INFINITY;',
@@ -121,7 +121,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a hint is deleted though its delivery failed',
-    rule: 'H17',
+    rule: 'hint-until-durable',
     file: 'repair/hinted-handoff/hinted-handoff.js',
     find: 'if ((await Promise.all(sent)).some((failure) => failure !== undefined))',
     replace: 'if ((await Promise.all(sent)).length === 0)',
@@ -131,7 +131,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a hint is deleted before the target's acknowledgement",
-    rule: 'H17',
+    rule: 'hint-until-durable',
     file: 'repair/hinted-handoff/hinted-handoff.js',
     find: 'if ((await Promise.all(sent)).some((failure) => failure !== undefined))',
     replace: 'if (hints.delivered(hint) && (await Promise.all(sent)).some((failure) => failure !== undefined))',
@@ -141,7 +141,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a hint is deleted though it has changed since it was sent',
-    rule: 'H17',
+    rule: 'hint-until-durable',
     file: 'replica/hints/hint-store.js',
     find: '|| entry.sequence !== sequence',
     replace: '',
@@ -151,7 +151,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a delivery adds only the siblings' dots to the clock",
-    rule: 'C6',
+    rule: 'hints-list-dots',
     file: 'repair/hinted-handoff/hinted-handoff.js',
     find: 'const dots of piecesOf(hint.dots)',
     replace: 'const dots of [[]]',
@@ -161,7 +161,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a fallback's counter goes with the hint",
-    rule: 'C6',
+    rule: 'hints-list-dots',
     file: 'replica/hints/fallback.js',
     find: 'const dot = this.nextDot(partition, actor);',
     replace: `this.storedCounter = () => undefined;
@@ -173,7 +173,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a hint is acknowledged before its flush',
-    rule: 'W',
+    rule: 'ack-after-flush',
     file: 'replica/hints/fallback.js',
     find: 'const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));',
     replace: 'const flush = undefined;',
@@ -183,7 +183,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an owner that did not acknowledge a write in time gets no hint',
-    rule: 'H14',
+    rule: 'hint-for-slow-owner',
     file: 'coordinator/write/replication-machine.js',
     find: 'if (unserved.length === 0)',
     replace: 'if (true)',
@@ -193,7 +193,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a fallback shows what its hints hold before their flush',
-    rule: 'C7',
+    rule: 'reply-after-flush',
     file: 'replica/hints/fallback.js',
     find: 'if (hint !== undefined && hint.sequence !== 0)',
     replace: 'if (false)',
@@ -203,7 +203,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a fallback that coordinates a read takes its own hints before their flush',
-    rule: 'C7',
+    rule: 'reply-after-flush',
     file: 'coordinator/read/read-channels.js',
     find: 'if (sequence === 0)',
     replace: 'if (true)',

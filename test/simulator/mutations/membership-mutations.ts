@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts';
 export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an emptied folder takes part again under its Raft id',
-    rule: 'R3',
+    rule: 'new-id-after-loss',
     file: 'core/cluster/apply-command.js',
     find: 'raft: laterRaftId(index)',
     replace: 'raft: member.raft',
@@ -14,7 +14,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'who lost its folder is served before it has caught up',
-    rule: 'C8',
+    rule: 'catch-up-after-loss',
     file: 'membership/joining/catch-up.js',
     find: 'return (all && !closed.includes(partition)) || lost.includes(partition);',
     replace: 'return false;',
@@ -24,7 +24,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a node answers reads before it knows its grant',
-    rule: 'C8',
+    rule: 'catch-up-after-loss',
     file: 'membership/permissions.js',
     find: 'return this.ownActor !== undefined || this.provisional;',
     replace: 'return true;',
@@ -34,7 +34,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a node writes under the grant of an earlier start until it has its own',
-    rule: 'H1',
+    rule: 'loss-is-noticed',
     file: 'membership/membership.js',
     find: 'this.current = new MembershipView(state);',
     replace: `this.current = new MembershipView(state);
@@ -57,7 +57,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a start is announced before the folder knows it',
-    rule: 'H1',
+    rule: 'loss-is-noticed',
     file: 'membership/joining/data-folder.js',
     find: '[...earlier.slice(0, 1), ...earlier.slice(1).slice(2 - ATTEMPTS_MAX), start]',
     replace: 'earlier',
@@ -67,7 +67,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a proposal that comes twice is applied twice',
-    rule: 'R10',
+    rule: 'apply-commands-once',
     file: 'core/cluster/apply-command.js',
     find: 'if (last !== undefined && last.start === origin.start && last.sequence >= origin.sequence) {',
     replace: 'if (false) {',
@@ -77,7 +77,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'nodes of two clusters of one name speak with each other',
-    rule: 'H7',
+    rule: 'cluster-identity',
     file: 'core/cluster/cluster-identity.js',
     find: 'if (own.clusterId !== other.clusterId)',
     replace: 'if (false)',
@@ -87,7 +87,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the second process of a node takes the place of the first',
-    rule: 'H7',
+    rule: 'cluster-identity',
     file: 'rpc/transport/handshake.js',
     find: 'if (there === undefined || Buffer.compare(there.runId, runId) === 0)',
     replace: 'if (true)',
@@ -97,7 +97,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a recovered metadata group goes on where the folder ends',
-    rule: 'I2',
+    rule: 'unique-dots',
     file: 'core/cluster/recovery.js',
     find: 'const first = firstIndexOf(recovery);',
     replace: 'const first = before.epoch + 1;',
@@ -107,7 +107,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the group that a recovery has replaced is spoken to',
-    rule: 'R7',
+    rule: 'removed-leader-resigns',
     file: 'core/cluster/cluster-identity.js',
     find: 'if (theirs === NEVER || own.recoveries.includes(theirs))',
     replace: "if (theirs === NEVER) return 'same'; if (own.recoveries.includes(theirs))",
@@ -117,7 +117,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'zones are not looked at when owners are chosen',
-    rule: 'H26',
+    rule: 'owner-spread',
     file: 'membership/joining/join-cluster.js',
     find: '...locationOf({ ...member, machine }) }',
     replace: "...locationOf({ ...member, machine }), zone: '' }",
@@ -127,7 +127,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'machines are not looked at when owners are chosen',
-    rule: 'H26',
+    rule: 'owner-spread',
     file: 'membership/joining/join-cluster.js',
     find: '...locationOf({ ...member, machine }) }',
     replace: '...locationOf({ ...member, machine }), machine: member.id }',

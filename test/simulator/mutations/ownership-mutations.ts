@@ -17,7 +17,7 @@ const LOSSES = [
 export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a plan for fewer copies keeps those of a lost member',
-    rule: 'H30',
+    rule: 'keep-reachable-owners',
     file: 'core/ring/planner.js',
     find: 'if (unreachable.size === 0)',
     replace: 'if (true)',
@@ -27,7 +27,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an owner serves requests from whatever view',
-    rule: 'H22',
+    rule: 'epoch-check',
     file: 'replica/ownership.js',
     find: 'if (epoch < since && epoch < (this.previousStage(partition)?.since ?? since)) {',
     replace: 'if (false) {',
@@ -37,7 +37,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the new owners are read before they have everything',
-    rule: 'H23',
+    rule: 'staged-handover',
     file: 'core/cluster/ownership-change.js',
     find: "if (stage === 'switched' || !others.every((member) => done.includes(member)))",
     replace: "if (stage === 'switched')",
@@ -47,7 +47,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'old and new owners count as one set',
-    rule: 'H23',
+    rule: 'staged-handover',
     file: 'coordinator/write/store-here.js',
     find: 'others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)]',
     replace: 'requirementsOf(quorum, plan.owners, zone)',
@@ -57,7 +57,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a new owner forgets what it has written as a fallback',
-    rule: 'H1',
+    rule: 'loss-is-noticed',
     file: 'replica/partition/partition-replica.js',
     find: 'return lastOutsideClock?.actor === actor ? Math.max(inClock, lastOutsideClock.counter) : inClock;',
     replace: 'return inClock;',

@@ -6,7 +6,7 @@ const COMMON = { checkers: ['collections', 'pages', 'space'], features: ['collec
 export const PAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a head is proposed while only its proposer has the new pages',
-    rule: 'L13',
+    rule: 'pages-before-head',
     file: 'features/collections/pages/page-writer.js',
     find: 'await replicatePages(deps, deps.pageStore.create(address, some, birth, claim), electorate);',
     replace: 'deps.pageStore.create(address, some, birth, claim);',
@@ -15,7 +15,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'pages are deleted although a later proposal may refer to them',
-    rule: 'L14',
+    rule: 'sweep-older-pages',
     file: 'features/collections/pages/page-sweeper.js',
     find: 'compareBallots(birth, chosen) < 0',
     replace: 'true',
@@ -24,7 +24,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'pages that nothing reaches stay',
-    rule: 'L14',
+    rule: 'sweep-older-pages',
     file: 'features/collections/pages/page-sweeper.js',
     find: 'if (names.length > 0)',
     replace: 'if (false)',
@@ -33,7 +33,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a reader keeps all garbage of its key',
-    rule: 'L15',
+    rule: 'bounded-garbage',
     file: 'features/collections/pages/page-sweeper.js',
     find: 'some(({ head }) => head === undefined)',
     replace: 'length > 0',
@@ -42,7 +42,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a sweep deletes the pages that a reader holds',
-    rule: 'L15',
+    rule: 'bounded-garbage',
     file: 'features/collections/pages/page-sweeper.js',
     find: 'this.deps.pageHolds.of(key)',
     replace: '[]',
@@ -51,7 +51,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'removed members stay in their pages for as long as their edits are small',
-    rule: 'L15',
+    rule: 'bounded-garbage',
     file: 'features/collections/tree/tree-balance.js',
     find: 'removed > REMOVED_SHARE * bytes',
     replace: 'false',
@@ -60,7 +60,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a full disk keeps garbage that is a small share of its key',
-    rule: 'L15',
+    rule: 'bounded-garbage',
     file: 'features/collections/pages/page-sweeper.js',
     find: 'this.isFull ? 0 : GARBAGE_SHARE * keptBytes',
     replace: 'GARBAGE_SHARE * keptBytes',
@@ -69,7 +69,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'replaced pages count for the quota',
-    rule: 'L15',
+    rule: 'bounded-garbage',
     file: 'replica/writes/quotas.js',
     find: 'localBytes += counts.of(partition, bucket).bytes;',
     replace: `localBytes += this.deps.store.scan(partition, undefined, Infinity)

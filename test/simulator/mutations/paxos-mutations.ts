@@ -6,7 +6,7 @@ const COMMON = { checkers: ['agreement'], among: 'paxos schedules' } as const;
 export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'one owner less than a majority agrees',
-    rule: 'L1',
+    rule: 'majority-of-owners',
     file: 'features/linearizable/paxos/electorate.js',
     find: 'if (count < owners)',
     replace: 'if (count < owners - 1)',
@@ -15,7 +15,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an owner votes in spite of its promise',
-    rule: 'L2',
+    rule: 'keep-promises',
     file: 'features/linearizable/paxos/acceptor.js',
     find: 'isAllowed && ballot.timestamp > floor',
     replace: 'ballot.timestamp > floor',
@@ -24,7 +24,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an owner does not keep the promise that lies in its vote',
-    rule: 'L2',
+    rule: 'keep-promises',
     file: 'features/linearizable/paxos/acceptor.js',
     find: 'maxBallot(promised, nextBallot(accepted))',
     replace: 'maxBallot(promised, ballotOf(accepted))',
@@ -33,7 +33,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an owner that has crashed votes as if it had promised nothing',
-    rule: 'L2',
+    rule: 'keep-promises',
     file: 'features/linearizable/acceptor/promise-store.js',
     find: 'if (store.meta(DIRTY_MARKER) !== undefined)',
     replace: 'if (false)',
@@ -42,7 +42,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a vote for one key ends the promise for another',
-    rule: 'L2',
+    rule: 'keep-promises',
     file: 'features/linearizable/acceptor/promise-store.js',
     find: '`${PROMISE}${partition}/${key}`',
     replace: '`${PROMISE}${partition}/`',
@@ -51,7 +51,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a coordinator that was cut off goes on from versions that nobody else has',
-    rule: 'L2',
+    rule: 'keep-promises',
     file: 'features/linearizable/proposer/own-versions.js',
     find: ' && sameDot(latest, version)',
     replace: '',
@@ -60,7 +60,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the coordinator counts votes without its own',
-    rule: 'L3',
+    rule: 'proposer-votes',
     file: 'features/linearizable/paxos/proposer.js',
     find: 'return voters.includes(this.self) &&',
     replace: 'return true &&',
@@ -69,7 +69,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a request is answered from a version that only a minority has',
-    rule: 'L4',
+    rule: 'reply-when-chosen',
     file: 'features/linearizable/paxos/proposer.js',
     find: 'const canSkipAccept = isChosen && ',
     replace: 'const canSkipAccept = ',
@@ -78,7 +78,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a later promise does not unsettle a version',
-    rule: 'L4',
+    rule: 'reply-when-chosen',
     file: 'features/linearizable/paxos/electorate.js',
     find: ' && compareBallots(promised, ballot) <= 0',
     replace: '',
@@ -87,7 +87,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a repeated write does not look for its receipt',
-    rule: 'L5',
+    rule: 'apply-write-once',
     file: 'features/linearizable/paxos/linearizable-write.js',
     find: 'if (receipt !== undefined)',
     replace: 'if (false)',
@@ -96,7 +96,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a write whose receipt may be gone counts as not carried out',
-    rule: 'L5',
+    rule: 'apply-write-once',
     file: 'features/linearizable/paxos/proposer.js',
     find: 'return this.history.isCompleteSince(base.current);',
     replace: 'return true;',
@@ -105,7 +105,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a write that its client has also sent elsewhere is done twice',
-    rule: 'L5',
+    rule: 'apply-write-once',
     file: 'features/linearizable/paxos/key-history.js',
     find: 'return (this.completeAfter === NO_TIMESTAMP || !isClockSane ||',
     replace: 'return (true ||',
@@ -114,7 +114,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'writes that have lost count as carried out',
-    rule: 'L5',
+    rule: 'apply-write-once',
     file: 'features/linearizable/paxos/key-history.js',
     find: 'if (isBehind)',
     replace: 'if (false)',
@@ -123,7 +123,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a write is applied although the horizon is past its fence',
-    rule: 'L5',
+    rule: 'apply-write-once',
     file: 'features/linearizable/paxos/proposer.js',
     find: 'this.history.horizon > fence',
     replace: 'false',
@@ -132,7 +132,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a first attempt ignores the horizon',
-    rule: 'L5',
+    rule: 'apply-write-once',
     file: 'features/linearizable/paxos/proposer.js',
     find: 'const isFenced = this.isBehindHorizon(fence, fences) ||',
     replace:
@@ -142,7 +142,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a key without a version has no horizon',
-    rule: 'L5',
+    rule: 'apply-write-once',
     file: 'features/linearizable/paxos/proposer.js',
     find: 'const isFenced = this.isBehindHorizon(fence, fences) ||',
     replace: 'const isFenced = (this.past.current !== undefined && this.isBehindHorizon(fence, fences)) ||',
@@ -151,7 +151,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a hedge that changes nothing leaves its fence valid',
-    rule: 'L5',
+    rule: 'apply-write-once',
     file: 'features/linearizable/paxos/version-chain.js',
     find: 'this.fences = this.fences.withCancelled(fence);',
     replace: '',
@@ -160,7 +160,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a receipt may be earlier than its fence',
-    rule: 'L5',
+    rule: 'apply-write-once',
     file: 'features/linearizable/paxos/linearizable-write.js',
     find: ', fence + 1)',
     replace: ')',
@@ -169,7 +169,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a failed condition is believed while another attempt may apply the write',
-    rule: 'L5',
+    rule: 'apply-write-once',
     file: 'features/linearizable/requests/request-machine.js',
     find: 'outcome.isCancelled === true || !this.mayBeApplied',
     replace: 'true',
@@ -178,7 +178,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a write gets a new fence while another attempt may apply it',
-    rule: 'L5',
+    rule: 'apply-write-once',
     file: 'features/linearizable/requests/request-machine.js',
     find: '!this.mayBeApplied && this.nextFence !== undefined',
     replace: 'this.nextFence !== undefined',
@@ -187,7 +187,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'nothing stands for what an owner has forgotten',
-    rule: 'L6',
+    rule: 'floor-before-forgetting',
     file: 'features/linearizable/paxos/acceptor.js',
     find: 'isAllowed && ballot.timestamp > floor',
     replace: 'isAllowed',
@@ -196,7 +196,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a delete is forgotten while a request from before it goes on',
-    rule: 'L6',
+    rule: 'floor-before-forgetting',
     file: 'features/linearizable/paxos/linearizable-write.js',
     find: 'REQUEST_MS_MAX + 2 * CLOCK_SKEW_MS_MAX',
     replace: '0',
@@ -205,7 +205,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an owner that has lost its data votes as if it had promised nothing',
-    rule: 'L7',
+    rule: 'acceptor-recovery',
     file: 'features/linearizable/paxos/acceptor.js',
     find: 'timestampAt(Math.max(timestampMs(last), nowMs) + CLOCK_SKEW_MS_MAX)',
     replace: 'timestampAt(0)',
@@ -214,7 +214,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an expired value is gone without agreement',
-    rule: 'L8',
+    rule: 'agreed-expiry',
     file: 'features/linearizable/paxos/proposer.js',
     find: ' && !hasExpired(present, nowMs);',
     replace: ';',
@@ -223,7 +223,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the writes of a round share a dot',
-    rule: 'L11',
+    rule: 'ordered-round',
     file: 'features/linearizable/paxos/version-chain.js',
     find: 'counter: this.first.counter + this.length',
     replace: 'counter: this.first.counter',
@@ -232,7 +232,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an update has the answer of an attempt that came to nothing',
-    rule: 'L12',
+    rule: 'atomic-updates',
     file: 'features/linearizable/paxos/updates.js',
     find: 'one.update === update && sameDot(one.dot, dot)',
     replace: 'one.update === update',
@@ -241,7 +241,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'others compare their versions with one that is not on the disk yet',
-    rule: 'L10',
+    rule: 'flushed-votes-only',
     file: 'features/linearizable/paxos/acceptor.js',
     find: 'return isDurable ? held : undefined;',
     replace: 'return held;',

@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts';
 export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a blind write replaces only what one owner holds',
-    rule: 'C13',
+    rule: 'read-before-write',
     file: 'core/kinds/key-summary.js',
     find: 'union(a.context, b.context)',
     replace: 'a.context',
@@ -14,7 +14,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a blind write takes the earliest timestamp that it has read',
-    rule: 'C13',
+    rule: 'read-before-write',
     file: 'core/kinds/key-summary.js',
     find: 'Math.max(a.timestamp, b.timestamp)',
     replace: 'Math.min(a.timestamp, b.timestamp)',
@@ -24,7 +24,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a blind write gets its timestamp after its read',
-    rule: 'C13',
+    rule: 'read-before-write',
     file: 'coordinator/write/write-machine.js',
     find: 'fixedBy(write, summary, ',
     replace: 'fixedBy(write, { ...summary, timestamp: undefined }, ',
@@ -34,7 +34,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a put with w=1 reads one owner, and counts as checked',
-    rule: 'C13',
+    rule: 'read-before-write',
     file: 'coordinator/write/write-machine.js',
     find: 'LOCAL_MAJORITY : MAJORITY, zone)',
     replace: 'LOCAL_MAJORITY : { ...MAJORITY, total: write.w }, zone)',
@@ -44,7 +44,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an owner reads its own copy again after the others have replied',
-    rule: 'C13',
+    rule: 'read-before-write',
     file: 'coordinator/write/write-machine.js',
     find: 'const { summary, spec } = read;',
     replace: `const { self } = this.queries;
@@ -56,7 +56,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a keyed write does not read a second time',
-    rule: 'H31',
+    rule: 'idempotent-retries',
     file: 'coordinator/write/write-machine.js',
     find: 'mayBeRetry(write, isLww) && isMajority && spec.majority.total > 1',
     replace: 'false',
@@ -66,7 +66,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a put counts as checked without a majority',
-    rule: 'C13',
+    rule: 'read-before-write',
     file: 'coordinator/write/write-machine.js',
     find: 'isMajority ? checkedIn : undefined',
     replace: 'checkedIn',
@@ -76,7 +76,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a keyed put replaces values without a majority',
-    rule: 'H31',
+    rule: 'idempotent-retries',
     file: 'coordinator/write/fixed-write.js',
     find: 'isRanked && checkedIn === undefined && write.idempotencyKey !== undefined',
     replace: 'false',
@@ -86,7 +86,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'racing blind puts all stay',
-    rule: 'C14',
+    rule: 'ranked-races',
     file: 'core/kinds/rank.js',
     find: 'one.checkedIn !== undefined && one.checkedIn === higher.checkedIn',
     replace: 'false',
@@ -96,7 +96,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a put with a context loses to a blind put',
-    rule: 'C14',
+    rule: 'ranked-races',
     file: 'core/kinds/rank.js',
     find: 'one.checkedIn !== undefined && one.checkedIn === higher.checkedIn',
     replace: 'higher.checkedIn !== undefined',
@@ -106,7 +106,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a retry beats the put that has replaced its first attempt',
-    rule: 'C14',
+    rule: 'ranked-races',
     file: 'core/kinds/rank.js',
     find: ' && !remembers(one, higher)',
     replace: '',
@@ -116,7 +116,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a copy of a write survives a version that has its receipt',
-    rule: 'C14',
+    rule: 'ranked-races',
     file: 'core/kinds/rank.js',
     find: 'if (remembers(higher, one))',
     replace: 'if (false)',
@@ -126,7 +126,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a version with the receipt of a write beats it at any rank',
-    rule: 'C14',
+    rule: 'ranked-races',
     file: 'core/kinds/rank.js',
     find: 'return ascending.slice(ascending.indexOf(one) + 1).findLast((higher) => losesTo(one, higher));',
     replace: `const isOther = (other) => other.receipts[0]?.idempotencyKey !== one.receipts[0]?.idempotencyKey;
@@ -137,7 +137,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a keyed write with a context ranks by its timestamp',
-    rule: 'C14',
+    rule: 'ranked-races',
     file: 'coordinator/write/fixed-write.js',
     find: "idempotencyKey === undefined || isLww || change.kind === 'operate'",
     replace: 'true',
@@ -147,7 +147,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'losers are dropped without a write',
-    rule: 'C14',
+    rule: 'ranked-races',
     file: 'replica/partition/partition-replica.js',
     find: 'return { stored: { siblings, context: stored.context }, added: [...added, ...dots] };',
     replace:
@@ -158,7 +158,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'losers stay hidden until the next write to their key',
-    rule: 'C14',
+    rule: 'ranked-races',
     file: 'replica/partition/partition-replica.js',
     find: 'this.settled(key, kept.stored, kept.added)',
     replace: '{ stored: this.reduced(key, merged.stored), added: merged.added }',
@@ -168,7 +168,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the tombstone of a loser outranks the winner',
-    rule: 'C14',
+    rule: 'ranked-races',
     file: 'core/kinds/rank.js',
     find: 'Math.max(loser.rank, winner.rank - 1)',
     replace: 'winner.rank + 2 ** 20',
@@ -178,7 +178,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'dots break ties between the copies of two writes',
-    rule: 'C14',
+    rule: 'ranked-races',
     file: 'core/kinds/rank.js',
     find: 'if (one !== other)',
     replace: 'if (false)',
@@ -188,7 +188,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'each owner gives a forwarded write a new timestamp',
-    rule: 'H3',
+    rule: 'hedge-same-write',
     file: 'coordinator/write/store-handler.js',
     find: "{ kind: 'store', write, mode,",
     replace: "{ kind: 'store', write: { ...write, timestamp: undefined }, mode,",
@@ -198,7 +198,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a forwarded put has no name',
-    rule: 'H3',
+    rule: 'hedge-same-write',
     file: 'coordinator/write/write-machine.js',
     find: "write.idempotencyKey === undefined && write.change.kind === 'put' && !isLww",
     replace: 'false',

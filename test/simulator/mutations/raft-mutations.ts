@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts';
 export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'Raft sends before what it promises is flushed',
-    rule: 'R1',
+    rule: 'persist-before-send',
     file: 'membership/raft-group/metadata-group.js',
     find: 'if (ready.mustFlush)',
     replace: 'if (false)',
@@ -14,7 +14,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the vote is forgotten when the process ends',
-    rule: 'R1',
+    rule: 'persist-before-send',
     file: 'core/raft/raft-node.js',
     find: 'hardState: isPromise || after.commit !== before.commit ? after : undefined,',
     replace: 'hardState: isPromise || after.commit !== before.commit ? { ...after, vote: undefined } : undefined,',
@@ -24,7 +24,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a vote is given to everyone who asks',
-    rule: 'R1',
+    rule: 'persist-before-send',
     file: 'core/raft/election.js',
     find: 'const mayVote = raft.vote === message.from ||',
     replace: 'const mayVote = true ||',
@@ -34,7 +34,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a vote is given without a look at the candidate's log",
-    rule: 'R6',
+    rule: 'vote-by-log',
     file: 'core/raft/election.js',
     find: 'const granted = mayVote && raft.log.isUpToDate({ index: message.lastIndex, term: message.lastTerm });',
     replace: 'const granted = mayVote;',
@@ -44,7 +44,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an entry of an earlier term is committed by counting',
-    rule: 'R2',
+    rule: 'commit-own-term',
     file: 'core/raft/replication.js',
     find: 'if (raft.log.termAt(index) !== raft.term)',
     replace: 'if (false)',
@@ -54,7 +54,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a heartbeat commits what the follower has not acknowledged',
-    rule: 'R2',
+    rule: 'commit-own-term',
     file: 'core/raft/replication.js',
     find: 'logIndex(Math.min(progress.match, raft.log.committed))',
     replace: 'raft.log.committed',
@@ -64,7 +64,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an old message cuts off what a newer one brought',
-    rule: 'R1',
+    rule: 'persist-before-send',
     file: 'core/raft/raft-log.js',
     find: 'const firstNew = entries.findIndex(isNew);',
     replace: 'const firstNew = entries.length > 0 ? 0 : -1;',
@@ -74,7 +74,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'metadata is read from memory without asking a quorum',
-    rule: 'R11',
+    rule: 'no-leases',
     file: 'membership/membership.js',
     find: 'return this.metadata?.refresh(timeoutMs) ?? Promise.resolve(false);',
     replace: 'return Promise.resolve(true);',

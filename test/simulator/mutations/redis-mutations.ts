@@ -6,7 +6,7 @@ export const REDIS_MUTATIONS: readonly Mutation[] = [
   {
     ...COMMON,
     name: 'a Redis move reports no change although its copy stays',
-    rule: 'redis',
+    rule: 'linearizable-commands',
     file: 'redis/procedures/moves.js',
     find: '? moved.reply : NOT_UNDONE',
     replace: '? moved.reply : moved.reply',
@@ -15,7 +15,7 @@ export const REDIS_MUTATIONS: readonly Mutation[] = [
   {
     ...COMMON,
     name: 'a Redis move removes a source that has changed',
-    rule: 'redis',
+    rule: 'linearizable-commands',
     file: 'redis/procedures/moves.js',
     find: 'moved.source, ifUnchanged(source))',
     replace: 'moved.source)',
@@ -23,7 +23,7 @@ export const REDIS_MUTATIONS: readonly Mutation[] = [
   {
     ...COMMON,
     name: 'a Redis command that has changed some of its keys is rejected',
-    rule: 'redis',
+    rule: 'linearizable-commands',
     file: 'redis/keys/key-plan.js',
     find: 'replies.some(mayHaveChanged)',
     replace: 'false',
@@ -33,7 +33,7 @@ export const REDIS_MUTATIONS: readonly Mutation[] = [
   {
     ...COMMON,
     name: 'a Redis WATCH misses the deletion of its bucket',
-    rule: 'C15',
+    rule: 'bucket-stays-deleted',
     file: 'redis/keys/watched-key.js',
     find: 'state.hasValue ? undefined : found.quorum.epoch',
     replace: 'undefined',
@@ -41,7 +41,7 @@ export const REDIS_MUTATIONS: readonly Mutation[] = [
   {
     ...COMMON,
     name: 'a Redis WATCH misses a key that was created and deleted',
-    rule: 'L6',
+    rule: 'floor-before-forgetting',
     file: 'features/linearizable/paxos/watched-state.js',
     find: 'if (lastWrite === undefined)',
     replace: 'if (!hasValue)',
@@ -49,7 +49,7 @@ export const REDIS_MUTATIONS: readonly Mutation[] = [
   {
     ...COMMON,
     name: "Redis reads go by their node's own clock",
-    rule: 'redis',
+    rule: 'linearizable-commands',
     file: 'admin/local-api.js',
     find: 'Math.floor(this.deps.peerClocks.nowMs())',
     replace: 'this.deps.clock.wallMs()',

@@ -13,7 +13,7 @@ const PASSED = 'keys are written that were passed, while a partition is compared
 export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'owners never exchange their clocks',
-    rule: 'I4',
+    rule: 'replicas-converge',
     file: 'repair/anti-entropy/sync-session.js',
     find: 'if (common.length === 0)',
     replace: 'if (common.length >= 0)',
@@ -23,7 +23,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'owners that once had the same are not compared again',
-    rule: 'I4',
+    rule: 'replicas-converge',
     file: 'repair/anti-entropy/in-sync-peers.js',
     find: 'a.sequence === b.sequence',
     replace: 'a.sequence <= b.sequence',
@@ -32,7 +32,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an exchange is taken in without a look at what the other clock covers',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'replica/partition/partition-replica.js',
     find: 'fillForKey(theirs, theirClock, mine, dots)',
     replace: 'fillForKey(theirs, [], mine, dots)',
@@ -41,7 +41,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an exchange leaves out keys of which nothing is left',
-    rule: 'I4',
+    rule: 'replicas-converge',
     file: 'repair/anti-entropy/sync-handlers.js',
     find: 'yield { key, dots, object: copy.bytesOf(key) };',
     replace: 'if (copy.bytesOf(key) !== undefined) yield { key, dots, object: copy.bytesOf(key) };',
@@ -51,7 +51,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a dot whose key was forgotten is passed over',
-    rule: 'I3',
+    rule: 'clock-matches-data',
     file: 'replica/partition/dot-log.js',
     find: 'if (key === undefined)\n            return undefined;',
     replace: 'if (key === undefined)\n            continue;',
@@ -61,7 +61,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a full comparison leaves out what the other owner does not have',
-    rule: 'C4',
+    rule: 'compare-every-key',
     file: 'repair/anti-entropy/partition-pull.js',
     find: 'if (!there.has(key))',
     replace: 'if (false)',
@@ -71,7 +71,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a full comparison goes on with a later life of the other owner',
-    rule: 'C1',
+    rule: 'sync-within-one-run',
     file: 'repair/anti-entropy/partition-pull.js',
     find: 'if (page === undefined || page.runId !== first.runId)',
     replace: 'if (page === undefined)',
@@ -81,7 +81,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a full comparison brings a value without what that has overwritten',
-    rule: 'C2',
+    rule: 'adopt-clock-last',
     file: 'replica/partition/partition-replica.js',
     find: 'const isNew = dots.length === 0 && ',
     replace: 'const isNew = false && ',
@@ -91,7 +91,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a full comparison takes in the clock after its first piece',
-    rule: 'C2',
+    rule: 'adopt-clock-last',
     file: 'repair/anti-entropy/partition-pull.js',
     find: 'comparison.lastKey = bound;',
     replace: '{ comparison.lastKey = bound; this.replica.mergeClock(comparison.startClock); }',
@@ -101,7 +101,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a full comparison takes in the clock of its last piece',
-    rule: 'C2',
+    rule: 'adopt-clock-last',
     file: 'repair/anti-entropy/partition-pull.js',
     find: 'if (await this.compareAll(first, comparison))\n                this.replica.mergeClock(first.causalClock);',
     replace:
@@ -112,7 +112,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'late copies come back to keys that a full comparison has passed',
-    rule: 'C2',
+    rule: 'adopt-clock-last',
     file: 'replica/partition/partition-replica.js',
     find: 'comparison !== undefined && hasScanned(comparison, key)',
     replace: 'false',
@@ -122,7 +122,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a full comparison leaves out keys that have a context and no value',
-    rule: 'C4',
+    rule: 'compare-every-key',
     file: 'repair/anti-entropy/partition-pull.js',
     find: 'for (const { key, dots, theirs, bytes } of keys) {',
     replace:
@@ -133,7 +133,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a full comparison leaves out what contexts say beyond the clock',
-    rule: 'C4',
+    rule: 'compare-every-key',
     file: 'repair/anti-entropy/partition-pull.js',
     find: 'theirs, theirClock, dots);',
     replace: 'dots.length === 0 ? { ...theirs, context: [] } : theirs, theirClock, dots);',
@@ -143,7 +143,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a full comparison leaves out versions that the other owner lacks',
-    rule: 'C4',
+    rule: 'compare-every-key',
     file: 'repair/anti-entropy/sync-handlers.js',
     find: 'const seen = isWhole ? undefined : copy.peer(request.from).theirs;',
     replace: 'const seen = causalClock;',
@@ -153,7 +153,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an exchange tells of what is not flushed',
-    rule: 'C3',
+    rule: 'sync-flushed-only',
     file: 'repair/anti-entropy/sync-handlers.js',
     find: 'export function syncHandlers(deps) {',
     replace: `export function syncHandlers(given) {
@@ -164,7 +164,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a stored context is dropped before the clock has it',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'replica/partition/partition-replica.js',
     find: 'const stripped = strip(stored, causalClock);',
     replace: 'const stripped = strip(stored, stored.context);',
@@ -174,7 +174,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'stored contexts are never stripped again',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'repair/anti-entropy/anti-entropy.js',
     find: 'this.strip(partition)',
     replace: 'undefined',
@@ -183,7 +183,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a key of which nothing is left keeps an empty record',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'replica/partition/stored-containers.js',
     find: 'isEmptyContainer(after) ? undefined : encodeContainer(after)',
     replace: 'encodeContainer(after)',
@@ -192,7 +192,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a read repairs owners that have all of it',
-    rule: 'H27',
+    rule: 'no-idle-repair',
     file: 'core/causality/merged-replies.js',
     find: 'if (this.dots.length + this.hinted.length === 0)\n            return NOBODY;\n        return this.replies.filter(({ container }) => this.isStale(container)).map(({ by }) => by);',
     replace: 'return this.replies.map(({ by }) => by);',

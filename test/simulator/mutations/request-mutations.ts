@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts';
 export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write is acknowledged by w - 1 owners',
-    rule: 'I6',
+    rule: 'quorums-intersect',
     file: 'coordinator/write/store-here.js',
     find: 'const requirements = plan.requirementsOf(quorum, zone);',
     replace:
@@ -14,7 +14,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a read is answered by r - 1 owners',
-    rule: 'I6',
+    rule: 'quorums-intersect',
     file: 'coordinator/read/eventual-reads.js',
     find: 'const requirements = plan.requirementsOf(quorum, zone);',
     replace:
@@ -24,7 +24,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an answer claims owners that it did not hear of',
-    rule: 'H9',
+    rule: 'fallback-is-no-owner',
     file: 'core/quorum/reply-tally.js',
     find: "let outcome = 'met';",
     replace: "let outcome = 'met'; this.owners = this.ownerCount;",
@@ -33,7 +33,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an owner that failed counts as one that has the write',
-    rule: 'I6',
+    rule: 'quorums-intersect',
     file: 'coordinator/write/replication-machine.js',
     find: 'this.onFailure(contact, event.reason)',
     replace: 'this.onAck(contact, 0)',
@@ -43,7 +43,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a coordinator counts itself before its own flush',
-    rule: 'W',
+    rule: 'ack-after-flush',
     file: 'coordinator/write/write-channels.js',
     find: 'deps.store.durable(sequence, durability).then(',
     replace: 'Promise.resolve().then(',
@@ -61,7 +61,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a replica acknowledges a write before its flush',
-    rule: 'W',
+    rule: 'ack-after-flush',
     file: 'rpc/incoming.js',
     find: 'return flush.then(() => this.reply(body));',
     replace: 'return this.reply(body);',
@@ -80,7 +80,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a batch is answered by its first key',
-    rule: 'W',
+    rule: 'ack-after-flush',
     file: 'rpc/call-batcher.js',
     find: 'for (const done of callbacks)\n            done(nextOutcome(outcome.body));',
     replace: `{
@@ -93,7 +93,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a write that an owner has already is acknowledged before its flush',
-    rule: 'C7',
+    rule: 'reply-after-flush',
     file: 'replica/partition/partition-replica.js',
     find: 'return this.deps.store.unflushed(this.partition, key);',
     replace: 'return 0;',
@@ -103,7 +103,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a replica answers a read before the flush of the key's last change",
-    rule: 'C7',
+    rule: 'reply-after-flush',
     file: 'replica/handlers/read-handler.js',
     find: 'if (snapshot.sequence !== 0)',
     replace: 'if (false)',
@@ -113,7 +113,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a read takes what the replicas hold without what their clocks say',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'coordinator/read/read-channels.js',
     find: 'fill(stored ?? EMPTY_CONTAINER, causalClock)',
     replace: '(stored ?? EMPTY_CONTAINER)',
@@ -122,7 +122,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a read shows what is on fewer owners than must answer',
-    rule: 'H11',
+    rule: 'monotonic-reads',
     file: 'coordinator/read/read-machine.js',
     find: "if (owners.tally.outcome === 'met')",
     replace: 'if (true)',
@@ -132,7 +132,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a read is answered while its result is still being written back',
-    rule: 'H11',
+    rule: 'monotonic-reads',
     file: 'coordinator/read/read-machine.js',
     find: 'return [...sendAll(owners.begin(), message), this.hedge(message)];',
     replace: 'return [...sendAll(owners.begin(), message), ...this.respond(replies.container)];',
@@ -142,7 +142,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an owner does not tell that it has deleted what another one has never had',
-    rule: 'H11',
+    rule: 'monotonic-reads',
     file: 'replica/replicas.js',
     find: 'copy.dotLog.deletionsOf(key)',
     replace: '[]',
@@ -153,7 +153,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a read shows siblings of which it knows the dots alone',
-    rule: 'H1',
+    rule: 'loss-is-noticed',
     file: 'core/causality/merged-replies.js',
     find: 'return omittedDot(this.merged) === undefined;',
     replace: 'return true;',
@@ -162,7 +162,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'values that were fetched are not compared with what the others hold',
-    rule: 'H11',
+    rule: 'monotonic-reads',
     file: 'core/causality/merged-replies.js',
     find: 'this.replyOf(by).container = container;',
     replace: 'this.replyOf(by).container = this.merged;',
@@ -171,7 +171,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a repair names every write that its context covers',
-    rule: 'I3',
+    rule: 'clock-matches-data',
     file: 'coordinator/read/read-machine.js',
     find: 'dots: keyDots,',
     replace:
@@ -189,7 +189,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a write that missed its quorum is said not to be applied',
-    rule: 'H10',
+    rule: 'honest-outcomes',
     file: 'coordinator/write/replication-machine.js',
     find: "outcome: 'unknown'",
     replace: "outcome: 'not_applied'",
@@ -198,7 +198,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the sibling limit is looked at after the write was stored',
-    rule: 'H10',
+    rule: 'honest-outcomes',
     file: 'replica/replicas.js',
     find: `            this.checkLimits(copy, key, before, stored);
         const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, dots));`,
@@ -210,7 +210,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an operation without an Idempotency-Key is forwarded to a second owner',
-    rule: 'H3',
+    rule: 'hedge-same-write',
     file: 'coordinator/write/write-machine.js',
     find: '(!this.isRepeatable && coordinators.mayHaveStored)',
     replace: 'false',
@@ -220,7 +220,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an answer to an earlier life of the process is taken for one to this life',
-    rule: 'C1',
+    rule: 'sync-within-one-run',
     file: 'rpc/calls.js',
     find: 'nonce === this.nonce ? this.pending.take(from, id) : undefined',
     replace: 'this.pending.take(from, id)',
@@ -239,7 +239,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'calls never run out of time',
-    rule: 'liveness',
+    rule: 'bounded-waits',
     file: 'rpc/pending-calls.js',
     find: 'done(this.timeout);',
     replace: 'void done;',
@@ -248,7 +248,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'calls under way are forgotten when the connection ends',
-    rule: 'liveness',
+    rule: 'bounded-waits',
     file: 'rpc/pending-calls.js',
     find: `        for (const { done } of calls)
             done(outcome);`,
@@ -258,7 +258,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a damaged or made-up context is taken for an empty one',
-    rule: 'H4',
+    rule: 'signed-contexts',
     file: 'coordinator/write/eventual-writes.js',
     find: 'const opened = openContext(key, token, deps.tokenMac(view));',
     replace: 'const opened = openContext(key, token, deps.tokenMac(view)) ?? { context: [], timestamp: 0 };',
@@ -267,7 +267,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a context's MAC is not checked",
-    rule: 'H4',
+    rule: 'signed-contexts',
     file: 'core/kinds/context-token.js',
     find: 'return difference === 0;',
     replace: 'return true;',
@@ -276,7 +276,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a context of another key is accepted',
-    rule: 'H4',
+    rule: 'signed-contexts',
     file: 'coordinator/write/eventual-writes.js',
     find: 'const opened = openContext(key, token, deps.tokenMac(view));',
     replace: `const keys = [key, ...Array.from({ length: 100 }, (_, i) => key.replace(/[0-9]+$/, String(i)))];
@@ -286,7 +286,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a page of a listing ends where its owners have looked, not behind its last key',
-    rule: 'I6',
+    rule: 'quorums-intersect',
     file: 'core/key-page.js',
     find: 'last !== undefined && known.length > limit ? order.after(last.key) : next',
     replace: 'next',
@@ -296,7 +296,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a forwarded write is begun however long it was under way',
-    rule: 'H33',
+    rule: 'no-late-writes',
     file: 'node/wiring/rpc-layer.js',
     find: 'deadlineMethods: [METHOD.store, ',
     replace: 'deadlineMethods: [',
@@ -306,7 +306,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'what has waited at a node that stood still passes for new',
-    rule: 'H33',
+    rule: 'no-late-writes',
     file: 'serving/socket-backlog.js',
     find: 'if (waitedMs < timeoutMs)',
     replace: 'if (timeoutMs > 0) return timeoutMs; if (waitedMs < timeoutMs)',

@@ -2,11 +2,11 @@ import type { Mutation } from './mutation.ts';
 
 const PUT_BACK = 'a folder is put back after its last writes, which nobody else had seen, were retired';
 
-/** Ended actors: what their owners agree on, promise, refuse and fold (rule C9). */
+/** Ended actors: what their owners agree on, promise, refuse and fold (rule agreed-retirement). */
 export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'actors are retired though their owners hold different writes of them',
-    rule: 'C9',
+    rule: 'agreed-retirement',
     file: 'core/causality/retirement.js',
     find: '!others.every((dots) => equalDotSets(dots, first))',
     replace: 'false',
@@ -16,7 +16,7 @@ export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'actors are retired though hints hold writes of them',
-    rule: 'C9',
+    rule: 'agreed-retirement',
     file: 'recovery/retirements.js',
     find: 'const inHints = hintedDots(hints, member, floor);',
     replace: 'const inHints = new Map();',
@@ -26,7 +26,7 @@ export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'retired actors are folded where the clock lacks what was agreed on',
-    rule: 'C9',
+    rule: 'agreed-retirement',
     file: 'core/causality/retirement.js',
     find: 'if (isSubset(entries.get(partition) ?? EMPTY_DOTS, causalClock))',
     replace: 'if (true)',
@@ -36,7 +36,7 @@ export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a folder that is put back keeps what was retired without it',
-    rule: 'C9',
+    rule: 'agreed-retirement',
     file: 'recovery/examine-folder.js',
     find: 'if (!mayHaveStrays(store.causalClock(partition), partition, retirements))',
     replace: 'if (true)',
@@ -46,7 +46,7 @@ export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a folder that is put back folds retired actors before it is looked through',
-    rule: 'C9',
+    rule: 'agreed-retirement',
     file: 'repair/anti-entropy/anti-entropy.js',
     find: 'if (!this.hasIncarnation)\n            return;',
     replace: ';',

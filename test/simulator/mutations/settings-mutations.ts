@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts';
 export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'expired values are dropped by settings that no majority has confirmed',
-    rule: 'C18',
+    rule: 'drop-on-proof',
     file: 'replica/expiry/expiry.js',
     find: 'this.deps.confirmView((isConfirmed) => {',
     replace: '((done) => done(true))((isConfirmed) => {',
@@ -14,7 +14,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an operation removes the members of a set that only seems expired',
-    rule: 'C18',
+    rule: 'drop-on-proof',
     file: 'core/kinds/crdt/apply-operation.js',
     find: 'return between.slice(0, last + 1).flat();',
     replace: 'return expired.flat();',
@@ -24,7 +24,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'one owner shows an expired linearizable value',
-    rule: 'L8',
+    rule: 'agreed-expiry',
     file: 'features/linearizable/proposer/fast-read-machine.js',
     find: 'isExpired ? undefined : current',
     replace: 'current',
@@ -34,7 +34,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the tombstone of a touched value stays',
-    rule: 'I5',
+    rule: 'no-resurrection',
     file: 'core/kinds/value.js',
     find: '&& mayHaveMissedTouch(head, isStable)',
     replace: '',
@@ -44,7 +44,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'losers of lww are dropped without a proof of the settings',
-    rule: 'C18',
+    rule: 'drop-on-proof',
     file: 'replica/partition/partition-replica.js',
     find: 'this.deps.lwwProof.until(key)',
     replace: 'this.deps.lwwUntil(key)',
@@ -54,7 +54,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a context covers the siblings that an outdated lww hides',
-    rule: 'C18',
+    rule: 'drop-on-proof',
     file: 'replica/replicas.js',
     find: 'hidden.length === 0 ||',
     replace: 'true ||',
@@ -64,7 +64,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'under an outdated lww, a put takes the receipts of concurrent values',
-    rule: 'C18',
+    rule: 'drop-on-proof',
     file: 'replica/writes/new-versions.js',
     find: '(isLww && headOf(one.version).isTombstone)',
     replace: 'isLww',
@@ -74,7 +74,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an old heartbeat proves that its sender has no hints',
-    rule: 'C18',
+    rule: 'drop-on-proof',
     file: 'membership/failure-detection/failure-detector.js',
     find: 'peer.sentAfterMs <= afterMs',
     replace: 'false',
@@ -84,7 +84,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a conversion is completed although its bucket was opened in between',
-    rule: 'L9',
+    rule: 'convert-when-empty',
     file: 'membership/conversion-gate.js',
     find: "stage !== 'opened'",
     replace: 'true',
@@ -94,7 +94,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the removal of a token is acknowledged, and the token stays',
-    rule: 'R11',
+    rule: 'no-leases',
     file: 'core/cluster/access.js',
     find: '{ ...access, tokens: left }',
     replace: 'access',

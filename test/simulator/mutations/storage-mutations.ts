@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts';
 export const STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'nothing is known to be unflushed',
-    rule: 'C7',
+    rule: 'reply-after-flush',
     file: 'storage/engine.js',
     find: 'return sequence > this.log.flushedThrough ? sequence : 0;',
     replace: 'return 0;',
@@ -14,7 +14,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a change is called durable once it is written, flushed or not',
-    rule: 'W',
+    rule: 'ack-after-flush',
     file: 'storage/log/write-ahead-log.js',
     find: "if (level === 'os')",
     replace: 'if (true)',
@@ -35,7 +35,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'who comes during a flush is told at its end',
-    rule: 'W',
+    rule: 'ack-after-flush',
     file: 'storage/log/write-ahead-log.js',
     find: 'if (sequence <= this.target) {',
     replace: 'if (this.current !== undefined || sequence <= this.target) {',
@@ -54,7 +54,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an object is logged without its dots',
-    rule: 'I3',
+    rule: 'clock-matches-data',
     file: 'storage/engine.js',
     find: 'this.log.append(logged);',
     replace: "this.log.append(logged.map((one) => (one.kind === 'object' ? { ...one, dots: [] } : one)));",
@@ -63,7 +63,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'replay brings back the clock but not the object',
-    rule: 'I3',
+    rule: 'clock-matches-data',
     file: 'storage/open-store.js',
     find: 'contents.apply(record, first + i);',
     replace:
@@ -81,7 +81,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a checkpoint leaves the clocks out',
-    rule: 'I3',
+    rule: 'clock-matches-data',
     file: 'storage/checkpoint.js',
     find: '...clocks.map(',
     replace: '...[].map(',
@@ -90,7 +90,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a checkpoint is recorded before it is complete',
-    rule: 'W',
+    rule: 'ack-after-flush',
     file: 'storage/checkpoint.js',
     find: 'let batch = [];',
     replace: 'let batch = [this.table.entry(STORE_KEY, storeRecord(through, contents.outlines.generation))];',
@@ -111,7 +111,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'changes that come during a checkpoint wait for the next write',
-    rule: 'W',
+    rule: 'ack-after-flush',
     file: 'storage/engine.js',
     find: 'if (!done && this.failure === undefined && this.closing === undefined)',
     replace: 'if (false)',
@@ -120,7 +120,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a segment is used again before a checkpoint covers it',
-    rule: 'W',
+    rule: 'ack-after-flush',
     file: 'storage/engine.js',
     find: 'await log.recycle(through);',
     replace: 'await log.recycle(log.lastSequence);',
@@ -139,7 +139,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'replay leaves out the last change of each group',
-    rule: 'W',
+    rule: 'ack-after-flush',
     file: 'storage/open-store.js',
     find: 'records.slice(first - group.first)',
     replace: 'records.slice(first - group.first, -1)',
@@ -157,7 +157,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a torn tail of the log is taken for whole',
-    rule: 'W',
+    rule: 'ack-after-flush',
     file: 'storage/log/log-format.js',
     find: 'if (checksum32(checked) >>> 0 !== bytes.readUInt32LE(offset + CHECKSUM_AT))',
     replace: 'if (false)',
@@ -179,7 +179,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a read error is taken for an absence',
-    rule: 'H1',
+    rule: 'loss-is-noticed',
     file: 'storage/state/state-format.js',
     find: 'stored = this.table.get(key);',
     replace: 'try { stored = this.table.get(key); } catch {}',
@@ -198,7 +198,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'objects that have vanished from the disk are taken for deleted',
-    rule: 'H1',
+    rule: 'loss-is-noticed',
     file: 'storage/contents.js',
     find: 'if (written.has(partition))',
     replace: 'if (false)',

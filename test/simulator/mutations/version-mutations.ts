@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts';
 export const VERSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a value is shown after its time',
-    rule: 'H28',
+    rule: 'fixed-expiry',
     file: 'core/kinds/value.js',
     find: '!one.isTombstone && !isExpired(one, nowMs)',
     replace: '!one.isTombstone',
@@ -14,7 +14,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'expired values stay on the disk',
-    rule: 'H28',
+    rule: 'fixed-expiry',
     file: 'replica/expiry/expiry-index.js',
     find: '...dueTimesOf(changed.added).map((dueMs) => ({ dueMs, value: NO_VALUE })),',
     replace: '',
@@ -24,7 +24,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'where the last write wins, the first one does',
-    rule: 'C11',
+    rule: 'causal-timestamps',
     file: 'core/kinds/value.js',
     find: 'compareTimestamps(one, other) < 0',
     replace: 'compareTimestamps(one, other) > 0',
@@ -34,7 +34,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a write that comes again is carried out again',
-    rule: 'H31',
+    rule: 'idempotent-retries',
     file: 'replica/writes/new-versions.js',
     find: 'return receipt?.dots;',
     replace: 'return undefined;',

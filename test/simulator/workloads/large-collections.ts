@@ -146,7 +146,10 @@ export class LargeCollections implements Workload {
     else this.checkNewRoots(key, version);
   }
 
-  /** Rule L13. The fault injector spares the last copy of a page, so no read would show that it had too few. */
+  /**
+   * Rule pages-before-head. The fault injector spares the last copy of a page, so no read would show that it had too
+   * few.
+   */
   private checkNewRoots(key: ObjectKey, version: Uint8Array): void {
     const { machines, tally } = this.simulation;
     const head = pagedHeadIn(version);

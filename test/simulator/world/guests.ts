@@ -39,9 +39,9 @@ interface Guest {
 }
 
 /**
- * Processes that somebody has started by mistake (H7): a node on the data folder of another cluster, and a node that
- * runs already somewhere else. Whatever they hold and say, the cluster goes on as if they were not there, and they end
- * by themselves.
+ * Processes that somebody has started by mistake (rule cluster-identity): a node on the data folder of another cluster,
+ * and a node that runs already somewhere else. Whatever they hold and say, the cluster goes on as if they were not
+ * there, and they end by themselves.
  */
 export class Guests {
   private guest: Guest | undefined;

@@ -45,7 +45,7 @@ export class Hosts {
     });
   }
 
-  /** H26: the owners on other hosts are a majority. */
+  /** Rule owner-spread: the owners on other hosts are a majority. */
   private checkQuorums(lost: readonly Machine[]): void {
     const state = this.simulation.clusterState;
     if (state === undefined || !isOwnershipStable(state) || this.simulation.faults.memberChanges.hasPlannedBlindly)

@@ -22,7 +22,10 @@ export class MemberChanges {
   /** Lost nodes whose replacement has yet to be committed. */
   private replacing = 0;
   private lastAttemptMs = Number.NEGATIVE_INFINITY;
-  /** A change was planned before every member had specified its machine. Replicas may share one then (H26). */
+  /**
+   * A change was planned before every member had specified its machine. Replicas may share one then (rule
+   * owner-spread).
+   */
   hasPlannedBlindly = false;
 
   constructor(
@@ -141,7 +144,7 @@ const STEP_MS = 1000;
 
 /**
  * An operator who has lost a member has one copy fewer of everything. The plan is judged by what its node sees at that
- * moment: no partition may have fewer owners that serve than before, as far as N allows (H30).
+ * moment: no partition may have fewer owners that serve than before, as far as N allows (rule keep-reachable-owners).
  */
 export async function haveFewerCopies(simulation: Simulation, asked: Machine): Promise<void> {
   const { tally } = simulation;

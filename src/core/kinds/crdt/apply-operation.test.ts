@@ -29,7 +29,7 @@ describe('an increment', () => {
     expect(one.value).toBe(MAX);
   });
 
-  it('leaves no sum between two that go into one: a repair of damage would take it for contained in that (C10)', () => {
+  it('leaves no sum between two that go into one: a repair of damage would take it for contained in that (compare-content)', () => {
     const [one, two] = [new TypedCopy(actor(1, 1)), new TypedCopy(actor(2, 1))];
     const count = (by: number) => two.take(one.operate({ type: 'counter', steps: [increment(by)] }));
     for (let i = 0; i < 2; i++) {
@@ -89,7 +89,7 @@ describe('two counters of a map whose names have the same hash', () => {
     expect([one.value, two.value]).toEqual([left, left]);
   });
 
-  it('both survive a repair of damage (C10)', () => {
+  it('both survive a repair of damage (compare-content)', () => {
     const copy = new TypedCopy(actor(1, 1));
     copy.operate(both);
     copy.operate(both);
@@ -143,7 +143,7 @@ it('a removal that waits takes away its own member or field, and none with a sim
   expect(two.value).toEqual({ a: [''], '1:ab': ['', 'b'], ':a': ['', 'b'] });
 });
 
-it('a counter does not grow when an owner whose disk has gone back to an earlier state is mended (C10)', () => {
+it('a counter does not grow when an owner whose disk has gone back to an earlier state is mended (compare-content)', () => {
   const [one, two] = [new TypedCopy(actor(1, 1)), new TypedCopy(actor(2, 1))];
   const count = (fingerprint: number) =>
     one.operate({ type: 'counter', steps: [increment(1)] }, { receipt: { fingerprint, digest: 0, expiresMs: 1000 } });

@@ -276,8 +276,8 @@ const EXPIRED_BYTES_MAX = 16 * 1024;
  * The entries of expired values for which there is no room, given those values in their order.
  *
  * An owner that has not been heard may have prolonged a value, so it is dropped only once its expiry is stable (rule
- * C18). But during an outage, a key with a short TTL may begin thousands of values. The first always stays, since the
- * absent owner knew it. So does the last, since this owner may be the one that was absent.
+ * drop-on-proof). But during an outage, a key with a short TTL may begin thousands of values. The first always
+ * stays, since the absent owner knew it. So does the last, since this owner may be the one that was absent.
  */
 function beyondLimit(expired: readonly (readonly DecodedEntry[])[]): readonly DecodedEntry[] {
   const between = expired.slice(1, -1);

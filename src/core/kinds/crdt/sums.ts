@@ -13,7 +13,8 @@ import { LatestStates, type SumState } from './sum-states.ts';
 
 /**
  * Whether the writer of the second dot may continue the sum of an `earlier` write. For a sum of its own, the clock must
- * have all that it has written since. A sum of a previous incarnation of its node must be retired (rule C9).
+ * have all that it has written since. A sum of a previous incarnation of its node must be retired (rule
+ * agreed-retirement).
  */
 export function mayContinue(causalClock: DotSet, { actor, counter }: Dot, earlier: Dot): boolean {
   if (earlier.actor === actor) return contiguousUpTo(causalClock, earlier) >= counter - 1;
@@ -53,7 +54,10 @@ export function incrementedSum(
 const lastDot = ({ sibling: { dot }, state }: DecodedEntry): Dot =>
   state === undefined ? dot : { actor: state.actor, counter: state.upTo };
 
-/** Drops entries whose sums are all in later ones. Only a repair of damage brings such entries back (rule C10). */
+/**
+ * Drops entries whose sums are all in later ones. Only a repair of damage brings such entries back (rule
+ * compare-content).
+ */
 export function withoutSupersededSums(siblings: readonly Sibling[]): readonly Sibling[] {
   const sums = decodeEntries(siblings).entries.flatMap(({ sibling, entry, state }) =>
     state === undefined ? [] : { sibling, field: entry.field, state },

@@ -35,7 +35,7 @@ export interface PageStoreDeps {
 }
 
 export interface StoredPage {
-  /** Only a version with at most this ballot can be the first to refer to the page (rule L14). */
+  /** Only a version with at most this ballot can be the first to refer to the page (rule sweep-older-pages). */
   readonly birth: Ballot;
   readonly bytes: Uint8Array;
 }

@@ -71,7 +71,7 @@ interface Spared {
 }
 
 /**
- * Deletes the pages that no version can reach any more, by mark and sweep (rule L14).
+ * Deletes the pages that no version can reach any more, by mark and sweep (rule sweep-older-pages).
  *
  * All later versions derive from a chosen one, and add only pages that are born with their own ballots. So a page is
  * garbage if a chosen version does not reach it, although it has a higher ballot than the page. The same rule serves

@@ -1,4 +1,4 @@
-/** Stores pages on a majority of their key's owners, before any version refers to them (rule L13). */
+/** Stores pages on a majority of their key's owners, before any version refers to them (rule pages-before-head). */
 
 import { messageOf, StoreError } from '../../../contracts/errors.ts';
 import { requireView } from '../../../coordinator/coordinator-deps.ts';
@@ -29,7 +29,10 @@ export interface NewPages {
   readonly claim: PageClaim;
 }
 
-/** At an owner, which is part of the majority (as in rule L3). Errors: those of `PageStore.create`, quorum-impossible. */
+/**
+ * At an owner, which is part of the majority (as in rule proposer-votes). Errors: those of `PageStore.create`,
+ * quorum-impossible.
+ */
 export async function storePages(
   deps: PageDeps,
   address: KeyAddress,

@@ -19,7 +19,7 @@ export function isLarge(value: Collection, wasPaged: boolean): boolean {
 }
 
 export interface PagedValue extends StoredValue {
-  /** The new ones. They must be durable on a majority before the head is proposed (rule L13). */
+  /** The new ones. They must be durable on a majority before the head is proposed (rule pages-before-head). */
   readonly pages: readonly Page[];
 }
 

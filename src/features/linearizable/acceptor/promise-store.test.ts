@@ -43,7 +43,7 @@ describe('promises', () => {
     expect([promises.add(owned, a, nextBallot()), disk.store.metaWithPrefix('promise/')]).toEqual([0, []]);
   });
 
-  it('are in doubt after a crash, and get no earlier ballot (L2)', () => {
+  it('are in doubt after a crash, and get no earlier ballot (keep-promises)', () => {
     const before = open();
     const given = nextBallot();
     before.add(owned, a, given);

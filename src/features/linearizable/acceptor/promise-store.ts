@@ -41,7 +41,8 @@ interface OpenPromise {
  * ballot was promised may be in flight for as long as a message can take.
  *
  * They are kept in memory, so that a promise needs no flush. None exceeds the HLC's reservation, which is on disk.
- * After a crash or a loss of data, a partition is *in doubt*: it acts as if it had promised that bound (L7).
+ * After a crash or a loss of data, a partition is *in doubt*: it acts as if it had promised that bound (rule
+ * acceptor-recovery).
  */
 export class PromiseStore {
   private readonly open = new Map<string, OpenPromise>();

@@ -78,7 +78,7 @@ export type VersionOrder = 'earlier' | 'same' | 'later';
  * later. Undefined: all send theirs.
  *
  * The baseline must be durable. Otherwise "earlier than yours" would pass for "nothing" during the local flush, and a
- * key that is only ever overwritten would seem missing (rule L10).
+ * key that is only ever overwritten would seem missing (rule flushed-votes-only).
  */
 export function baselineVersion(accepted: Sibling | undefined, isDurable: boolean): Sibling | undefined {
   return isDurable ? accepted : undefined;

@@ -1,5 +1,5 @@
 /**
- * Fences let a node hand one write to several proposers, at any time and with any clocks (rule L5).
+ * Fences let a node hand one write to several proposers, at any time and with any clocks (rule apply-write-once).
  *
  * The node that receives a write gives it a timestamp, its *fence*. All attempts carry it.
  *
@@ -38,7 +38,10 @@ export class Fences {
     private bytes?: Uint8Array,
   ) {}
 
-  /** A key without a version takes the acceptor's `floor`, which is past all tombstones that it has purged (L6). */
+  /**
+   * A key without a version takes the acceptor's `floor`, which is past all tombstones that it has purged (rule
+   * floor-before-forgetting).
+   */
   static of(current: Sibling | undefined, floor: Timestamp): Fences {
     if (current === undefined) return new Fences(floor, NONE);
     return Fences.storedIn(current) ?? new Fences(horizonOfReceipts(current), NONE);

@@ -180,8 +180,8 @@ export function reproposedVersion(
 }
 
 /**
- * The minimum lifetime of a tombstone (rule L6): as long as a write may be retried, or a round may still end. Clients
- * retry writes with an `Idempotency-Key` for minutes. All other writes end with their request.
+ * The minimum lifetime of a tombstone (rule floor-before-forgetting): as long as a write may be retried, or a round may
+ * still end. Clients retry writes with an `Idempotency-Key` for minutes. All other writes end with their request.
  */
 function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyKey = GENERATED_PREFIX): number {
   const { receipts, roundSize } = receiptLogOf(before);

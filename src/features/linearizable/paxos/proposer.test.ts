@@ -44,7 +44,7 @@ describe('a round', () => {
     expect(proposer.onAccepted('b')).toEqual(reply('change', version));
   });
 
-  it('answers a repeated update by the version that it has made, not by one that nobody has accepted (L12)', () => {
+  it('answers a repeated update by the version that it has made, not by one that nobody has accepted (atomic-updates)', () => {
     const theirs = versionBy(put('theirs'), ballot(5));
     const proposer = begun({ ...put('mine'), change: swapFor('mine') });
     for (const owner of 'ab') proposer.onPromise(owner, told(), 0);

@@ -108,7 +108,10 @@ export interface ProposedRequest {
 export interface LocalKnowledge {
   historyOf(current: Sibling | undefined): KeyHistory;
   paging?(): Paging;
-  /** The floor of its acceptor. It has had each tombstone that was purged, since that requires all owners (L6). */
+  /**
+   * The floor of its acceptor. It has had each tombstone that was purged, since that requires all owners (rule
+   * floor-before-forgetting).
+   */
   floor(): Timestamp;
   /** The latest timestamp of its hybrid logical clock. */
   latest(): Timestamp;
@@ -352,8 +355,9 @@ export class Proposer<N> {
   }
 
   /**
-   * The pages that must be on a majority before the proposal may be stored or sent (rule L13), with those of the
-   * versions that reads in this round return. If there are any, withdraw the proposal, store them, and propose again.
+   * The pages that must be on a majority before the proposal may be stored or sent (rule pages-before-head), with those
+   * of the versions that reads in this round return. If there are any, withdraw the proposal, store them, and propose
+   * again.
    */
   unstoredPages(proposal: Sibling): readonly Page[] {
     const pages = this.lazyUpdates?.newPages;

@@ -14,7 +14,7 @@ export interface ProposedReply {
 }
 
 /**
- * The read-modify-write updates of a round, and their results (rule L12).
+ * The read-modify-write updates of a round, and their results (rule atomic-updates).
  *
  * 1. An update is computed once for each version that it is applied to.
  * 2. If a later ballot finds the update applied, it gets its original reply, not one for the current version.
@@ -30,7 +30,7 @@ export class Updates {
     this.onNewBallot();
   }
 
-  /** Pages belong to one ballot (rule L14), and so do the results that refer to them. */
+  /** Pages belong to one ballot (rule sweep-older-pages), and so do the results that refer to them. */
   onNewBallot(): void {
     this.latest.clear();
     this.newPages = this.paging && new NewPages(this.paging.pages);

@@ -10,7 +10,7 @@ export interface KeyState {
 export interface WatchedState extends KeyState {
   /**
    * From this time on (ms since 1970) the key counts as changed. A key without a value needs such a limit, because its
-   * tombstone is purged (rule L6).
+   * tombstone is purged (rule floor-before-forgetting).
    */
   readonly untilMs: number | undefined;
 }

@@ -16,8 +16,8 @@ const ROUND_MS = 2000;
 const TAKEOVER_MS = 30_000;
 
 /**
- * Deletes expired values in linearizable buckets, where an expiry is a write (rule L8). The key's coordinator does it:
- * it has usually written the value, and can skip phase 1.
+ * Deletes expired values in linearizable buckets, where an expiry is a write (rule agreed-expiry). The key's
+ * coordinator does it: it has usually written the value, and can skip phase 1.
  *
  * Thousands may expire at once. So each batch of rounds is followed by a pause as long as it took.
  */

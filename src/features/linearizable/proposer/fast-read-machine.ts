@@ -57,7 +57,7 @@ export class FastReadMachine {
       // If another owner lacks the key, that means nothing: it may have just restarted.
       if (isOneEnough && (replies.has(self) || current !== undefined))
         return this.chosen(isExpired ? undefined : current);
-      // The expiry of a value is a write (rule L8).
+      // The expiry of a value is a write (rule agreed-expiry).
       if (isChosen) return isExpired ? this.end({ kind: 'undecided' }) : this.chosen(current);
     }
     if (phase.pending === 0 && phase.hasAskedAll) return this.end({ kind: 'undecided' });

@@ -90,7 +90,10 @@ export interface LinearizableKey extends Omit<KeyAddress, 'epoch'> {
 export const acceptsOneOwner = ({ level }: LinearizableKey): boolean => level === 1 || level === 'one';
 
 export interface LinearizableTask extends LinearizableKey, ProposedRequest {
-  /** The epoch in which a client's request began. It must not reach a later bucket of the same name (rule C15). */
+  /**
+   * The epoch in which a client's request began. It must not reach a later bucket of the same name (rule
+   * bucket-stays-deleted).
+   */
   readonly epoch?: Epoch;
   readonly timeoutMs: number;
 }

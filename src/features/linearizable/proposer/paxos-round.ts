@@ -196,7 +196,7 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     return event.message === this.phase?.message;
   }
 
-  /** The expiry of a value is a write, which always needs a ballot (rule L8). */
+  /** The expiry of a value is a write, which always needs a ballot (rule agreed-expiry). */
   private begin(): Effects {
     const { proposer, nowMs } = this;
     this.checkBucket();
@@ -388,7 +388,7 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     return [{ kind: 'wait', ms }];
   }
 
-  /** Enforces deadlines (H33), even if their timers are late. Returns whether the round has ended. */
+  /** Enforces deadlines (rule no-late-writes), even if their timers are late. Returns whether the round has ended. */
   private expireOverdue(): boolean {
     const nowMs = this.deps.clock.monotonicMs();
     for (const request of this.requests) if (!request.isDone && request.deadlineMs < nowMs) request.expire();

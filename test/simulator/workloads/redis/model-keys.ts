@@ -77,8 +77,8 @@ export class Access {
   }
 
   /**
-   * Each entry that the call may find, with the keys afterwards. The expiry of a key is a write (rule L8). That of a
-   * field is not, so a node whose clock is behind may still show the field.
+   * Each entry that the call may find, with the keys afterwards. The expiry of a key is a write (rule agreed-expiry).
+   * That of a field is not, so a node whose clock is behind may still show the field.
    */
   *read(keys: Keys, key: string): Iterable<readonly [Entry | undefined, Keys]> {
     const { entry } = keys.get(key);

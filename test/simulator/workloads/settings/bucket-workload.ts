@@ -118,7 +118,7 @@ export abstract class BucketWorkload<Operation extends Scheduled> implements Wor
     return undelivered(this.simulation)[0] ?? this.writtenKeys.map((key) => this.difference(key)).find(Boolean);
   }
 
-  /** Invariant 4, before any read has repaired the key. Each owner lets values expire by its own time. */
+  /** Rule replicas-converge, before any read has repaired the key. Each owner lets values expire by its own time. */
   private difference(key: ObjectKey): string | undefined {
     const copies = ownedContainers(this.simulation, key);
     const [first] = copies;

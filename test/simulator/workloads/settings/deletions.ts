@@ -28,8 +28,9 @@ interface Write extends KeyOperation {
 }
 
 /**
- * Operators who delete buckets and create them again, and clients who go on using them (rules C15 and L9). Each
- * deletion ends a *generation* of its bucket, and the epoch in a response tells to which one the request belongs.
+ * Operators who delete buckets and create them again, and clients who go on using them (rules bucket-stays-deleted and
+ * convert-when-empty). Each deletion ends a *generation* of its bucket, and the epoch in a response tells to which one
+ * the request belongs.
  *
  * 1. No read or listing shows a value of an earlier generation.
  * 2. An acknowledged write is there until a put replaces it, or the next deletion begins.

@@ -6,7 +6,7 @@ const POLL_MS = 100;
 const MARGIN_MS = 500;
 
 /**
- * Rule C18: while a member holds a hint, no node has proof that it was without hints after it got that one.
+ * Rule drop-on-proof: while a member holds a hint, no node has proof that it was without hints after it got that one.
  *
  * This looks inside the nodes. A client would notice a false proof only if a tombstone were due in that second, and the
  * hint had the only copy of an older write to the same key.

@@ -26,7 +26,8 @@ interface Write {
 }
 
 /**
- * The changes and writes of one bucket, and what they promise of its last values (rules C11 and C18):
+ * The changes and writes of one bucket, and what they promise of its last values (rules causal-timestamps and
+ * drop-on-proof):
  *
  * 1. An acknowledged value is there, unless it has expired, a writer had read it, or a write may have beaten it before
  *    the bucket left `lww` for the last time.

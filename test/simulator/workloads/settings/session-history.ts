@@ -21,7 +21,7 @@ interface Read {
 }
 
 /**
- * The writes of one session, and what they promise to its reads (rule C16):
+ * The writes of one session, and what they promise to its reads (rule latest-touch-wins):
  *
  * 1. A value is shown only before its expiry, which one of the writes that may be the last has set.
  * 2. It is shown until the earliest of those expiries, unless the session was ended.

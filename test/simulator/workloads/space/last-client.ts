@@ -76,7 +76,9 @@ export class LastClient {
     await this.expectLittleGarbage(held);
   }
 
-  /** A sweep meets the pages of the copy before any version reaches them, and must keep them (rule L14). */
+  /**
+   * A sweep meets the pages of the copy before any version reaches them, and must keep them (rule sweep-older-pages).
+   */
   private async shrinkCopy(): Promise<void> {
     const { simulation, address, dice } = this;
     await this.ask('a slow copy', async ({ keys }) => {
