@@ -5,11 +5,12 @@
  *
  * In a clone: `node dist/bench/budget.js [writes]`, by default 2000 of each kind.
  */
+
 import { getHeapStatistics } from 'node:v8';
 import type { NodeId } from '../src/core/ids.ts';
-import { METHOD } from '../src/rpc/protocol.ts';
 import { InProcessCluster } from '../test/support/in-process-cluster.ts';
 import { isNotice, requestMethod } from '../test/support/messages.ts';
+import { METHOD } from '../test/support/methods.ts';
 import { put } from '../test/support/requests.ts';
 import { formatTable } from './report/table.ts';
 import { count, digits } from './report/units.ts';

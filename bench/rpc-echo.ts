@@ -3,19 +3,21 @@
  *
  * `node dist/bench/rpc-echo.js [inFlight] [bodyBytes] [seconds]`, by default 64 in flight, 150 bytes both ways, 5 s.
  */
+
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { nodeId } from '../src/core/ids.ts';
 import { Calls } from '../src/rpc/calls.ts';
 import type { RequestHandler } from '../src/rpc/incoming.ts';
+import { defineMethod } from '../src/rpc/method.ts';
 import { TcpTransport } from '../src/rpc/transport/tcp-transport.ts';
 import { pinoLogger } from '../src/system/pino-logger.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { systemRandom } from '../src/system/system-random.ts';
 import { quantile } from './statistics.ts';
 
-const ECHO = 1;
+const ECHO = defineMethod('echo', 1);
 const HOST = '127.0.0.1';
 const WARM_UP_MS = 1000;
 const TIMEOUT_MS = 2000;
@@ -29,7 +31,8 @@ async function startNode(name: string) {
     onConnected = resolve;
   });
   const echo: RequestHandler = (body, request) => request.reply(body.rest());
-  const calls = new Calls({ transport, ...ports, requests: new Map([[ECHO, echo]]), notices: new Map(), onConnected });
+  const calls = new Calls({ transport, ...ports, onConnected });
+  calls.serve(ECHO, echo);
   await calls.start();
   const connect = (peer: string, port: unknown): void =>
     transport.setPeers(new Map([[nodeId(peer), [{ host: HOST, port: Number(port) }]]]));

@@ -9,10 +9,10 @@ import { createServer } from 'node:net';
 import { Registry } from 'prom-client';
 import { DEFAULT_HTTP_LIMITS } from '../src/http/http-limits.ts';
 import { createHttpServer } from '../src/http/server.ts';
-import { MemoryStore } from '../src/serving/memory-store.ts';
 import { pinoLogger } from '../src/system/pino-logger.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { systemRandom } from '../src/system/system-random.ts';
+import { MemoryStore } from '../src/testing/memory-store.ts';
 
 /** Those of an answer to a GET, of their usual length. */
 const HEADERS = [

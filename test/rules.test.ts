@@ -6,7 +6,7 @@ import { projectFile, typescriptFiles } from './tidy/source-text.ts';
 
 const NAMED = /([a-z]+(?:-[a-z]+)+)[:,)]/g;
 /** Promises to clients, which the simulator's checkers are about. */
-const PROMISES = /^(?:unique-dots|clock-matches-data|replicas-converge|no-resurrection)$/;
+const PROMISES = /^(?:no-lost-writes|unique-dots|clock-matches-data|replicas-converge|no-resurrection)$/;
 
 const rules = describedRules(projectFile('docs/inside/rules.md')).filter((rule) => !PROMISES.test(rule));
 const sentences = ['src', 'test']

@@ -8,9 +8,11 @@ import type { Membership } from '../membership/membership.ts';
 import { type CallFailure, queryMembers } from '../membership/query-members.ts';
 import { unpackAs } from '../membership/raft-group/command-codec.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
-import { METHOD } from '../rpc/protocol.ts';
+import { defineMethod } from '../rpc/method.ts';
 import { isLongSilent } from './seen-members.ts';
 import { syncView } from './sync-view.ts';
+
+export const REPORT_STATE = defineMethod('state', 26);
 
 export interface NodesView {
   /** In the order of the members. `failed`: why there is no report. */
@@ -105,7 +107,7 @@ export function ownState({ node, membership, requestsPerS, startedMs, program }:
 
 export async function queryStates(sources: StateSources, members: readonly Member[]): Promise<NodesView> {
   const replies = await queryMembers(sources.node, members, {
-    method: METHOD.state,
+    method: REPORT_STATE,
     withinMs: 1000,
     isHopeless: (id) => isLongSilent(sources.node, id),
     own: () => ownState(sources),

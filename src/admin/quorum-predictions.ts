@@ -1,4 +1,5 @@
 /** Predicts staleness and latency for each r and w from measured latencies (PBS, see {@link QuorumSimulation}). */
+
 import { pack } from 'msgpackr';
 import { z } from 'zod';
 import { sleep } from '../contracts/ports.ts';
@@ -11,8 +12,9 @@ import { type NodeLatencies, SAMPLES_MIN, StoreModel } from '../core/quorum/stor
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type CallFailure, queryMembers } from '../membership/query-members.ts';
 import { unpackAs } from '../membership/raft-group/command-codec.ts';
+import { READ_KEY } from '../replica/messages/read.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
-import { METHOD } from '../rpc/protocol.ts';
+import { defineMethod } from '../rpc/method.ts';
 import {
   cheapest,
   type Percentiles,
@@ -21,6 +23,8 @@ import {
   type QuorumsView,
   type StaleReads,
 } from './quorums-view.ts';
+
+export const REPORT_LATENCIES = defineMethod('latencies', 27);
 
 const FRESH_MS = 10_000;
 const RUNS = 20_000;
@@ -183,7 +187,7 @@ export function latencyHandler(deps: () => ClusterDeps & RpcDeps): RequestHandle
 
 async function queryLatencies(deps: ClusterDeps & RpcDeps): Promise<Reports> {
   const replies = await queryMembers(deps, requireView(deps).state.members, {
-    method: METHOD.latencies,
+    method: REPORT_LATENCIES,
     withinMs: 2000,
     own: () => ownReport(deps),
     read: (body) => unpackAs(REPORT, body),
@@ -218,7 +222,7 @@ async function measureReads(deps: ClusterDeps & RpcDeps, view: MembershipView, i
   const read = async (_: unknown, index: number): Promise<void> => {
     await sleep(clock, index * READ_EVERY_MS);
     const sentMs = clock.monotonicMs();
-    const outcome = await calls.request(id, METHOD.read, body, READ_WITHIN_MS);
+    const outcome = await calls.request(id, READ_KEY, body, READ_WITHIN_MS);
     const nowMs = clock.monotonicMs();
     if (outcome.kind === 'reply') latencies.record('reads', id, nowMs - sentMs, nowMs);
   };

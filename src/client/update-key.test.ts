@@ -3,7 +3,7 @@ import { startHttp, type TestServer } from '../../test/support/http-server.ts';
 import { StoreError } from '../contracts/errors.ts';
 import type { WriteRequest, WriteResult } from '../coordinator/api.ts';
 import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
-import { MemoryStore } from '../serving/memory-store.ts';
+import { MemoryStore } from '../testing/memory-store.ts';
 import { QuorateClient } from './quorate-client.ts';
 import { type Content, type ReadResult, withContent } from './results.ts';
 import { updateKey } from './update-key.ts';

@@ -9,11 +9,11 @@ import type { PeerClocks } from '../membership/failure-detection/peer-clocks.ts'
 import type { UpgradeObstacle } from '../membership/joining/skipped-release.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
-import type { Admit } from '../replica/handlers/admission.ts';
+import type { Admit } from '../replica/admission.ts';
 import type { HintStore } from '../replica/hints/hint-store.ts';
 import type { HybridClock } from '../replica/hybrid-clock.ts';
 import type { Replicas } from '../replica/replicas.ts';
-import type { callBatchers } from '../rpc/call-batcher.ts';
+import type { CallBatcher } from '../rpc/call-batcher.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { WriteRequest } from './api.ts';
 import type { Hedges } from './driver/hedges.ts';
@@ -40,7 +40,8 @@ export interface ClusterDeps {
 
 export interface RpcDeps {
   readonly calls: Calls;
-  readonly batched: ReturnType<typeof callBatchers>;
+  /** Only the writes of one batch may share a `store` message, since they get one reply. */
+  readonly batched: Readonly<Record<'summary' | 'store' | 'replicate' | 'hint', CallBatcher>>;
   readonly hedge: HedgeDelay;
   readonly hedges: Hedges;
   readonly latencies: RequestLatencies;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { httpOptions } from '../../test/support/http-server.ts';
 import { ManualClock } from '../../test/support/manual-clock.ts';
-import { MemoryStore } from '../serving/memory-store.ts';
+import { MemoryStore } from '../testing/memory-store.ts';
 import { HttpContext } from './http-context.ts';
 import { isDataPath } from './request/request-target.ts';
 

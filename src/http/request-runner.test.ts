@@ -10,7 +10,7 @@ import {
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { WaitingStore } from '../../test/support/memory-stores.ts';
 import type { GetRequest, GetResult } from '../coordinator/api.ts';
-import { MemoryStore } from '../serving/memory-store.ts';
+import { MemoryStore } from '../testing/memory-store.ts';
 import { outcomeOf } from './request-runner.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
 

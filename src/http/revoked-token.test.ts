@@ -12,8 +12,8 @@ import { LARGE_BYTES, LargeStore, LateStore, WaitingStore } from '../../test/sup
 import { parseScope } from '../core/access/access-rules.ts';
 import { type ClusterAccess, UNSECURED } from '../core/cluster/access.ts';
 import { newToken } from '../serving/guard.ts';
-import { MemoryStore } from '../serving/memory-store.ts';
 import { systemRandom } from '../system/system-random.ts';
+import { MemoryStore } from '../testing/memory-store.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const SECRET = 'written after the token has ended';

@@ -10,7 +10,7 @@ import {
 import { WaitingStore } from '../../test/support/memory-stores.ts';
 import { FatalError, StoreError } from '../contracts/errors.ts';
 import type { GetResult } from '../coordinator/api.ts';
-import { MemoryStore } from '../serving/memory-store.ts';
+import { MemoryStore } from '../testing/memory-store.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {

@@ -16,12 +16,11 @@ import { isPausing } from '../core/health/symptoms.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { OwnershipTable } from '../core/ring/planner.ts';
 import type { Calls } from '../rpc/calls.ts';
-import type { NoticeHandler, RequestHandler } from '../rpc/incoming.ts';
-import { METHOD, RELEASE_MIN } from '../rpc/protocol.ts';
+import { RELEASE_MIN } from '../rpc/protocol.ts';
 import { CompactionTurns } from './compaction-turns.ts';
 import { isCutOff } from './failure-detection/cut-off.ts';
 import { type Condition, FailureDetector } from './failure-detection/failure-detector.ts';
-import { Heartbeats, PauseDetector } from './failure-detection/heartbeats.ts';
+import { HEARTBEAT, Heartbeats, PauseDetector } from './failure-detection/heartbeats.ts';
 import { PeerClocks, SKEW_MS_MAX } from './failure-detection/peer-clocks.ts';
 import { Vitals } from './failure-detection/vitals.ts';
 import { CatchUp } from './joining/catch-up.ts';
@@ -34,6 +33,7 @@ import { Peers, withConfigAddresses } from './peers.ts';
 import { NO_INCARNATION, Permissions } from './permissions.ts';
 import { GroupMembership, type MembershipOptions } from './raft-group/group-membership.ts';
 import type { MetadataGroup } from './raft-group/metadata-group.ts';
+import { RAFT } from './raft-group/metadata-group.ts';
 import { dueReport } from './self-report.ts';
 
 /** How long reads wait for a metadata leader. Then a data folder that is not empty serves them provisionally. */
@@ -166,21 +166,15 @@ export class Membership {
     }
   }
 
-  get requests(): ReadonlyMap<number, RequestHandler> {
-    return this.groupMembership.requests;
+  serve(calls: Calls): void {
+    this.groupMembership.serve(calls);
+    calls.listen(RAFT, (from, body) => this.metadata?.received(from, body));
+    calls.listen(HEARTBEAT, (from, body) => {
+      this.heartbeats?.received(from, body);
+      this.checkClock();
+      this.checkQuorums();
+    });
   }
-
-  readonly notices: ReadonlyMap<number, NoticeHandler> = new Map<number, NoticeHandler>([
-    [METHOD.raft, (from, body) => this.metadata?.received(from, body)],
-    [
-      METHOD.heartbeat,
-      (from, body) => {
-        this.heartbeats?.received(from, body);
-        this.checkClock();
-        this.checkQuorums();
-      },
-    ],
-  ]);
 
   connected(peer: NodeId): void {
     this.foreignPeers.delete(peer);

@@ -2,9 +2,10 @@ import type { ByteReader } from '../core/bytes.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { CallOutcome, Calls } from '../rpc/calls.ts';
+import type { Method } from '../rpc/method.ts';
 
 export interface MemberQuery<T> {
-  readonly method: number;
+  readonly method: Method;
   readonly body?: Uint8Array;
   readonly withinMs: number;
   /** Members that count as timed out without being asked. Default: none. */

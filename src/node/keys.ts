@@ -67,7 +67,7 @@ export class Keys implements KeyApi {
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
     const results = requests.map((request) => this.write(request, requests.length));
     this.eventual.batched.store.sendAll();
-    this.linearizable.batched.linearizableWrite.sendAll();
+    this.linearizable.forwards.sendAll();
     return results;
   }
 

@@ -1,6 +1,5 @@
 import { collectDefaultMetrics, type Registry } from 'prom-client';
 import type { Store } from '../contracts/ports.ts';
-import { METHOD } from '../rpc/protocol.ts';
 import { liveCounter, liveDurations, liveGauge } from '../system/live-metrics.ts';
 import { EventLoopDelay } from '../system/process-usage.ts';
 import { systemClock } from '../system/system-clock.ts';
@@ -128,7 +127,7 @@ export function registerNodeMetrics(
     'quorate_rpc_sent_bytes_total',
     'Bytes of messages sent to other nodes, by method. Responses count for the method of their request.',
     ['method'],
-    () => Object.entries(METHOD).map(([method, code]) => [{ method }, calls.sentBytes[code] ?? 0]),
+    () => Array.from(calls.methods, ([id, { name }]) => [{ method: name }, calls.sentBytes[id] ?? 0]),
   );
   total(
     'sync_rounds',

@@ -1,14 +1,14 @@
 import { LocalApi } from '../admin/local-api.ts';
+import { REPORT_STATE, stateHandler } from '../admin/node-states.ts';
 import type { IncomingTransfer } from '../admin/plans/transfers.ts';
+import { REPORT_TRANSFERS, reportHandler } from '../admin/plans/transfers.ts';
+import { latencyHandler, REPORT_LATENCIES } from '../admin/quorum-predictions.ts';
 import type { ClusterConfig } from '../config/cluster-config.ts';
 import type { Hedges } from '../coordinator/driver/hedges.ts';
 import type { EventualDeps } from '../coordinator/write/eventual-writes.ts';
-import { ByteWriter } from '../core/bytes.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { HedgeDelay } from '../core/quorum/hedge-delay.ts';
-import { BackupSource } from '../features/backups/backup-source.ts';
-import { ChangeFeeds } from '../features/feeds/change-feed.ts';
-import { KeyWatch } from '../features/feeds/key-watch.ts';
+import type { BackupSource } from '../features/backups/backup-source.ts';
 import type { PromiseStore } from '../features/linearizable/acceptor/promise-store.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { Recovery } from '../recovery/recovery.ts';
@@ -19,14 +19,14 @@ import type { ReadRepairs } from '../repair/read-repair/read-repairs.ts';
 import type { HintStore } from '../replica/hints/hint-store.ts';
 import type { Replicas } from '../replica/replicas.ts';
 import type { Calls } from '../rpc/calls.ts';
-import { METHOD } from '../rpc/protocol.ts';
 import { Keys } from './keys.ts';
 import { type CoordinatorLayer, createCoordinatorLayer } from './wiring/coordinator-layer.ts';
+import { createFeatures, type Features } from './wiring/features.ts';
 import { createLifecycle, type Lifecycle } from './wiring/lifecycle.ts';
 import { createMembershipLayer, type NodeBase } from './wiring/membership-layer.ts';
 import type { NodePorts } from './wiring/node-ports.ts';
 import { createRepairLayer, createSyncState, type RepairLayer } from './wiring/repair-layer.ts';
-import { createReplicaLayer, type ReplicaLayer } from './wiring/replica-layer.ts';
+import { createReplicaLayer, type ReplicaLayer, serveReplicas } from './wiring/replica-layer.ts';
 import { createCalls } from './wiring/rpc-layer.ts';
 
 export interface Node extends Lifecycle {
@@ -60,32 +60,36 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     seesQuorums: () => api.seesQuorums,
     onView() {
       repair.antiEntropy.viewChanged();
-      repair.purge.viewChanged();
-      coordinator.quotaPolls.viewChanged();
+      features.purge.viewChanged();
+      features.quotaPolls.viewChanged();
     },
   });
   const replica: ReplicaLayer = createReplicaLayer(base, {
-    notifyChanged: (node, name) => calls.notify(node, METHOD.changed, new ByteWriter().string(name).view()),
+    onKeyChanged: (key) => features.feeds.onKeyChanged(key),
+    beforeTombstoneDrop: (partition, timestamp) => features.linearizable.promises.raiseFloor(partition, timestamp),
     isStopped: () => isStopped(),
   });
   const sync = createSyncState(base, replica);
-  const calls: Calls = createCalls(base, replica, sync, {
-    coordinator: () => coordinator,
-    repair: () => repair,
-    api: () => api,
+  const calls: Calls = createCalls(base, replica.hlc, {
+    onConnected(peer) {
+      if (ports.antiEntropy !== false) repair.antiEntropy.connected(peer);
+    },
+    onDisconnected(peer) {
+      replica.replicas.onDisconnect(peer);
+      sync.inSync.disconnected(peer);
+    },
   });
+  serveReplicas(base, replica, calls);
   const coordinator = createCoordinatorLayer(base, replica, calls);
-  const repair = createRepairLayer(base, replica, sync, coordinator);
-  const api = createApi(base, replica, coordinator, repair);
-  const { membership } = base;
-  const { replicas, hints, promises, recovery } = replica;
-  const backups = new BackupSource({
-    ...base.common,
-    hints,
-    checksum32: ports.checksum32,
-    appliedIndex: () => membership.raftMetrics?.applied ?? 0,
+  const features = createFeatures(base, replica, coordinator);
+  const repair = createRepairLayer(base, replica, sync, calls, {
+    onBlockedExpiry: (partition, key) => features.linearizable.expiry.onExpired(partition, key),
+    onCaughtUp: features.linearizable.onCaughtUp,
   });
-  const { lifecycle, isStopped } = createLifecycle(base, { replica, calls, coordinator, repair, backups });
+  const api = createApi(base, coordinator, repair, features);
+  const { membership } = base;
+  const { replicas, hints, recovery } = replica;
+  const { lifecycle, isStopped } = createLifecycle(base, { replica, calls, coordinator, repair, features });
   return {
     ...lifecycle,
     api,
@@ -99,24 +103,33 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     hedge: coordinator.deps.hedge,
     hedges: coordinator.deps.hedges,
     hints,
-    promises,
+    promises: features.linearizable.promises,
     handoff: repair.handoff,
     recovery,
-    backups,
+    backups: features.backups,
     incoming: repair.incoming,
   };
 }
 
 function createApi(
   { config, ports, membership }: NodeBase,
-  { followed }: ReplicaLayer,
-  { deps, eventual, linearizable, ownerQueries, relay, scripts }: CoordinatorLayer,
+  { deps, eventual, ownerQueries }: CoordinatorLayer,
   { incoming }: RepairLayer,
+  { linearizable, feeds: { feeds, watch }, redis }: Features,
 ): LocalApi {
-  const feeds = new ChangeFeeds(linearizable, ownerQueries, followed);
-  const watch = new KeyWatch(deps, followed);
+  const { calls, store } = deps;
   const { valueBytes } = config.limits;
-  const keys = new Keys(eventual, linearizable, { ...deps, ownerQueries, valueBytes });
-  const parts = { feeds, watch, pubsub: relay, scripts };
-  return new LocalApi(keys, deps, membership, valueBytes, incoming, parts, ports.security, ports.program);
+  const keys = new Keys(eventual, linearizable.deps, { ...deps, ownerQueries, valueBytes });
+  const parts = { feeds, watch, ...redis };
+  const api = new LocalApi(keys, deps, membership, valueBytes, incoming, parts, ports.security, ports.program);
+  calls.serve(REPORT_TRANSFERS, reportHandler({ store, incoming }));
+  calls.serve(
+    REPORT_STATE,
+    stateHandler(() => api.state()),
+  );
+  calls.serve(
+    REPORT_LATENCIES,
+    latencyHandler(() => deps),
+  );
+  return api;
 }

@@ -7,11 +7,13 @@ import type { Member } from '../core/cluster/cluster-state.ts';
 import { keyOf, type NodeId } from '../core/ids.ts';
 import type { FailureDetector } from '../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
+import { READ_HINT, readHintReply } from '../replica/hints/hint-messages.ts';
 import type { HintStore } from '../replica/hints/hint-store.ts';
+import { READ_KEY, readReadReply, writeReadRequest } from '../replica/messages/read.ts';
 import type { DamagedKey } from '../replica/partition/damaged-records.ts';
 import type { Replicas } from '../replica/replicas.ts';
 import type { CallOutcome, Calls } from '../rpc/calls.ts';
-import { METHOD, readHintReply, readReadReply, writeReadRequest } from '../rpc/protocol.ts';
+import type { Method } from '../rpc/method.ts';
 
 export interface DamageRepairDeps {
   readonly self: NodeId;
@@ -145,7 +147,7 @@ export class DamageRepair {
   }
 
   private async queryOwner(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
-    const outcome = await this.request(view, key, id, METHOD.read);
+    const outcome = await this.request(view, key, id, READ_KEY);
     if (outcome.kind !== 'reply') return failureOf(outcome);
     const reply = tryDecode(() => readReadReply(outcome.body));
     // Legacy: 0.1.0 restored some records only in part, and they cannot be decoded. Can go with support for its data.
@@ -154,7 +156,7 @@ export class DamageRepair {
   }
 
   private async queryFallback(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
-    const outcome = await this.request(view, key, id, METHOD.readHint);
+    const outcome = await this.request(view, key, id, READ_HINT);
     if (outcome.kind !== 'reply') return failureOf(outcome);
     const reply = tryDecode(() => ({ held: readHintReply(outcome.body) }));
     return reply === undefined ? 'silent' : hintReply(reply.held?.container);
@@ -174,7 +176,7 @@ export class DamageRepair {
     { epoch }: MembershipView,
     { partition, key }: DamagedKey,
     id: NodeId,
-    method: number,
+    method: Method,
   ): Promise<CallOutcome> {
     const out = new ByteWriter();
     // An owner that is catching up, or a former one, may have a write that no other node has.

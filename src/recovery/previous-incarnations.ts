@@ -28,7 +28,7 @@ import {
 import { type LogIndex, logIndex, type MemberNumber, memberNumber, type NodeId, type Partition } from '../core/ids.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { HintStore, StoredHint } from '../replica/hints/hint-store.ts';
-import type { ReplicateRequest } from '../rpc/protocol.ts';
+import type { ReplicateRequest } from '../replica/writes/replicated-write.ts';
 
 const PROMISES = 'ended/';
 const VERSION = 1;

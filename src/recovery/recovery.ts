@@ -2,13 +2,18 @@ import { ByteWriter } from '../core/bytes.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import type { Partition } from '../core/ids.ts';
+import type { ReplicateRequest } from '../replica/writes/replicated-write.ts';
 import type { Calls } from '../rpc/calls.ts';
-import type { RequestHandler } from '../rpc/incoming.ts';
-import { METHOD, type ReplicateRequest } from '../rpc/protocol.ts';
 import { DamageRepair, type DamageRepairDeps } from './damage-repair.ts';
 import { examineFolder, type FolderDeps } from './examine-folder.ts';
 import { PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
-import { Retirements, type RetirementsDeps, readRetirementRequest, writeRetirementReply } from './retirements.ts';
+import {
+  RETIREMENT,
+  Retirements,
+  type RetirementsDeps,
+  readRetirementRequest,
+  writeRetirementReply,
+} from './retirements.ts';
 
 export type RecoveryDeps = FolderDeps &
   Omit<DamageRepairDeps, 'calls'> &
@@ -55,17 +60,14 @@ export class Recovery {
     return partitions.reduce((sum, partition) => sum + store.causalClock(partition).length, 0);
   }
 
-  readonly requests: ReadonlyMap<number, RequestHandler> = new Map([
-    [
-      METHOD.retirement,
-      async (body, request) => {
-        const reply = await this.retirements.handle(readRetirementRequest(body));
-        const out = new ByteWriter();
-        writeRetirementReply(out, reply);
-        request.reply(out.view());
-      },
-    ],
-  ]);
+  serve(calls: Calls): void {
+    calls.serve(RETIREMENT, async (body, request) => {
+      const reply = await this.retirements.handle(readRetirementRequest(body));
+      const out = new ByteWriter();
+      writeRetirementReply(out, reply);
+      request.reply(out.view());
+    });
+  }
 
   /** Errors: conflict, if the message brings a write that is no longer accepted. */
   check(write: ReplicateRequest): void {

@@ -50,9 +50,11 @@ import { queryMembers } from '../membership/query-members.ts';
 import { COMMAND_BYTES_MAX } from '../membership/raft-group/command-codec.ts';
 import type { HintStore } from '../replica/hints/hint-store.ts';
 import type { Calls } from '../rpc/calls.ts';
-import { METHOD } from '../rpc/protocol.ts';
+import { defineMethod } from '../rpc/method.ts';
 import { PeriodicTask } from '../scheduling/periodic-task.ts';
 import { hintedDots, type PreviousIncarnations } from './previous-incarnations.ts';
+
+export const RETIREMENT = defineMethod('retirement', 24);
 
 export interface RetirementRequest {
   readonly member: MemberNumber;
@@ -184,7 +186,7 @@ export class Retirements {
     const out = new ByteWriter();
     writeRetirementRequest(out, request);
     const replies = await queryMembers({ self: this.deps.self, calls }, members, {
-      method: METHOD.retirement,
+      method: RETIREMENT,
       body: out.view(),
       withinMs: CALL_MS,
       own: () => this.handle(request),

@@ -11,10 +11,11 @@ import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import { epoch, type MemberNumber, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
 import { mergedValues } from '../core/kinds/crdt/merged-value.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import type { ForwardedWrite, ReplicateRequest } from '../rpc/protocol.ts';
 import { Fallback } from './hints/fallback.ts';
 import { HintStore } from './hints/hint-store.ts';
 import { Replicas } from './replicas.ts';
+import type { ForwardedWrite } from './writes/client-write.ts';
+import type { ReplicateRequest } from './writes/replicated-write.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };
 const view = new MembershipView(new History(createCommand()).present);

@@ -9,7 +9,7 @@ import { bucketOf, type ObjectKey, objectKey } from '../core/ids.ts';
 import { acceptedIn } from '../core/kinds/linearizable.ts';
 import { ownerKeyOf, PAGES_BUCKET } from '../features/collections/tree/page.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { KeyAddress } from '../rpc/protocol.ts';
+import type { KeyAddress } from './messages/key-address.ts';
 
 type Origin = Pick<KeyAddress, 'epoch' | 'key'>;
 

@@ -3,7 +3,7 @@ import type { Clock, Durability } from '../contracts/ports.ts';
 import { DecodeError } from '../core/bytes.ts';
 import { type Epoch, type MemberNumber, type NodeId, type Partition, partition as partitionAt } from '../core/ids.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { KeyAddress } from '../rpc/protocol.ts';
+import type { KeyAddress } from './messages/key-address.ts';
 
 /** How long requests from the previous view are served. By then all reachable nodes have the new one. */
 export const GRACE_MS = 1000;

@@ -12,8 +12,8 @@ import { epoch, logIndex, memberNumber, nodeId, type ObjectKey, objectKey, parti
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import type { KeyAddress } from '../rpc/protocol.ts';
 import { loadHashes } from '../system/hash.ts';
+import type { KeyAddress } from './messages/key-address.ts';
 import { siblingHash } from './partition/content-hash.ts';
 import { Replicas } from './replicas.ts';
 

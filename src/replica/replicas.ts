@@ -15,8 +15,8 @@ import { reduce, visible } from '../core/kinds/reduction.ts';
 import { valuesIn } from '../core/kinds/sibling-stats.ts';
 import { SweepBacklog } from '../features/collections/pages/sweep-backlog.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { KeyAddress, ReplicateRequest } from '../rpc/protocol.ts';
 import { ExpiryIndex } from './expiry/expiry-index.ts';
+import type { KeyAddress } from './messages/key-address.ts';
 import { Ownership } from './ownership.ts';
 import { DamageTotals } from './partition/damaged-records.ts';
 import { DotLogs, restoreDotLog, storeDotLogs } from './partition/dot-log.ts';
@@ -26,6 +26,7 @@ import { CapacityGuard, isGrowth, type ObjectLimits, valueCount } from './writes
 import type { WriteToStore } from './writes/client-write.ts';
 import type { NewVersions } from './writes/new-versions.ts';
 import { Quotas } from './writes/quotas.ts';
+import type { ReplicateRequest } from './writes/replicated-write.ts';
 
 /**
  * One key of this replica. It may be returned once `sequence` is durable (rule reply-after-flush); 0 means that it

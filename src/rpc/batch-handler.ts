@@ -1,5 +1,5 @@
 /**
- * Batched requests, several of one kind in a message: see `BATCH_METHODS`. Requests and replies are length-prefixed;
+ * Batched requests, several of one kind in a message: see `Method.batch`. Requests and replies are length-prefixed;
  * for a reply, 0 means that the request was rejected, otherwise it is the length plus 1.
  */
 

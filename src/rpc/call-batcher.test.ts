@@ -5,16 +5,16 @@ import { nodeId } from '../core/ids.ts';
 import { requestsOf, writeReplies } from './batch-handler.ts';
 import { CallBatcher } from './call-batcher.ts';
 import type { CallDone, CallOutcome } from './calls.ts';
-import { METHOD } from './protocol.ts';
+import { defineMethod, type Method } from './method.ts';
 
-const ONE = METHOD.replicate;
-const SEVERAL = METHOD.replicateAll;
+const ONE = defineMethod('one', 1, { batchId: 2 });
+const SEVERAL = ONE.batch;
 const [n1, n2] = [nodeId('n1'), nodeId('n2')];
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
 /** Calls without a network: records what was sent, and lets the test respond. */
 function sending() {
-  const sent: { to: string; method: number; texts: string[]; timeoutMs: number; done: CallDone }[] = [];
+  const sent: { to: string; method: Method; texts: string[]; timeoutMs: number; done: CallDone }[] = [];
   const batched = new CallBatcher(
     {
       call: (to, method, body, timeoutMs, done) => {

@@ -1,8 +1,9 @@
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import type { NodeId } from '../core/ids.ts';
+import { invariant } from '../core/invariant.ts';
 import { readReply } from './batch-handler.ts';
 import type { CallDone, CallOutcome, Calls } from './calls.ts';
-import { BATCH_METHODS, METHOD } from './protocol.ts';
+import type { Method } from './method.ts';
 
 /** The maximum number of requests in a message, and of their bytes. More would block its receiver for long. */
 const REQUESTS_MAX = 256;
@@ -16,12 +17,16 @@ const BYTES_MAX = 256 * 1024;
  */
 export class CallBatcher {
   private readonly batches = new Map<NodeId, Batch>();
+  private readonly batchMethod: Method;
   private isDue = false;
 
   constructor(
     private readonly calls: Pick<Calls, 'call'>,
-    private readonly method: keyof typeof BATCH_METHODS,
-  ) {}
+    private readonly method: Method,
+  ) {
+    invariant(method.batch !== undefined, `the method ${method.name} has no batches`);
+    this.batchMethod = method.batch;
+  }
 
   isBatchingFor(to: NodeId): boolean {
     return (this.batches.get(to)?.callbacks.length ?? 0) > 0;
@@ -59,27 +64,9 @@ export class CallBatcher {
     const [first] = callbacks;
     if (first === undefined) return;
     if (callbacks.length === 1) this.callAlone(to, batch.only(), timeoutMs, first);
-    else
-      this.calls.call(to, BATCH_METHODS[this.method], batch.all(), timeoutMs, (outcome) =>
-        completeEach(callbacks, outcome),
-      );
+    else this.calls.call(to, this.batchMethod, batch.all(), timeoutMs, (outcome) => completeEach(callbacks, outcome));
     batch.restart();
   }
-}
-
-export function callBatchers(calls: Pick<Calls, 'call'>) {
-  return {
-    /** To a coordinator. Only the writes of one batch may share a message, since they get one reply. */
-    store: new CallBatcher(calls, METHOD.store),
-    linearizableWrite: new CallBatcher(calls, METHOD.agree),
-    replicate: new CallBatcher(calls, METHOD.replicate),
-    summary: new CallBatcher(calls, METHOD.summary),
-    hint: new CallBatcher(calls, METHOD.hint),
-    /** A Paxos read without a prepare, so no flush delays the reply. */
-    query: new CallBatcher(calls, METHOD.promise),
-    prepare: new CallBatcher(calls, METHOD.promise),
-    accept: new CallBatcher(calls, METHOD.accept),
-  };
 }
 
 class Batch {

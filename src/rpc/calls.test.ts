@@ -10,14 +10,15 @@ import { type NodeId, nodeId } from '../core/ids.ts';
 import { InvariantViolation, invariant } from '../core/invariant.ts';
 import { type CallOutcome, Calls, type CallsOptions } from './calls.ts';
 import type { IncomingRequest, RequestHandler } from './incoming.ts';
+import { defineMethod, type Method } from './method.ts';
 
 const A = nodeId('a');
 const B = nodeId('b');
-const ECHO = 1;
-const NEVER = 2;
-const LATER = 3;
-const FAILS = 4;
-const NOTE = 5;
+const ECHO = defineMethod('echo', 1);
+const NEVER = defineMethod('never', 2);
+const LATER = defineMethod('later', 3);
+const FAILS = defineMethod('fails', 4);
+const NOTE = defineMethod('note', 5);
 
 type Seen = string;
 
@@ -27,19 +28,18 @@ async function pair(options: Partial<CallsOptions> & { readonly queueBytesMax?: 
   const network = new MemoryNetwork(clock, options.queueBytesMax);
   const held: IncomingRequest[] = [];
   const notes: string[] = [];
-  const requests = new Map<number, RequestHandler>([
+  const requests = new Map<Method, RequestHandler>([
     [ECHO, (body, request) => request.reply(body.rest())],
     [NEVER, () => {}],
     [LATER, (_body, request) => void held.push(request)],
     [FAILS, (body) => fail(Buffer.from(body.rest()).toString())],
   ]);
-  const notices = new Map([
-    [NOTE, (from: NodeId, body: { rest(): Uint8Array }) => void notes.push(`${from}: ${Buffer.from(body.rest())}`)],
-  ]);
   const start = async (node: NodeId, seed: number) => {
     const transport = network.transport(node);
     const logger = memoryLogger();
-    const calls = new Calls({ transport, clock, random: seededRandom(seed), logger, requests, notices, ...options });
+    const calls = new Calls({ transport, clock, random: seededRandom(seed), logger, ...options });
+    for (const [method, handler] of requests) calls.serve(method, handler);
+    calls.listen(NOTE, (from, body) => void notes.push(`${from}: ${Buffer.from(body.rest())}`));
     await calls.start();
     transport.setPeers(peersInMemory(A, B));
     return { calls, transport, logger };
@@ -258,7 +258,7 @@ describe('a handler that fails', () => {
 
   it('or is missing is refused', async () => {
     const { clock, a } = await pair();
-    const outcome = a.calls.request(B, 99, text(''), 100);
+    const outcome = a.calls.request(B, defineMethod('unknown', 99), text(''), 100);
     clock.advance(0);
     expect(show(await outcome)).toBe('refused not-supported: method 99 is unknown');
   });
@@ -286,7 +286,7 @@ describe('time and lives', () => {
 
   it('a request that arrives with no time left is dropped', async () => {
     const { a, b, clock } = await pair();
-    const request = new ByteWriter().varint(0).u8(1).u32(1).varint(1).u8(ECHO).varint(0).copy();
+    const request = new ByteWriter().varint(0).u8(1).u32(1).varint(1).u8(ECHO.id).varint(0).copy();
     a.transport.send(B, request);
     clock.advance(0);
     expect(b.calls.stats().expired).toBe(1);
@@ -318,7 +318,7 @@ describe('time and lives', () => {
     const clock = new ManualClock();
     const wire = new TestWire();
     const options = { transport: wire, clock, random: seededRandom(1), logger: memoryLogger() };
-    const calls = new Calls({ ...options, requests: new Map(), notices: new Map() });
+    const calls = new Calls(options);
     await calls.start();
     calls.call(B, ECHO, text(''), 100, done('x'));
     const sent = wire.sent[0] ?? Buffer.of();

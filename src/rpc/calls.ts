@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
-import type { CallKind, PeerRanking } from '../core/quorum/peer-ranking.ts';
+import type { PeerRanking } from '../core/quorum/peer-ranking.ts';
 import { batchHandler } from './batch-handler.ts';
 import {
   ENVELOPE,
@@ -15,10 +15,18 @@ import {
   writeReply,
   writeRequest,
 } from './envelope.ts';
-import { IncomingRequest, type NoticeHandler, type ReplySender, type RequestHandler, runHandler } from './incoming.ts';
+import {
+  awaitingEpoch,
+  IncomingRequest,
+  type NoticeHandler,
+  type ReplySender,
+  type RequestHandler,
+  runHandler,
+  type ViewDeps,
+} from './incoming.ts';
+import type { Method } from './method.ts';
 import { PeerTimes } from './peer-times.ts';
 import { PendingCalls } from './pending-calls.ts';
-import { BATCH_METHODS } from './protocol.ts';
 import { FRAME_HEADER_BYTES } from './transport/frame.ts';
 
 /**
@@ -47,11 +55,8 @@ export interface CallsOptions {
   readonly logger: Logger;
   /** This node's hybrid logical clock, which every message carries (rule causal-timestamps). Default: none. */
   readonly hlc?: MessageClock;
-  /** By method, 0..255. They also serve batched requests: see `BATCH_METHODS`. */
-  readonly requests: ReadonlyMap<number, RequestHandler>;
-  readonly notices: ReadonlyMap<number, NoticeHandler>;
-  /** Methods whose requests must not begin after their deadline. Default: none. */
-  readonly deadlineMethods?: readonly number[];
+  /** For methods with an epoch. Default: their requests never wait. */
+  readonly views?: ViewDeps;
   readonly onConnected?: (peer: NodeId) => void;
   /** Called after the calls to the peer have failed. */
   readonly onDisconnected?: (peer: NodeId, reason: string) => void;
@@ -60,10 +65,7 @@ export interface CallsOptions {
   readonly onTimeout?: (peer: NodeId, waitedMs: number) => void;
   readonly pendingMax?: number;
   /** Is told how long the calls of some methods take. */
-  readonly ranked?: {
-    readonly ranking: Pick<PeerRanking, 'sent' | 'ended'>;
-    readonly kinds: ReadonlyMap<number, CallKind>;
-  };
+  readonly ranking?: Pick<PeerRanking, 'sent' | 'ended'>;
 }
 
 export interface MessageClock {
@@ -84,7 +86,6 @@ export interface CallsStats {
 
 const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observe() {} };
 const METHODS = 256;
-const BATCHED_METHODS = Object.entries(BATCH_METHODS).map(([one, all]) => [Number(one), all] as const);
 const PENDING_MAX = 16_384;
 /** Larger messages get a writer of their own, so that the shared one stays small. */
 const SHARED_WRITER_BYTES = 1024 * 1024;
@@ -96,21 +97,22 @@ const SHARED_WRITER_BYTES = 1024 * 1024;
  *    timeout.
  * 2. A reply counts only for its call, of this run of the process, and only if it comes from the peer that was called.
  * 3. When a peer is disconnected all calls to it fail immediately.
- * 4. A request of {@link CallsOptions.deadlineMethods} that arrives after its deadline is dropped, however long this
+ * 4. A request with {@link Method.hasDeadline} that arrives after its deadline is dropped, however long this
  *    process was paused.
  * 5. Nothing that a peer sends makes this throw. A handler's broken invariant does.
  */
 export class Calls implements ReplySender {
   isStopped = false;
   serving = 0;
-  /** How many of those use one of {@link CallsOptions.deadlineMethods}. */
+  /** How many of those have {@link Method.hasDeadline}. */
   servingWithDeadline = 0;
   /** Bytes sent since the start, by method, as if each message had its own frame. */
   readonly sentBytes = new Float64Array(METHODS);
   readonly times = new PeerTimes();
-  private readonly requests: readonly (RequestHandler | undefined)[];
-  private readonly notices: readonly (NoticeHandler | undefined)[];
-  private readonly deadlineMethods: readonly number[];
+  /** All that this node serves or listens to, by their ids. */
+  readonly methods = new Map<number, Method>();
+  private readonly requests = new Map<number, RequestHandler>();
+  private readonly notices = new Map<number, NoticeHandler>();
   /** Drawn at random for this run of the process. */
   private readonly nonce: number;
   private readonly hlc: MessageClock;
@@ -123,20 +125,29 @@ export class Calls implements ReplySender {
 
   constructor(private readonly options: CallsOptions) {
     this.hlc = options.hlc ?? NO_HLC;
-    const { requests, deadlineMethods = [], logger } = options;
-    const batchMethods = BATCHED_METHODS.filter(([one]) => requests.has(one));
-    const batchHandlers = batchMethods.map(
-      ([one, all]) => [all, batchHandler(requests.get(one) as RequestHandler, logger)] as const,
-    );
-    this.requests = byMethod(new Map([...requests, ...batchHandlers]));
-    this.notices = byMethod(options.notices);
-    this.deadlineMethods = [
-      ...deadlineMethods,
-      ...batchMethods.filter(([one]) => deadlineMethods.includes(one)).map(([, all]) => all),
-    ];
     this.nonce = new ByteReader(options.random.bytes(4)).u32();
     const { clock, pendingMax = PENDING_MAX, onTimeout = () => {} } = options;
     this.pending = new PendingCalls<CallOutcome>(clock, pendingMax, failed('timeout'), onTimeout);
+  }
+
+  /** Registers the handler of a method's requests. It also serves each request of a batch. */
+  serve(method: Method, handler: RequestHandler): void {
+    const { views, logger } = this.options;
+    const whole = method.hasEpoch && views !== undefined ? awaitingEpoch(views, handler) : handler;
+    this.requests.set(this.register(method), whole);
+    if (method.batch !== undefined) this.serve(method.batch, batchHandler(whole, logger));
+  }
+
+  /** Registers the handler of a method's notices. */
+  listen(method: Method, handler: NoticeHandler): void {
+    this.notices.set(this.register(method), handler);
+  }
+
+  private register(method: Method): number {
+    const { id, name } = method;
+    invariant(id >= 0 && id < METHODS && !this.methods.has(id), `the id of the method ${name} is taken, or not a byte`);
+    this.methods.set(id, method);
+    return id;
   }
 
   async start(): Promise<void> {
@@ -166,21 +177,21 @@ export class Calls implements ReplySender {
    *
    * A callback, not a promise, since this is the hot path of every client's request. See {@link Calls.request}.
    */
-  call(to: NodeId, method: number, body: Uint8Array, timeoutMs: number, done: CallDone): void {
+  call(to: NodeId, method: Method, body: Uint8Array, timeoutMs: number, done: CallDone): void {
     const failure = this.send(to, method, body, Math.floor(timeoutMs), done);
     if (failure !== undefined) this.options.clock.after(0, () => done(failed(failure)));
   }
 
   /** {@link Calls.call} as a promise, which never rejects. */
-  request(to: NodeId, method: number, body: Uint8Array, timeoutMs: number): Promise<CallOutcome> {
+  request(to: NodeId, method: Method, body: Uint8Array, timeoutMs: number): Promise<CallOutcome> {
     return new Promise((resolve) => this.call(to, method, body, timeoutMs, resolve));
   }
 
   /** Sends a one-way message, which may get lost, or dropped after `withinMs`. False if it was not even sent. */
-  notify(to: NodeId, method: number, body: Uint8Array, withinMs?: number): boolean {
+  notify(to: NodeId, method: Method, body: Uint8Array, withinMs?: number): boolean {
     const writer = this.writerFor(body);
     if (withinMs !== undefined) this.writeDeadline(writer, to, withinMs);
-    return this.transmit(to, method, writeNotice(writer, method, body)) === 'sent';
+    return this.transmit(to, method.id, writeNotice(writer, method.id, body)) === 'sent';
   }
 
   stats(): CallsStats {
@@ -205,7 +216,7 @@ export class Calls implements ReplySender {
   /** Returns why the call was not sent. */
   private send(
     to: NodeId,
-    method: number,
+    method: Method,
     body: Uint8Array,
     timeoutMs: number,
     done: CallDone,
@@ -215,23 +226,23 @@ export class Calls implements ReplySender {
     if (this.pending.isFull(to)) return 'full';
     const id = this.nextId++;
     const writer = this.writerFor(body);
-    if (this.deadlineMethods.includes(method)) this.writeDeadline(writer, to, timeoutMs);
-    const message = writeRequest(writer, this.nonce, id, method, timeoutMs, body);
-    const outcome = this.transmit(to, method, message);
+    if (method.hasDeadline) this.writeDeadline(writer, to, timeoutMs);
+    const message = writeRequest(writer, this.nonce, id, method.id, timeoutMs, body);
+    const outcome = this.transmit(to, method.id, message);
     if (outcome !== 'sent') return outcome === 'full' ? 'full' : 'unreachable';
     this.pending.add(to, id, timeoutMs, this.timed(to, method, done));
     return undefined;
   }
 
-  private timed(to: NodeId, method: number, done: CallDone): CallDone {
-    const { ranked, clock } = this.options;
-    const kind = ranked?.kinds.get(method);
-    if (ranked === undefined || kind === undefined) return done;
+  private timed(to: NodeId, method: Method, done: CallDone): CallDone {
+    const { ranking, clock } = this.options;
+    const kind = method.latencyOf;
+    if (ranking === undefined || kind === undefined) return done;
     const sentMs = clock.monotonicMs();
-    ranked.ranking.sent(to, kind, sentMs);
+    ranking.sent(to, kind, sentMs);
     return (outcome) => {
       const nowMs = clock.monotonicMs();
-      ranked.ranking.ended(to, kind, outcome.kind === 'reply' ? nowMs - sentMs : undefined, nowMs);
+      ranking.ended(to, kind, outcome.kind === 'reply' ? nowMs - sentMs : undefined, nowMs);
       done(outcome);
     };
   }
@@ -295,9 +306,9 @@ export class Calls implements ReplySender {
     }
     const deadlineMs = Math.min(this.options.clock.monotonicMs() + remainingMs, dueMs);
     const request = new IncomingRequest(this, from, nonce, id, method, deadlineMs);
-    const handler = this.requests[method];
+    const handler = this.requests.get(method);
     if (handler === undefined) return request.fail('not-supported', `method ${method} is unknown`);
-    const hasDeadline = this.deadlineMethods.includes(method);
+    const hasDeadline = this.methods.get(method)?.hasDeadline;
     if (!runHandler(handler, request, reader, this.options.logger, hasDeadline ? this.servedWithDeadline : this.served))
       return;
     this.serving++;
@@ -325,7 +336,7 @@ export class Calls implements ReplySender {
 
   private onNotice(from: NodeId, reader: ByteReader): void {
     const method = reader.u8();
-    const handler = this.notices[method];
+    const handler = this.notices.get(method);
     if (handler === undefined) throw new DecodeError(`notice of unknown method ${method}`);
     handler(from, reader);
   }
@@ -343,9 +354,4 @@ export class Calls implements ReplySender {
   private withTimestamp(writer: ByteWriter): ByteWriter {
     return writer.reset().varint(this.hlc.last);
   }
-}
-
-function byMethod<T>(handlers: ReadonlyMap<number, T>): readonly (T | undefined)[] {
-  for (const method of handlers.keys()) invariant(method >= 0 && method < METHODS, `method ${method} is not a byte`);
-  return Array.from({ length: METHODS }, (_, method) => handlers.get(method));
 }

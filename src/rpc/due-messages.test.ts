@@ -5,12 +5,12 @@ import type { TransportReceiver } from '../contracts/ports.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { Calls } from './calls.ts';
-import type { RequestHandler } from './incoming.ts';
+import { defineMethod } from './method.ts';
 
 const [A, B] = [nodeId('a'), nodeId('b')];
-const BEGINS = 1;
-const MERGES = 2;
-const NOTE = 3;
+const BEGINS = defineMethod('begins', 1, { hasDeadline: true });
+const MERGES = defineMethod('merges', 2);
+const NOTE = defineMethod('note', 3);
 
 /** A node with a clock of its own. Its messages wait in a socket until the test delivers them. */
 async function node(seed: number) {
@@ -29,15 +29,10 @@ async function node(seed: number) {
       return 'sent' as const;
     },
   };
-  const calls = new Calls({
-    ...{ transport, clock, random: seededRandom(seed), logger: memoryLogger() },
-    requests: new Map<number, RequestHandler>([
-      [BEGINS, (_body, request) => void begun.push(`begun, to end at ${request.deadlineMs}`)],
-      [MERGES, () => void begun.push('merged')],
-    ]),
-    notices: new Map([[NOTE, () => void begun.push('noted')]]),
-    deadlineMethods: [BEGINS],
-  });
+  const calls = new Calls({ transport, clock, random: seededRandom(seed), logger: memoryLogger() });
+  calls.serve(BEGINS, (_body, request) => void begun.push(`begun, to end at ${request.deadlineMs}`));
+  calls.serve(MERGES, () => void begun.push('merged'));
+  calls.listen(NOTE, () => void begun.push('noted'));
   await calls.start();
   const take = (from: NodeId, messages: Buffer[]): void => {
     for (const message of messages.splice(0)) receiver?.received(from, message);
@@ -101,7 +96,7 @@ it('a peer that has not told its time is spoken to as before', () => {
 });
 
 it('a deadline within a deadline is malformed', () => {
-  const due = new ByteWriter().varint(0).u8(4).varint(1e6).u8(4).varint(1e6).u8(0).u8(NOTE).copy();
+  const due = new ByteWriter().varint(0).u8(4).varint(1e6).u8(4).varint(1e6).u8(0).u8(NOTE.id).copy();
   b.take(A, [Buffer.from(due)]);
   expect([b.pendingWrites, b.calls.stats().malformed]).toEqual([[], 1]);
 });

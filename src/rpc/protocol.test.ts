@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { readForwardedWrite, writeForwardedWrite } from '../coordinator/write/forwarded-write.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { type Container, dotsOf, encodeContainer } from '../core/causality/container.ts';
 import { actorOf, compareDots, type Dot, sameDot } from '../core/causality/dot.ts';
@@ -12,26 +13,19 @@ import { DELETE } from '../core/key-change.ts';
 import type { Operation, Step } from '../core/kinds/crdt/operation.ts';
 import type { SumState } from '../core/kinds/crdt/sum-states.ts';
 import { CRDT_TYPES } from '../core/kinds/version.ts';
+import { readHintReply, readHintRequest, writeHintReply, writeHintRequest } from '../replica/hints/hint-messages.ts';
+import type { KeyAddress } from '../replica/messages/key-address.ts';
+import { rejectLegacyWrite } from '../replica/messages/legacy-write.ts';
 import {
-  type ForwardedWrite,
-  type HintRequest,
-  type KeyAddress,
-  type ReplicateRequest,
-  readForwardedWrite,
-  readHintReply,
-  readHintRequest,
   readReadReply,
   readReadRequest,
-  readReplicateRequest,
-  rejectLegacyWrite,
-  writeForwardedWrite,
-  writeHintReply,
-  writeHintRequest,
   writeReadDigest,
   writeReadReply,
   writeReadRequest,
-  writeReplicateRequest,
-} from './protocol.ts';
+} from '../replica/messages/read.ts';
+import { readReplicateRequest, writeReplicateRequest } from '../replica/messages/replicate.ts';
+import type { ForwardedWrite } from '../replica/writes/client-write.ts';
+import type { HintRequest, ReplicateRequest } from '../replica/writes/replicated-write.ts';
 
 const dot: fc.Arbitrary<Dot> = fc
   .record({

@@ -1,7 +1,7 @@
 import { ByteReader, DecodeError } from '../../src/core/bytes.ts';
 import type { NodeId } from '../../src/core/ids.ts';
 import { ENVELOPE } from '../../src/rpc/envelope.ts';
-import { METHOD } from '../../src/rpc/protocol.ts';
+import { METHOD } from '../support/methods.ts';
 import type { Fate } from './world/simulated-network.ts';
 
 /**

@@ -11,7 +11,7 @@ import { Scripts } from '../../src/redis/scripts/scripts.ts';
 import { Sentinel } from '../../src/redis/sentinel/sentinel.ts';
 import { Session } from '../../src/redis/session.ts';
 import { Semaphore } from '../../src/serving/load-limits.ts';
-import { MemoryStore } from '../../src/serving/memory-store.ts';
+import { MemoryStore } from '../../src/testing/memory-store.ts';
 import { httpOptions } from './http-server.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
 

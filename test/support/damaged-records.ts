@@ -1,9 +1,10 @@
 /** A key of which one owner's record goes bad, for tests of where it is restored from. */
+
 import { type NodeId, objectKey, type Partition } from '../../src/core/ids.ts';
-import { METHOD } from '../../src/rpc/protocol.ts';
 import { objectStateKey } from '../../src/storage/state/state-format.ts';
 import { InProcessCluster } from './in-process-cluster.ts';
 import { requestMethod } from './messages.ts';
+import { METHOD } from './methods.ts';
 import { put } from './requests.ts';
 
 export const KEY = objectKey('b', 'k');

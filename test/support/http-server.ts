@@ -4,9 +4,9 @@ import type { Logger } from '../../src/contracts/ports.ts';
 import type { HttpOptions } from '../../src/http/http-context.ts';
 import { DEFAULT_HTTP_LIMITS, type HttpLimits } from '../../src/http/http-limits.ts';
 import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
-import { MemoryStore } from '../../src/serving/memory-store.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { systemRandom } from '../../src/system/system-random.ts';
+import { MemoryStore } from '../../src/testing/memory-store.ts';
 
 /** A response, byte for byte. */
 export interface TestResponse {

@@ -9,7 +9,7 @@ import type {
 import { actorOf } from '../../src/core/causality/dot.ts';
 import { logIndex, memberNumber, partition } from '../../src/core/ids.ts';
 import type { FeedStep } from '../../src/features/feeds/change-feed.ts';
-import { MemoryStore } from '../../src/serving/memory-store.ts';
+import { MemoryStore } from '../../src/testing/memory-store.ts';
 
 /** A store whose reads wait until they are released, and which reports when one has arrived. */
 export class WaitingStore extends MemoryStore {

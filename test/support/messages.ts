@@ -1,8 +1,9 @@
 /** What travels between nodes, as far as tests tell it apart. */
+
 import { unpack } from 'msgpackr';
 import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
 import { ENVELOPE } from '../../src/rpc/envelope.ts';
-import { METHOD } from '../../src/rpc/protocol.ts';
+import { METHOD } from './methods.ts';
 
 /** The method of a request; undefined for everything else. */
 export const requestMethod = (message: Uint8Array): number | undefined => requestOf(message)?.method;

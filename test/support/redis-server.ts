@@ -5,7 +5,7 @@ import type { HttpLimits } from '../../src/http/http-limits.ts';
 import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
 import { writePiece } from '../../src/redis/keys/write-piece.ts';
 import { RedisServer } from '../../src/redis/server.ts';
-import { MemoryStore } from '../../src/serving/memory-store.ts';
+import { MemoryStore } from '../../src/testing/memory-store.ts';
 import { connectTo, httpOptions } from './http-server.ts';
 
 /** Starts a real server for both protocols, with a store in memory. */

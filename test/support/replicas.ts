@@ -3,9 +3,10 @@ import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/cau
 import { nodeId } from '../../src/core/ids.ts';
 import { DELETE, type KeyChange } from '../../src/core/key-change.ts';
 import type { MembershipView } from '../../src/membership/membership-view.ts';
+import type { KeyAddress } from '../../src/replica/messages/key-address.ts';
 import { Replicas, type ReplicasDeps } from '../../src/replica/replicas.ts';
+import type { ForwardedWrite } from '../../src/replica/writes/client-write.ts';
 import { NewVersions } from '../../src/replica/writes/new-versions.ts';
-import type { ForwardedWrite, KeyAddress } from '../../src/rpc/protocol.ts';
 import { openTestStore } from './storage.ts';
 
 /** For tests: what a replica needs to know of versions. By default, siblings are kept, and nothing expires. */

@@ -11,8 +11,11 @@ import { unpackAs } from '../../membership/raft-group/command-codec.ts';
 import type { OwnershipSteps } from '../../repair/rebalancing/ownership-steps.ts';
 import type { Replicas } from '../../replica/replicas.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import { defineMethod } from '../../rpc/method.ts';
 import type { Transfer } from '../api.ts';
+
+/** Asks for the sizes of a node's partitions, and its transfers. */
+export const REPORT_TRANSFERS = defineMethod('report', 25);
 
 /** A partition that this node fetches to become its owner. */
 export interface IncomingTransfer {
@@ -113,7 +116,7 @@ export async function queryReports(
   members: readonly Member[],
 ): Promise<NodeReports> {
   const replies = await queryMembers(options, members, {
-    method: METHOD.report,
+    method: REPORT_TRANSFERS,
     withinMs: 1000,
     own: () => ownReport(options),
     read: (body) => unpackAs(REPORT, body),

@@ -9,7 +9,7 @@ import { startHttp, type TestServer } from '../../../test/support/http-server.ts
 import { QuorateClient } from '../../client/quorate-client.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 
 /**
  * A store that temporarily refuses some keys: `busy-...` once, and `unsure-...` three times with an unknown outcome.

@@ -4,7 +4,7 @@ import { startHttp, type TestServer } from '../../../test/support/http-server.ts
 import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult as Written } from '../../coordinator/api.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 import { QuorateClient } from '../quorate-client.ts';
 
 /** Records the requests, and refuses some keys. */

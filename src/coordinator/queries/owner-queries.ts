@@ -1,8 +1,10 @@
 /** Queries about many partitions, for listings, counts and change feeds. */
+
 import { ByteReader, type ByteWriter } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { HedgeDelay, type HedgePolicy } from '../../core/quorum/hedge-delay.ts';
 import {
+  COUNT_KEYS,
   type CountsRequest,
   countOwned,
   type PartitionCounts,
@@ -12,11 +14,13 @@ import {
 import {
   type ChangesRequest,
   changedKeys,
+  LIST_CHANGES,
   type PartitionChanges,
   readChanges,
   writeChangesRequest,
 } from '../../features/feeds/changed-keys.ts';
 import {
+  LIST_KEYS,
   type Listed,
   type ListRequest,
   listOwned,
@@ -24,7 +28,7 @@ import {
   readOwnedPage,
   writeListRequest,
 } from '../../features/listings/key-listing.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import type { Method } from '../../rpc/method.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
 import type { Channel } from '../driver/channel.ts';
 import { drive } from '../driver/driver.ts';
@@ -41,7 +45,7 @@ const DEMOTED_MS = 1000;
 type CallSize = 'changes' | `counts ${CountsRequest['selection']}` | `${Listed} of ${'one' | 'many'}`;
 
 interface OwnerMethod<Request, Reply> {
-  readonly id: number;
+  readonly id: Method;
   local(deps: CoordinatorDeps, request: Request, withinMs: number): Promise<Reply>;
   write(out: ByteWriter, request: Request): void;
   read(source: ByteReader): Reply;
@@ -49,7 +53,7 @@ interface OwnerMethod<Request, Reply> {
 }
 
 export const LIST: OwnerMethod<ListRequest, OwnedPage> = {
-  id: METHOD.list,
+  id: LIST_KEYS,
   local: listOwned,
   write: writeListRequest,
   read: readOwnedPage,
@@ -57,7 +61,7 @@ export const LIST: OwnerMethod<ListRequest, OwnedPage> = {
 };
 
 export const CHANGES: OwnerMethod<ChangesRequest, readonly PartitionChanges[]> = {
-  id: METHOD.changes,
+  id: LIST_CHANGES,
   local: changedKeys,
   write: writeChangesRequest,
   read: readChanges,
@@ -65,7 +69,7 @@ export const CHANGES: OwnerMethod<ChangesRequest, readonly PartitionChanges[]> =
 };
 
 export const COUNTS: OwnerMethod<CountsRequest, readonly PartitionCounts[]> = {
-  id: METHOD.counts,
+  id: COUNT_KEYS,
   local: countOwned,
   write: writeCountsRequest,
   read: readCounts,

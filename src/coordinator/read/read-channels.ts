@@ -9,8 +9,10 @@ import { NO_HIDDEN_WRITES } from '../../core/causality/merged-replies.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { HedgeDelay, WRITES } from '../../core/quorum/hedge-delay.ts';
 import type { ReadRepairs } from '../../repair/read-repair/read-repairs.ts';
+import { READ_HINT, readHintReply } from '../../replica/hints/hint-messages.ts';
+import { READ_KEY, readReadReply, writeReadRequest } from '../../replica/messages/read.ts';
+import { writeReplicateRequest } from '../../replica/messages/replicate.ts';
 import type { CallDone } from '../../rpc/calls.ts';
-import { METHOD, readHintReply, readReadReply, writeReadRequest, writeReplicateRequest } from '../../rpc/protocol.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
 import type { Channel, Channels, LocalChannel, LocalListener } from '../driver/channel.ts';
 import { isOwner } from '../routing/request-plan.ts';
@@ -61,7 +63,7 @@ class QueryChannel implements Channel<Query, ReadReply> {
   }
 
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone, { contact }: Query): void {
-    this.deps.calls.call(to, isOwner(contact) ? METHOD.read : METHOD.readHint, body, timeoutMs, done);
+    this.deps.calls.call(to, isOwner(contact) ? READ_KEY : READ_HINT, body, timeoutMs, done);
   }
 
   decode(body: ByteReader, { contact }: Query): ReadReply {

@@ -6,7 +6,7 @@ import type { Member } from '../../core/cluster/cluster-state.ts';
 import { invariant } from '../../core/invariant.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import type { QuorumOutcome } from '../../core/quorum/reply-tally.ts';
-import type { ReplicateRequest } from '../../rpc/protocol.ts';
+import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { QuorumReport } from '../api.ts';
 import {
   type Effect,

@@ -1,11 +1,13 @@
 /** What the parts of an eventual read pass to each other. */
+
 import type { Container } from '../../core/causality/container.ts';
 import type { HiddenWrites } from '../../core/causality/merged-replies.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Quorum, QuorumRequirement } from '../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import type { KeyAddress, ReplicateRequest } from '../../rpc/protocol.ts';
+import type { KeyAddress } from '../../replica/messages/key-address.ts';
+import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { AskedAs } from '../explanation.ts';
 import type { Contact, RequestPlan } from '../routing/request-plan.ts';
 

@@ -4,8 +4,8 @@ import type { NodeId, Partition } from '../../core/ids.ts';
 import { objectKey } from '../../core/ids.ts';
 import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
+import { READ_KEY, writeReadRequest } from '../../replica/messages/read.ts';
 import type { Calls } from '../../rpc/calls.ts';
-import { METHOD, writeReadRequest } from '../../rpc/protocol.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import type { RequestLatencies } from './request-latencies.ts';
 
@@ -99,7 +99,7 @@ export class NodeDistances {
     const { calls, clock, detector, latencies } = this.deps;
     const [partition] = view.partitionsOf(id);
     if (partition === undefined || !detector.isUp(id, nowMs)) return;
-    calls.call(id, METHOD.read, probeRequest(view, partition), PROBE_MS, (outcome) => {
+    calls.call(id, READ_KEY, probeRequest(view, partition), PROBE_MS, (outcome) => {
       const endedMs = clock.monotonicMs();
       if (outcome.kind === 'reply') latencies.record('reads', id, endedMs - nowMs, endedMs);
     });

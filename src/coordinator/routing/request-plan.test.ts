@@ -7,7 +7,7 @@ import { HOLD_MS_MAX } from '../../core/quorum/peer-ranking.ts';
 import { ReplyTally } from '../../core/quorum/reply-tally.ts';
 import { type Condition, FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 import { MembershipView } from '../../membership/membership-view.ts';
-import type { ForwardedWrite } from '../../rpc/protocol.ts';
+import type { ForwardedWrite } from '../../replica/writes/client-write.ts';
 import { type Contact, RequestPlans } from './request-plan.ts';
 
 /** Five nodes, each in its own zone. The key's owners are n1, n2 and n3; the plans are those of n2. */

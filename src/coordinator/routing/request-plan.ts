@@ -14,7 +14,7 @@ import { uncoveredFirst } from '../../core/ring/preference-list.ts';
 import type { FailureDetector, PeerState } from '../../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Permissions } from '../../membership/permissions.ts';
-import type { ForwardedWrite } from '../../rpc/protocol.ts';
+import type { ForwardedWrite } from '../../replica/writes/client-write.ts';
 import type { NodeDistances } from './node-distances.ts';
 
 /** Failure reasons, as clients see them. */

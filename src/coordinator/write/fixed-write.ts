@@ -11,7 +11,7 @@ import { TOKEN_LATEST_RECEIPTS } from '../../core/kinds/context-token.ts';
 import type { KeySummary } from '../../core/kinds/key-summary.ts';
 import { LOWEST_RANK } from '../../core/kinds/rank.ts';
 import { latestReceipts } from '../../core/kinds/receipts.ts';
-import type { SummaryRequest } from '../../replica/handlers/key-summaries.ts';
+import type { SummaryRequest } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { WriteRequest } from '../api.ts';
 

@@ -8,7 +8,7 @@ import { invariant } from '../../core/invariant.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import type { ReplyTally } from '../../core/quorum/reply-tally.ts';
 import type { LocalWrite } from '../../replica/replicas.ts';
-import type { ReplicateRequest } from '../../rpc/protocol.ts';
+import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { QuorumReport } from '../api.ts';
 import { type Machine, NO_EFFECTS } from '../driver/machine.ts';
 import { type Contact, describeShortfall, isOwner, quorumDetails, type RequestPlan } from '../routing/request-plan.ts';

@@ -1,4 +1,5 @@
 /** The encoding of a forwarded write, and of its coordinator's reply. */
+
 import { type ByteReader, type ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { EMPTY_CONTAINER, readContainer, writeContainer } from '../../core/causality/container.ts';
 import { readDot, writeDot } from '../../core/causality/dot.ts';
@@ -7,9 +8,13 @@ import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts'
 import { NO_STATES, readSumStates, writeSumStates } from '../../core/kinds/crdt/sum-states.ts';
 import { type KeySummary, readSummary, writeSummary } from '../../core/kinds/key-summary.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import { readForwardedWrite, writeForwardedWrite } from '../../rpc/protocol.ts';
+import { defineMethod } from '../../rpc/method.ts';
 import { FAILED, readForwardedError, readTimings, writeTimings } from '../forwarded-messages.ts';
+import { readForwardedWrite, writeForwardedWrite } from './forwarded-write.ts';
 import { type AppliedWrite, STORE_MODES, type StoreMessage, type WriteReply } from './write-messages.ts';
+
+/** Forwards a write to the node that is to coordinate it. */
+export const STORE = defineMethod('store', 38, { batchId: 39, hasEpoch: true, hasDeadline: true });
 
 /** The epoch comes first in every message about a partition. */
 export function writeStoreRequest(out: ByteWriter, { write, mode }: StoreMessage): void {

@@ -3,7 +3,7 @@ import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { type KeySummary, mergeSummaries } from '../../core/kinds/key-summary.ts';
 import { type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
-import type { SummaryRequest } from '../../replica/handlers/key-summaries.ts';
+import type { SummaryRequest } from '../../replica/messages/key-summaries.ts';
 import { type Contact, isOwner, type RequestPlan } from '../routing/request-plan.ts';
 import type { SummaryMessage, WriteEffects } from './write-messages.ts';
 

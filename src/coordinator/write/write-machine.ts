@@ -6,7 +6,7 @@ import type { KeySummary } from '../../core/kinds/key-summary.ts';
 import { forwardedName } from '../../core/kinds/receipts.ts';
 import { ALL_ZONES } from '../../core/kinds/version.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
-import type { KeySummaries } from '../../replica/handlers/key-summaries.ts';
+import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';

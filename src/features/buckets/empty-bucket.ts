@@ -8,6 +8,10 @@ import { type Epoch, epoch, type ObjectKey, objectKey, partition } from '../../c
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { HintStore } from '../../replica/hints/hint-store.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
+import { defineMethod } from '../../rpc/method.ts';
+
+/** Asks whether a node has any data of a bucket. */
+export const FIRST_KEY = defineMethod('vacancy', 13, { hasEpoch: true });
 
 export interface EmptyBucketDeps {
   readonly store: Pick<Store, 'scanOutlines' | 'durable' | 'lastSequence'>;

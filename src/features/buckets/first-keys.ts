@@ -1,8 +1,7 @@
 import { type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
 import { ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type MemberReply, queryMembers } from '../../membership/query-members.ts';
-import { METHOD } from '../../rpc/protocol.ts';
-import { firstKeyOnDisk, readEmptyBucketReply, writeEmptyBucketRequest } from './empty-bucket.ts';
+import { FIRST_KEY, firstKeyOnDisk, readEmptyBucketReply, writeEmptyBucketRequest } from './empty-bucket.ts';
 
 export type FirstKeyReply = MemberReply<{ readonly key: string | undefined }>;
 
@@ -13,7 +12,7 @@ export function firstKeys(deps: CoordinatorDeps, bucket: string, withinMs: numbe
   writeEmptyBucketRequest(request, bucket, epoch);
   const members = state.members.filter((member) => member.state !== 'down');
   return queryMembers(deps, members, {
-    method: METHOD.vacancy,
+    method: FIRST_KEY,
     body: request.view(),
     withinMs,
     own: async () => ({ key: await firstKeyOnDisk(deps, bucket, epoch) }),

@@ -13,8 +13,11 @@ import {
 } from '../../core/ids.ts';
 import { isTombstone } from '../../core/kinds/encoded-version.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
+import { defineMethod } from '../../rpc/method.ts';
 import { readableClock } from '../feeds/changed-keys.ts';
 import { type ListDeps, readList } from '../listings/key-listing.ts';
+
+export const COUNT_KEYS = defineMethod('counts', 50, { hasEpoch: true });
 
 /**
  * - `after`: the first buckets after the named one.

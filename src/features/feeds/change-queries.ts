@@ -9,9 +9,8 @@ import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import { ASCENDING } from '../../core/key-order.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import { METHOD } from '../../rpc/protocol.ts';
 import type { Listed, ListedKey, ListRequest, OwnedPage } from '../listings/key-listing.ts';
-import { WATCH_MS } from './change-signal.ts';
+import { WATCH_CHANGES, WATCH_MS } from './change-signal.ts';
 import type { PartitionChanges, PartitionPosition } from './changed-keys.ts';
 
 /** An owner that has everything that the reader has seen, and its clock. */
@@ -176,7 +175,7 @@ export class ChangeQueries {
     if (owner === self || nowMs - (this.watched.get(name) ?? Number.NEGATIVE_INFINITY) < WATCH_MS / 3) return;
     for (const [other, atMs] of this.watched) if (nowMs - atMs > WATCH_MS) this.watched.delete(other);
     this.watched.set(name, nowMs);
-    calls.notify(owner, METHOD.watch, new ByteWriter().string(bucket).view());
+    calls.notify(owner, WATCH_CHANGES, new ByteWriter().string(bucket).view());
   }
 }
 

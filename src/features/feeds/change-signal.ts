@@ -1,5 +1,10 @@
 import type { Clock } from '../../contracts/ports.ts';
 import { bucketOf, type NodeId, type ObjectKey } from '../../core/ids.ts';
+import { defineMethod } from '../../rpc/method.ts';
+
+/** Subscribes for a while to the notice that a bucket or key has changed. */
+export const WATCH_CHANGES = defineMethod('watch', 34);
+export const HAS_CHANGED = defineMethod('changed', 35);
 
 /** Wakes listeners that wait for changes in a bucket, or of one key. Without any, a change costs one comparison. */
 export class ChangeSignal {

@@ -38,7 +38,11 @@ import { decodeStored } from '../../replica/partition/damaged-records.ts';
 import { keysOfDots } from '../../replica/partition/dot-log.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
+import { defineMethod } from '../../rpc/method.ts';
 import { type ListDeps, type ListedKey, listedBytes, readList, unlessDamaged } from '../listings/key-listing.ts';
+
+/** Asks for the causal clocks of some partitions, and the changes since the clocks that are sent, if any. */
+export const LIST_CHANGES = defineMethod('changes', 33, { hasEpoch: true });
 
 /** A reader's clock of a partition. Undefined: it only asks for the owner's clock. */
 export interface PartitionPosition {

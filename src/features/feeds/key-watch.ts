@@ -2,8 +2,7 @@ import type { Timer } from '../../contracts/ports.ts';
 import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import { ByteWriter } from '../../core/bytes.ts';
 import { type ObjectKey, objectKey } from '../../core/ids.ts';
-import { METHOD } from '../../rpc/protocol.ts';
-import { type ChangeSignal, WATCH_MS } from './change-signal.ts';
+import { type ChangeSignal, WATCH_CHANGES, WATCH_MS } from './change-signal.ts';
 
 /** The watch is renewed before owners forget it. */
 const RENEW_MS = WATCH_MS / 3;
@@ -47,7 +46,7 @@ export class KeyWatch {
     const nowMs = clock.monotonicMs();
     if (view.owns(self, partition) && !others.some(({ id }) => hedges.isSlow(id, nowMs))) return false;
     const message = new ByteWriter().string(object).copy();
-    for (const { id } of others) calls.notify(id, METHOD.watch, message);
+    for (const { id } of others) calls.notify(id, WATCH_CHANGES, message);
     return true;
   }
 }

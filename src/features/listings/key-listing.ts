@@ -20,13 +20,16 @@ import { hasCrdtEntries } from '../../core/kinds/encoded-version.ts';
 import { hasAllHeads } from '../../core/kinds/outline.ts';
 import { pagedHeadIn } from '../../core/kinds/version.ts';
 import type { Permissions } from '../../membership/permissions.ts';
-import type { Admit } from '../../replica/handlers/admission.ts';
+import type { Admit } from '../../replica/admission.ts';
 import { type DamagedKeys, decodeStored } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import type { Replicas } from '../../replica/replicas.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
+import { defineMethod } from '../../rpc/method.ts';
 import { isPageKey, PAGES_BUCKET } from '../collections/tree/page.ts';
 import { summaryOfHead } from '../collections/tree/page-format.ts';
+
+export const LIST_KEYS = defineMethod('list', 30, { hasEpoch: true });
 
 /**
  * - `heads`: like `values`, but large values are empty, except those of CRDTs.

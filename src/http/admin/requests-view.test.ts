@@ -4,7 +4,7 @@ import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { RequestHistory, type RequestsView } from '../../admin/request-history.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 
 const JSON_TYPE = 'Content-Type: application/json';
 

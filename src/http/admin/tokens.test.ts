@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startHttp, type TestResponse, type TestServer } from '../../../test/support/http-server.ts';
 import type { NewToken } from '../../admin/api.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const store = new MemoryStore();

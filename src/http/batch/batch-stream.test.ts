@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { WaitingStore } from '../../../test/support/memory-stores.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {

@@ -4,7 +4,7 @@ import { httpOptions, startHttp, type TestServer } from '../../../test/support/h
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 import { createHttpServer } from '../server.ts';
 
 const edges: TestServer[] = [];

@@ -9,7 +9,7 @@ import {
   type TestServer,
 } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 import { type ThrottleWait, WriteThrottle } from './write-throttle.ts';
 
 let clock: ManualClock;

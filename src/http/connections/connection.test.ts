@@ -12,7 +12,7 @@ import {
 import type { GetRequest, GetResult, SiblingView, WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import { actorOf } from '../../core/causality/dot.ts';
 import { logIndex, memberNumber } from '../../core/ids.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 import type { HttpLimits } from '../http-limits.ts';
 
 const MIB = 1024 * 1024;

@@ -12,7 +12,7 @@ import {
 } from '../../../test/support/http-server.ts';
 import { LargeStore, LateStore, WaitingStore } from '../../../test/support/memory-stores.ts';
 import type { GetRequest, GetResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 import type { HttpLimits } from '../http-limits.ts';
 
 /** Longer than any test runs: what ends earlier did not wait for this timeout. */

@@ -10,7 +10,7 @@ import {
   type TestServer,
 } from '../../../test/support/http-server.ts';
 import { WaitingStore } from '../../../test/support/memory-stores.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 import type { HttpLimits } from '../http-limits.ts';
 
 const MIB = 1024 * 1024;

@@ -4,8 +4,8 @@ import { connect, type TLSSocket } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
 import { connectTo, httpOptions, readResponses, requestBytes } from '../../../test/support/http-server.ts';
 import { LARGE_BYTES, LargeStore, WaitingStore } from '../../../test/support/memory-stores.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
 import { type Certificate, certificateAuthority } from '../../system/certificate-authority.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 import { createHttpServer, type HttpServer } from '../server.ts';
 import { TlsPort } from './tls-port.ts';
 

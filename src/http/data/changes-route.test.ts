@@ -4,7 +4,7 @@ import { connectTo, readUntil, requestBytes, startHttp, type TestServer } from '
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { FeedRequest, FeedStep } from '../../features/feeds/change-feed.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { ListKeysRequest, ListKeysResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 
 /** Records the requests, and serves no more than `pages` listings. */
 class ListedStore extends MemoryStore {

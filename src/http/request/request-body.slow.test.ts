@@ -10,7 +10,7 @@ import {
   type TestServer,
 } from '../../../test/support/http-server.ts';
 import type { WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 import { parseJson } from './request-body.ts';
 
 class CountingStore extends MemoryStore {

@@ -3,7 +3,7 @@ import { httpOptions } from '../../../test/support/http-server.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import { parseDot } from '../../core/causality/dot.ts';
 import type { Condition } from '../../features/linearizable/paxos/linearizable-write.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 import { HttpContext } from '../http-context.ts';
 import { noHeaders } from './request-headers.ts';
 import { writeCondition } from './write-condition.ts';

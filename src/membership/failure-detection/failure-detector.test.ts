@@ -5,7 +5,8 @@ import { TestLogger } from '../../../test/support/storage.ts';
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { type NodeId, nodeId } from '../../core/ids.ts';
 import { Calls } from '../../rpc/calls.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import type { NoticeHandler } from '../../rpc/incoming.ts';
+import type { Method } from '../../rpc/method.ts';
 import { systemRandom } from '../../system/system-random.ts';
 import {
   type Condition,
@@ -17,7 +18,7 @@ import {
   STEADY_MS,
   SUSPECT_AFTER_MS,
 } from './failure-detector.ts';
-import { Heartbeats, PauseDetector } from './heartbeats.ts';
+import { HEARTBEAT, Heartbeats, PauseDetector } from './heartbeats.ts';
 import { PeerClocks } from './peer-clocks.ts';
 
 const peer = nodeId('n2');
@@ -251,18 +252,13 @@ describe('heartbeats', () => {
     network: MemoryNetwork,
     id: typeof self,
     other: typeof self,
-    notices: ConstructorParameters<typeof Calls>[0]['notices'],
+    notices: ReadonlyMap<Method, NoticeHandler>,
   ) {
     const transport = network.transport(id);
     transport.setPeers(peersInMemory(other));
-    return new Calls({
-      transport,
-      clock,
-      random: systemRandom(),
-      logger: new TestLogger(),
-      requests: new Map(),
-      notices,
-    });
+    const calls = new Calls({ transport, clock, random: systemRandom(), logger: new TestLogger() });
+    for (const [method, handler] of notices) calls.listen(method, handler);
+    return calls;
   }
 
   beforeEach(async () => {
@@ -275,7 +271,7 @@ describe('heartbeats', () => {
     const calls = callsOf(network, self, peer, new Map());
     const take = (_: unknown, body: ByteReader) => void received.push({ atMs: clock.monotonicMs(), byte: body.u8() });
     await calls.start();
-    await callsOf(network, peer, self, new Map([[METHOD.heartbeat, take]])).start();
+    await callsOf(network, peer, self, new Map([[HEARTBEAT, take]])).start();
     detector.connected(peer);
     detector.heard(peer, 0, { mayCoordinate: false });
     heartbeats = new Heartbeats({

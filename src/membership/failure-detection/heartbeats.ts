@@ -2,10 +2,12 @@ import type { Clock, Timer } from '../../contracts/ports.ts';
 import { type ByteReader, ByteWriter } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Calls } from '../../rpc/calls.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import { defineMethod } from '../../rpc/method.ts';
 import { type Condition, type FailureDetector, HEARTBEAT_MS } from './failure-detector.ts';
 import type { PeerClocks } from './peer-clocks.ts';
 import type { Vitals } from './vitals.ts';
+
+export const HEARTBEAT = defineMethod('heartbeat', 1);
 
 export interface HeartbeatDeps {
   readonly calls: Calls;
@@ -93,7 +95,7 @@ export class Heartbeats {
     for (const peer of peers()) {
       this.out.reset().raw(head);
       append?.(this.out, peer);
-      calls.notify(peer, METHOD.heartbeat, this.out.view());
+      calls.notify(peer, HEARTBEAT, this.out.view());
     }
   }
 

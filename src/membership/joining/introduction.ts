@@ -8,6 +8,7 @@
  * | not a member                    | `waiting`: the cluster has it on record, and an operator may admit it     |
  * | a member that is gone for good  | `gone`, even if there is a later member of the same name                  |
  */
+
 import { pack } from 'msgpackr';
 import { z } from 'zod';
 import type { ClusterConfig, NodeConfig } from '../../config/cluster-config.ts';
@@ -19,10 +20,13 @@ import { isMember } from '../../core/cluster/member-status.ts';
 import { memberNumber, type NodeId, nodeId } from '../../core/ids.ts';
 import { raftId } from '../../core/raft/types.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
+import { defineMethod } from '../../rpc/method.ts';
 import { unpackAs } from '../raft-group/command-codec.ts';
 import type { MetadataGroup } from '../raft-group/metadata-group.ts';
 import type { DataFolder, RaftMember } from './data-folder.ts';
 import { type LostFolders, leaderAdvice } from './lost-folders.ts';
+
+export const INTRODUCE = defineMethod('introduce', 3);
 
 const id = z.string().transform(nodeId);
 const number = z.int().min(1).transform(memberNumber);

@@ -17,6 +17,7 @@
  * them knows a cluster, all its voters have lost their folders, and a second cluster in its place would give new writes
  * the dots of old ones.
  */
+
 import { pack } from 'msgpackr';
 import { type ClusterConfig, clientUrl } from '../../config/cluster-config.ts';
 import { creationProblem } from '../../config/config-checks.ts';
@@ -29,13 +30,13 @@ import { VOTERS_MAX } from '../../core/cluster/metadata-configuration.ts';
 import { memberNumber, type NodeId } from '../../core/ids.ts';
 import { planOwnership } from '../../core/ring/planner.ts';
 import type { Calls } from '../../rpc/calls.ts';
-import { METHOD } from '../../rpc/protocol.ts';
 import type { Peers } from '../peers.ts';
 import { unpackAs } from '../raft-group/command-codec.ts';
 import type { CatchUp } from './catch-up.ts';
 import type { DataFolder, FolderCluster, RaftMember } from './data-folder.ts';
 import {
   fileDigest,
+  INTRODUCE,
   type Introduction,
   type IntroductionReply,
   introductionReply,
@@ -172,7 +173,7 @@ async function introduce(
   node: NodeId,
   message: Introduction,
 ): Promise<IntroductionReply | undefined> {
-  const outcome = await calls.request(node, METHOD.introduce, pack(message), CALL_MS);
+  const outcome = await calls.request(node, INTRODUCE, pack(message), CALL_MS);
   if (outcome.kind !== 'reply') return undefined;
   const reply = unpackAs(introductionReply, outcome.body);
   if (reply === undefined) logger.warn({ peer: node }, 'an introduction was answered strangely');

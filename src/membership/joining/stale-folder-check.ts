@@ -9,12 +9,15 @@ import { logIndex, memberNumber, type NodeId, nodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { raftId } from '../../core/raft/types.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import { defineMethod } from '../../rpc/method.ts';
 import type { Peers } from '../peers.ts';
 import { unpackAs } from '../raft-group/command-codec.ts';
 import type { MetadataGroup } from '../raft-group/metadata-group.ts';
 import type { KnownStart } from '../raft-group/raft-storage.ts';
 import type { JoinDeps } from './join-cluster.ts';
+
+/** Asks for the latest start of the sender that a peer knows. */
+export const LATEST_START = defineMethod('latestStart', 18);
 
 /** How long a starting node waits for peers that do not respond. */
 const WAIT_MS = 1000;
@@ -139,7 +142,7 @@ export class StaleFolderCheck {
     const body = pack({ number, host: own.host, rpc: own.rpc } satisfies LatestStartRequest);
     const replies = await Promise.all(
       queried.map(async (peer) => {
-        const outcome = await calls.request(peer, METHOD.latestStart, body, Math.max(1, withinMs));
+        const outcome = await calls.request(peer, LATEST_START, body, Math.max(1, withinMs));
         return outcome.kind === 'reply' ? (unpackAs(replySchema, outcome.body) ?? NOTHING_KNOWN) : undefined;
       }),
     );

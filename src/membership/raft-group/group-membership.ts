@@ -18,16 +18,14 @@ import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { foundingState, joiningState, type StoredState } from '../../core/raft/types.ts';
 import type { Calls } from '../../rpc/calls.ts';
-import type { RequestHandler } from '../../rpc/incoming.ts';
-import { METHOD } from '../../rpc/protocol.ts';
 import { CatchUp } from '../joining/catch-up.ts';
 import { DataFolder } from '../joining/data-folder.ts';
 import { type Incarnation, requestIncarnation } from '../joining/incarnation.ts';
-import { introductionHandler } from '../joining/introduction.ts';
+import { INTRODUCE, introductionHandler } from '../joining/introduction.ts';
 import { creationCommand, type JoinDeps, type JoinProblem, joinCluster } from '../joining/join-cluster.ts';
 import { LostFolders } from '../joining/lost-folders.ts';
 import { type UpgradeObstacle, upgradeObstacle } from '../joining/skipped-release.ts';
-import { latestStartHandler, StaleFolderCheck } from '../joining/stale-folder-check.ts';
+import { LATEST_START, latestStartHandler, StaleFolderCheck } from '../joining/stale-folder-check.ts';
 import type { Peers } from '../peers.ts';
 import { MetadataGroup } from './metadata-group.ts';
 import { clusterStateIn, type MetadataLogLimits, RaftStorage } from './raft-storage.ts';
@@ -79,7 +77,6 @@ export interface GroupMembershipOptions extends MembershipOptions {
  * rejoin-after-loss, new-id-after-loss).
  */
 export class GroupMembership {
-  readonly requests: ReadonlyMap<number, RequestHandler>;
   private readonly folder: DataFolder;
   /** Undefined until this node joins for the first time. */
   private deps: JoinDeps | undefined;
@@ -103,7 +100,10 @@ export class GroupMembership {
   constructor(private readonly options: GroupMembershipOptions) {
     this.folder = new DataFolder(options);
     this.lostFolders = new LostFolders(options.clock);
-    const { folder, lostFolders } = this;
+  }
+
+  serve(calls: Calls): void {
+    const { options, folder, lostFolders } = this;
     const { peers } = options;
     const introductions = {
       ...options,
@@ -114,10 +114,8 @@ export class GroupMembership {
     };
     const latestStart = (node: NodeId) => this.group?.latestStart(node);
     const currentState = () => this.group?.currentState;
-    this.requests = new Map([
-      [METHOD.introduce, introductionHandler(introductions)],
-      [METHOD.latestStart, latestStartHandler({ latestStart, currentState, peers })],
-    ]);
+    calls.serve(INTRODUCE, introductionHandler(introductions));
+    calls.serve(LATEST_START, latestStartHandler({ latestStart, currentState, peers }));
   }
 
   get current(): MetadataGroup | undefined {

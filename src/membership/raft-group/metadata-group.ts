@@ -13,7 +13,7 @@ import { parseRaftMessage, type RaftMessage } from '../../core/raft/message.ts';
 import { RaftNode } from '../../core/raft/raft-node.ts';
 import type { Entry, RaftId, Snapshot, StoredState } from '../../core/raft/types.ts';
 import type { Calls } from '../../rpc/calls.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import { defineMethod } from '../../rpc/method.ts';
 import { ConversionGate } from '../conversion-gate.ts';
 import type { LostFolders } from '../joining/lost-folders.ts';
 import { decodeCommand, encodeCommand, encodeState, readableFrom, unpackOrFail } from './command-codec.ts';
@@ -29,6 +29,8 @@ import {
   type RaftStorage,
   snapshotState,
 } from './raft-storage.ts';
+
+export const RAFT = defineMethod('raft', 2);
 
 export interface MetadataGroupOptions extends LeadershipDeps {
   readonly self: NodeId;
@@ -296,7 +298,7 @@ export class MetadataGroup {
     const to = this.raftIds.nodeOf(message.to);
     // A leader that was paused must not append a proposal after its caller has given up, behind later ones.
     const withinMs = message.kind === 'propose' ? this.proposals.leftMs : undefined;
-    if (to === undefined || this.options.calls.notify(to, METHOD.raft, pack(message), withinMs)) return;
+    if (to === undefined || this.options.calls.notify(to, RAFT, pack(message), withinMs)) return;
     if (message.kind === 'snapshot') this.raft.reportLostSnapshot(message.to);
     else this.raft.reportUnreachable(message.to);
   }

@@ -6,21 +6,20 @@ import { RequestLatencies } from '../../coordinator/routing/request-latencies.ts
 import { RequestPlans } from '../../coordinator/routing/request-plan.ts';
 import { SlowLog } from '../../coordinator/slow-log.ts';
 import type { EventualDeps } from '../../coordinator/write/eventual-writes.ts';
+import { STORE } from '../../coordinator/write/store-codec.ts';
 import { storeHandler } from '../../coordinator/write/store-handler.ts';
 import { TouchedBuckets } from '../../coordinator/write/touched-buckets.ts';
 import { writeChannels } from '../../coordinator/write/write-channels.ts';
-import type { NodeId } from '../../core/ids.ts';
 import type { TokenMac } from '../../core/kinds/context-token.ts';
 import { HedgeDelay } from '../../core/quorum/hedge-delay.ts';
 import { partitioner } from '../../core/ring/partitioner.ts';
-import { QuotaPolls } from '../../features/buckets/quota-polls.ts';
 import { idempotencyKeyGenerator } from '../../features/linearizable/paxos/linearizable-write.ts';
-import { Relay } from '../../redis/pubsub/relay.ts';
-import { ScriptExchange } from '../../redis/scripts/script-exchange.ts';
 import { ReadRepairs } from '../../repair/read-repair/read-repairs.ts';
-import { callBatchers } from '../../rpc/call-batcher.ts';
+import { KEEP_HINT } from '../../replica/hints/hint-messages.ts';
+import { READ_SUMMARY } from '../../replica/messages/key-summaries.ts';
+import { REPLICATE } from '../../replica/messages/replicate.ts';
+import { CallBatcher } from '../../rpc/call-batcher.ts';
 import type { Calls } from '../../rpc/calls.ts';
-import { createLinearizableCoordinator } from './linearizable-coordinator.ts';
 import type { NodeBase } from './membership-layer.ts';
 import type { NodePorts } from './node-ports.ts';
 import type { ReplicaLayer } from './replica-layer.ts';
@@ -43,27 +42,8 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
     touchedBuckets: new TouchedBuckets(base.membership),
     counts: { unchecked: 0, hedged: 0 },
   };
-  const ownerQueries = new OwnerQueries(deps);
-  return {
-    deps,
-    ownerQueries,
-    quotaPolls: new QuotaPolls({ ...deps, ownerQueries }),
-    eventual,
-    readRepairs,
-    distances,
-    ...createRedisSharing(deps),
-    handleStore: storeHandler(storing, eventual.writeChannels),
-    ...createLinearizableCoordinator(deps, replica, base.config.limits.valueBytes),
-  };
-}
-
-function createRedisSharing({ self, clock, random, calls, detector, currentView }: CoordinatorDeps) {
-  const peers = () =>
-    (currentView()?.state.members ?? [])
-      .filter(({ id, state, grant }) => id !== self && state !== 'down' && grant > 0)
-      .map(({ id }) => id);
-  const deps = { clock, random, calls, peers, isUp: (peer: NodeId) => detector.isUp(peer, clock.monotonicMs()) };
-  return { relay: new Relay(deps), scripts: new ScriptExchange(deps) };
+  calls.serve(STORE, storeHandler(storing, eventual.writeChannels));
+  return { deps, ownerQueries: new OwnerQueries(deps), eventual, readRepairs, distances };
 }
 
 function createSharedDeps({ config, ports, membership, common }: NodeBase, replica: ReplicaLayer, calls: Calls) {
@@ -82,7 +62,12 @@ function createSharedDeps({ config, ports, membership, common }: NodeBase, repli
     partitionOf: partitionerOfView({ currentView, noViewReason }, ports),
     tokenMac: tokenMacOfView(ports),
     calls,
-    batched: callBatchers(calls),
+    batched: {
+      summary: new CallBatcher(calls, READ_SUMMARY),
+      store: new CallBatcher(calls, STORE),
+      replicate: new CallBatcher(calls, REPLICATE),
+      hint: new CallBatcher(calls, KEEP_HINT),
+    },
     hedge: new HedgeDelay(),
     hedges: new Hedges(common.self, common.detector),
     latencies,

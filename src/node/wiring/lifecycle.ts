@@ -1,9 +1,9 @@
 import { FatalError } from '../../contracts/errors.ts';
 import { type Clock, sleep } from '../../contracts/ports.ts';
-import type { BackupSource } from '../../features/backups/backup-source.ts';
 import type { Membership } from '../../membership/membership.ts';
 import type { Calls } from '../../rpc/calls.ts';
 import type { CoordinatorLayer } from './coordinator-layer.ts';
+import type { Features } from './features.ts';
 import type { NodeBase } from './membership-layer.ts';
 import type { RepairLayer } from './repair-layer.ts';
 import type { ReplicaLayer } from './replica-layer.ts';
@@ -27,7 +27,7 @@ interface Layers {
   readonly calls: Calls;
   readonly coordinator: CoordinatorLayer;
   readonly repair: RepairLayer;
-  readonly backups: BackupSource;
+  readonly features: Features;
 }
 
 /** A draining node has settled when no write was forwarded to it for this long. */
@@ -38,10 +38,11 @@ const LEADER_TRANSFER_MS = 1000;
 
 export function createLifecycle({ config, ports, membership, common }: NodeBase, layers: Layers) {
   const { self, clock, store } = common;
-  const { calls, backups } = layers;
-  const { replicas, hints, promises, recovery, lwwProof } = layers.replica;
-  const { readRepairs, distances, promiseResolver, linearizableExpiry, pageSweeper, quotaPolls } = layers.coordinator;
-  const { antiEntropy, handoff, expiry, purge } = layers.repair;
+  const { calls } = layers;
+  const { linearizable, pageSweeper, quotaPolls, purge, backups } = layers.features;
+  const { replicas, hints, recovery, lwwProof } = layers.replica;
+  const { readRepairs, distances } = layers.coordinator;
+  const { antiEntropy, handoff, expiry } = layers.repair;
   const { antiEntropy: hasAntiEntropy = true } = ports;
   let isStopped = false;
   const lifecycle: Lifecycle = {
@@ -55,7 +56,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       handoff.start();
       distances.start();
       expiry.start();
-      promiseResolver.start();
+      linearizable.resolver.start();
       recovery.start(calls);
       await membership.join(calls);
     },
@@ -74,15 +75,15 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       distances.stop();
       expiry.stop();
       lwwProof.stop();
-      linearizableExpiry.stop();
+      linearizable.expiry.stop();
       pageSweeper.stop();
       quotaPolls.stop();
-      promiseResolver.stop();
+      linearizable.resolver.stop();
       recovery.stop();
       await calls.stop();
       await syncsDone;
       hints.close();
-      promises.persistAll();
+      linearizable.promises.persistAll();
       replicas.persistDotLogs();
       await store.close();
     },

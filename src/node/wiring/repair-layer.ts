@@ -1,21 +1,19 @@
 import { incomingTransfers } from '../../admin/plans/transfers.ts';
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { type DotSet, writeDotSet } from '../../core/causality/dot-set.ts';
-import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
-import { bucketOf } from '../../core/ids.ts';
-import { BucketPurge } from '../../features/buckets/bucket-purge.ts';
-import { floorAfterLoss } from '../../features/linearizable/paxos/acceptor.ts';
+import { bucketOf, type ObjectKey, type Partition } from '../../core/ids.ts';
 import { AntiEntropy } from '../../repair/anti-entropy/anti-entropy.ts';
 import { CausalStability } from '../../repair/anti-entropy/causal-stability.ts';
 import { ContentChecks } from '../../repair/anti-entropy/content-repair.ts';
 import { ContentScan } from '../../repair/anti-entropy/content-scan.ts';
 import { InSyncPeers } from '../../repair/anti-entropy/in-sync-peers.ts';
+import { syncHandlers } from '../../repair/anti-entropy/sync-handlers.ts';
 import { SYNC_LIMITS } from '../../repair/anti-entropy/sync-messages.ts';
 import { HintedHandoff } from '../../repair/hinted-handoff/hinted-handoff.ts';
 import { OwnershipSteps } from '../../repair/rebalancing/ownership-steps.ts';
 import { Expiry } from '../../replica/expiry/expiry.ts';
 import { ReceiptLimits } from '../../replica/expiry/receipt-limits.ts';
-import type { CoordinatorLayer } from './coordinator-layer.ts';
+import type { Calls } from '../../rpc/calls.ts';
 import type { NodeBase } from './membership-layer.ts';
 import type { NodePorts } from './node-ports.ts';
 import type { ReplicaLayer } from './replica-layer.ts';
@@ -33,13 +31,22 @@ export function createSyncState({ ports, common }: NodeBase, { replicas }: Repli
   return { digest: clockDigest(ports.hash64), contents, limits, runId, scan, inSync };
 }
 
-/** The background work on replicas: expiry, ownership changes, anti-entropy, hinted handoff and purges. */
+interface Hooks {
+  /** An expired value that a replica may not drop by itself. */
+  readonly onBlockedExpiry: (partition: Partition, key: ObjectKey) => void;
+  /** This node has fetched a partition again that it had lost. */
+  readonly onCaughtUp: (partition: Partition) => void;
+}
+
+/** The background work on replicas: expiry, ownership changes, anti-entropy and hinted handoff. */
 export function createRepairLayer(
   { config, membership, common, nowMs }: NodeBase,
-  { replicas, hints, promises, histories, recovery, hlc, ingest, lwwUntilOf }: ReplicaLayer,
-  { digest, contents, scan, inSync }: SyncState,
-  { deps: { calls }, linearizableExpiry }: CoordinatorLayer,
+  { replicas, hints, recovery, admit, ingest, lwwUntilOf }: ReplicaLayer,
+  sync: SyncState,
+  calls: Calls,
+  hooks: Hooks,
 ) {
+  const { digest, contents, scan, inSync } = sync;
   const { clock, permissions } = common;
   const { peerClocks } = membership;
   const stability = new CausalStability({ ...common, nowMs, hints, replicas });
@@ -53,7 +60,7 @@ export function createRepairLayer(
     receiptLimits: new ReceiptLimits({ ...common, replicas, objectBytes: config.limits.objectBytes }),
     nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
-    onBlocked: (partition, key) => linearizableExpiry.onExpired(partition, key),
+    onBlocked: hooks.onBlockedExpiry,
   });
   const steps = new OwnershipSteps({
     ...common,
@@ -73,15 +80,23 @@ export function createRepairLayer(
     steps,
     stability,
     waitsFor: (view, partition) => membership.waitsFor(view, partition),
-    caughtUp: (partition) => promises.onDataLoss(partition, floorAfterLoss(hlc.last, nowMs())),
+    caughtUp: hooks.onCaughtUp,
     contents,
     inSync,
   });
   const handoff = new HintedHandoff({ ...common, calls, hints, ingest });
-  const report = (deletion: RunningDeletion) => membership.reportPurge(deletion);
-  const purge = new BucketPurge({ ...common, replicas, hints, promises, histories, report });
+  const handlers = syncHandlers({
+    ...common,
+    ...sync,
+    replicas,
+    admit,
+    retirements: () => membership.view?.state.retirements.values() ?? [],
+    hasIncarnation: () => permissions.actor !== undefined,
+    noteInSync: (peer) => antiEntropy.noteInSync(peer),
+  });
+  for (const [method, handler] of handlers) calls.serve(method, handler);
   const incoming = () => incomingTransfers({ ...common, replicas, steps });
-  return { expiry, antiEntropy, handoff, purge, incoming };
+  return { expiry, antiEntropy, handoff, incoming };
 }
 
 /** The encoding is canonical, so equal clocks have equal digests. Cached, because every sync needs all of them. */

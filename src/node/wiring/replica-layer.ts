@@ -1,44 +1,37 @@
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
-import type { ObjectKey } from '../../core/ids.ts';
-import { PageStore } from '../../features/collections/pages/page-store.ts';
-import { ChangeSignal, ChangeWatch } from '../../features/feeds/change-signal.ts';
-import { Acceptors } from '../../features/linearizable/acceptor/acceptors.ts';
-import { KeyHistories } from '../../features/linearizable/acceptor/key-histories.ts';
-import { PromiseStore } from '../../features/linearizable/acceptor/promise-store.ts';
+import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { Recovery } from '../../recovery/recovery.ts';
+import { admission } from '../../replica/admission.ts';
 import { LwwProof } from '../../replica/expiry/lww-proof.ts';
-import { admission } from '../../replica/handlers/admission.ts';
-import { KeySummaries } from '../../replica/handlers/key-summaries.ts';
-import { writeIngester } from '../../replica/handlers/replicate.ts';
 import { Fallback } from '../../replica/hints/fallback.ts';
+import { hintHandler, KEEP_HINT, READ_HINT, readHintHandler } from '../../replica/hints/hint-messages.ts';
 import { HintStore } from '../../replica/hints/hint-store.ts';
 import { HybridClock } from '../../replica/hybrid-clock.ts';
+import { KeySummaries, READ_SUMMARY, summaryHandler } from '../../replica/messages/key-summaries.ts';
+import { LEGACY_WRITE, rejectLegacyWrite } from '../../replica/messages/legacy-write.ts';
+import { READ_KEY, readHandler } from '../../replica/messages/read.ts';
+import { REPLICATE, replicateHandler, writeIngester } from '../../replica/messages/replicate.ts';
 import { siblingHash } from '../../replica/partition/content-hash.ts';
 import { Replicas } from '../../replica/replicas.ts';
 import { NewVersions } from '../../replica/writes/new-versions.ts';
+import type { Calls } from '../../rpc/calls.ts';
 import type { NodeBase } from './membership-layer.ts';
 
 export type ReplicaLayer = ReturnType<typeof createReplicaLayer>;
 
 interface Hooks {
-  readonly notifyChanged: ConstructorParameters<typeof ChangeWatch>[2];
+  readonly onKeyChanged: (key: ObjectKey) => void;
+  readonly beforeTombstoneDrop: (partition: Partition, timestamp: Timestamp) => void;
   readonly isStopped: () => boolean;
 }
 
 /** This node's data, and the components through which requests read and change it. */
-export function createReplicaLayer(base: NodeBase, { notifyChanged, isStopped }: Hooks) {
+export function createReplicaLayer(base: NodeBase, hooks: Hooks) {
   const { config, ports, membership, common } = base;
   const { store, clock, logger } = common;
-  const followed = new ChangeSignal();
-  // Only changes on this node, because those reported by other nodes must not be forwarded.
-  const changedHere = new ChangeSignal();
-  const changeWatch = new ChangeWatch(changedHere, clock, notifyChanged);
-  const data = createReplicas(base, (key) => {
-    followed.changed(key);
-    changedHere.changed(key);
-  });
-  const { replicas, versions, promises, hlc } = data;
+  const data = createReplicas(base, hooks);
+  const { replicas, versions } = data;
   const hints = new HintStore(
     store,
     clock,
@@ -52,7 +45,7 @@ export function createReplicaLayer(base: NodeBase, { notifyChanged, isStopped }:
     ...common,
     replicas,
     hints,
-    isStopped,
+    isStopped: hooks.isStopped,
     isLeader: () => membership.raftMetrics?.isLeader ?? false,
     propose: (...args) => membership.retire(...args),
     pollMs: ports.retirementMs,
@@ -62,30 +55,25 @@ export function createReplicaLayer(base: NodeBase, { notifyChanged, isStopped }:
     ownership: replicas.ownership,
     checkIncarnation: (write) => recovery.check(write),
   });
-  const histories = new KeyHistories();
-  const acceptors = new Acceptors({ ...common, replicas, promises, histories, hlc, admit });
-  const pageStore = new PageStore({ ...common, replicas, hlc, admit });
   const ingest = writeIngester({ ...common, replicas, admit });
   const summaries = new KeySummaries({ ...common, ...data, hints, admit, peerClocks: membership.peerClocks });
-  return {
-    ...data,
-    summaries,
-    followed,
-    changeWatch,
-    hints,
-    fallback,
-    recovery,
-    admit,
-    histories,
-    acceptors,
-    pageStore,
-    ingest,
-  };
+  return { ...data, summaries, hints, fallback, recovery, admit, ingest };
+}
+
+export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer, calls: Calls): void {
+  const deps = { ...common, ...replica, digestBytes: ports.digestBytes };
+  calls.serve(READ_KEY, readHandler(deps));
+  calls.serve(READ_SUMMARY, summaryHandler(deps));
+  calls.serve(REPLICATE, replicateHandler(replica.ingest, common.store));
+  calls.serve(KEEP_HINT, hintHandler(deps));
+  calls.serve(READ_HINT, readHintHandler(deps));
+  calls.serve(LEGACY_WRITE, rejectLegacyWrite);
+  replica.recovery.serve(calls);
 }
 
 function createReplicas(
   { config, ports, membership, common, nowMs }: NodeBase,
-  onKeyChanged: (key: ObjectKey) => void,
+  { onKeyChanged, beforeTombstoneDrop }: Hooks,
 ) {
   const { self, store, currentView, permissions } = common;
   const hlc = new HybridClock(store, nowMs);
@@ -94,7 +82,6 @@ function createReplicas(
     return view === undefined ? NO_TIMESTAMP : lwwUntil(view.state, key);
   };
   const lwwProof = new LwwProof({ ...common, hlc, nowMs });
-  const promises = new PromiseStore(store, hlc);
   const versions = new NewVersions({
     hlc,
     nowMs,
@@ -117,8 +104,8 @@ function createReplicas(
     writingActor: (partition) => (currentView()?.owns(self, partition) ? permissions.actorOf(partition) : undefined),
     onOwnWriteLost: (partition) => membership.onLostWrite(partition),
     dotLogMax: ports.dotLogMax,
-    beforeTombstoneDrop: (partition, timestamp) => promises.raiseFloor(partition, timestamp),
+    beforeTombstoneDrop,
     onKeyChanged,
   });
-  return { hlc, lwwUntilOf, lwwProof, promises, versions, replicas };
+  return { hlc, lwwUntilOf, lwwProof, versions, replicas };
 }

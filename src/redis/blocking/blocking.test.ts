@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { encoded, startRedis, TestClient } from '../../../test/support/redis-server.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;

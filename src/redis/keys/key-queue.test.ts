@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { startRedis, TestClient } from '../../../test/support/redis-server.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 
 /** Records which operations are in flight concurrently. None completes before the next event-loop tick. */
 class WatchedStore extends MemoryStore {

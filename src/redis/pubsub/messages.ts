@@ -1,5 +1,10 @@
 /** What nodes tell each other about pub/sub. Channels, patterns and texts are byte strings: one character per byte. */
+
 import { type ByteReader, type ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { defineMethod } from '../../rpc/method.ts';
+
+export const PUBLISH_MESSAGES = defineMethod('publish', 60);
+export const COUNT_SUBSCRIBERS = defineMethod('subscribers', 61);
 
 /** Sharded channels are a namespace of their own. Patterns match only the others. */
 export const SUBSCRIPTION_KINDS = ['channel', 'shard', 'pattern'] as const;

@@ -2,7 +2,7 @@ import type { Clock, Random } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Calls } from '../../rpc/calls.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import { PUBLISH_MESSAGES } from './messages.ts';
 
 export interface LinkDeps {
   readonly clock: Clock;
@@ -79,7 +79,7 @@ export class PeerLink {
       for (const parcel of parcels) this.backlogBytes -= sizeOf(parcel);
       const sentMs = clock.monotonicMs();
       if (this.calls++ === 0) this.progressMs = sentMs;
-      calls.call(this.peer, METHOD.publish, out.view(), CALL_MS, (outcome) =>
+      calls.call(this.peer, PUBLISH_MESSAGES, out.view(), CALL_MS, (outcome) =>
         this.ended(parcels, sentMs, outcome.kind === 'reply' ? outcome.body : undefined),
       );
     }

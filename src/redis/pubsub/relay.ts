@@ -8,10 +8,10 @@ import { ByteWriter, tryDecode } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { METHOD } from '../../rpc/protocol.ts';
 import {
   type Census,
   type CensusQuery,
+  COUNT_SUBSCRIBERS,
   type Publication,
   readCensus,
   readCensusQuery,
@@ -86,7 +86,7 @@ export class Relay {
     const out = new ByteWriter();
     writeCensusQuery(out, query);
     const ask = (peer: NodeId) =>
-      new Promise<CallOutcome>((done) => calls.call(peer, METHOD.subscribers, out.view(), CENSUS_MS, done));
+      new Promise<CallOutcome>((done) => calls.call(peer, COUNT_SUBSCRIBERS, out.view(), CENSUS_MS, done));
     for (const outcome of await Promise.all(peers().filter(isUp).map(ask))) {
       if (outcome.kind === 'refused' && outcome.code === 'value-too-large')
         throw new StoreError(outcome.code, outcome.message);

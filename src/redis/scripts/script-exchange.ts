@@ -8,7 +8,11 @@ import { type ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Calls } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import { defineMethod, type Method } from '../../rpc/method.ts';
+
+export const FETCH_SCRIPT = defineMethod('fetchScript', 62);
+export const KEEP_SCRIPT = defineMethod('keepScript', 63);
+export const FLUSH_SCRIPTS = defineMethod('flushScripts', 64);
 
 /** The cache of this node. Texts are byte strings: one character per byte. */
 export interface LocalScripts {
@@ -45,7 +49,7 @@ export class ScriptExchange {
 
   /** Copies a script from the first peer that has it, if any. */
   pull(sha: string): Promise<void> {
-    return this.ask(this.promptPeers(), METHOD.fetchScript, new ByteWriter().string(sha).view(), (reply) => {
+    return this.ask(this.promptPeers(), FETCH_SCRIPT, new ByteWriter().string(sha).view(), (reply) => {
       const text = reply.remaining > 0 ? tryDecode(() => reply.latin1()) : undefined;
       if (text !== undefined) this.local.keep(text);
       return text !== undefined;
@@ -54,7 +58,7 @@ export class ScriptExchange {
 
   /** Copies a script to the peers, so that it outlives this process. */
   async share(text: string): Promise<void> {
-    if (text.length <= TEXT_BYTES_MAX) await this.ask(this.promptPeers(), METHOD.keepScript, encodeText(text));
+    if (text.length <= TEXT_BYTES_MAX) await this.ask(this.promptPeers(), KEEP_SCRIPT, encodeText(text));
   }
 
   /** Clears the caches of the peers. Late ones are told too, or their scripts would come back. */
@@ -62,8 +66,8 @@ export class ScriptExchange {
     const { peers, isUp, calls } = this.deps;
     const prompt = this.promptPeers();
     for (const peer of peers())
-      if (isUp(peer) && !prompt.includes(peer)) calls.call(peer, METHOD.flushScripts, EMPTY, CALL_MS, () => {});
-    return this.ask(prompt, METHOD.flushScripts, EMPTY);
+      if (isUp(peer) && !prompt.includes(peer)) calls.call(peer, FLUSH_SCRIPTS, EMPTY, CALL_MS, () => {});
+    return this.ask(prompt, FLUSH_SCRIPTS, EMPTY);
   }
 
   readonly handleFetch: RequestHandler = (body, request) => {
@@ -89,7 +93,7 @@ export class ScriptExchange {
   /** Resolves when all have replied, a reply suffices, or the time is over. Later replies are ignored. */
   private ask(
     peers: readonly NodeId[],
-    method: number,
+    method: Method,
     body: Uint8Array,
     suffices: (reply: ByteReader) => boolean = () => false,
   ): Promise<void> {

@@ -6,8 +6,8 @@ import { parseScope } from '../../core/access/access-rules.ts';
 import type { ClusterAccess } from '../../core/cluster/access.ts';
 import { nodeId } from '../../core/ids.ts';
 import { newToken } from '../../serving/guard.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
 import { systemRandom } from '../../system/system-random.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 
 /** Three nodes: this is the first, and the last has run longest. */
 class ClusterStore extends MemoryStore {

@@ -1,4 +1,5 @@
 /** A repair of contents that continues while its partition is dropped, or while another one begins. */
+
 import { beforeEach, expect, it } from 'vitest';
 import { containerOf, dot, dots } from '../../../test/support/causality.ts';
 import { createCommand, History } from '../../../test/support/cluster-states.ts';
@@ -13,10 +14,9 @@ import { MembershipView } from '../../membership/membership-view.ts';
 import { Replicas } from '../../replica/replicas.ts';
 import { Calls } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { METHOD } from '../../rpc/protocol.ts';
 import { ContentChecks, ContentRepair } from './content-repair.ts';
 import { ContentScan } from './content-scan.ts';
-import { readCompareRequest, writeCompareReply } from './sync-messages.ts';
+import { COMPARE, readCompareRequest, writeCompareReply } from './sync-messages.ts';
 
 const [self, n2, n3] = ['n1', 'n2', 'n3'].map(nodeId) as [NodeId, NodeId, NodeId];
 const at = partition(1);
@@ -35,10 +35,8 @@ const stored = () => disk.store.scan(at, undefined, 10).map(({ key }) => key);
 async function callsOf(network: MemoryNetwork, node: NodeId, compare?: RequestHandler): Promise<Calls> {
   const transport = network.transport(node);
   transport.setPeers(peersInMemory(...[self, n2, n3].filter((id) => id !== node)));
-  const calls = new Calls({
-    ...{ transport, clock: disk.clock, random: seededRandom(1), logger: memoryLogger(), notices: new Map() },
-    ...{ requests: new Map(compare && [[METHOD.compare, compare]]), onConnected: () => {}, onDisconnected: () => {} },
-  });
+  const calls = new Calls({ transport, clock: disk.clock, random: seededRandom(1), logger: memoryLogger() });
+  if (compare !== undefined) calls.serve(COMPARE, compare);
   await calls.start();
   return calls;
 }

@@ -10,9 +10,8 @@ import { logIndex, memberNumber, partition } from '../../core/ids.ts';
 import { MembershipView } from '../../membership/membership-view.ts';
 import { Calls } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { METHOD } from '../../rpc/protocol.ts';
 import { OwnerClocks } from '../hinted-handoff/hinted-handoff.ts';
-import { readSyncRequest, writeSyncReply } from './sync-messages.ts';
+import { readSyncRequest, SYNC, writeSyncReply } from './sync-messages.ts';
 
 const view = new MembershipView(new History(createCommand()).present);
 const OWNER = memberNumber(2);
@@ -52,9 +51,9 @@ describe('the clocks of owners for which there are hints', () => {
     const network = new MemoryNetwork(clock);
     const start = async (node: typeof n1, seed: number): Promise<Calls> => {
       const transport = network.transport(node);
-      const requests = new Map([[METHOD.sync, replies]]);
       const ports = { clock, random: seededRandom(seed), logger: memoryLogger() };
-      const calls = new Calls({ transport, ...ports, requests, notices: new Map() });
+      const calls = new Calls({ transport, ...ports });
+      calls.serve(SYNC, replies);
       await calls.start();
       transport.setPeers(peersInMemory(n1, n2));
       return calls;

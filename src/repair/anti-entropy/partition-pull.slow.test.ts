@@ -15,10 +15,10 @@ import { MembershipView } from '../../membership/membership-view.ts';
 import { Replicas } from '../../replica/replicas.ts';
 import { Calls } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import type { Method } from '../../rpc/method.ts';
 import { PartitionPull, PullThrottle } from './partition-pull.ts';
 import { withoutSeen } from './sync-handlers.ts';
-import { readCompareRequest, writeCompareReply, writeMissingReply } from './sync-messages.ts';
+import { COMPARE, readCompareRequest, SEND_MISSING, writeCompareReply, writeMissingReply } from './sync-messages.ts';
 
 const self = nodeId('n1');
 const peer = nodeId('n2');
@@ -92,8 +92,8 @@ async function begin(): Promise<void> {
     peer,
     self,
     new Map([
-      [METHOD.missing, unknownKeys],
-      [METHOD.compare, nextPiece],
+      [SEND_MISSING, unknownKeys],
+      [COMPARE, nextPiece],
     ]),
   );
   isBehind = false;
@@ -120,13 +120,17 @@ async function end(): Promise<void> {
 beforeEach(begin);
 afterEach(end);
 
-async function callsOf(node: NodeId, other: NodeId, requests: ReadonlyMap<number, RequestHandler>): Promise<Calls> {
+async function callsOf(node: NodeId, other: NodeId, requests: ReadonlyMap<Method, RequestHandler>): Promise<Calls> {
   const transport = network.transport(node);
   transport.setPeers(peersInMemory(other));
   const calls = new Calls({
-    ...{ transport, clock: disk.clock, random: seededRandom(1), logger: memoryLogger(), requests },
-    ...{ notices: new Map(), onConnected: () => {}, onDisconnected: () => {}, pendingMax: 10 },
+    transport,
+    clock: disk.clock,
+    random: seededRandom(1),
+    logger: memoryLogger(),
+    pendingMax: 10,
   });
+  for (const [method, handler] of requests) calls.serve(method, handler);
   await calls.start();
   return calls;
 }

@@ -12,8 +12,9 @@ import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { FullComparison, PartitionReplica, Pull } from '../../replica/partition/partition-replica.ts';
 import type { Replicas } from '../../replica/replicas.ts';
 import type { Calls } from '../../rpc/calls.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import type { Method } from '../../rpc/method.ts';
 import {
+  COMPARE,
   type CompareReply,
   type CompareRequest,
   type MissingReply,
@@ -21,6 +22,7 @@ import {
   readCompareReply,
   readMissingReply,
   SCAN_BYTES,
+  SEND_MISSING,
   writeCompareRequest,
   writeMissingRequest,
 } from './sync-messages.ts';
@@ -123,7 +125,7 @@ export class PartitionPull implements Pull {
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
     writeMissingRequest(out, { epoch: this.view.epoch, partition: this.partition, causalClock });
-    return call(this.deps.calls, this.peer, METHOD.missing, out, readMissingReply, this.noteTimeout);
+    return call(this.deps.calls, this.peer, SEND_MISSING, out, readMissingReply, this.noteTimeout);
   }
 
   /**
@@ -267,13 +269,13 @@ export function requestCompare(
 ): Promise<CompareReply | undefined> {
   const out = new ByteWriter();
   writeCompareRequest(out, request);
-  return call(calls, peer, METHOD.compare, out, readCompareReply, onTimeout);
+  return call(calls, peer, COMPARE, out, readCompareReply, onTimeout);
 }
 
 async function call<T>(
   calls: Calls,
   peer: NodeId,
-  method: number,
+  method: Method,
   out: ByteWriter,
   read: (body: ByteReader) => T,
   onTimeout: () => void,

@@ -24,15 +24,18 @@ import {
 import { MembershipView } from '../../membership/membership-view.ts';
 import { Replicas } from '../../replica/replicas.ts';
 import { IncomingRequest } from '../../rpc/incoming.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import type { Method } from '../../rpc/method.ts';
 import { InSyncPeers } from './in-sync-peers.ts';
 import { syncHandlers } from './sync-handlers.ts';
 import {
+  COMPARE,
   type CompareReply,
   type MissingReply,
   readCompareReply,
   readMissingReply,
   readSyncReply,
+  SEND_MISSING,
+  SYNC,
   SYNC_LIMITS,
   writeCompareRequest,
   writeMissingRequest,
@@ -61,7 +64,7 @@ interface Queried {
 
 /** The response to the second node. */
 async function query(
-  method: number,
+  method: Method,
   write: (out: ByteWriter) => void,
   { dotsMax = 100 }: Queried = {},
 ): Promise<ByteReader> {
@@ -85,7 +88,7 @@ async function query(
   };
   const out = new ByteWriter();
   write(out);
-  const request = new IncomingRequest(sender, peer, 1, 1, method, 1000);
+  const request = new IncomingRequest(sender, peer, 1, 1, method.id, 1000);
   let failure: unknown;
   const handled = Promise.resolve(handler?.(new ByteReader(out.copy()), request)).catch((error: unknown) => {
     failure = error;
@@ -103,7 +106,7 @@ async function query(
 const queryMissing = async (theirs: DotSet, queried?: Queried): Promise<MissingReply> =>
   readMissingReply(
     await query(
-      METHOD.missing,
+      SEND_MISSING,
       (out) => writeMissingRequest(out, { epoch: epoch(1), partition: p0, causalClock: theirs }),
       queried,
     ),
@@ -111,9 +114,7 @@ const queryMissing = async (theirs: DotSet, queried?: Queried): Promise<MissingR
 
 const queryCompare = async (after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply> =>
   readCompareReply(
-    await query(METHOD.compare, (out) =>
-      writeCompareRequest(out, { epoch: epoch(1), partition: p0, after, withAllVersions }),
-    ),
+    await query(COMPARE, (out) => writeCompareRequest(out, { epoch: epoch(1), partition: p0, after, withAllVersions })),
   );
 
 const bytesOf = ({ keys }: CompareReply): number => keys.reduce((sum, one) => sum + one.bytes, 0);
@@ -148,7 +149,7 @@ describe('an owner that is asked whether the clocks are equal', () => {
   it('knows that they were, though its own goes on while what it had is flushed', async () => {
     disk.store.apply(p0, key, undefined, [dot('2.4.1')]);
     const digests = [{ partition: p0, digest: digest(dots('2.4.1')), content: undefined }];
-    const reply = query(METHOD.sync, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }));
+    const reply = query(SYNC, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }));
     disk.store.apply(p0, key, undefined, [dot('1.4.1')]);
     expect(readSyncReply(await reply).differing).toEqual([]);
     expect(replicas.of(p0).peer(peer)).toMatchObject({ theirs: dots('2.4.1'), divergedSinceMs: undefined });
@@ -162,7 +163,7 @@ it('tells nothing before it has its grant: its folder may be an older copy (agre
   await expect(queryMissing([])).rejects.toMatchObject(rejected);
   await expect(queryCompare(undefined)).rejects.toMatchObject(rejected);
   const digests = [{ partition: p0, digest: digest(dots('2.4.1')), content: undefined }];
-  await expect(query(METHOD.sync, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }))).rejects.toMatchObject(
+  await expect(query(SYNC, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }))).rejects.toMatchObject(
     rejected,
   );
   expect(replicas.of(p0).peer(peer).theirs).toBeUndefined();

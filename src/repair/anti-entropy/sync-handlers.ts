@@ -9,23 +9,27 @@ import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { hasTouch } from '../../core/causality/touch.ts';
 import { type Epoch, epoch as epochOf, type NodeId, type ObjectKey, type Partition } from '../../core/ids.ts';
 import { NO_INCARNATION } from '../../membership/permissions.ts';
-import type { Admit } from '../../replica/handlers/admission.ts';
+import type { Admit } from '../../replica/admission.ts';
 import { decodeStored } from '../../replica/partition/damaged-records.ts';
 import { keysOfDots } from '../../replica/partition/dot-log.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import type { Replicas } from '../../replica/replicas.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { METHOD } from '../../rpc/protocol.ts';
+import type { Method } from '../../rpc/method.ts';
 import type { ContentChecks } from './content-repair.ts';
 import type { InSyncPeers } from './in-sync-peers.ts';
 import {
+  CHECK_UNCHANGED,
+  COMPARE,
   type ComparedKey,
   type PartitionDigest,
   readCompareRequest,
   readMissingRequest,
   readSyncRequest,
   SCAN_BYTES,
+  SEND_MISSING,
   type SentKey,
+  SYNC,
   type SyncLimits,
   type SyncReply,
   writeCompareReply,
@@ -52,12 +56,12 @@ export interface SyncHandlerDeps {
 }
 
 /** Serves the other owners' syncs from flushed state: each reply is a snapshot, and waits for its flush. */
-export function syncHandlers(deps: SyncHandlerDeps): ReadonlyMap<number, RequestHandler> {
+export function syncHandlers(deps: SyncHandlerDeps): ReadonlyMap<Method, RequestHandler> {
   return new Map([
-    [METHOD.sync, syncHandler(deps)],
-    [METHOD.unchanged, unchangedHandler(deps)],
-    [METHOD.missing, missingHandler(deps)],
-    [METHOD.compare, compareHandler(deps)],
+    [SYNC, syncHandler(deps)],
+    [CHECK_UNCHANGED, unchangedHandler(deps)],
+    [SEND_MISSING, missingHandler(deps)],
+    [COMPARE, compareHandler(deps)],
   ]);
 }
 

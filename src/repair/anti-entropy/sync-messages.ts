@@ -10,6 +10,7 @@
  *
  * Everything sent was flushed before (rule sync-flushed-only), and each reply shows objects and clock of one moment.
  */
+
 import { type ByteReader, type ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { type Container, decodeContainer, EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import { type Dot, readDot, writeDot } from '../../core/causality/dot.ts';
@@ -24,6 +25,13 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../../core/ids.ts';
+import { defineMethod } from '../../rpc/method.ts';
+
+export const SYNC = defineMethod('sync', 20, { hasEpoch: true });
+export const SEND_MISSING = defineMethod('missing', 21, { hasEpoch: true });
+export const COMPARE = defineMethod('compare', 22, { hasEpoch: true });
+/** Asks an owner that had the same data as this node whether that is still true. */
+export const CHECK_UNCHANGED = defineMethod('unchanged', 28, { hasEpoch: true });
 
 /** Size limits of a reply. The requester continues where it ended. */
 export interface SyncLimits {

@@ -7,13 +7,12 @@ import type { CatchUp } from '../../membership/joining/catch-up.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Permissions } from '../../membership/permissions.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
-import { METHOD } from '../../rpc/protocol.ts';
 import type { OwnershipSteps } from '../rebalancing/ownership-steps.ts';
 import { type ContentChecks, ContentRepair } from './content-repair.ts';
 import type { ContentScan } from './content-scan.ts';
 import type { InSyncPeers } from './in-sync-peers.ts';
 import { PartitionPull, type PullDeps } from './partition-pull.ts';
-import { readSyncReply, type SyncReply, writeSyncRequest } from './sync-messages.ts';
+import { CHECK_UNCHANGED, readSyncReply, SYNC, type SyncReply, writeSyncRequest } from './sync-messages.ts';
 
 export interface SyncSessionDeps extends PullDeps {
   readonly self: NodeId;
@@ -182,7 +181,7 @@ export class SyncSession {
       !detector.isUp(peer, clock.monotonicMs())
     )
       return false;
-    const outcome = await calls.request(peer, METHOD.unchanged, new ByteWriter().varint(view.epoch).view(), CALL_MS);
+    const outcome = await calls.request(peer, CHECK_UNCHANGED, new ByteWriter().varint(view.epoch).view(), CALL_MS);
     return outcome.kind === 'reply' && tryDecode(() => outcome.body.u8()) === 1;
   }
 
@@ -206,7 +205,7 @@ export class SyncSession {
       content,
     }));
     writeSyncRequest(out, { epoch: view.epoch, digests });
-    const outcome = await calls.request(peer, METHOD.sync, out.view(), CALL_MS);
+    const outcome = await calls.request(peer, SYNC, out.view(), CALL_MS);
     if (outcome.kind === 'refused' && outcome.code === 'not-ready') this.listener.notReady(peer);
     const reply = outcome.kind === 'reply' ? tryDecode(() => readSyncReply(outcome.body)) : undefined;
     if (reply === undefined) return new Map();

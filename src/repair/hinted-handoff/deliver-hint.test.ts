@@ -12,11 +12,10 @@ import { dotSetOf } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
 import { type MemberNumber, memberNumber, type NodeId, nodeId, objectKey, partition } from '../../core/ids.ts';
 import { MembershipView } from '../../membership/membership-view.ts';
-import { replicateHandler, writeIngester } from '../../replica/handlers/replicate.ts';
 import { HintStore } from '../../replica/hints/hint-store.ts';
+import { REPLICATE, replicateHandler, writeIngester } from '../../replica/messages/replicate.ts';
 import { Replicas } from '../../replica/replicas.ts';
 import { Calls } from '../../rpc/calls.ts';
-import { METHOD } from '../../rpc/protocol.ts';
 import { deliverHint } from './hinted-handoff.ts';
 
 const at = partition(0);
@@ -81,18 +80,10 @@ async function nodeOf(self: NodeId, network: MemoryNetwork, view: MembershipView
   transport.setPeers(peersInMemory(...names.filter((id) => id !== self)));
   const ingest = writeIngester({ replicas, store, admit: () => {} });
   const replicate = replicateHandler(ingest, store);
-  const calls = new Calls({
-    ...{ transport, clock, random: seededRandom(1), logger: memoryLogger(), notices: new Map(), pendingMax: 10 },
-    ...{ onConnected: () => {}, onDisconnected: () => {} },
-    requests: new Map([
-      [
-        METHOD.replicate,
-        (...message) => {
-          if (rejects()) throw new StoreError('overloaded', 'not now');
-          return replicate(...message);
-        },
-      ],
-    ]),
+  const calls = new Calls({ transport, clock, random: seededRandom(1), logger: memoryLogger(), pendingMax: 10 });
+  calls.serve(REPLICATE, (...message) => {
+    if (rejects()) throw new StoreError('overloaded', 'not now');
+    return replicate(...message);
   });
   await calls.start();
   return { self, store, calls, ingest };

@@ -10,12 +10,11 @@ import type { FailureDetector } from '../../membership/failure-detection/failure
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Permissions } from '../../membership/permissions.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
-import { type ReplicateDeps, replicate } from '../../replica/handlers/replicate.ts';
 import type { HintStore } from '../../replica/hints/hint-store.ts';
+import { type ReplicateDeps, replicate } from '../../replica/messages/replicate.ts';
 import type { Calls } from '../../rpc/calls.ts';
-import { METHOD } from '../../rpc/protocol.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
-import { readSyncReply, writeSyncRequest } from '../anti-entropy/sync-messages.ts';
+import { readSyncReply, SYNC, writeSyncRequest } from '../anti-entropy/sync-messages.ts';
 
 export interface DeliverDeps extends ReplicateDeps {
   readonly store: Store;
@@ -288,7 +287,7 @@ export class OwnerClocks {
     const out = new ByteWriter();
     const digests = view.partitionsOf(id).map((partition) => ({ partition, digest: NO_DIGEST, content: undefined }));
     writeSyncRequest(out, { epoch: view.epoch, digests });
-    this.calls.call(id, METHOD.sync, out.view(), CALL_MS, (outcome) => {
+    this.calls.call(id, SYNC, out.view(), CALL_MS, (outcome) => {
       const reply = outcome.kind === 'reply' ? tryDecode(() => readSyncReply(outcome.body)) : undefined;
       if (reply !== undefined) latest.clocks = new Map(reply.differing.map((one) => [one.partition, one.causalClock]));
     });

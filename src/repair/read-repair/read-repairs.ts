@@ -1,8 +1,8 @@
 import type { Clock } from '../../contracts/ports.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { type ReplicateCallback, type ReplicateDeps, replicate } from '../../replica/handlers/replicate.ts';
+import { REPLICATE, type ReplicateCallback, type ReplicateDeps, replicate } from '../../replica/messages/replicate.ts';
+import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { CallDone } from '../../rpc/calls.ts';
-import { METHOD, type ReplicateRequest } from '../../rpc/protocol.ts';
 
 export interface ReadRepairsDeps extends ReplicateDeps {
   readonly clock: Clock;
@@ -63,7 +63,7 @@ export class ReadRepairs {
   /** Repairs another owner before the response (rule monotonic-reads). `update` is an encoded `ReplicateRequest`. */
   writeBackTo(owner: NodeId, update: Uint8Array, timeoutMs: number, done: CallDone): void {
     this.counts.writtenBack++;
-    this.deps.calls.call(owner, METHOD.replicate, update, timeoutMs, done);
+    this.deps.calls.call(owner, REPLICATE, update, timeoutMs, done);
   }
 
   stats(): Readonly<ReadRepairs['counts']> {

@@ -7,19 +7,11 @@ import { dotSetOf, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
 import { statsOf } from '../../core/kinds/sibling-stats.ts';
-import type { RequestHandler } from '../../rpc/incoming.ts';
-import {
-  ACK,
-  type HintRequest,
-  type KeyAddress,
-  readHintRequest,
-  readReadRequest,
-  writeHintReply,
-} from '../../rpc/protocol.ts';
-import type { Admit } from '../handlers/admission.ts';
+import type { KeyAddress } from '../messages/key-address.ts';
 import { type LocalWrite, type Replicas, repeatedWrite } from '../replicas.ts';
 import type { MayContinue, WriteToStore } from '../writes/client-write.ts';
 import type { NewVersions } from '../writes/new-versions.ts';
+import type { HintRequest } from '../writes/replicated-write.ts';
 import type { HintChanged, HintStore } from './hint-store.ts';
 
 export interface FallbackDeps {
@@ -196,36 +188,4 @@ export function decodeCounter(bytes: Uint8Array): Dot {
   const dot = readDot(source);
   source.end();
   return dot;
-}
-
-export interface HintHandlerDeps extends FallbackDeps {
-  readonly fallback: Fallback;
-  readonly admit: Admit;
-}
-
-export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDeps): RequestHandler {
-  return (body, request) => {
-    const hint = readHintRequest(body);
-    admit('hint', hint);
-    const sequence = fallback.storeHint(hint);
-    const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
-    return request.replyAfter(flush, ACK);
-  };
-}
-
-/**
- * Returns what the hints hold of a key, once that is durable. An empty reply proves nothing. It waits like other reads,
- * because the hints of an outdated data folder must be checked first (rule agreed-retirement).
- */
-export function readHintHandler({ hints, store, admit, replicas }: HintHandlerDeps): RequestHandler {
-  const out = new ByteWriter();
-  return async (body, request) => {
-    const address = readReadRequest(body);
-    admit('readHint', address);
-    const hint = hints.mergedHint(address.key);
-    if (hint !== undefined && hint.sequence !== 0)
-      await store.durable(hint.sequence, replicas.ownership.durability(address.epoch));
-    writeHintReply(out.reset(), hint);
-    request.reply(out.view());
-  };
 }

@@ -6,7 +6,7 @@ import { type DotSet, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { type HintedWrites, mergeHinted, sameHinted } from '../../core/causality/hinted-writes.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
-import type { KeyAddress } from '../../rpc/protocol.ts';
+import type { KeyAddress } from '../messages/key-address.ts';
 import { tryRead } from '../partition/damaged-records.ts';
 import {
   DamagedHints,

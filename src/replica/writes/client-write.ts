@@ -2,8 +2,31 @@ import type { Container, CoordinatedWrite } from '../../core/causality/container
 import type { Dot } from '../../core/causality/dot.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
+import type { KeyChange } from '../../core/key-change.ts';
 import type { SumState } from '../../core/kinds/crdt/sum-states.ts';
-import type { ForwardedWrite } from '../../rpc/protocol.ts';
+import type { Receipt } from '../../core/kinds/receipt.ts';
+import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
+import type { KeyAddress } from '../messages/key-address.ts';
+
+/** A client's write, forwarded to the node that coordinates it. It is never forwarded again. */
+export interface ForwardedWrite extends KeyAddress {
+  /** The coordinator resolves levels such as `quorum`, because its view of the owners may be newer. */
+  readonly w: QuorumLevel;
+  readonly pw: QuorumLevel;
+  /** Whether fallbacks may accept the write for unreachable owners (sloppy quorum). */
+  readonly sloppy: boolean;
+  readonly returnValue: boolean;
+  /** Undefined for a blind write. */
+  readonly context: DotSet | undefined;
+  readonly change: KeyChange;
+  /** The TTL from the time when the coordinator accepts the value, or an absolute expiry time: see `endMs`. */
+  readonly ttlMs?: number | undefined;
+  readonly idempotencyKey?: string | undefined;
+  /** Receipts of earlier writes, from the client's context. */
+  readonly receipts?: readonly Receipt[] | undefined;
+  /** States of counters that the client has seen. */
+  readonly sums?: readonly SumState[] | undefined;
+}
 
 /** A write as its coordinator stores it. The node that received it may have fixed its place among the key's writes. */
 export interface WriteToStore extends ForwardedWrite {

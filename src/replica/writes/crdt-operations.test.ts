@@ -11,8 +11,8 @@ import { epoch, objectKey, partition } from '../../core/ids.ts';
 import type { Step } from '../../core/kinds/crdt/operation.ts';
 import { reduce, visible } from '../../core/kinds/reduction.ts';
 import { headOf } from '../../core/kinds/version.ts';
-import type { ForwardedWrite } from '../../rpc/protocol.ts';
 import { CapacityGuard } from './capacity-guard.ts';
+import type { ForwardedWrite } from './client-write.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };
 const [here, there] = [actor(1, 1), actor(2, 1)];

@@ -6,12 +6,13 @@ import { StoreError } from '../../contracts/errors.ts';
 import { nodeId } from '../../core/ids.ts';
 import { Calls } from '../calls.ts';
 import type { RequestHandler } from '../incoming.ts';
+import { defineMethod, type Method } from '../method.ts';
 
 const A = nodeId('a');
 const B = nodeId('b');
-const ECHO = 1;
-const REJECTS = 2;
-const NOTE = 3;
+const ECHO = defineMethod('echo', 1);
+const REJECTS = defineMethod('rejects', 2);
+const NOTE = defineMethod('note', 3);
 /** A reply has neither method nor time. */
 const SHORTER_REPLY_BYTES = 2;
 const HEADERS_BYTES_MAX = 40;
@@ -19,14 +20,16 @@ const HEADERS_BYTES_MAX = 40;
 async function pair() {
   const clock = new ManualClock();
   const network = new MemoryNetwork(clock);
-  const requests = new Map<number, RequestHandler>([
+  const requests = new Map<Method, RequestHandler>([
     [ECHO, (body, request) => request.reply(body.rest())],
     [REJECTS, () => Promise.reject(new StoreError('not-ready', 'not yet'))],
   ]);
   const start = async (seed: number) => {
     const transport = network.transport(seed === 1 ? A : B);
     const [random, logger] = [seededRandom(seed), memoryLogger()];
-    const calls = new Calls({ transport, clock, random, logger, requests, notices: new Map([[NOTE, () => {}]]) });
+    const calls = new Calls({ transport, clock, random, logger });
+    for (const [method, handler] of requests) calls.serve(method, handler);
+    calls.listen(NOTE, () => {});
     await calls.start();
     transport.setPeers(peersInMemory(A, B));
     return calls;
@@ -36,7 +39,8 @@ async function pair() {
   return { clock, a, b };
 }
 
-const sent = ({ sentBytes }: Calls): readonly number[] => [ECHO, REJECTS, NOTE].map((method) => sentBytes[method] ?? 0);
+const sent = ({ sentBytes }: Calls): readonly number[] =>
+  [ECHO, REJECTS, NOTE].map((method) => sentBytes[method.id] ?? 0);
 
 describe('what a node sends', () => {
   it('is counted by method: a question where it is asked, its answer where it is given', async () => {

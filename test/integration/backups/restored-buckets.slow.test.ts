@@ -1,4 +1,5 @@
 /** Backups that differ in more than their writes: in the versions that were accepted, or in their buckets. */
+
 import { pack, unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
@@ -8,12 +9,12 @@ import type { BucketProperties } from '../../../src/core/cluster/bucket-properti
 import { partition } from '../../../src/core/ids.ts';
 import { decodeMetadata, encodeMetadata } from '../../../src/features/backups/backup-stream.ts';
 import { restoredCluster } from '../../../src/features/backups/restored-cluster.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { systemRandom } from '../../../src/system/system-random.ts';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../support/backups.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
 
 const PARTITIONS = 4;

@@ -2,11 +2,11 @@ import { describe, expect, it, vi } from 'vitest';
 import { StoreError } from '../../../src/contracts/errors.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { keyOf, nodeId, partition } from '../../../src/core/ids.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { roll } from '../../simulator/world/chance.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { isHeartbeat, isRaft, isReply, requestMethod, withoutDeadline } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
 
 async function started(options: InProcessOptions = {}) {

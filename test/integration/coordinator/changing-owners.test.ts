@@ -2,9 +2,9 @@ import { expect, it } from 'vitest';
 import type { GetRequest } from '../../../src/coordinator/api.ts';
 import type { StagedChange } from '../../../src/core/cluster/cluster-state.ts';
 import { type NodeId, nodeId } from '../../../src/core/ids.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
 
 interface Case {

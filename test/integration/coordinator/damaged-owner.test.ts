@@ -1,14 +1,15 @@
 /**
  * Writes to a key whose first owner cannot read its record: other owners serve the key until the record is repaired.
  */
+
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { StoreError } from '../../../src/contracts/errors.ts';
 import type { GetResult, WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
 import { objectKey } from '../../../src/core/ids.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, inReadOrder, put, remove, valuesOf } from '../../support/requests.ts';
 
 const KEY = 'k';

@@ -2,9 +2,9 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
 import type { ReadExplanation, WriteExplanation } from '../../../src/coordinator/explanation.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, remove } from '../../support/requests.ts';
 
 /** Four nodes with n = 3: one of them, the stranger, does not own the key. */

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
 import { SlowestRequests, SlowLog } from '../../../src/coordinator/slow-log.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, inReadOrder, put } from '../../support/requests.ts';
 
 const SLOW_MS = 20;

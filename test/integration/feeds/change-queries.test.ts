@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { FeedRequest, FeedStep } from '../../../src/features/feeds/change-feed.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { inReadOrder, put, valuesOf } from '../../support/requests.ts';
 import { SICKNESSES } from '../../support/sick-nodes.ts';
 

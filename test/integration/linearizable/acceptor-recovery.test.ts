@@ -1,7 +1,7 @@
 import { beforeAll, expect, it } from 'vitest';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 
 const inNames = { bucket: 'names' };

@@ -5,9 +5,9 @@ import { HEDGE_MS_MAX } from '../../../src/core/quorum/hedge-delay.ts';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
 import { decodeReplies, updateOf } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply, requestMethod, withoutDeadline } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
 
 const inNames = { bucket: 'names' };

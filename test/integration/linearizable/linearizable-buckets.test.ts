@@ -1,9 +1,9 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
 import { READS } from '../../../src/core/quorum/hedge-delay.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply, requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
 
 const inNames = { bucket: 'names' };

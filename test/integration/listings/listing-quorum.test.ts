@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import type { ListKeysRequest } from '../../../src/coordinator/api.ts';
 import type { QuorumLevel } from '../../../src/core/quorum/quorum-spec.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { put, remove, valuesOf } from '../../support/requests.ts';
 
 const REPAIRS: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare, METHOD.hint];

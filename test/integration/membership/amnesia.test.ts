@@ -2,13 +2,14 @@
  * Rules loss-is-noticed, rejoin-after-loss, new-id-after-loss: a folder that has lost data, until its loss is noticed,
  * and until it has its next grant.
  */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Actor, Dot } from '../../../src/core/causality/dot.ts';
 import { dotSetOf } from '../../../src/core/causality/dot-set.ts';
 import { epoch, nodeId, objectKey } from '../../../src/core/ids.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 
 let cluster: InProcessCluster;

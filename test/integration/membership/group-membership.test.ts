@@ -2,14 +2,15 @@
  * Rule rejoin-after-loss: a node may lose its place in the metadata group after it was granted a start, and before the
  * grant is on its disk.
  */
+
 import { pack, unpack } from 'msgpackr';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../../src/core/bytes.ts';
 import { partition } from '../../../src/core/ids.ts';
 import { writeNotice } from '../../../src/rpc/envelope.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, noticeBody } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 
 let cluster: InProcessCluster;
 const membershipOf = (id: string) => cluster.node(id).membership;

@@ -1,13 +1,15 @@
 /** An entry of a later release in the metadata log, which this one cannot read. */
+
 import { pack, unpack } from 'msgpackr';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { ByteWriter } from '../../../src/core/bytes.ts';
 import { invariant } from '../../../src/core/invariant.ts';
 import { encodeCommand, NEW_COMMANDS } from '../../../src/membership/raft-group/command-codec.ts';
 import { writeNotice } from '../../../src/rpc/envelope.ts';
-import { METHOD, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, noticeBody } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 
 const LATER = pack({ kind: 'rename', from: 'old', to: 'new' });
 const raftNotice = (body: object) => writeNotice(new ByteWriter().varint(0), METHOD.raft, pack(body)).copy();

@@ -2,14 +2,15 @@
  * Rules loss-is-noticed, rejoin-after-loss, new-id-after-loss: a folder that was emptied, or restored from a copy, is
  * recognised; its node comes back, and no write is missing.
  */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import { dotSetOf } from '../../../src/core/causality/dot-set.ts';
 import { epoch, nodeId, objectKey } from '../../../src/core/ids.ts';
 import { raftId } from '../../../src/core/raft/types.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import type { Loses } from '../../support/faulty-ports.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isProposal, isRaft, isReply, requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
 
 /**

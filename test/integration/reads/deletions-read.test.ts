@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';
 
 /** Three owners. The key's preference list is n2, n3, n1: so n1 reads with n2, and n2 with n3. */

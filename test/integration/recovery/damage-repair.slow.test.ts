@@ -1,10 +1,10 @@
 /** The sources from which a damaged record is restored when the other owners have not seen all of its writes. */
+
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../../src/core/bytes.ts';
 import { decodeContainer, writeContainer } from '../../../src/core/causality/container.ts';
 import { dotSetOf, writeDotSet } from '../../../src/core/causality/dot-set.ts';
 import { epoch } from '../../../src/core/ids.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import {
   damage,
   damagedAt,
@@ -19,6 +19,7 @@ import {
   write,
   writeWithout,
 } from '../../support/damaged-records.ts';
+import { METHOD } from '../../support/methods.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 
 /** Another key of the partition. */

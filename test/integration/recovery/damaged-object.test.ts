@@ -1,10 +1,11 @@
 /** An object that cannot be read from one owner's disk: everything else still works. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import { objectKey } from '../../../src/core/ids.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, remove } from '../../support/requests.ts';
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `key-${i}`);

@@ -2,11 +2,12 @@
  * A replica that is rebuilt from others keeps the receipts that it finds, even those of values that were replaced (rule
  * idempotent-retries).
  */
+
 import { expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { damage, type Setting, started } from '../../support/damaged-records.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 
 const COPIES: readonly unknown[] = [

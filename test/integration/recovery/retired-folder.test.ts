@@ -2,11 +2,12 @@
  * A folder that is restored after the actors that wrote to it were retired by owners which had not seen all of their
  * writes (rules agreed-retirement, loss-is-noticed).
  */
+
 import { expect, it } from 'vitest';
 import { memberNumber, objectKey } from '../../../src/core/ids.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `k${i}`);

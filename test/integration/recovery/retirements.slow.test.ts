@@ -14,12 +14,14 @@ import {
   partition,
 } from '../../../src/core/ids.ts';
 import { readRetirementRequest } from '../../../src/recovery/retirements.ts';
+import { KEEP_HINT, writeHintRequest } from '../../../src/replica/hints/hint-messages.ts';
 import { HINTS } from '../../../src/replica/hints/hint-records.ts';
+import { REPLICATE, writeReplicateRequest } from '../../../src/replica/messages/replicate.ts';
 import type { CallOutcome } from '../../../src/rpc/calls.ts';
-import { METHOD, writeHintRequest, writeReplicateRequest } from '../../../src/rpc/protocol.ts';
 import { containerOf } from '../../support/causality.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, requestMethod, requestOf } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';
 
 const PARTITIONS = 4;
@@ -73,7 +75,7 @@ function bring(to: string, from: string, key: string, dot: Dot): Promise<CallOut
   const message = { epoch, partition: place, key: objectKey('b', key), dots: [dot], container };
   const out = new ByteWriter();
   writeReplicateRequest(out, message);
-  return cluster.settle(cluster.node(from).calls.request(nodeId(to), METHOD.replicate, out.copy(), 1000));
+  return cluster.settle(cluster.node(from).calls.request(nodeId(to), REPLICATE, out.copy(), 1000));
 }
 
 beforeEach(async () => {
@@ -212,7 +214,7 @@ describe('a late write of an actor that has ended, and that a fallback was to ke
     const address = { epoch: state('n1').epoch, partition: at, key: objectKey('b', key) };
     const out = new ByteWriter();
     writeHintRequest(out, { target: memberNumber(3), ...address, dots: [dot], container: containerOf([dot]) });
-    return cluster.settle(cluster.node('n1').calls.request(nodeId(fallback), METHOD.hint, out.copy(), 1000));
+    return cluster.settle(cluster.node('n1').calls.request(nodeId(fallback), KEEP_HINT, out.copy(), 1000));
   }
 
   /** A key that the fallback does not own, and a write of n2 that no node has. */

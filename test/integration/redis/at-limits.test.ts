@@ -8,8 +8,8 @@ import type { Task } from '../../../src/redis/keys/key-group.ts';
 import { KeyQueue } from '../../../src/redis/keys/key-queue.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { Semaphore } from '../../../src/serving/load-limits.ts';
-import { MemoryStore } from '../../../src/serving/memory-store.ts';
 import type { Service } from '../../../src/serving/service.ts';
+import { MemoryStore } from '../../../src/testing/memory-store.ts';
 import { httpOptions } from '../../support/http-server.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 

@@ -3,9 +3,9 @@ import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
 import { decodeReplies, repliesFromSummary, updateOf } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply, requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get } from '../../support/requests.ts';
 
 const IN_REDIS = { bucket: 'redis' };

@@ -6,7 +6,7 @@ import { COMBINATIONS } from '../../../src/redis/procedures/combinations.ts';
 import { MOVES } from '../../../src/redis/procedures/moves.ts';
 import { KeyAccess } from '../../../src/redis/procedures/procedure.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
-import { MemoryStore } from '../../../src/serving/memory-store.ts';
+import { MemoryStore } from '../../../src/testing/memory-store.ts';
 import { httpOptions } from '../../support/http-server.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply } from '../../support/messages.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { partition } from '../../../src/core/ids.ts';
 import { isPageKey } from '../../../src/features/collections/tree/page.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 
 const range = (length: number, from = 0): number[] => Array.from({ length }, (_, index) => from + index);
 const item = (number: number): string => `${number}`.padEnd(100, '.');

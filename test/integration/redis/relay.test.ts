@@ -1,9 +1,9 @@
 import { beforeEach, expect, it } from 'vitest';
 import { WAIT_MS } from '../../../src/redis/pubsub/peer-link.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 
 let cluster: InProcessCluster;
 /** The texts that have reached each node, which has one subscriber. */

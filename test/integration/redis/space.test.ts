@@ -1,10 +1,11 @@
 /** Large collections take space in proportion to their members, and give it back even on a full disk. */
+
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../../src/core/bytes.ts';
 import { nodeId, objectKey, partition } from '../../../src/core/ids.ts';
 import { invariant } from '../../../src/core/invariant.ts';
+import { HOLD_PAGES } from '../../../src/features/collections/pages/page-holds.ts';
 import { isPageKey, pageNameIn } from '../../../src/features/collections/tree/page.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get } from '../../support/requests.ts';
@@ -207,7 +208,7 @@ describe('a reader', () => {
     const notice = new ByteWriter().string(objectKey('redis', 'k')).copy();
     for (const _ of range(10)) {
       for (const to of cluster.ids)
-        cluster.node(to === nodeId('n1') ? 'n2' : 'n1').calls.notify(to, METHOD.holdPages, notice);
+        cluster.node(to === nodeId('n1') ? 'n2' : 'n1').calls.notify(to, HOLD_PAGES, notice);
       await cluster.pass(1000);
     }
     expect(pageNames()).toEqual(held);

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../../src/serving/memory-store.ts';
+import { MemoryStore } from '../../../src/testing/memory-store.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { startRedis, TestClient } from '../../support/redis-server.ts';
 import { get } from '../../support/requests.ts';

@@ -1,12 +1,13 @@
 /** Whole nodes in this process, of which one has lost data: this is detected, and restored from the others. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import { decodeContainer, encodeContainer } from '../../../src/core/causality/container.ts';
 import { objectKey, type Partition, partition } from '../../../src/core/ids.ts';
 import { CONTENT_DIFFERS } from '../../../src/repair/anti-entropy/content-repair.ts';
 import { CONTENT_MISMATCH } from '../../../src/repair/anti-entropy/content-scan.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';
 
 /** An exchange with each peer comes after 3 s at the latest. */

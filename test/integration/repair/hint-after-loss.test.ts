@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { except, holds, KEY, started } from '../../support/damaged-records.ts';
 import { isReply, requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { put } from '../../support/requests.ts';
 
 const PULLS: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare];

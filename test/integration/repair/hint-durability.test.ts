@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 
 it('a hint stays until its owner has flushed it, also where writes are acknowledged unflushed (hint-until-durable)', async () => {

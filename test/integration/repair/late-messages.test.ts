@@ -1,11 +1,12 @@
 /** Messages and requests that outlive the stage in which they began, while partitions change their owners. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { StagedChange } from '../../../src/core/cluster/cluster-state.ts';
 import { isOwnershipStable } from '../../../src/core/cluster/ownership-change.ts';
 import { nodeId, partition } from '../../../src/core/ids.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, isReply, requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, put } from '../../support/requests.ts';
 
 const PARTITIONS = 8;

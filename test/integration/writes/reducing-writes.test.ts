@@ -1,4 +1,5 @@
 /** No limit refuses a write that adds no data, whichever node receives it. */
+
 import { describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
@@ -6,9 +7,9 @@ import type { Step } from '../../../src/core/kinds/crdt/operation.ts';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
 import { decodeReplies, updateOf } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
 
 /** Free space of a test disk, whose reserve is 54 MB. */

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import type { GetResult } from '../../../src/coordinator/api.ts';
 import { UNLIMITED } from '../../../src/core/cluster/bucket-properties.ts';
 import { objectKey } from '../../../src/core/ids.ts';
-import { METHOD } from '../../../src/rpc/protocol.ts';
 import { isHeartbeat, requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, put, remove, valuesOf } from '../../support/requests.ts';
 import { startWithBucket, touch } from '../../support/touches.ts';
 

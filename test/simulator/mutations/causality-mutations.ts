@@ -64,7 +64,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a blind write keeps what it replaces',
     rule: 'replace-only-seen',
-    checkers: ['clocks', 'resurrection', 'siblings', 'acknowledgements', 'convergence'],
+    checkers: ['clocks', 'resurrection', 'siblings', 'acknowledgements', 'convergence', 'blind writes'],
     seedsMax: 5,
     file: 'replica/writes/new-versions.js',
     find: 'coordinateWrite(container, causalClock, dot, version, context)',

@@ -174,7 +174,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a hint is acknowledged before its flush',
     rule: 'ack-after-flush',
-    file: 'replica/hints/fallback.js',
+    file: 'replica/hints/hint-messages.js',
     find: 'const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));',
     replace: 'const flush = undefined;',
     checkers: ['copies', 'acknowledged writes', 'hints'],
@@ -194,7 +194,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a fallback shows what its hints hold before their flush',
     rule: 'reply-after-flush',
-    file: 'replica/hints/fallback.js',
+    file: 'replica/hints/hint-messages.js',
     find: 'if (hint !== undefined && hint.sequence !== 0)',
     replace: 'if (false)',
     checkers: ['shown values', 'acknowledged writes'],

@@ -104,7 +104,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: "a replica answers a read before the flush of the key's last change",
     rule: 'reply-after-flush',
-    file: 'replica/handlers/read-handler.js',
+    file: 'replica/messages/read.js',
     find: 'if (snapshot.sequence !== 0)',
     replace: 'if (false)',
     checkers: ['shown values', 'strict quorum', 'contexts', 'convergence'],
@@ -297,9 +297,9 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a forwarded write is begun however long it was under way',
     rule: 'no-late-writes',
-    file: 'node/wiring/rpc-layer.js',
-    find: 'deadlineMethods: [METHOD.store, ',
-    replace: 'deadlineMethods: [',
+    file: 'coordinator/write/store-codec.js',
+    find: 'hasDeadline: true',
+    replace: 'hasDeadline: false',
     checkers: ['deadlines'],
     seedsMax: 60,
     features: ['keys', 'lag'],

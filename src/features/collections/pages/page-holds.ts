@@ -1,9 +1,11 @@
 import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import { type ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import { decodedObjectKey, type ObjectKey, type Partition } from '../../../core/ids.ts';
-import { METHOD } from '../../../rpc/protocol.ts';
+import { defineMethod } from '../../../rpc/method.ts';
 import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
 import { referencesOfHead } from '../tree/page-format.ts';
+
+export const HOLD_PAGES = defineMethod('holdPages', 43);
 
 const RENEW_MS = 1000;
 const HOLD_MS = 5000;
@@ -33,7 +35,7 @@ export class PageHolds {
     const renewal = new PeriodicTask(clock, () => {
       for (const { id } of currentView()?.holdersOf(partition) ?? [])
         if (id === self) this.renew(key, head);
-        else calls.notify(id, METHOD.holdPages, new ByteWriter().string(key).raw(head).view());
+        else calls.notify(id, HOLD_PAGES, new ByteWriter().string(key).raw(head).view());
       if (clock.monotonicMs() < endMs && !calls.isStopped) renewal.runAfter(RENEW_MS);
     });
     renewal.runAfter(RENEW_MS);

@@ -3,13 +3,13 @@ import { endsWithin, sleep } from '../../../contracts/ports.ts';
 import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { ByteWriter, tryDecode } from '../../../core/bytes.ts';
 import type { NodeId, ObjectKey, Partition } from '../../../core/ids.ts';
-import { METHOD, writeAddress } from '../../../rpc/protocol.ts';
+import { writeAddress } from '../../../replica/messages/key-address.ts';
 import { MissingPages, mapWithPages, type Page } from '../tree/page.ts';
 import { type PageReference, referencesOfHead, referencesOfPage } from '../tree/page-format.ts';
 import { lacksSpace } from './owner-space.ts';
 import type { PageAccess } from './page-access.ts';
 import type { PageDeps } from './page-deps.ts';
-import { readPages, writeNames } from './page-messages.ts';
+import { FETCH_PAGES, readPages, writeNames } from './page-messages.ts';
 
 const FETCH_MS = 2000;
 /** What one computation may fetch. It stays in memory until the computation succeeds. */
@@ -141,7 +141,7 @@ export class PageReader implements PageAccess {
     writeAddress(out, { epoch: requireView(this.deps).epoch, partition: this.partition, key: this.key });
     writeNames(out, names);
     const pages = await new Promise<readonly Page[] | undefined>((resolve) =>
-      calls.call(owner, METHOD.fetchPages, out.view(), FETCH_MS, (outcome) =>
+      calls.call(owner, FETCH_PAGES, out.view(), FETCH_MS, (outcome) =>
         resolve(outcome.kind === 'reply' ? tryDecode(() => readPages(outcome.body)) : undefined),
       ),
     );

@@ -8,12 +8,12 @@ import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/kinds/version.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import type { Permissions } from '../../../membership/permissions.ts';
+import { type Admit, checkBackpressure } from '../../../replica/admission.ts';
 import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
-import { type Admit, checkBackpressure } from '../../../replica/handlers/admission.ts';
 import type { HybridClock } from '../../../replica/hybrid-clock.ts';
+import { type KeyAddress, readAddress } from '../../../replica/messages/key-address.ts';
 import type { Replicas } from '../../../replica/replicas.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
-import { type KeyAddress, readAddress } from '../../../rpc/protocol.ts';
 import { type Ballot, readBallot, writeBallot } from '../../linearizable/paxos/ballot.ts';
 import { type Page, pageKeyOf } from '../tree/page.ts';
 import {

@@ -5,8 +5,8 @@ import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { ByteWriter } from '../../../core/bytes.ts';
 import { type Timestamp, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../../../core/ids.ts';
+import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
-import { type KeyAddress, METHOD, readAddress, writeAddress } from '../../../rpc/protocol.ts';
 import { CLOCK_SKEW_MS_MAX } from '../../linearizable/paxos/acceptor.ts';
 import { type Ballot, ballotAt, NO_BALLOT } from '../../linearizable/paxos/ballot.ts';
 import type { Electorate } from '../../linearizable/paxos/electorate.ts';
@@ -14,7 +14,15 @@ import type { AcceptorCalls } from '../../linearizable/proposer/acceptor-calls.t
 import type { Page } from '../tree/page.ts';
 import type { StagedPages } from './page-access.ts';
 import type { PageDeps } from './page-deps.ts';
-import { type PageChanges, type PageClaim, readPages, writePageChanges, writePages } from './page-messages.ts';
+import {
+  CHANGE_PAGES,
+  type PageChanges,
+  type PageClaim,
+  readPages,
+  STAGE_PAGES,
+  writePageChanges,
+  writePages,
+} from './page-messages.ts';
 import { PAGE_MESSAGE_BYTES } from './page-store.ts';
 
 export interface PageWriterDeps extends PageDeps {
@@ -78,7 +86,7 @@ export function replicatePages(
       (error: unknown) => onFailed(self, messageOf(error)),
     );
     for (const owner of electorate.owners.filter((one) => one !== self))
-      calls.call(owner, METHOD.changePages, out.view(), CALL_MS, (outcome) => {
+      calls.call(owner, CHANGE_PAGES, out.view(), CALL_MS, (outcome) => {
         if (outcome.kind === 'reply') onStored(owner);
         else if (outcome.kind === 'refused') onFailed(owner, outcome.message, outcome.code === 'disk-full');
         else onFailed(owner, outcome.reason);
@@ -145,7 +153,7 @@ async function stageAtAnyOwner(
   let error = new StoreError('quorum-impossible', 'no owner can be reached', { outcome: 'not_applied' });
   for (const { id } of view.readersOf(partition)) {
     if (id === self || !detector.mayCoordinate(id, clock.monotonicMs())) continue;
-    const outcome = await calls.request(id, METHOD.stagePages, out.view(), CALL_MS);
+    const outcome = await calls.request(id, STAGE_PAGES, out.view(), CALL_MS);
     if (outcome.kind === 'reply') return;
     if (outcome.kind === 'refused') error = new StoreError(outcome.code, outcome.message, { outcome: 'not_applied' });
   }

@@ -11,13 +11,13 @@ import { bucketOf, type ObjectKey } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/kinds/linearizable.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import type { Permissions } from '../../../membership/permissions.ts';
+import { type Admit, checkBackpressure } from '../../../replica/admission.ts';
 import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
-import { type Admit, checkBackpressure } from '../../../replica/handlers/admission.ts';
 import type { HybridClock } from '../../../replica/hybrid-clock.ts';
+import type { KeyAddress } from '../../../replica/messages/key-address.ts';
 import type { PartitionReplica } from '../../../replica/partition/partition-replica.ts';
 import type { Replicas } from '../../../replica/replicas.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
-import type { KeyAddress } from '../../../rpc/protocol.ts';
 import { type AcceptorState, acceptNack, type PromiseReply, prepareNack, sameVersion } from '../paxos/acceptor.ts';
 import { type Ballot, ballotOf, isNack, NO_BALLOT } from '../paxos/ballot.ts';
 import { dotsOfRound, isSuccessorOf } from '../paxos/linearizable-receipts.ts';
@@ -196,7 +196,7 @@ export class Acceptors {
   }
 }
 
-/** Serves `METHOD.promise`. */
+/** Serves `PREPARE`. */
 export function prepareHandler(acceptors: Acceptors, store: Pick<Store, 'durable'>): RequestHandler {
   return (body, request) => {
     const message = readPrepareRequest(body);

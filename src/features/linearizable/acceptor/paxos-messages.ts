@@ -1,20 +1,29 @@
 /**
- * The Paxos messages from a proposer to the owners of a linearizable key. Prepare is sent as `METHOD.promise`.
+ * The Paxos messages from a proposer to the owners of a linearizable key.
  *
  *     prepare  a ballot, or none to only read; and the baseline: the ballot of the version that the proposer has
  *              -> the prior promise, and the accepted version if it is later than the baseline; or a nack
  *     accept   a version -> nothing, or a nack (the higher ballot)
  *     floor    a timestamp, for a partition -> the owner's causal clock, once it rejects all ballots up to it
  */
+
 import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import { readDot, writeDot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { epoch, partition } from '../../../core/ids.ts';
-import { type KeyAddress, readAddress, writeAddress } from '../../../rpc/protocol.ts';
+import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
+import { defineMethod } from '../../../rpc/method.ts';
 import type { PromiseReply } from '../paxos/acceptor.ts';
 import { compareToBaseline, expandReply } from '../paxos/acceptor.ts';
 import { type Ballot, readBallot, writeBallot } from '../paxos/ballot.ts';
+
+/** Paxos phase 1. */
+export const PREPARE = defineMethod('promise', 10, { batchId: 14, hasEpoch: true, latencyOf: 'reads' });
+/** Paxos phase 2. */
+export const ACCEPT = defineMethod('accept', 11, { batchId: 15, hasEpoch: true, latencyOf: 'writes' });
+/** Makes an acceptor reject all lower ballots of a partition. */
+export const RAISE_FLOOR = defineMethod('floor', 23, { hasEpoch: true });
 
 export interface PrepareRequest extends KeyAddress {
   /** {@link NO_BALLOT}: only return the state. */

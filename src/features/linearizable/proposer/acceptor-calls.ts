@@ -6,8 +6,11 @@ import type { NodeId, Partition } from '../../../core/ids.ts';
 import { HedgeDelay, PROMISES } from '../../../core/quorum/hedge-delay.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
+import { CallBatcher } from '../../../rpc/call-batcher.ts';
 import type { Acceptors } from '../acceptor/acceptors.ts';
 import {
+  ACCEPT,
+  PREPARE,
   readAcceptReply,
   readPromiseReply,
   writeAcceptRequest,
@@ -27,6 +30,7 @@ const resent = new ByteWriter();
 /** How this node reaches the acceptors of a key: which ones it asks first, and with which messages. */
 export class AcceptorCalls {
   private readonly channels: Record<AcceptorMessage['kind'], AcceptorChannel>;
+  private readonly batchers: Record<AcceptorMessage['kind'], CallBatcher>;
   private view: MembershipView | undefined;
   /** By partition, until the view changes. */
   private readonly electorates = new Map<QuorumLevel, Electorate<NodeId>[]>();
@@ -35,6 +39,11 @@ export class AcceptorCalls {
     private readonly deps: CoordinatorDeps,
     private readonly acceptors: Acceptors,
   ) {
+    this.batchers = {
+      query: new CallBatcher(deps.calls, PREPARE),
+      prepare: new CallBatcher(deps.calls, PREPARE),
+      accept: new CallBatcher(deps.calls, ACCEPT),
+    };
     // A promise waits for a disk, which a query does not. An accept goes to all owners at once.
     this.channels = {
       query: { ...this.newChannel('query'), hedge: deps.hedge },
@@ -60,14 +69,14 @@ export class AcceptorCalls {
    * reads share it. While the partition changes its owners, all are asked at once.
    */
   votersOf(view: MembershipView, target: LinearizableKey, kind: AcceptorMessage['kind']): Voters {
-    const { self, detector, clock, batched } = this.deps;
+    const { self, detector, clock } = this.deps;
     const electorate = this.electorateOf(view, target);
     const nowMs = clock.monotonicMs();
     // Only queries probe a slow owner: a late promise would make the whole request look slow.
     const isPreferred = (owner: NodeId): boolean =>
       detector.isPreferred(owner, nowMs) && (kind === 'query' || !detector.ranking.isSlow(owner, nowMs));
     const rankOf = (owner: NodeId): number => {
-      if (isPreferred(owner)) return Number(!batched[kind].isBatchingFor(owner));
+      if (isPreferred(owner)) return Number(!this.batchers[kind].isBatchingFor(owner));
       return detector.isSteady(owner, nowMs) ? 2 + detector.ranking.slownessOf(owner, nowMs) : 4;
     };
     const others = electorate.owners.filter((owner) => owner !== self);
@@ -96,8 +105,8 @@ export class AcceptorCalls {
   }
 
   private newChannel(kind: AcceptorMessage['kind']): AcceptorChannel {
-    const { store, hlc, clock, batched } = this.deps;
-    const calls = batched[kind];
+    const { store, hlc, clock } = this.deps;
+    const calls = this.batchers[kind];
     return {
       local({ own }, _timeoutMs, listener) {
         if (own.sequence === 0) return listener.done(own.reply);

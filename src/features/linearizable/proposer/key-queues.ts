@@ -5,7 +5,7 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import type { Epoch, ObjectKey } from '../../../core/ids.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
-import type { KeyAddress } from '../../../rpc/protocol.ts';
+import type { KeyAddress } from '../../../replica/messages/key-address.ts';
 import type { Verdict } from '../paxos/linearizable-write.ts';
 import type { ProposedRequest } from '../paxos/proposer.ts';
 import type { ProposedReply } from '../paxos/updates.ts';

@@ -4,7 +4,7 @@ import type { Effect, Failed, Replied } from '../../../coordinator/driver/machin
 import { appended } from '../../../core/appended.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../../core/ids.ts';
-import type { KeyAddress } from '../../../rpc/protocol.ts';
+import type { KeyAddress } from '../../../replica/messages/key-address.ts';
 import type { ReplyAfterFlush } from '../acceptor/acceptors.ts';
 import type { PromiseReply } from '../paxos/acceptor.ts';
 import type { Ballot } from '../paxos/ballot.ts';

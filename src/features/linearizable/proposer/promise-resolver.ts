@@ -7,9 +7,8 @@ import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partitio
 import { acceptedIn } from '../../../core/kinds/linearizable.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import { rethrowIfBug, tryRead } from '../../../replica/partition/damaged-records.ts';
-import { METHOD } from '../../../rpc/protocol.ts';
 import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
-import { writeFloorRequest } from '../acceptor/paxos-messages.ts';
+import { RAISE_FLOOR, writeFloorRequest } from '../acceptor/paxos-messages.ts';
 import type { PromiseStore } from '../acceptor/promise-store.ts';
 import { ballotOf, compareBallots } from '../paxos/ballot.ts';
 import { REQUEST_MS_MAX } from '../paxos/linearizable-write.ts';
@@ -128,7 +127,7 @@ class AcceptorRecovery {
 
   private requestFloor(owner: NodeId, epoch: Epoch, partition: Partition, { inDoubtUntil, clocks }: FloorRound): void {
     writeFloorRequest(message.reset(), { epoch, partition, floor: inDoubtUntil });
-    this.deps.calls.call(owner, METHOD.floor, message.view(), CALL_MS, (reply) => {
+    this.deps.calls.call(owner, RAISE_FLOOR, message.view(), CALL_MS, (reply) => {
       // The next poll retries owners that do not reply.
       const clock = reply.kind === 'reply' ? tryDecode(() => readDotSet(reply.body)) : undefined;
       if (clock !== undefined) clocks.set(owner, clock);

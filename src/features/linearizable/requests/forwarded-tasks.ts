@@ -9,10 +9,14 @@ import { DELETE, type DecodeUpdate, type Put, type Update } from '../../../core/
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/kinds/version.ts';
 import { LEVEL_WORDS, parseLevel } from '../../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
-import { readAddress, writeAddress } from '../../../rpc/protocol.ts';
+import { readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
+import { defineMethod } from '../../../rpc/method.ts';
 import { type Condition, type LinearizableWrite, VERDICTS } from '../paxos/linearizable-write.ts';
 import { isTouchInput, TOUCH_UPDATE } from '../paxos/touch-update.ts';
 import type { LinearizableTask, ProposerReply } from '../proposer/key-queues.ts';
+
+/** Forwards a linearizable request to its proposer. */
+export const AGREE = defineMethod('agree', 12, { batchId: 19, hasEpoch: true, hasDeadline: true });
 
 const DONE = 0;
 const FAILED = 1;

@@ -11,9 +11,10 @@ import type { NodeId, Partition } from '../../../core/ids.ts';
 import type { DecodeUpdate } from '../../../core/key-change.ts';
 import { HedgeDelay, WRITES } from '../../../core/quorum/hedge-delay.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
+import { rejectLegacyWrite } from '../../../replica/messages/legacy-write.ts';
+import type { CallBatcher } from '../../../rpc/call-batcher.ts';
 import type { CallDone } from '../../../rpc/calls.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
-import { rejectLegacyWrite } from '../../../rpc/protocol.ts';
 import { notApplied } from '../../../rpc/transport/rejection.ts';
 import { type KeyQueues, type LinearizableTask, type ProposerReply, QueuedRequest } from '../proposer/key-queues.ts';
 import { PaxosRound, type PaxosRoundDeps } from '../proposer/paxos-round.ts';
@@ -22,6 +23,8 @@ import type { Attempt } from './request-machine.ts';
 
 export interface ProposerDeps extends PaxosRoundDeps {
   readonly proposers: Proposers;
+  /** Only the requests of one batch may share a message to their proposer, since they get one reply. */
+  readonly forwards: CallBatcher;
   readonly queues: KeyQueues;
   readonly readUpdate: DecodeUpdate;
 }
@@ -106,7 +109,7 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
   }
 
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone): void {
-    this.deps.batched.linearizableWrite[this.isBatched ? 'call' : 'callAlone'](to, body, timeoutMs, done);
+    this.deps.forwards[this.isBatched ? 'call' : 'callAlone'](to, body, timeoutMs, done);
   }
 
   decode(body: ByteReader): ProposerReply {

@@ -15,12 +15,16 @@ import { crdtEntriesIn, valuesIn } from '../../core/kinds/sibling-stats.ts';
 import type { PeerClocks } from '../../membership/failure-detection/peer-clocks.ts';
 import type { Permissions } from '../../membership/permissions.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { type KeyAddress, readAddress, writeAddress } from '../../rpc/protocol.ts';
+import { defineMethod } from '../../rpc/method.ts';
+import type { Admit } from '../admission.ts';
 import type { HintStore } from '../hints/hint-store.ts';
 import type { HybridClock } from '../hybrid-clock.ts';
 import type { Replicas } from '../replicas.ts';
 import type { NewVersions } from '../writes/new-versions.ts';
-import type { Admit } from './admission.ts';
+import { type KeyAddress, readAddress, writeAddress } from './key-address.ts';
+
+/** The read before a write: asks for all that a node knows of a key, except its values. */
+export const READ_SUMMARY = defineMethod('summary', 36, { batchId: 37, hasEpoch: true, latencyOf: 'reads' });
 
 /** The index of a purpose is its number in a request. Only the removal of a whole field can affect a counter. */
 const PURPOSES = ['put', 'delete', 'operate', 'remove field'] as const;

@@ -1,21 +1,74 @@
 import { messageOf, StoreError } from '../../contracts/errors.ts';
 import type { Store } from '../../contracts/ports.ts';
-import { ByteWriter, DecodeError } from '../../core/bytes.ts';
-import { type DotSet, subtract } from '../../core/causality/dot-set.ts';
+import { type ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { readContainer, writeContainer } from '../../core/causality/container.ts';
+import { type Dot, readDot, writeDot } from '../../core/causality/dot.ts';
+import { type DotSet, readDotSet, subtract, writeDotSet } from '../../core/causality/dot-set.ts';
 import { MissingVersions } from '../../core/causality/partial-container.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Calls } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import {
-  ACK,
-  lackingWritesReply,
-  METHOD,
-  type ReplicateRequest,
-  readReplicateRequest,
-  writeReplicateRequest,
-} from '../../rpc/protocol.ts';
+import { defineMethod } from '../../rpc/method.ts';
+import type { Admit } from '../admission.ts';
 import type { Replicas } from '../replicas.ts';
-import type { Admit } from './admission.ts';
+import type { ReplicateRequest } from '../writes/replicated-write.ts';
+import { readAddress, writeAddress } from './key-address.ts';
+import { rejectLegacyWrite } from './legacy-write.ts';
+
+/** Makes an owner merge a write: from its coordinator, a read repair or a hint. */
+export const REPLICATE = defineMethod('replicate', 5, { batchId: 7, hasEpoch: true, latencyOf: 'writes' });
+
+const HINT_DELIVERY = 1;
+const WRITE_BACK = 2;
+const LEGACY_BLIND = 4;
+const DELTA = 16;
+
+export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest): void {
+  writeAddress(out, request);
+  out.u8(
+    (request.isHintDelivery === true ? HINT_DELIVERY : 0) |
+      (request.writeBack === true ? WRITE_BACK : 0) |
+      (request.deltaClock === undefined ? 0 : DELTA),
+  );
+  if (request.deltaClock !== undefined) writeDotSet(out, request.deltaClock);
+  out.varint(request.dots.length);
+  for (const dot of request.dots) writeDot(out, dot);
+  writeContainer(out, request.container);
+}
+
+export function readReplicateRequest(source: ByteReader): ReplicateRequest {
+  const { epoch, partition, key } = readAddress(source);
+  const flags = source.u8();
+  if ((flags & LEGACY_BLIND) !== 0) rejectLegacyWrite();
+  if ((flags & ~(HINT_DELIVERY | WRITE_BACK | DELTA)) !== 0) throw new DecodeError('an unknown flag');
+  const deltaClock = (flags & DELTA) === 0 ? undefined : readDotSet(source);
+  const count = source.varint();
+  if (count > source.remaining) throw new DecodeError('more dots than bytes');
+  // Almost always one.
+  const dots: Dot[] = count === 0 ? [] : [readDot(source)];
+  for (let i = 1; i < count; i++) dots.push(readDot(source));
+  const container = readContainer(source);
+  source.end();
+  // No spread: it takes microseconds, and this runs for every write.
+  const [isHintDelivery, writeBack] = [(flags & HINT_DELIVERY) !== 0, (flags & WRITE_BACK) !== 0];
+  return { epoch, partition, key, dots, container, isHintDelivery, writeBack, deltaClock };
+}
+
+/** The reply to a replicate request once the write is durable. */
+export const ACK: Uint8Array = new Uint8Array(0);
+
+/** The reply to a delta if the owner lacks these writes. */
+export function lackingWritesReply(dots: DotSet): Uint8Array {
+  const out = new ByteWriter();
+  writeDotSet(out, dots);
+  return out.view();
+}
+
+export function readLackingWrites(source: ByteReader): DotSet {
+  const dots = readDotSet(source);
+  source.end();
+  return dots;
+}
 
 export interface IngestDeps {
   readonly replicas: Replicas;
@@ -89,7 +142,7 @@ export function replicate(
 ): void {
   if (owner === self) return replicateLocally(calls, ingest, write, done);
   writeReplicateRequest(message.reset(), write);
-  calls.call(owner, METHOD.replicate, message.view(), timeoutMs, (outcome) => {
+  calls.call(owner, REPLICATE, message.view(), timeoutMs, (outcome) => {
     if (outcome.kind === 'reply') done(undefined);
     else done(outcome.kind === 'failed' ? outcome.reason : outcome.message);
   });

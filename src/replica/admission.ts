@@ -1,13 +1,14 @@
-import { StoreError } from '../../contracts/errors.ts';
-import type { Store } from '../../contracts/ports.ts';
-import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
-import { bucketOf } from '../../core/ids.ts';
-import { areLinearizable } from '../../core/kinds/linearizable.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
-import { NO_INCARNATION, type Permissions } from '../../membership/permissions.ts';
-import type { KeyAddress, ReplicateRequest } from '../../rpc/protocol.ts';
-import { checkNotDeleted } from '../deleted-buckets.ts';
-import type { Ownership, PartitionRole } from '../ownership.ts';
+import { StoreError } from '../contracts/errors.ts';
+import type { Store } from '../contracts/ports.ts';
+import { consistencyOf } from '../core/cluster/bucket-properties.ts';
+import { bucketOf } from '../core/ids.ts';
+import { areLinearizable } from '../core/kinds/linearizable.ts';
+import type { MembershipView } from '../membership/membership-view.ts';
+import { NO_INCARNATION, type Permissions } from '../membership/permissions.ts';
+import { checkNotDeleted } from './deleted-buckets.ts';
+import type { KeyAddress } from './messages/key-address.ts';
+import type { Ownership, PartitionRole } from './ownership.ts';
+import type { ReplicateRequest } from './writes/replicated-write.ts';
 
 interface Precondition {
   /** This node's role for the partition, by the view on which the message was sent. */

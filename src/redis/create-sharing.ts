@@ -1,0 +1,21 @@
+import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
+import type { NodeId } from '../core/ids.ts';
+import { COUNT_SUBSCRIBERS, PUBLISH_MESSAGES } from './pubsub/messages.ts';
+import { Relay } from './pubsub/relay.ts';
+import { FETCH_SCRIPT, FLUSH_SCRIPTS, KEEP_SCRIPT, ScriptExchange } from './scripts/script-exchange.ts';
+
+/** What the Redis clients of all nodes share beside keys: published messages, and scripts. */
+export function createRedisSharing({ self, clock, random, calls, detector, currentView }: CoordinatorDeps) {
+  const peers = () =>
+    (currentView()?.state.members ?? [])
+      .filter(({ id, state, grant }) => id !== self && state !== 'down' && grant > 0)
+      .map(({ id }) => id);
+  const deps = { clock, random, calls, peers, isUp: (peer: NodeId) => detector.isUp(peer, clock.monotonicMs()) };
+  const [pubsub, scripts] = [new Relay(deps), new ScriptExchange(deps)];
+  calls.serve(PUBLISH_MESSAGES, pubsub.handlePublish);
+  calls.serve(COUNT_SUBSCRIBERS, pubsub.handleCensus);
+  calls.serve(FETCH_SCRIPT, scripts.handleFetch);
+  calls.serve(KEEP_SCRIPT, scripts.handleKeep);
+  calls.serve(FLUSH_SCRIPTS, scripts.handleFlush);
+  return { pubsub, scripts };
+}

@@ -1,0 +1,70 @@
+/** The messages that a fallback gets in a sloppy quorum. */
+
+import { type ByteReader, ByteWriter } from '../../core/bytes.ts';
+import { type HintedWrites, readHinted, writeHinted } from '../../core/causality/hinted-writes.ts';
+import { memberNumber } from '../../core/ids.ts';
+import type { RequestHandler } from '../../rpc/incoming.ts';
+import { defineMethod } from '../../rpc/method.ts';
+import type { Admit } from '../admission.ts';
+import { readReadRequest } from '../messages/read.ts';
+import { ACK, readReplicateRequest, writeReplicateRequest } from '../messages/replicate.ts';
+import type { HintRequest } from '../writes/replicated-write.ts';
+import type { Fallback, FallbackDeps } from './fallback.ts';
+
+export const KEEP_HINT = defineMethod('hint', 16, { batchId: 9, hasEpoch: true });
+export const READ_HINT = defineMethod('readHint', 17, { hasEpoch: true });
+
+export function writeHintRequest(out: ByteWriter, request: HintRequest): void {
+  // The epoch comes first in every message about a partition.
+  writeReplicateRequest(out.varint(request.epoch).varint(request.target), request);
+}
+
+export function readHintRequest(source: ByteReader): HintRequest {
+  source.varint();
+  const target = memberNumber(source.varint());
+  return { ...readReplicateRequest(source), target };
+}
+
+/** The writes to a key that a fallback keeps as hints. An empty message if there are none. */
+export function writeHintReply(out: ByteWriter, hint: HintedWrites | undefined): void {
+  if (hint !== undefined) writeHinted(out, hint);
+}
+
+export function readHintReply(source: ByteReader): HintedWrites | undefined {
+  if (source.remaining === 0) return undefined;
+  const hint = readHinted(source);
+  source.end();
+  return hint;
+}
+
+export interface HintHandlerDeps extends FallbackDeps {
+  readonly fallback: Fallback;
+  readonly admit: Admit;
+}
+
+export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDeps): RequestHandler {
+  return (body, request) => {
+    const hint = readHintRequest(body);
+    admit('hint', hint);
+    const sequence = fallback.storeHint(hint);
+    const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
+    return request.replyAfter(flush, ACK);
+  };
+}
+
+/**
+ * Returns what the hints hold of a key, once that is durable. An empty reply proves nothing. It waits like other reads,
+ * because the hints of an outdated data folder must be checked first (rule agreed-retirement).
+ */
+export function readHintHandler({ hints, store, admit, replicas }: HintHandlerDeps): RequestHandler {
+  const out = new ByteWriter();
+  return async (body, request) => {
+    const address = readReadRequest(body);
+    admit('readHint', address);
+    const hint = hints.mergedHint(address.key);
+    if (hint !== undefined && hint.sequence !== 0)
+      await store.durable(hint.sequence, replicas.ownership.durability(address.epoch));
+    writeHintReply(out.reset(), hint);
+    request.reply(out.view());
+  };
+}

@@ -1,0 +1,28 @@
+import type { CallKind } from '../core/quorum/peer-ranking.ts';
+
+/** A kind of message between nodes. Each is defined beside its encoding and its handler. */
+export interface Method {
+  /** The label of the method in metrics, so it must not change. */
+  readonly name: string;
+  /** The byte that identifies the method in a message. */
+  readonly id: number;
+  /** Carries several requests of this method in one message: see `./call-batcher.ts`. */
+  readonly batch: Method | undefined;
+  /** Requests begin with the sender's epoch, and a receiver with an earlier view may wait for it. */
+  readonly hasEpoch: boolean;
+  /** A request that arrives after its timeout is dropped, even if the receiver was paused (rule no-late-writes). */
+  readonly hasDeadline: boolean;
+  /**
+   * Set if the latency of calls tells which peers are slow. That needs a method which takes about the same time at
+   * every healthy node, and waits for no third one.
+   */
+  readonly latencyOf: CallKind | undefined;
+}
+
+type MethodOptions = Partial<Pick<Method, 'hasEpoch' | 'hasDeadline' | 'latencyOf'>> & { readonly batchId?: number };
+
+export function defineMethod(name: string, id: number, { batchId, ...options }: MethodOptions = {}): Method {
+  const { hasEpoch = false, hasDeadline = false, latencyOf } = options;
+  const batch = batchId === undefined ? undefined : defineMethod(`${name}All`, batchId, { hasDeadline, latencyOf });
+  return { name, id, batch, hasEpoch, hasDeadline, latencyOf };
+}
