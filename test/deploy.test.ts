@@ -14,7 +14,7 @@ import { type ClusterConfig, PATHS_OF_VARIABLES } from '../src/config/cluster-co
 import { type Environment, unknownVariables } from '../src/config/environment.ts';
 import { nodeOf, parseConfig } from '../src/config/load-config.ts';
 import { parseDurationMs } from '../src/config/units.ts';
-import { projectFile } from './tidy/source-text.ts';
+import { projectFile } from './tidy/project-files.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const dockerfile = projectFile('deploy/Dockerfile').text;

@@ -7,7 +7,7 @@ import { type Mutation, mutated } from './simulator/mutations/mutation.ts';
 import { MUTATIONS } from './simulator/mutations/mutations.ts';
 import { RACE_SCENARIOS } from './simulator/scenarios/race-scenarios.ts';
 import { scenarioNames } from './simulator/scenarios/scenarios.ts';
-import { typescriptFiles } from './tidy/source-text.ts';
+import { typescriptFiles } from './tidy/project-files.ts';
 
 const mutation = (change: Partial<Mutation>): Mutation => ({
   ...{

@@ -8,7 +8,7 @@ import { HttpMetrics } from '../src/http/http-metrics.ts';
 import { registerNodeMetrics } from '../src/node/node-metrics.ts';
 import { RedisMetrics, registerPubSubMetrics } from '../src/redis/metrics.ts';
 import { InProcessCluster } from './support/in-process-cluster.ts';
-import { projectFile } from './tidy/source-text.ts';
+import { projectFile } from './tidy/project-files.ts';
 
 it('docs/reference/metrics.md has every metric with its help text', async () => {
   const cluster = new InProcessCluster({ nodes: 1 });

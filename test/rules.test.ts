@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { MUTATIONS } from './simulator/mutations/mutations.ts';
 import { describedRules } from './tidy/document-rules.ts';
-import { projectFile, typescriptFiles } from './tidy/source-text.ts';
+import { projectFile, typescriptFiles } from './tidy/project-files.ts';
 
 const NAMED = /([a-z]+(?:-[a-z]+)+)[:,)]/g;
 /** Promises to clients, which the simulator's checkers are about. */

@@ -1,4 +1,4 @@
-/** The rules of the house. Each is also shown a small file that breaks it: a rule that cannot fail is none. */
+/** The rules that Biome cannot check. Each is also tried on a small file that breaks it. */
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { SETTING_PATHS } from '../src/config/cluster-config.ts';
@@ -10,30 +10,19 @@ import {
   describedRules,
   headersIn,
   lostPlaces,
+  machineFindings,
   undocumented,
   wrongDefaults,
 } from './tidy/document-rules.ts';
+import { layerFindings, purityFindings } from './tidy/import-rules.ts';
 import {
-  ambientFindings,
-  asynchronyFindings,
-  cycleFindings,
-  exportFindings,
-  floorFindings,
-  lengthFindings,
-  machineFindings,
-  nameFindings,
-  requestMachineFindings,
-} from './tidy/source-rules.ts';
-import {
-  blankOut,
   documents,
-  importsOf,
   isProjectFile,
   isTest,
   projectFile,
   type SourceFile,
   typescriptFiles,
-} from './tidy/source-text.ts';
+} from './tidy/project-files.ts';
 
 const all = typescriptFiles('src');
 const sources = all.filter(({ path }) => !isTest(path));
@@ -63,36 +52,12 @@ describe('this repository', () => {
     expect([...top].filter((name) => name !== '' && !name.startsWith('.') && !TOP.includes(name))).toEqual([]);
   });
 
-  it('imports only from lower floors, never sideways', () => {
-    expect(floorFindings(sources)).toEqual([]);
+  it('imports only from lower layers, so that the core knows no feature', () => {
+    expect(layerFindings(sources)).toEqual([]);
   });
 
-  it('has no import cycles', () => {
-    expect(cycleFindings(sources)).toEqual([]);
-  });
-
-  it('takes time, chance and the system from ports outside the edge', () => {
-    expect(ambientFindings(sources)).toEqual([]);
-  });
-
-  it('has a synchronous core', () => {
-    expect(asynchronyFindings(sources)).toEqual([]);
-  });
-
-  it('has requests whose state machines are pure', () => {
-    expect(requestMachineFindings(sources)).toEqual([]);
-  });
-
-  it('has named exports only, and no barrels', () => {
-    expect(exportFindings(all)).toEqual([]);
-  });
-
-  it('keeps files within 600 lines', () => {
-    expect(lengthFindings(everything)).toEqual([]);
-  });
-
-  it('names files in kebab case', () => {
-    expect(nameFindings(everything)).toEqual([]);
+  it('has pure rules and state machines', () => {
+    expect(purityFindings(sources)).toEqual([]);
   });
 
   it('knows nothing of the machine it was written on', () => {
@@ -136,176 +101,48 @@ describe('this repository', () => {
   });
 });
 
-describe('the reading of code', () => {
-  it('passes over comments, strings and regular expressions, and keeps every position', () => {
-    const text = "a; // Date\n/* Date\n */ b(\"Date\", 'it\\'s Date', /[\"'/]Date/); c / Date / d";
-    const code = blankOut(text);
-    expect(code).toHaveLength(text.length);
-    expect(code.match(/Date/g)).toHaveLength(1);
-    expect(code.indexOf('Date')).toBe(text.indexOf('Date / d'));
-  });
-
-  it('sees the code within templates, nested ones too', () => {
-    const text = '`Date $' + '{f({ a: `Date $' + '{Date}` })} Date` + Date';
-    expect(blankOut(text).match(/Date/g)).toHaveLength(2);
-  });
-
-  it('survives a file that ends in the middle', () => {
-    for (const text of ["'abc", '`abc${', '/* abc', '/abc', '// abc', "'abc\\"])
-      expect(blankOut(text)).toHaveLength(text.length);
-  });
-
-  it('finds imports of every form, and none in strings or comments', () => {
-    const text = `
-      import './a.ts';
-      import type { B } from "./b.ts";
-      import {
-        c,
-      } from './c.ts';
-      export { d } from './d.ts';
-      export * from './e.ts';
-      const f = await import('./f.ts');
-      type G = import('./g.ts').G;
-      // import './no.ts';
-      const text = "import './no.ts'";
-      export const h = 1; const from = './no.ts';`;
-    expect(importsOf(text)).toEqual(['./a.ts', './b.ts', './c.ts', './d.ts', './e.ts', './f.ts', './g.ts']);
-  });
-});
-
-describe('the rule of floors', () => {
+describe('the rule of layers', () => {
   it.each([
-    ['core imports nothing outside core', 'src/core/ring/a.ts', 'node:fs'],
-    ['core imports nothing outside core', 'src/core/a.ts', 'zod'],
-    ['contracts is above core', 'src/core/raft/a.ts', '../../ports.ts'],
-    ['kinds is above causality', 'src/core/causality/a.ts', '../kinds/b.ts'],
-    ['ring is on the floor of raft', 'src/core/raft/a.ts', '../ring/b.ts'],
-    ['causality is above core', 'src/core/a.ts', './causality/b.ts'],
-    ['extras has no floor in core', 'src/core/extras/a.ts', '../ids.ts'],
-    ['rpc is on the floor of storage', 'src/storage/a.ts', '../rpc/b.ts'],
-    ['cli is on the floor of http', 'src/http/a.ts', '../cli/b.ts'],
-    ['http is above coordinator', 'src/coordinator/a.ts', '../http/b.ts'],
-    ['wiring is above cli', 'src/cli/a.ts', '../run-node.ts'],
-    ['the server does not import the client', 'src/http/a.ts', '../client/b.ts'],
-    ['the server does not import the client', 'src/redis/a.ts', '../client/b.ts'],
-    ['the server does not import the client', 'src/serving/a.ts', '../client/b.ts'],
-    ['it is for tests only', 'src/storage/a.ts', './store.test.ts'],
-    ['test/a.ts is on no floor', 'src/cli/a.ts', '../../test/a.ts'],
+    ['core/ has no dependencies', 'src/core/ring/a.ts', 'node:fs'],
+    ['features/collections is not below core/ring', 'src/core/ring/a.ts', '../../features/collections/b.ts'],
+    ['features/feeds is not below coordinator', 'src/coordinator/a.ts', '../features/feeds/b.ts'],
+    ['redis is not below admin', 'src/admin/a.ts', '../redis/b.ts'],
+    ['core/ring is not below core/raft', 'src/core/raft/a.ts', '../ring/b.ts'],
+    ['core/causality is not below core', 'src/core/a.ts', './causality/b.ts'],
+    ['a server does not import the client', 'src/http/a.ts', '../client/b.ts'],
+    ['it is not part of the product', 'src/storage/a.ts', './store.test.ts'],
+    ['it is not part of the product', 'src/cli/a.ts', '../../test/a.ts'],
   ])('%s', (reason, path, specifier) => {
-    expect(floorFindings([file(path, `import { x } from '${specifier}';`)])).toEqual([
-      `${path}: imports ${specifier}: ${reason}`,
-    ]);
+    for (const form of ["import '%';", "import type {\n  X,\n} from '%';", "export * from '%';", "f(import('%'));"])
+      expect(layerFindings([file(path, form.replace('%', specifier))])).toEqual([expect.stringContaining(reason)]);
   });
 
-  it('wants a floor for every area', () => {
-    expect(floorFindings([file('src/extras/a.ts', '')])).toHaveLength(1);
-  });
-
-  it('lets imports point down and stay at home', () => {
-    const text =
-      "import '../core/ids.ts'; import './b.ts'; import type { X } from '../coordinator/api.ts'; import 'zod';";
-    expect(floorFindings([file('src/http/a.ts', text)])).toEqual([]);
-    const inCore = "import '../ids.ts'; import './typed/b.ts'; import '../causality/c.ts';";
-    expect(floorFindings([file('src/core/kinds/a.ts', inCore)])).toEqual([]);
-  });
-});
-
-describe('the rule against cycles', () => {
-  it('finds one over several files, types included', () => {
-    const files = [
-      file('src/a/x.ts', "import type { Y } from './y.ts';"),
-      file('src/a/y.ts', "import '../b/z.ts';"),
-      file('src/b/z.ts', "const x = await import('../a/x.ts');"),
-    ];
-    expect(cycleFindings(files)).toEqual(['cycle: src/a/x.ts -> src/a/y.ts -> src/b/z.ts -> src/a/x.ts']);
-  });
-
-  it('lets two files share a third', () => {
-    const shared = "import './c.ts';";
-    expect(
-      cycleFindings([file('src/a.ts', `${shared} import './b.ts';`), file('src/b.ts', shared), file('src/c.ts', '')]),
-    ).toEqual([]);
-  });
-});
-
-describe('the rule of ports', () => {
-  it.each([
-    'Date.now()',
-    'new Date()',
-    'Math.random()',
-    'setTimeout(f, 1)',
-    'queueMicrotask(f)',
-    'process.env.X',
-    'performance.now()',
-    'crypto.randomUUID()',
-    'AbortSignal.timeout(5)',
-    'globalThis.x',
-    '`$' + '{Date.now()}`',
-    "import { hrtime } from 'node:process';",
-  ])('refuses %s', (code) => {
-    expect(ambientFindings([file('src/replica/a.ts', code)]).length).toBeGreaterThan(0);
-  });
-
-  it('says where', () => {
-    expect(ambientFindings([file('src/core/a.ts', 'x;\nDate.now();')])).toEqual([
-      'src/core/a.ts:2: Date outside the edge: use a port',
-    ]);
-  });
-
-  it('lets the edge be, and members and fields of the same names', () => {
-    expect(ambientFindings([file('src/system/a.ts', 'Date.now()'), file('src/main.ts', 'process.exit()')])).toEqual([]);
-    expect(
-      ambientFindings([file('src/core/a.ts', 'step.process; const x = { process: 1 }; type T = { fetch?: 1 };')]),
-    ).toEqual([]);
-  });
-
-  it('keeps promises out of the core, and lets them be elsewhere', () => {
-    expect(asynchronyFindings([file('src/core/a.ts', 'async () => await x')])).toHaveLength(2);
-    expect(asynchronyFindings([file('src/replica/a.ts', 'async () => await x')])).toEqual([]);
-  });
-
-  it.each([
-    "import { x } from '../../ports.ts';",
-    "import { type X, x } from '../../rpc/calls.ts';",
-    "import { x } from '../../replica/replicas.ts';",
-    "import { drive } from '../driver/driver.ts';",
-    'Promise.resolve();',
-  ])('keeps %s out of the state machine of a request', (code) => {
-    expect(requestMachineFindings([file('src/coordinator/a/b-machine.ts', code)])).toHaveLength(1);
-    expect(requestMachineFindings([file('src/coordinator/a/b-channels.ts', code)])).toEqual([]);
-  });
-
-  it('lets a state machine import any type', () => {
-    const code = "import type {\n  X,\n} from '../../rpc/calls.ts';\nimport { x } from '../driver/machine.ts';";
-    expect(requestMachineFindings([file('src/coordinator/a/b-machine.ts', code)])).toEqual([]);
-  });
-});
-
-describe('the rules of files', () => {
-  it.each([
-    'export default 1;',
-    'export { x as default };',
-    "export * from './x.ts';",
-    "export type { X } from './x.ts';",
-  ])('refuse %s', (code) => {
-    expect(exportFindings([file('src/core/a.ts', code)])).toHaveLength(1);
-  });
-
-  it('count lines, a final newline not among them', () => {
-    const lines = (count: number) => 'x\n'.repeat(count);
-    expect(lengthFindings([file('src/a.ts', lines(600))])).toEqual([]);
-    expect(lengthFindings([file('src/a.ts', lines(601))])).toHaveLength(1);
-  });
-
-  it.each(['src/a/index.ts', 'src/a/camelCase.ts', 'src/a/snake_case.ts', 'src/a/Upper.ts'])(
-    'refuse the name %s',
+  it.each(['src/a.ts', 'src/new/a.ts', 'src/core/new/a.ts', 'src/features/new/a.ts'])(
+    'wants a layer for %s',
     (path) => {
-      expect(nameFindings([file(path, '')])).toHaveLength(1);
+      expect(layerFindings([file(path, '')])).toHaveLength(1);
     },
   );
+});
 
+describe('the rule of purity', () => {
   it.each([
-    '/work/main/src',
+    "import { x } from '../../contracts/ports.ts';",
+    "import { type X, x } from '../../rpc/calls.ts';",
+    "import { x } from '../../replica/replicas.ts';",
+    "import { drive } from '../../coordinator/driver/driver.ts';",
+    'Promise.resolve();',
+    'async () => 1;',
+  ])('rejects %s', (code) => {
+    const pure = ['src/core/a/b.ts', 'src/coordinator/a/b-machine.ts', 'src/features/a/b-machine.ts'];
+    expect(purityFindings(pure.map((path) => file(path, code)))).toHaveLength(pure.length);
+    expect(purityFindings([file('src/coordinator/a/b-channels.ts', code)])).toEqual([]);
+  });
+});
+
+describe('the rule against traces of one machine', () => {
+  it.each([
+    '/work/project/src',
     'see /root/x',
     '"/tmp/data"',
     '(/home/ann/x)',

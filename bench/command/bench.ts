@@ -4,7 +4,7 @@ import { open, unlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { messageOf } from '../../src/contracts/errors.ts';
-import { productVersion } from '../../src/node/product-version.ts';
+import { productVersion } from '../../src/system/product-version.ts';
 import { checkMachine } from '../cluster/machine.ts';
 import type { BenchReport, TargetInfo } from '../report/bench-report.ts';
 import { htmlReport } from '../report/page.ts';

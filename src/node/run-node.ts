@@ -1,5 +1,4 @@
 import { Registry } from 'prom-client';
-import { assetUrl } from '../asset-url.ts';
 import type { RunningNode } from '../cli/start/node-process.ts';
 import { isSupervised } from '../cli/start/stop-signals.ts';
 import { type ClusterConfig, clientUrl, hasHttps, machineUrl, type NodeConfig } from '../config/cluster-config.ts';
@@ -18,6 +17,7 @@ import { DEFAULT_RPC_LIMITS } from '../rpc/limits.ts';
 import { TcpTransport } from '../rpc/transport/tcp-transport.ts';
 import { MachineProcess } from '../serving/machine-process.ts';
 import { openStoreFolder, withFolderErrors } from '../storage/store-folder.ts';
+import { assetUrl } from '../system/asset-url.ts';
 import { Authorities, EXPOSED_SECRET, isExposed, readClusterSecret } from '../system/cluster-secret.ts';
 import { loadHashes } from '../system/hash.ts';
 import { LogOutput } from '../system/log-output.ts';
@@ -25,6 +25,7 @@ import { certificateInFiles, ownCertificate } from '../system/node-certificate.t
 import { openFilesMax } from '../system/open-files.ts';
 import { type LogLevel, limitedLogger, pinoLogger } from '../system/pino-logger.ts';
 import { UsageWatch } from '../system/process-usage.ts';
+import { productVersion } from '../system/product-version.ts';
 import { tuneRuntime } from '../system/runtime-tuning.ts';
 import { StatsdOutput } from '../system/statsd-output.ts';
 import { systemClock } from '../system/system-clock.ts';
@@ -32,7 +33,6 @@ import { systemRandom } from '../system/system-random.ts';
 import { tokenMacs } from '../system/token-mac.ts';
 import { createNode, type Node } from './node.ts';
 import { registerNodeMetrics } from './node-metrics.ts';
-import { productVersion } from './product-version.ts';
 
 const READY_CHECK_MS = 20;
 /** Concurrent writes to different owners can make a key this many times as large as one coordinator's limit. */

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { formatSetting, type NumberSetting } from '../../src/config/settings.ts';
-import type { Finding, SourceFile } from './source-text.ts';
+import type { Finding, SourceFile } from './project-files.ts';
 
 /**
  * Those of `names` that no inline code of the page says: `` `name` ``, also followed by a value (`name=1`,
@@ -129,4 +129,14 @@ export function isPromised(promised: string, output: string): boolean {
     .split('...')
     .map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, '\\$&'));
   return new RegExp(`^${parts.join('[\\s\\S]*')}$`).test(output.trim());
+}
+
+const LOCAL_PATH = /(?<![\w./-])\/(?:work|root|tmp|home|Users)\/[\w.-]+/g;
+const PRIVATE_REGISTRY = /\b(?!registry\.npmjs\.org)(?:registry|npm|packages?|artifactory|nexus)(?:\.[a-z0-9-]+){2,}/gi;
+
+/** Paths and package registries that exist only on one developer's machine. */
+export function machineFindings(files: readonly SourceFile[]): Finding[] {
+  return files.flatMap(({ path, text }) =>
+    [...text.matchAll(LOCAL_PATH), ...text.matchAll(PRIVATE_REGISTRY)].map(([found]) => `${path}: names ${found}`),
+  );
 }

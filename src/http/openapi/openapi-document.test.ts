@@ -3,7 +3,7 @@ import { Validator } from '@seriousme/openapi-schema-validator';
 import { afterAll, describe, expect, test } from 'vitest';
 import { startHttp } from '../../../test/support/http-server.ts';
 import { type DescribedOperation, Description } from '../../../test/support/openapi.ts';
-import { isTest, typescriptFiles } from '../../../test/tidy/source-text.ts';
+import { isTest, typescriptFiles } from '../../../test/tidy/project-files.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import { createAdminApp } from '../admin/admin-app.ts';
 import { readItem } from '../batch/batch-items.ts';

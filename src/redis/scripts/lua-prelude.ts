@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { assetUrl } from '../../asset-url.ts';
+import { assetUrl } from '../../system/asset-url.ts';
 import { REDIS_VERSION } from '../redis-version.ts';
 import { DEPTH_MAX } from './lua-values.ts';
 

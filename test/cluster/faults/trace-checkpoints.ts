@@ -5,9 +5,9 @@
  */
 import { writeSync } from 'node:fs';
 import { runCli } from '../../../src/cli/program.ts';
-import { productVersion } from '../../../src/node/product-version.ts';
 import { runNode } from '../../../src/node/run-node.ts';
 import { Checkpointer } from '../../../src/storage/checkpoint.ts';
+import { productVersion } from '../../../src/system/product-version.ts';
 
 const { run } = Checkpointer.prototype;
 

@@ -6,7 +6,7 @@ import { newSecret } from '../../../src/system/cluster-secret.ts';
 import { startCluster } from '../../../src/testing/start-cluster.ts';
 import { Program } from '../../support/child-process.ts';
 import { Description } from '../../support/openapi.ts';
-import { projectFile } from '../../tidy/source-text.ts';
+import { projectFile } from '../../tidy/project-files.ts';
 import { eventually } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 

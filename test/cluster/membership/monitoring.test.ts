@@ -4,7 +4,7 @@
  */
 import { createSocket } from 'node:dgram';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { projectFile } from '../../tidy/source-text.ts';
+import { projectFile } from '../../tidy/project-files.ts';
 import { headerOf, RawConnection, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 

@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Program } from '../../support/child-process.ts';
 import { type Command, isPromised, stepsOf } from '../../tidy/document-rules.ts';
-import { documents } from '../../tidy/source-text.ts';
+import { documents } from '../../tidy/project-files.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const BIN = 'node_modules/.bin';

@@ -12,7 +12,7 @@ import { createCluster, createSentinel } from '@redis/client';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { projectFile } from '../../tidy/source-text.ts';
+import { projectFile } from '../../tidy/project-files.ts';
 import { Containers, WHY_NO_CONTAINERS } from '../support/containers.ts';
 
 const IMAGE = 'quorate';

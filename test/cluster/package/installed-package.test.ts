@@ -99,7 +99,7 @@ it.runIf(existsSync(join(root, '.git')))(
 /** The client itself, pure modules, and what it needs to encode batches and to place keys. */
 const CLIENT = [
   '/src/quorate.js',
-  '/src/errors.js',
+  '/src/contracts/errors.js',
   '/src/client/',
   '/src/core/',
   '/src/encoding/',

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { assetUrl } from '../asset-url.ts';
+import { assetUrl } from './asset-url.ts';
 
 /** The version in package.json, which is next to `dist/`; `unknown` if it cannot be read. */
 export function productVersion(): string {

@@ -1,0 +1,89 @@
+/** Which part of `src` may import which, and which parts only decide. Biome checks all other rules of the source. */
+import { posix } from 'node:path';
+import type { Finding, SourceFile } from './project-files.ts';
+
+const within = (folder: string, layers: readonly string[][]) =>
+  layers.map((names) => names.map((name) => `${folder}/${name}`));
+
+/** Lowest first. A part imports only from itself and from lower layers, so the store's core knows no feature. */
+const LAYERS: readonly (readonly string[])[] = [
+  ['core'],
+  ...within('core', [
+    ['access', 'causality', 'health', 'quorum', 'raft', 'ring', 'text'],
+    ['kinds'],
+    ['key-change.ts'],
+    ['cluster'],
+  ]),
+  ['contracts'],
+  ['scheduling'],
+  ['storage', 'rpc', 'system', 'config', 'encoding'],
+  ['membership'],
+  ['replica'],
+  ['repair'],
+  ['coordinator', 'recovery'],
+  ...within('features', [['linearizable'], ['collections'], ['listings'], ['feeds', 'buckets', 'backups']]),
+  ['admin'],
+  ['client', 'serving'],
+  ['http', 'redis', 'cli', 'ui'],
+  ['testing'],
+  ['node'],
+  ['main.ts', 'quorate.ts'],
+];
+
+/** The client is for programs, the command line and the web UI. What servers share with it is in `encoding/`. */
+const SERVERS = ['http', 'redis'];
+
+const IMPORT = /^(?:import|export)\b(?:[^'";=]*\bfrom)? '([^']+)'|\bimport\(\s*'([^']+)'/gm;
+const TYPE_IMPORT = /^import type [^;]*;/gm;
+const COMMENT = /^\s*(?:\/\*|\*|\/\/).*/gm;
+const ASYNCHRONY = /\b(?:Promise|async|await)\b/g;
+const PURE_FOLDER = /^src\/(?:core|features\/linearizable\/paxos|features\/collections\/(?:tree|types))\//;
+const STATE_MACHINE = /^src\/(?:coordinator|features)\/.*-machine\.ts$/;
+const EFFECTFUL = /^src\/(?:contracts\/ports\.ts|scheduling\/|rpc\/|replica\/|coordinator\/driver\/driver\.ts)/;
+
+/** Imports that point up or sideways, even those of types. */
+export function layerFindings(files: readonly SourceFile[]): Finding[] {
+  return files.flatMap((file) => {
+    const part = partOf(file.path);
+    if (layerOf(part) === -1) return [`${file.path}: add ${part} to the layers in test/tidy/import-rules.ts`];
+    return importsOf(file).flatMap((target) => {
+      const reason = objection(part, target);
+      return reason === undefined ? [] : [`${file.path}: imports ${target}: ${reason}`];
+    });
+  });
+}
+
+/** Pure rules and state machines never wait, and leave ports, peers and replicas to their callers. */
+export function purityFindings(files: readonly SourceFile[]): Finding[] {
+  return files
+    .filter(({ path }) => PURE_FOLDER.test(path) || STATE_MACHINE.test(path))
+    .flatMap(({ path, text }) => {
+      const code = text.replace(COMMENT, '').replace(TYPE_IMPORT, '');
+      const effects = importsOf({ path, text: code }).filter((target) => EFFECTFUL.test(target));
+      return [...(code.match(ASYNCHRONY) ?? []), ...effects].map((use) => `${path}: must be pure, but uses ${use}`);
+    });
+}
+
+function objection(part: string, target: string): string | undefined {
+  if (/^(?:test|bench)\/|\.test\.ts$/.test(target)) return 'it is not part of the product';
+  if (!target.startsWith('src/')) return part.startsWith('core') ? 'core/ has no dependencies' : undefined;
+  const other = partOf(target);
+  if (other === 'client' && SERVERS.includes(part)) return 'a server does not import the client';
+  return other === part || layerOf(other) < layerOf(part) ? undefined : `${other} is not below ${part}`;
+}
+
+function partOf(path: string): string {
+  const [, folder = '', name, ...rest] = path.split('/');
+  const inner = `${folder}/${name}`;
+  const hasParts = folder === 'core' || folder === 'features';
+  return layerOf(inner) !== -1 || (hasParts && rest.length > 0) ? inner : folder;
+}
+
+const layerOf = (part: string): number => LAYERS.findIndex((parts) => parts.includes(part));
+
+/** Names of packages, and paths from the repository's root. It relies on the formatter's layout of imports. */
+function importsOf({ path, text }: SourceFile): readonly string[] {
+  return Array.from(text.matchAll(IMPORT), ([, fixed, dynamic]) => fixed ?? dynamic ?? '').map((specifier) =>
+    specifier.startsWith('.') ? posix.join(posix.dirname(path), specifier) : specifier,
+  );
+}
