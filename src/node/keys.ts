@@ -17,10 +17,10 @@ import { touchEventual } from '../coordinator/write/eventual-touches.ts';
 import { type EventualDeps, writeEventual } from '../coordinator/write/eventual-writes.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { objectKey } from '../core/ids.ts';
+import { isPaged } from '../core/pages/head.ts';
 import { countKeys, listBuckets, usageOf } from '../features/buckets/bucket-usage.ts';
 import { PageReader } from '../features/collections/pages/page-reader.ts';
 import { shownValue } from '../features/collections/pages/whole-value.ts';
-import { isPaged } from '../features/collections/tree/page-format.ts';
 import {
   type LinearizableDeps,
   PreconditionFailed,

@@ -7,7 +7,7 @@ import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { bucketOf, type ObjectKey, objectKey } from '../core/ids.ts';
 import { acceptedIn } from '../core/kinds/linearizable.ts';
-import { ownerKeyOf, PAGES_BUCKET } from '../features/collections/tree/page.ts';
+import { ownerKeyOf, PAGES_BUCKET } from '../core/pages/page-keys.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { KeyAddress } from './messages/key-address.ts';
 

@@ -7,6 +7,7 @@ import { mayOwn } from '../../src/core/cluster/staged-changes.ts';
 import type { Epoch, NodeId, ObjectKey, Partition } from '../../src/core/ids.ts';
 import { InvariantViolation } from '../../src/core/invariant.ts';
 import { headOf } from '../../src/core/kinds/version.ts';
+import { withPageKeys } from '../../src/core/pages/page-keys.ts';
 import { READS } from '../../src/core/quorum/hedge-delay.ts';
 import { partitioner } from '../../src/core/ring/partitioner.ts';
 import { CLOCK_SKEW_MS_MAX } from '../../src/features/linearizable/paxos/acceptor.ts';
@@ -142,7 +143,7 @@ export class Simulation {
     const offsets = plan.shape.clocks.map(({ offsetMs }) => offsetMs);
     const isLinearizable = Math.max(...offsets) - Math.min(...offsets) < CLOCK_SKEW_MS_MAX;
     this.isTimeSteady = this.areClocksRight && isLinearizable;
-    this.partitionOf = partitioner(plan.shape.partitions, hashes.hash64);
+    this.partitionOf = withPageKeys(partitioner(plan.shape.partitions, hashes.hash64));
     const observer: NetworkObserver = {
       message: (from, to, bytes, fate, delayMs) => {
         this.noteMessage(bytes, fate);

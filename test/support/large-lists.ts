@@ -1,6 +1,7 @@
 /** Paged lists in an {@link InProcessCluster}. */
+
 import { objectKey, partition } from '../../src/core/ids.ts';
-import { isPageKey, ownerKeyOf } from '../../src/features/collections/tree/page.ts';
+import { isPageKey, ownerKeyOf } from '../../src/core/pages/page-keys.ts';
 import { decodeReplies } from '../../src/redis/keys/update.ts';
 import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';

@@ -1,4 +1,3 @@
-import { PAGED_TYPE, summaryOfHead } from '../../features/collections/tree/page-format.ts';
 import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../bytes.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
@@ -17,6 +16,7 @@ import {
   IS_LINEARIZABLE,
   IS_TOMBSTONE,
 } from '../causality/version-flags.ts';
+import { PAGED_TYPE, totalsOfHead } from '../pages/head.ts';
 import { withTimestamps } from './legacy-receipts.ts';
 import { type Receipt, type ReceiptBytes, readReceipts, writeReceipts } from './receipt.ts';
 
@@ -173,7 +173,7 @@ export function contentBytesOf(version: Uint8Array): number {
   try {
     if (readHead(source, 0).isTombstone) return 0;
     const head = pagedHeadIn(version);
-    return head === undefined ? source.remaining : PAGED_BYTES_MIN + summaryOfHead(head).contentBytes;
+    return head === undefined ? source.remaining : PAGED_BYTES_MIN + totalsOfHead(head).contentBytes;
   } catch (error) {
     if (error instanceof DecodeError) return 0;
     throw error;

@@ -1,12 +1,12 @@
 /** What a stored object adds to the counts of its bucket. It depends on neither the time nor the bucket's properties. */
 
-import { isPageKey } from '../../features/collections/tree/page.ts';
-import { liveBytesOfHead } from '../../features/collections/tree/page-format.ts';
 import { ByteReader, DecodeError, tryDecode } from '../bytes.ts';
 import { readDot } from '../causality/dot.ts';
 import { readDotSet } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import type { ObjectKey } from '../ids.ts';
+import { liveBytesOfHead } from '../pages/head.ts';
+import { isPageKey } from '../pages/page-keys.ts';
 import { decodeEntries } from './crdt/entries.ts';
 import { isCrdtEntry, isLinearizable, isReceiptPage, isTombstone, mayExpire } from './encoded-version.ts';
 import { pagedHeadIn } from './version.ts';

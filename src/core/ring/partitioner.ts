@@ -1,4 +1,3 @@
-import { ownerKeyOf } from '../../features/collections/tree/page.ts';
 import { type ObjectKey, type Partition, partition } from '../ids.ts';
 import { invariant } from '../invariant.ts';
 
@@ -18,5 +17,5 @@ export function isPartitionCount(count: number): boolean {
 export function partitioner(partitions: number, hash64: (text: string) => bigint): (key: ObjectKey) => Partition {
   invariant(isPartitionCount(partitions), `${partitions} partitions: not a power of two from 1 to ${PARTITIONS_MAX}`);
   const shift = BigInt(64 - Math.log2(partitions));
-  return (key) => partition(Number(hash64(ownerKeyOf(key)) >> shift));
+  return (key) => partition(Number(hash64(key) >> shift));
 }

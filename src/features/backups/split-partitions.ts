@@ -1,6 +1,7 @@
 import { FatalError } from '../../contracts/errors.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { type ObjectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
+import { withPageKeys } from '../../core/pages/page-keys.ts';
 import { isPartitionCount, PARTITIONS_MAX, partitioner } from '../../core/ring/partitioner.ts';
 import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replica/hints/hint-records.ts';
 import { clockKey, objectStateKey, parseStateKey } from '../../storage/state/state-format.ts';
@@ -29,7 +30,7 @@ export class SplitPartitions {
     private readonly splitFactor: number,
     hash64: (text: string) => bigint,
   ) {
-    this.partitionOf = partitioner(partitions, hash64);
+    this.partitionOf = withPageKeys(partitioner(partitions, hash64));
   }
 
   entriesFor({ key, value }: BackupEntry): readonly BackupEntry[] {

@@ -4,7 +4,7 @@ import type { PageDeps } from './pages/page-deps.ts';
 import { HOLD_PAGES, PageHolds } from './pages/page-holds.ts';
 import { CHANGE_PAGES, FETCH_PAGES } from './pages/page-messages.ts';
 import { changePagesHandler, fetchPagesHandler, PageStore } from './pages/page-store.ts';
-import { pageIdGenerator } from './tree/page.ts';
+import { pageIdGenerator } from './tree/page-format.ts';
 
 /** Large collections: stores their pages, and serves them to other nodes. */
 export function createCollections(core: CoordinatorDeps): PageDeps {

@@ -19,6 +19,8 @@ import type { KeyRange } from '../../core/key-range.ts';
 import { hasCrdtEntries } from '../../core/kinds/encoded-version.ts';
 import { hasAllHeads } from '../../core/kinds/outline.ts';
 import { pagedHeadIn } from '../../core/kinds/version.ts';
+import { totalsOfHead } from '../../core/pages/head.ts';
+import { isPageKey, PAGES_BUCKET } from '../../core/pages/page-keys.ts';
 import type { Permissions } from '../../membership/permissions.ts';
 import type { Admit } from '../../replica/admission.ts';
 import { type DamagedKeys, decodeStored } from '../../replica/partition/damaged-records.ts';
@@ -26,8 +28,6 @@ import type { PartitionReplica } from '../../replica/partition/partition-replica
 import type { Replicas } from '../../replica/replicas.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
-import { isPageKey, PAGES_BUCKET } from '../collections/tree/page.ts';
-import { summaryOfHead } from '../collections/tree/page-format.ts';
 
 export const LIST_KEYS = defineMethod('list', 30, { hasEpoch: true });
 
@@ -255,7 +255,7 @@ function withContainers(
 export function listedBytes({ siblings }: Container, hasValues: boolean): number {
   const [first] = siblings;
   const head = hasValues && first !== undefined && !hasCrdtEntries(siblings) ? pagedHeadIn(first.version) : undefined;
-  return versionBytes(siblings) + (head === undefined ? 0 : summaryOfHead(head).contentBytes);
+  return versionBytes(siblings) + (head === undefined ? 0 : totalsOfHead(head).contentBytes);
 }
 
 function containerNow(replica: PartitionReplica, key: ObjectKey): Container | undefined {

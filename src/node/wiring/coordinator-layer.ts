@@ -11,6 +11,7 @@ import { storeHandler } from '../../coordinator/write/store-handler.ts';
 import { TouchedBuckets } from '../../coordinator/write/touched-buckets.ts';
 import { writeChannels } from '../../coordinator/write/write-channels.ts';
 import type { TokenMac } from '../../core/kinds/context-token.ts';
+import { withPageKeys } from '../../core/pages/page-keys.ts';
 import { HedgeDelay } from '../../core/quorum/hedge-delay.ts';
 import { partitioner } from '../../core/ring/partitioner.ts';
 import { idempotencyKeyGenerator } from '../../features/linearizable/paxos/linearizable-write.ts';
@@ -87,7 +88,7 @@ function partitionerOfView(
 ): ClusterDeps['partitionOf'] {
   let partitionOf: ClusterDeps['partitionOf'] | undefined;
   return (key) => {
-    partitionOf ??= partitioner(requireView(known).state.ownership.length, hash64);
+    partitionOf ??= withPageKeys(partitioner(requireView(known).state.ownership.length, hash64));
     return partitionOf(key);
   };
 }

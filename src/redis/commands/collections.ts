@@ -1,4 +1,4 @@
-import { mapWithPages } from '../../features/collections/tree/page.ts';
+import { mapWithPages } from '../../core/pages/page.ts';
 import type { Dictionary } from '../../features/collections/types/dictionary.ts';
 import { glob } from '../glob.ts';
 import { LongReply, type Reply } from '../protocol/reply.ts';

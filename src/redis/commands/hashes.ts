@@ -1,6 +1,6 @@
 /** Commands on hashes. A hash without fields does not exist. */
 
-import { mapWithPages } from '../../features/collections/tree/page.ts';
+import { mapWithPages } from '../../core/pages/page.ts';
 import { Dictionary, type Named } from '../../features/collections/types/dictionary.ts';
 import type { Entry, Hash } from '../../features/collections/types/value.ts';
 import { expiredIn, hashOf, isExpiredIn, liveCountOf } from '../keys/hash-expiry.ts';

@@ -1,6 +1,6 @@
 /** Commands on sets. A set without members does not exist. */
 
-import { mapWithPages } from '../../features/collections/tree/page.ts';
+import { mapWithPages } from '../../core/pages/page.ts';
 import { Dictionary } from '../../features/collections/types/dictionary.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
 import { Members, type Reply } from '../protocol/reply.ts';

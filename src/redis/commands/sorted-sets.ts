@@ -1,6 +1,6 @@
 /** Commands on sorted sets, whose members are ordered by score, then by their bytes. */
 
-import { mapWithPages } from '../../features/collections/tree/page.ts';
+import { mapWithPages } from '../../core/pages/page.ts';
 import { type Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
 import { Double, formatDouble, NULL_ARRAY, type Reply, Rows } from '../protocol/reply.ts';

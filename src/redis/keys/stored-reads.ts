@@ -2,8 +2,8 @@
 
 import { type Clock, sleep } from '../../contracts/ports.ts';
 import type { SiblingView } from '../../coordinator/api.ts';
-import { MissingPages } from '../../features/collections/tree/page.ts';
-import { summaryOfHead } from '../../features/collections/tree/page-format.ts';
+import { totalsOfHead } from '../../core/pages/head.ts';
+import { MissingPages } from '../../core/pages/page.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
 import type { Semaphore } from '../../serving/load-limits.ts';
 import { PART_BYTES } from '../commands/collections.ts';
@@ -31,7 +31,7 @@ export async function withEntries<T>(
       if (!(error instanceof MissingPages)) throw error;
       const { names } = error;
       for (const one of found) {
-        const prefix = one?.pages && `${summaryOfHead(one.value).generation}.`;
+        const prefix = one?.pages && `${totalsOfHead(one.value).generation}.`;
         if (prefix !== undefined) await one?.pages?.fetchMissing(names.filter((name) => name.startsWith(prefix)));
       }
     }

@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import { invariant } from '../../core/invariant.ts';
 import type { CurrentValue, Paging, Update, Updated } from '../../core/key-change.ts';
-import { MissingPages, type PageSource } from '../../features/collections/tree/page.ts';
+import { MissingPages, type PageSource } from '../../core/pages/page.ts';
 import { valueIn } from '../../features/collections/types/stored-value.ts';
 import { type Entry, NEVER } from '../../features/collections/types/value.ts';
 import { TAKE, UNTAKE } from '../blocking/take.ts';

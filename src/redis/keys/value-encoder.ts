@@ -1,6 +1,6 @@
 import { type CurrentValue, DELETE, type Delete, type Paging, type Put } from '../../core/key-change.ts';
-import type { Page } from '../../features/collections/tree/page.ts';
-import { type HeadSummary, isPaged, summaryOfHead } from '../../features/collections/tree/page-format.ts';
+import { type HeadTotals, isPaged, totalsOfHead } from '../../core/pages/head.ts';
+import type { Page } from '../../core/pages/page.ts';
 import { plainValue } from '../../features/collections/types/json-form.ts';
 import { isLarge, pagedValue } from '../../features/collections/types/stored-value.ts';
 import { type Collection, contentBytesOfValue, type Entry } from '../../features/collections/types/value.ts';
@@ -24,7 +24,7 @@ const UNLIMITED_BYTES = Number.POSITIVE_INFINITY;
 export class ValueEncoder {
   /** The limit of a value in one piece, and of each member. */
   readonly bytesMax: number;
-  private readonly head: HeadSummary | undefined;
+  private readonly head: HeadTotals | undefined;
 
   /** `entry`: the decoded `current`. `valueBytes`: undefined if no limit applies. */
   constructor(
@@ -33,7 +33,7 @@ export class ValueEncoder {
     private readonly valueBytes: number | undefined,
     private readonly paging: Pick<Paging, 'newId' | 'bytesMax'> | undefined,
   ) {
-    this.head = current !== undefined && isPaged(current) ? summaryOfHead(current.value) : undefined;
+    this.head = current !== undefined && isPaged(current) ? totalsOfHead(current.value) : undefined;
     const plainBytes = this.head === undefined ? (current?.value.length ?? 0) : 0;
     this.bytesMax = Math.max(valueBytes ?? UNLIMITED_BYTES, plainBytes);
   }

@@ -1,6 +1,6 @@
 /** Commands that compute a value from several keys. Each key is read separately, without a common snapshot. */
 
-import { mapWithPages } from '../../features/collections/tree/page.ts';
+import { mapWithPages } from '../../core/pages/page.ts';
 import { Dictionary, SMALL_MEMBERS_MAX } from '../../features/collections/types/dictionary.ts';
 import { List } from '../../features/collections/types/list.ts';
 import { type Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';

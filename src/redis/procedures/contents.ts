@@ -1,13 +1,10 @@
 /** What a procedure writes to a key: a value that it has computed, or a copy of another key's. */
+
 import type { SiblingView, WriteRequest } from '../../coordinator/api.ts';
 import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
-import { NO_PAGES } from '../../features/collections/tree/page.ts';
-import {
-  decodeHead,
-  encodeHead,
-  nameInGeneration,
-  summaryOfHead,
-} from '../../features/collections/tree/page-format.ts';
+import { totalsOfHead } from '../../core/pages/head.ts';
+import { NO_PAGES } from '../../core/pages/page.ts';
+import { decodeHead, encodeHead, nameInGeneration } from '../../features/collections/tree/page-format.ts';
 import { plainValue } from '../../features/collections/types/json-form.ts';
 import { isLarge, pagedValue } from '../../features/collections/types/stored-value.ts';
 import type { StoredValue, Value } from '../../features/collections/types/value.ts';
@@ -27,10 +24,10 @@ export class Contents {
     const expiry = base === undefined ? {} : { ttlMs: base.expiresMs ?? UNLIMITED };
     const wasPaged = base?.pages !== undefined;
     if (value.type === 'string' || !isLarge(value, wasPaged)) return { ...plainValue(value), meta: [], ...expiry };
-    const generation = wasPaged ? summaryOfHead(base.value).generation : this.newPageId();
+    const generation = wasPaged ? totalsOfHead(base.value).generation : this.newPageId();
     const { pages, ...head } = pagedValue(value, generation, this.newPageId);
     const bytes = pages.reduce((sum, page) => sum + page.bytes.length, 0);
-    const isShrinking = wasPaged && summaryOfHead(head.value).contentBytes < summaryOfHead(base.value).contentBytes;
+    const isShrinking = wasPaged && totalsOfHead(head.value).contentBytes < totalsOfHead(base.value).contentBytes;
     return { ...head, meta: [], ...expiry, staged: { batches: [pages], bytes, isShrinking } };
   }
 

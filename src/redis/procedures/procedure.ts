@@ -8,7 +8,7 @@ import { sleep } from '../../contracts/ports.ts';
 import type { SiblingView, WriteResult } from '../../coordinator/api.ts';
 import type { Epoch } from '../../core/ids.ts';
 import { DELETE } from '../../core/key-change.ts';
-import { pageIdGenerator } from '../../features/collections/tree/page.ts';
+import { pageIdGenerator } from '../../features/collections/tree/page-format.ts';
 import type { Condition } from '../../features/linearizable/paxos/linearizable-write.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';

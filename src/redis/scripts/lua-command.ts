@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { MissingPages } from '../../features/collections/tree/page.ts';
+import { MissingPages } from '../../core/pages/page.ts';
 import { SMALL_MEMBERS_MAX } from '../../features/collections/types/dictionary.ts';
 import { type Entry, NEVER, sizeOf } from '../../features/collections/types/value.ts';
 import { RuntimeError } from '../../system/web-assembly.ts';

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { GetResult, WriteRequest } from '../../../src/coordinator/api.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import type { Operation } from '../../../src/core/kinds/crdt/operation.ts';
+import { withPageKeys } from '../../../src/core/pages/page-keys.ts';
 import { partitioner } from '../../../src/core/ring/partitioner.ts';
 import { restoredCluster } from '../../../src/features/backups/restored-cluster.ts';
 import { loadHashes } from '../../../src/system/hash.ts';
@@ -138,7 +139,7 @@ describe('a cluster that is restored with more partitions', () => {
     await whole();
     await drill.until(() => drill.ids.every((id) => drill.node(id).hints.isEmpty), 'what was kept to be delivered');
     const { hash64 } = await loadHashes();
-    const partitionOf = partitioner(64, hash64);
+    const partitionOf = withPageKeys(partitioner(64, hash64));
     const expected = KEYS.map((key) => objectKey('siblings', key));
     for (const id of drill.ids) {
       const found = Array.from({ length: 64 }, (_, index) => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { partition } from '../../../src/core/ids.ts';
-import { isPageKey } from '../../../src/features/collections/tree/page.ts';
+import { isPageKey } from '../../../src/core/pages/page-keys.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

@@ -1,8 +1,9 @@
 /** Once the faults are over, stored bytes are within a constant factor of the live data. */
+
 import type { ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
-import { isPageKey, ownerKeyOf, pageNameIn } from '../../../src/features/collections/tree/page.ts';
-import { summaryOfHead } from '../../../src/features/collections/tree/page-format.ts';
+import { totalsOfHead } from '../../../src/core/pages/head.ts';
+import { isPageKey, ownerKeyOf, pageNameIn } from '../../../src/core/pages/page-keys.ts';
 import { operationsOf } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Machine } from '../world/machine.ts';
@@ -69,7 +70,7 @@ export function expectNoGarbageIfFull(simulation: Simulation, key: ObjectKey): P
   const wasteful = (): string | undefined => {
     for (const { machine, partition, stored } of ownedContainers(simulation, key)) {
       const head = stored.siblings[0] && pagedHeadIn(stored.siblings[0].version);
-      const garbage = pagesAt(machine, partition, key).length - (head === undefined ? 0 : summaryOfHead(head).pages);
+      const garbage = pagesAt(machine, partition, key).length - (head === undefined ? 0 : totalsOfHead(head).pages);
       if (garbage > 0 && machine.store?.hasSpaceFor(1) === false)
         return `the full disk of ${machine.id} has ${garbage} pages that nothing reaches`;
     }

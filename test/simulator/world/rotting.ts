@@ -1,7 +1,7 @@
 import type { Dot } from '../../../src/core/causality/dot.ts';
 import { hasDot } from '../../../src/core/causality/dot-set.ts';
 import { type ObjectKey, type Partition, partition as partitionOf } from '../../../src/core/ids.ts';
-import { isPageKey } from '../../../src/features/collections/tree/page.ts';
+import { isPageKey } from '../../../src/core/pages/page-keys.ts';
 import type { StateEntry } from '../../../src/storage/devices.ts';
 import { objectKeyText } from '../../../src/storage/state/state-format.ts';
 import type { Fault } from '../planning/plan.ts';

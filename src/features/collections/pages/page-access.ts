@@ -1,5 +1,5 @@
 /** Paged values, as requests and their results have them. */
-import type { Page, PageSource } from '../tree/page.ts';
+import type { Page, PageSource } from '../../../core/pages/page.ts';
 import type { PageReference } from '../tree/page-format.ts';
 
 /** The pages of one key, wherever they are. Errors, in all promises: quorum-impossible, value-too-large. */

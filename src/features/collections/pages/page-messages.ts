@@ -11,9 +11,9 @@ import type { SpaceClaim } from '../../../contracts/ports.ts';
 import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import { type Container, readContainer, writeContainer } from '../../../core/causality/container.ts';
 import { type Dot, readDot, writeDot } from '../../../core/causality/dot.ts';
+import type { Page } from '../../../core/pages/page.ts';
 import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
 import { defineMethod } from '../../../rpc/method.ts';
-import type { Page } from '../tree/page.ts';
 
 export const CHANGE_PAGES = defineMethod('changePages', 40, { hasEpoch: true });
 export const STAGE_PAGES = defineMethod('stagePages', 41, { hasEpoch: true });

@@ -6,6 +6,8 @@ import type { Actor } from '../../../core/causality/dot.ts';
 import { dotSetOf, union } from '../../../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/kinds/version.ts';
+import type { Page } from '../../../core/pages/page.ts';
+import { pageKeyOf } from '../../../core/pages/page-keys.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import type { Permissions } from '../../../membership/permissions.ts';
 import { type Admit, checkBackpressure } from '../../../replica/admission.ts';
@@ -15,7 +17,6 @@ import { type KeyAddress, readAddress } from '../../../replica/messages/key-addr
 import type { Replicas } from '../../../replica/replicas.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { type Ballot, readBallot, writeBallot } from '../../linearizable/paxos/ballot.ts';
-import { type Page, pageKeyOf } from '../tree/page.ts';
 import {
   type PageChange,
   type PageChanges,

@@ -7,11 +7,11 @@ import { NO_TIMESTAMP, timestampMs } from '../../../core/causality/timestamp.ts'
 import type { ObjectKey } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/kinds/linearizable.ts';
 import { pagedHeadIn } from '../../../core/kinds/version.ts';
+import { pageKeyOf, pageNameIn } from '../../../core/pages/page-keys.ts';
 import { decodeStored, rethrowIfBug } from '../../../replica/partition/damaged-records.ts';
 import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
 import { type Ballot, ballotOf, compareBallots, maxBallot, NO_BALLOT } from '../../linearizable/paxos/ballot.ts';
 import { enqueueRequest, type ProposerDeps } from '../../linearizable/requests/proposers.ts';
-import { pageKeyOf, pageNameIn } from '../tree/page.ts';
 import { lacksSpace } from './owner-space.ts';
 import type { Hold } from './page-holds.ts';
 import { PageReader } from './page-reader.ts';

@@ -5,13 +5,13 @@ import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { ByteWriter } from '../../../core/bytes.ts';
 import { type Timestamp, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../../../core/ids.ts';
+import type { Page } from '../../../core/pages/page.ts';
 import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { CLOCK_SKEW_MS_MAX } from '../../linearizable/paxos/acceptor.ts';
 import { type Ballot, ballotAt, NO_BALLOT } from '../../linearizable/paxos/ballot.ts';
 import type { Electorate } from '../../linearizable/paxos/electorate.ts';
 import type { AcceptorCalls } from '../../linearizable/proposer/acceptor-calls.ts';
-import type { Page } from '../tree/page.ts';
 import type { StagedPages } from './page-access.ts';
 import type { PageDeps } from './page-deps.ts';
 import {

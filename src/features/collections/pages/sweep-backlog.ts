@@ -4,8 +4,8 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import { isLinearizable } from '../../../core/kinds/encoded-version.ts';
 import { pagedHeadIn } from '../../../core/kinds/version.ts';
-import { isPageKey, ownerKeyOf } from '../tree/page.ts';
-import { liveBytesOfHead, summaryOfHead } from '../tree/page-format.ts';
+import { liveBytesOfHead, totalsOfHead } from '../../../core/pages/head.ts';
+import { isPageKey, ownerKeyOf } from '../../../core/pages/page-keys.ts';
 
 /** Further keys are found again when their partition is scanned. */
 const KEYS_MAX = 50_000;
@@ -94,5 +94,5 @@ export function summaryIn(
   version: Sibling | undefined,
 ): { readonly generation: string; readonly bytes: number } | undefined {
   const head = version !== undefined && isLinearizable(version.version) ? pagedHeadIn(version.version) : undefined;
-  return head && tryDecode(() => ({ generation: summaryOfHead(head).generation, bytes: liveBytesOfHead(head) }));
+  return head && tryDecode(() => ({ generation: totalsOfHead(head).generation, bytes: liveBytesOfHead(head) }));
 }

@@ -2,7 +2,7 @@
 
 import { StoreError } from '../../../contracts/errors.ts';
 import type { GetResult, SiblingView } from '../../../coordinator/api.ts';
-import { summaryOfHead } from '../tree/page-format.ts';
+import { totalsOfHead } from '../../../core/pages/head.ts';
 import { CONTENT_TYPES, jsonParts } from '../types/json-form.ts';
 import { valueIn } from '../types/stored-value.ts';
 import { type Collection, sizeOf } from '../types/value.ts';
@@ -25,7 +25,7 @@ export async function wholeValue(head: SiblingView, pages: PageAccess, valueByte
 
 /** As {@link wholeValue}, but a collection that is too large is only described. */
 export async function shownValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView> {
-  const { contentBytes: bytes } = summaryOfHead(head.value);
+  const { contentBytes: bytes } = totalsOfHead(head.value);
   const value = collectionIn(head, pages);
   if (bytes > Math.max(WHOLE_BYTES_MIN, valueBytes))
     return { ...withoutValue(head), tooLarge: { members: sizeOf(value), bytes } };

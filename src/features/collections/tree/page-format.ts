@@ -1,34 +1,18 @@
 /**
- * The bytes of heads and pages.
+ * Encodes trees as a head and pages. `core/pages/head.ts` has the layout of a head and of a subtree.
  *
- *     head     content bytes | pages | generation | note | number of trees | a subtree for each
  *     leaf     0 | entries | key and value of each
  *     branch   1 | children | start and subtree of each
- *     subtree  page id | entries | bytes | pages | edits | key, value and replaced bytes of each
- *
- * Numbers are varints. A string is its length plus 1, and its bytes. An absent string or number is 0.
  */
-import { bufferOf, DecodeError } from '../../../core/bytes.ts';
-import { ByteStringReader, ByteStringWriter } from './byte-strings.ts';
-import type { Page, PageSource } from './page.ts';
+
+import { DecodeError } from '../../../core/bytes.ts';
+import { ByteStringReader, ByteStringWriter, textOf } from '../../../core/pages/byte-strings.ts';
+import { type HeadTotals, readTotals } from '../../../core/pages/head.ts';
+import type { Page, PageSource } from '../../../core/pages/page.ts';
 import { type NodeSource, Tree } from './tree.ts';
 import { type Edit, isLeaf, type Leaf, NO_EDITS, type Subtree, type TreeNode } from './tree-node.ts';
 
-/** The content type of a head begins with this. No client can send it. */
-export const PAGED_TYPE = '\0paged/';
-
-export const isPaged = ({ contentType }: { readonly contentType: string }): boolean =>
-  contentType.startsWith(PAGED_TYPE);
-
-export interface HeadSummary {
-  /** The size of the value, as clients would count it. */
-  readonly contentBytes: number;
-  readonly pages: number;
-  /** The first part of the name of each page. A copy of the value has another one, and else the same bytes. */
-  readonly generation: string;
-}
-
-export interface Head extends Omit<HeadSummary, 'pages'> {
+export interface Head extends Omit<HeadTotals, 'pages'> {
   /** What the value has beside its trees. */
   readonly note: string;
   readonly trees: readonly Tree[];
@@ -71,7 +55,7 @@ const pagesIn = (subtrees: readonly Subtree[]): number => subtrees.reduce((sum, 
 /** Errors: DecodeError. */
 export function decodeHead(value: Uint8Array, source: PageSource): Head {
   const reader = new ByteStringReader(textOf(value));
-  const { contentBytes, generation } = readSummary(reader);
+  const { contentBytes, generation } = readTotals(reader);
   const note = reader.text();
   const nodes: NodeSource = {
     load: (id) => nodeIn(source.read(pageName(generation, id))),
@@ -81,41 +65,14 @@ export function decodeHead(value: Uint8Array, source: PageSource): Head {
   return { contentBytes, generation, note, trees: roots.map((root) => new Tree(root, nodes)) };
 }
 
-const SUMMARY_BYTES_MAX = 64;
-
-/** Errors: DecodeError. */
-export const summaryOfHead = (value: Uint8Array): HeadSummary =>
-  readSummary(new ByteStringReader(textOf(value.subarray(0, SUMMARY_BYTES_MAX))));
-
-const readSummary = (reader: ByteStringReader): HeadSummary => ({
-  contentBytes: reader.number(),
-  pages: reader.number(),
-  generation: reader.text(),
-});
-
-/** The lengths of a key and of its value. */
-const ENTRY_BYTES = 2;
-
-/**
- * What the entries of all trees take in leaves. Unlike the size of the stored pages, it depends on neither garbage nor
- * waiting edits. Every write needs it, so edits are skipped rather than decoded. Errors: DecodeError.
- */
-export function liveBytesOfHead(value: Uint8Array): number {
-  const reader = new ByteStringReader(textOf(value));
-  readSummary(reader);
-  reader.skipText();
-  let bytes = 0;
-  for (let trees = reader.number(); trees > 0; trees--) {
-    reader.skipText();
-    bytes += ENTRY_BYTES * reader.number() + reader.number();
-    reader.number();
-    for (let edits = trees > 1 ? reader.number() : 0; edits > 0; edits--) {
-      reader.skipText();
-      reader.optionalText();
-      reader.number();
-    }
-  }
-  return bytes;
+/** Makes the ids of pages and generations. They are unique among all generators, and contain neither a dot nor NUL. */
+export function pageIdGenerator(randomBytes: (length: number) => Uint8Array): () => string {
+  let prefix: string | undefined;
+  let count = 0;
+  return () => {
+    prefix ??= Buffer.from(randomBytes(9)).toString('base64url');
+    return prefix + (count++).toString(36);
+  };
 }
 
 /** The name that a page has in a copy with this generation. */
@@ -131,7 +88,7 @@ export interface PageReference {
 /** The roots of a head. Errors: DecodeError. */
 export function referencesOfHead(value: Uint8Array): readonly PageReference[] {
   const reader = new ByteStringReader(textOf(value));
-  const { generation } = readSummary(reader);
+  const { generation } = readTotals(reader);
   reader.text();
   return reader.list(() => referenceTo(readSubtree(reader), generation));
 }
@@ -222,8 +179,6 @@ class StoredLeaf implements Leaf {
     return this.decoded;
   }
 }
-
-const textOf = (bytes: Uint8Array): string => bufferOf(bytes).toString('latin1');
 
 function writeSubtree(out: ByteStringWriter, { node, count, bytes, pages, edits }: Subtree): void {
   out.text(node as string);

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../test/support/rpc-ports.ts';
-import { MissingPages, type PageSource } from './page.ts';
-import { decodeHead, encodeHead, referencesOfHead, referencesOfPage, summaryOfHead } from './page-format.ts';
+import { totalsOfHead } from '../../../core/pages/head.ts';
+import { MissingPages, type PageSource } from '../../../core/pages/page.ts';
+import { decodeHead, encodeHead, referencesOfHead, referencesOfPage } from './page-format.ts';
 import { Tree } from './tree.ts';
 
 /** A tree that is stored and read again after each change. */
@@ -85,7 +86,7 @@ describe('a stored tree', () => {
       expect(stored.tree.slice(from, from + 5)).toEqual(all.slice(from, from + 5));
       expect(stored.tree.rankOf(probe)).toBe(all.filter(([key]) => key < probe).length);
       expect(stored.tree.bytes).toBe(all.reduce((bytes, [key, value]) => bytes + key.length + value.length, 0));
-      expect(summaryOfHead(stored.head).pages).toBe(stored.levels().flat().length);
+      expect(totalsOfHead(stored.head).pages).toBe(stored.levels().flat().length);
       height = Math.max(height, stored.levels().length);
     }
     expect(height).toBeGreaterThanOrEqual(3);

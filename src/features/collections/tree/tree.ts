@@ -5,7 +5,7 @@
  * and Fagerberg, SODA 2003). A change only adds an edit to the root's reference. Edits move down in groups, so the
  * rewrite of a page is shared by many changes.
  */
-import { mapWithPages, NO_PAGES } from './page.ts';
+import { mapWithPages, NO_PAGES } from '../../../core/pages/page.ts';
 import { balancedRoot, editBytes, holdsSpace } from './tree-balance.ts';
 import {
   type Branch,

@@ -1,4 +1,4 @@
-import { mapWithPages } from '../tree/page.ts';
+import { mapWithPages } from '../../../core/pages/page.ts';
 import { Tree } from '../tree/tree.ts';
 import { Dictionary, type Named, type ValueCodec } from './dictionary.ts';
 import { keyAfterNumber, NUMBER_KEY_BYTES, numberInKey, numberKey } from './number-key.ts';

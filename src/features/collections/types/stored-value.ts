@@ -1,7 +1,9 @@
 /** The two stored forms of a value. A small collection is JSON (./json-form.ts), and a large one is paged. */
+
 import { DecodeError } from '../../../core/bytes.ts';
-import { NO_PAGES, type Page, type PageSource } from '../tree/page.ts';
-import { decodeHead, encodeHead, isPaged, PAGED_TYPE } from '../tree/page-format.ts';
+import { isPaged, PAGED_TYPE } from '../../../core/pages/head.ts';
+import { NO_PAGES, type Page, type PageSource } from '../../../core/pages/page.ts';
+import { decodeHead, encodeHead } from '../tree/page-format.ts';
 import { Tree } from '../tree/tree.ts';
 import { Dictionary, SMALL_MEMBERS_MAX, TEXT } from './dictionary.ts';
 import { typeOfPlain, valueInPlain } from './json-form.ts';

@@ -1,7 +1,7 @@
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Paging } from '../../../core/key-change.ts';
 import { pagedHeadIn } from '../../../core/kinds/version.ts';
-import type { Page, PageSource } from '../../collections/tree/page.ts';
+import type { Page, PageSource } from '../../../core/pages/page.ts';
 import { referencesOfHead, referencesOfPage } from '../../collections/tree/page-format.ts';
 
 /** The pages that the updates of one ballot have made. Later updates of that ballot read them here. */

@@ -27,7 +27,7 @@ import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.t
 import { invariant } from '../../../core/invariant.ts';
 import type { Paging } from '../../../core/key-change.ts';
 import type { Receipt } from '../../../core/kinds/receipt.ts';
-import { mapWithPages, type Page } from '../../collections/tree/page.ts';
+import { mapWithPages, type Page } from '../../../core/pages/page.ts';
 import type { PromiseReply } from './acceptor.ts';
 import { type Ballot, NO_BALLOT } from './ballot.ts';
 import type { Electorate } from './electorate.ts';

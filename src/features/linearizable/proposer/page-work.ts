@@ -1,8 +1,8 @@
 /** How a paged value interrupts a Paxos round. */
 
 import type { LocalChannel } from '../../../coordinator/driver/channel.ts';
+import type { Page } from '../../../core/pages/page.ts';
 import type { PageClaim } from '../../collections/pages/page-messages.ts';
-import type { Page } from '../../collections/tree/page.ts';
 
 /** Fetches or stores pages. To the driver, it is a message to this node. */
 export interface PageWork {

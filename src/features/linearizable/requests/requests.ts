@@ -14,6 +14,7 @@ import { objectKey } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { isAbsent } from '../../../core/kinds/linearizable.ts';
 import { NO_CONTENT } from '../../../core/kinds/version.ts';
+import { isPaged, totalsOfHead } from '../../../core/pages/head.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import { checkNotDeleting } from '../../../replica/deleted-buckets.ts';
@@ -24,7 +25,6 @@ import type { StagedPages } from '../../collections/pages/page-access.ts';
 import { PageReader } from '../../collections/pages/page-reader.ts';
 import { stagePages } from '../../collections/pages/page-writer.ts';
 import { wholeValue } from '../../collections/pages/whole-value.ts';
-import { isPaged, summaryOfHead } from '../../collections/tree/page-format.ts';
 import { mayBeChosenLater } from '../paxos/acceptor.ts';
 import { ballotOf } from '../paxos/ballot.ts';
 import { type LinearizableWrite, lastWriteOf, receiptOf } from '../paxos/linearizable-write.ts';
@@ -151,7 +151,7 @@ function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPage
   invariant(change.kind === 'put' && isPaged(change), 'only a head has pages');
   const key = objectKey(request.bucket, request.key);
   const bytesMax = deps.replicas.capacity.collectionBytesOf(key);
-  if (summaryOfHead(change.value).contentBytes > bytesMax)
+  if (totalsOfHead(change.value).contentBytes > bytesMax)
     throw new StoreError('value-too-large', `the value would have more than ${bytesMax} bytes`);
   // The put is checked too, but only after all these pages have taken space.
   if (staged.isShrinking !== true) deps.replicas.quotas.check(key, staged.bytes);

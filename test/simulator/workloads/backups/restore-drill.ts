@@ -4,9 +4,9 @@ import { consistencyOf } from '../../../../src/core/cluster/bucket-properties.ts
 import { bucketOf, keyOf, type ObjectKey } from '../../../../src/core/ids.ts';
 import { hasCrdtEntries } from '../../../../src/core/kinds/encoded-version.ts';
 import { lastTimestamp } from '../../../../src/core/kinds/reduction.ts';
+import { isPageKey } from '../../../../src/core/pages/page-keys.ts';
 import { mergeBackups } from '../../../../src/features/backups/merged-backups.ts';
 import { type RestoredCluster, restoredCluster } from '../../../../src/features/backups/restored-cluster.ts';
-import { isPageKey } from '../../../../src/features/collections/tree/page.ts';
 import { MemoryStateTable } from '../../../support/memory-devices.ts';
 import { get, put, remove, valuesOf } from '../../../support/requests.ts';
 import { seededRandom } from '../../../support/rpc-ports.ts';

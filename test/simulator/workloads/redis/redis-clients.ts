@@ -1,6 +1,6 @@
 import { formatDot } from '../../../../src/core/causality/dot.ts';
 import { bucketOf, type ObjectKey, objectKey } from '../../../../src/core/ids.ts';
-import { isPageKey, ownerKeyOf } from '../../../../src/features/collections/tree/page.ts';
+import { isPageKey, ownerKeyOf } from '../../../../src/core/pages/page-keys.ts';
 import { expectAllPages, expectNoPages } from '../../checkers/collections.ts';
 import type { WriteEvent } from '../../history.ts';
 import type { Simulation } from '../../simulation.ts';

@@ -1,5 +1,5 @@
 /** Varints and byte strings, as pages have them. */
-import { DecodeError } from '../../../core/bytes.ts';
+import { bufferOf, DecodeError } from '../bytes.ts';
 
 /** Builds one byte string, and converts it once: a page has hundreds of short strings, and each conversion is slow. */
 export class ByteStringWriter {
@@ -77,3 +77,5 @@ export class ByteStringReader {
     return items;
   }
 }
+
+export const textOf = (bytes: Uint8Array): string => bufferOf(bytes).toString('latin1');
