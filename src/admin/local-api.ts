@@ -5,12 +5,7 @@ import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-de
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
 import { machineAddresses } from '../core/cluster/announcement.ts';
-import {
-  type BucketProperties,
-  type Consistency,
-  consistencyOf,
-  propertiesIn,
-} from '../core/cluster/bucket-properties.ts';
+import { type BucketProperties, type Consistency, consistencyOf } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
 import type { Finding } from '../core/health/diagnosis.ts';
@@ -23,8 +18,7 @@ import {
   type Partition,
   partition,
 } from '../core/ids.ts';
-import { deleteBucket, deletionWaitsFor } from '../features/buckets/delete-bucket.ts';
-import { putLinearizableBucket } from '../features/buckets/linearizable-bucket.ts';
+import type { Buckets } from '../features/buckets/buckets.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { mayBeDeleted } from '../replica/deleted-buckets.ts';
@@ -67,13 +61,12 @@ export class LocalApi implements StoreApi {
   private readonly members: SeenMembers;
   private readonly context: HealthContext;
   private readonly readiness: Readiness;
-  private readonly converting = new Set<string>();
 
   constructor(
     readonly keys: KeyApi,
     private readonly deps: CoordinatorDeps,
     private readonly membership: Membership,
-    private readonly valueBytesMax: number,
+    private readonly management: Buckets,
     incoming: () => readonly IncomingTransfer[],
     { feeds, watch, pubsub, scripts }: Pick<StoreApi, 'feeds' | 'watch' | 'pubsub' | 'scripts'>,
     private readonly security?: PeerSecurity,
@@ -227,24 +220,15 @@ export class LocalApi implements StoreApi {
   }
 
   buckets(): readonly { readonly bucket: string; readonly properties: BucketProperties }[] {
-    const { buckets } = requireView(this.deps).state;
-    return [...buckets]
-      .map(([bucket, record]) => ({ bucket, properties: propertiesIn(record) }))
-      .filter(({ properties }) => Object.keys(properties).length > 0)
-      .sort((a, b) => (a.bucket < b.bucket ? -1 : 1));
+    return this.management.configured();
   }
 
   deletingBuckets(): readonly string[] {
-    return (requireView(this.deps).state.deletions?.running ?? []).map(({ bucket }) => bucket).sort();
+    return this.management.deleting();
   }
 
   bucket(bucket: string): EffectiveProperties {
-    const { state } = requireView(this.deps);
-    const { r, w } = state.settings;
-    const own = propertiesIn(state.buckets.get(bucket));
-    const waitsFor = deletionWaitsFor(state, bucket);
-    const deletion = waitsFor && ({ deleting: true, waitsFor } as const);
-    return { r, w, conflict: 'siblings', valueBytes: this.valueBytesMax, ...own, ...deletion };
+    return this.management.effectiveProperties(bucket);
   }
 
   nowMs(): number {
@@ -260,13 +244,11 @@ export class LocalApi implements StoreApi {
   }
 
   deleteBucket(bucket: string, timeoutMs: number): Promise<readonly NodeId[]> {
-    return deleteBucket(this.deps, this.membership, bucket, timeoutMs);
+    return this.management.delete(bucket, timeoutMs);
   }
 
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
-    if (properties.conflict === 'refuse' || this.consistency(bucket) === 'linearizable')
-      return putLinearizableBucket(this.deps, this.membership, this.converting, bucket, properties, timeoutMs);
-    return this.membership.putBucket(bucket, properties, timeoutMs);
+    return this.management.put(bucket, properties, timeoutMs);
   }
 
   putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void> {

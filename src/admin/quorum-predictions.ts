@@ -7,8 +7,8 @@ import { type ClusterDeps, type RpcDeps, requireView } from '../coordinator/coor
 import { probeRequest } from '../coordinator/routing/node-distances.ts';
 import type { LatencyKind } from '../coordinator/routing/request-latencies.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
-import { QuorumSimulation } from '../core/quorum/quorum-simulation.ts';
-import { type NodeLatencies, SAMPLES_MIN, StoreModel } from '../core/quorum/store-model.ts';
+import { QuorumSimulation } from '../core/predictions/quorum-simulation.ts';
+import { type NodeLatencies, SAMPLES_MIN, StoreModel } from '../core/predictions/store-model.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type CallFailure, queryMembers } from '../membership/query-members.ts';
 import { unpackAs } from '../membership/raft-group/command-codec.ts';

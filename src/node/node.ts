@@ -6,8 +6,8 @@ import { latencyHandler, REPORT_LATENCIES } from '../admin/quorum-predictions.ts
 import type { ClusterConfig } from '../config/cluster-config.ts';
 import type { Hedges } from '../coordinator/driver/hedges.ts';
 import type { EventualDeps } from '../coordinator/write/eventual-writes.ts';
+import type { HedgeDelay } from '../core/hedging/hedge-delay.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { HedgeDelay } from '../core/quorum/hedge-delay.ts';
 import type { BackupSource } from '../features/backups/backup-source.ts';
 import type { PromiseStore } from '../features/linearizable/acceptor/promise-store.ts';
 import type { Membership } from '../membership/membership.ts';
@@ -115,13 +115,13 @@ function createApi(
   { config, ports, membership }: NodeBase,
   { deps, eventual, ownerQueries }: CoordinatorLayer,
   { incoming }: RepairLayer,
-  { linearizable, feeds: { feeds, watch }, redis }: Features,
+  { linearizable, feeds: { feeds, watch }, buckets, redis }: Features,
 ): LocalApi {
   const { calls, store } = deps;
   const { valueBytes } = config.limits;
   const keys = new Keys(eventual, linearizable.deps, { ...deps, ownerQueries, valueBytes });
   const parts = { feeds, watch, ...redis };
-  const api = new LocalApi(keys, deps, membership, valueBytes, incoming, parts, ports.security, ports.program);
+  const api = new LocalApi(keys, deps, membership, buckets, incoming, parts, ports.security, ports.program);
   calls.serve(REPORT_TRANSFERS, reportHandler({ store, incoming }));
   calls.serve(
     REPORT_STATE,

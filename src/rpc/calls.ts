@@ -2,9 +2,9 @@ import type { ErrorCode } from '../contracts/errors.ts';
 import type { Clock, Logger, PeerRejection, Random, SendOutcome, Transport } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
+import type { PeerRanking } from '../core/hedging/peer-ranking.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
-import type { PeerRanking } from '../core/quorum/peer-ranking.ts';
 import { batchHandler } from './batch-handler.ts';
 import {
   ENVELOPE,

@@ -11,9 +11,9 @@
  */
 
 import type { Clock } from '../../contracts/ports.ts';
+import { HedgeBudget } from '../../core/hedging/hedge-budget.ts';
+import { PeerRanking } from '../../core/hedging/peer-ranking.ts';
 import { type NodeId, nodeId } from '../../core/ids.ts';
-import { HedgeBudget } from '../../core/quorum/hedge-budget.ts';
-import { PeerRanking } from '../../core/quorum/peer-ranking.ts';
 import { systemClock } from '../../system/system-clock.ts';
 
 /**

@@ -1,6 +1,6 @@
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
+import type { HedgeDelay } from '../../core/hedging/hedge-delay.ts';
 import type { NodeId } from '../../core/ids.ts';
-import type { HedgeDelay } from '../../core/quorum/hedge-delay.ts';
 import type { CallDone } from '../../rpc/calls.ts';
 import type { OutcomeListener } from '../api.ts';
 

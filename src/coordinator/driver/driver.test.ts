@@ -3,10 +3,10 @@ import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { get } from '../../../test/support/requests.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import { ByteReader, DecodeError } from '../../core/bytes.ts';
+import { BURST, SHARE } from '../../core/hedging/hedge-budget.ts';
+import { FACTOR, HEDGE_MS_MAX, HedgeDelay, READS } from '../../core/hedging/hedge-delay.ts';
 import { epoch, type NodeId, nodeId } from '../../core/ids.ts';
 import { InvariantViolation } from '../../core/invariant.ts';
-import { BURST, SHARE } from '../../core/quorum/hedge-budget.ts';
-import { FACTOR, HEDGE_MS_MAX, HedgeDelay, READS } from '../../core/quorum/hedge-delay.ts';
 import { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 import type { CallDone, CallOutcome } from '../../rpc/calls.ts';
 import { Rejection } from '../../rpc/transport/rejection.ts';
@@ -334,7 +334,7 @@ describe('the hedge budget', () => {
 
   it('does not delay a punctual timer', () => {
     hedgesOf(1000);
-    const start = (): Step[] => [send(a), { kind: 'hedge', message: 1, earlier: 0, isPunctual: true }];
+    const start = (): Step[] => [send(a), { kind: 'hedge', message: 1, earlier: 0, needsNoPermit: true }];
     events = [];
     run({ start });
     clock.advance(HEDGE_MS_MAX);

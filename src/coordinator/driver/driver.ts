@@ -167,8 +167,8 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
         const { hedge } = this.driven.channels(effect.message);
         invariant(hedge !== undefined, 'only messages with a hedge delay are hedged');
         const delayMs = hedge.delayMs * 2 ** Math.min(effect.earlier, HEDGE_DOUBLINGS_MAX);
-        this.wakeInMs = effect.isPunctual === true ? Math.max(delayMs, this.batchMs) : delayMs;
-        this.deferralMs = effect.isPunctual === true ? undefined : delayMs;
+        this.wakeInMs = effect.needsNoPermit === true ? Math.max(delayMs, this.batchMs) : delayMs;
+        this.deferralMs = effect.needsNoPermit === true ? undefined : delayMs;
         this.isCostly = effect.isCostly === true;
         return;
       }

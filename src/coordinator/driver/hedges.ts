@@ -1,5 +1,5 @@
+import { HedgeBudget } from '../../core/hedging/hedge-budget.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { HedgeBudget } from '../../core/quorum/hedge-budget.ts';
 import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 
 /** A node that a request waits for, and since when. */

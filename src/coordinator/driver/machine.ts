@@ -50,16 +50,15 @@ export interface Failed<Message> {
 /** A request has one timer: `hedge` and `wait` replace what was set before. `respond` and `fail` end the request. */
 export type Effect<Message, Result> =
   | { readonly kind: 'send'; readonly to: NodeId; readonly message: Message }
-  /**
-   * Sets the timer to the hedge delay of such messages, doubled for each `earlier` hedge. Unless it is `isPunctual`, it
-   * fires only once `./hedges.ts` permits a hedge. One that `isCostly` waits until its node is clearly slow, or for half
-   * of the timeout.
-   */
+  /** Sets the timer to the hedge delay of such messages. It fires only once `./hedges.ts` also permits a hedge. */
   | {
       readonly kind: 'hedge';
       readonly message: Message;
+      /** How many hedges the request has made before. Each doubles the delay. */
       readonly earlier: number;
-      readonly isPunctual?: boolean;
+      /** For a timer that ends a wait which the request can do without: the hedge budget must not prolong that. */
+      readonly needsNoPermit?: boolean;
+      /** For a hedge with lasting costs: it waits until the silent node is clearly slow, or for half of the timeout. */
       readonly isCostly?: boolean;
     }
   | { readonly kind: 'wait'; readonly ms: number }

@@ -1,8 +1,8 @@
 /** Queries about many partitions, for listings, counts and change feeds. */
 
 import { ByteReader, type ByteWriter } from '../../core/bytes.ts';
+import { HedgeDelay, type HedgePolicy } from '../../core/hedging/hedge-delay.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { HedgeDelay, type HedgePolicy } from '../../core/quorum/hedge-delay.ts';
 import {
   COUNT_KEYS,
   type CountsRequest,

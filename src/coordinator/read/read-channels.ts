@@ -6,8 +6,8 @@ import { type ByteReader, type ByteWriter, DecodeError } from '../../core/bytes.
 import { type Container, decodeContainer, EMPTY_CONTAINER, fill } from '../../core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { NO_HIDDEN_WRITES } from '../../core/causality/merged-replies.ts';
+import { HedgeDelay, WRITES } from '../../core/hedging/hedge-delay.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { HedgeDelay, WRITES } from '../../core/quorum/hedge-delay.ts';
 import type { ReadRepairs } from '../../repair/read-repair/read-repairs.ts';
 import { READ_HINT, readHintReply } from '../../replica/hints/hint-messages.ts';
 import { READ_KEY, readReadReply, writeReadRequest } from '../../replica/messages/read.ts';

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { createCommand, History } from '../../../test/support/cluster-states.ts';
 import { actorOf } from '../../core/causality/dot.ts';
+import { HOLD_MS_MAX } from '../../core/hedging/peer-ranking.ts';
 import { epoch, logIndex, memberNumber, nodeId, objectKey, partition } from '../../core/ids.ts';
 import { DELETE } from '../../core/key-change.ts';
-import { HOLD_MS_MAX } from '../../core/quorum/peer-ranking.ts';
 import { ReplyTally } from '../../core/quorum/reply-tally.ts';
 import { type Condition, FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 import { MembershipView } from '../../membership/membership-view.ts';

@@ -71,7 +71,7 @@ export class SummaryRead {
 
   /** Sets the timer for the next hedge. */
   get timer(): WriteEffects[number] {
-    return { kind: 'hedge', message: this.message, earlier: this.hedges, isPunctual: this.spec.isImpatient };
+    return { kind: 'hedge', message: this.message, earlier: this.hedges, needsNoPermit: this.spec.isImpatient };
   }
 
   hedge(): void {

@@ -1,10 +1,10 @@
 /** How the messages of a write reach this node and others. */
 
 import { messageOf, StoreError } from '../../contracts/errors.ts';
+import { HedgeDelay, WRITES } from '../../core/hedging/hedge-delay.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { readSummary } from '../../core/kinds/key-summary.ts';
-import { HedgeDelay, WRITES } from '../../core/quorum/hedge-delay.ts';
 import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
 import { writeHintRequest } from '../../replica/hints/hint-messages.ts';
 import { writeSummaryRequest } from '../../replica/messages/key-summaries.ts';

@@ -1,5 +1,5 @@
+import { PeerRanking } from '../../core/hedging/peer-ranking.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { PeerRanking } from '../../core/quorum/peer-ranking.ts';
 
 /** Suspicion timeout of a connected peer. Heartbeats come every {@link HEARTBEAT_MS}. */
 export const SUSPECT_AFTER_MS = 1000;

@@ -1,16 +1,14 @@
 import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
 import { BackupSource } from '../../features/backups/backup-source.ts';
 import { BucketPurge } from '../../features/buckets/bucket-purge.ts';
-import { emptyBucketHandler, FIRST_KEY } from '../../features/buckets/empty-bucket.ts';
-import { COUNT_KEYS, countsHandler } from '../../features/buckets/owned-counts.ts';
-import { QuotaPolls } from '../../features/buckets/quota-polls.ts';
+import { createBuckets } from '../../features/buckets/create-buckets.ts';
 import { createCollections } from '../../features/collections/create-collections.ts';
 import { STAGE_PAGES } from '../../features/collections/pages/page-messages.ts';
 import { PageSweeper } from '../../features/collections/pages/page-sweeper.ts';
 import { stagePagesHandler } from '../../features/collections/pages/page-writer.ts';
 import { createFeeds } from '../../features/feeds/create-feeds.ts';
 import { createLinearizable } from '../../features/linearizable/create-linearizable.ts';
-import { LIST_KEYS, listHandler } from '../../features/listings/key-listing.ts';
+import { createListings } from '../../features/listings/create-listings.ts';
 import { createRedisSharing } from '../../redis/create-sharing.ts';
 import { readUpdate } from '../../redis/keys/update.ts';
 import type { CoordinatorLayer } from './coordinator-layer.ts';
@@ -37,13 +35,12 @@ export function createFeatures(
   const pageSweeper = new PageSweeper(linearizable.deps, replicas.sweepBacklog);
 
   const feeds = createFeeds(linearizable.deps, ownerQueries);
-  calls.serve(LIST_KEYS, listHandler(deps));
-  calls.serve(COUNT_KEYS, countsHandler(deps));
-  calls.serve(FIRST_KEY, emptyBucketHandler(deps));
+  const listing = { ...deps, ownerQueries, valueBytes: config.limits.valueBytes };
+  createListings(listing);
+  const { buckets, quotaPolls } = createBuckets(listing, membership);
   const { promises, histories } = linearizable;
   const report = (deletion: RunningDeletion) => membership.reportPurge(deletion);
   const purge = new BucketPurge({ ...common, replicas, hints, promises, histories, report });
-  const quotaPolls = new QuotaPolls({ ...deps, ownerQueries });
 
   const backups = new BackupSource({
     ...common,
@@ -51,5 +48,5 @@ export function createFeatures(
     checksum32: ports.checksum32,
     appliedIndex: () => membership.raftMetrics?.applied ?? 0,
   });
-  return { linearizable, pageSweeper, feeds, purge, quotaPolls, backups, redis: createRedisSharing(deps) };
+  return { linearizable, pageSweeper, feeds, buckets, purge, quotaPolls, backups, redis: createRedisSharing(deps) };
 }

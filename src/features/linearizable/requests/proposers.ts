@@ -7,9 +7,9 @@ import { coordinatorHandler } from '../../../coordinator/coordinator-handler.ts'
 import type { Channel, LocalListener } from '../../../coordinator/driver/channel.ts';
 import { requireKnownQuorum } from '../../../coordinator/routing/request-plan.ts';
 import type { ByteReader, ByteWriter } from '../../../core/bytes.ts';
+import { HedgeDelay, WRITES } from '../../../core/hedging/hedge-delay.ts';
 import type { NodeId, Partition } from '../../../core/ids.ts';
 import type { DecodeUpdate } from '../../../core/key-change.ts';
-import { HedgeDelay, WRITES } from '../../../core/quorum/hedge-delay.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import { rejectLegacyWrite } from '../../../replica/messages/legacy-write.ts';
 import type { CallBatcher } from '../../../rpc/call-batcher.ts';
