@@ -3,6 +3,7 @@
 import type { Durability } from '../contracts/ports.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
+import type { Condition } from '../core/condition.ts';
 import type { Epoch, NodeId } from '../core/ids.ts';
 import type { KeyChange, Update, Updated } from '../core/key-change.ts';
 import type { KeyBounds } from '../core/key-range.ts';
@@ -10,7 +11,6 @@ import type { SumState } from '../core/kinds/crdt/sum-states.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import type { PageAccess, StagedPages } from '../features/collections/pages/page-access.ts';
-import type { Condition } from '../features/linearizable/paxos/linearizable-write.ts';
 import type { ReadExplanation, WriteExplanation } from './explanation.ts';
 
 export interface KeyApi {
@@ -213,7 +213,7 @@ export interface WriteResult {
   /** Only in linearizable buckets: the value that was written. Its bytes may be missing. */
   readonly written?: SiblingView;
   /** The result of an update. `reply` is undefined for a retry if no node has it any more. */
-  readonly updated?: Pick<Updated, 'summary'> & { readonly reply: Uint8Array | undefined };
+  readonly updated?: Pick<Updated, 'shortReply'> & { readonly reply: Uint8Array | undefined };
   /** With `returnValue`: what the coordinating replica holds after the write. */
   readonly siblings?: readonly SiblingView[];
   /** Set with `explain`. Errors have it in their details. */

@@ -61,8 +61,8 @@ export interface Updated {
   readonly lifeMs: number | undefined;
   /** If it is empty, the request gets the new version instead, as after a put. */
   readonly reply: Uint8Array;
-  /** 32 bits of the reply, stored in the receipt's `digest`. A retry gets only these. */
-  readonly summary: number;
+  /** 32 bits of the reply, stored in the receipt's `tag`. A retry gets only these. */
+  readonly shortReply: number;
 }
 
 export const DELETE: Delete = { kind: 'delete' };

@@ -93,7 +93,7 @@ const forwarded: fc.Arbitrary<ForwardedWrite> = fc
     facts: fc.option(
       fc
         .record({
-          receipts: fc.array(fc.record({ idempotencyKey: text, digest: fc.nat(), dot, timestamp: anyTimestamp }), {
+          receipts: fc.array(fc.record({ idempotencyKey: text, tag: fc.nat(), dot, timestamp: anyTimestamp }), {
             maxLength: 2,
           }),
           sums: fc.array(sumState, { maxLength: 3 }),

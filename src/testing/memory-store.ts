@@ -18,6 +18,7 @@ import {
 } from '../core/cluster/access.ts';
 import { type BucketProperties, type Consistency, UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings } from '../core/cluster/cluster-state.ts';
+import { isUnchanged } from '../core/condition.ts';
 import {
   bucketOf,
   compareKeys,
@@ -35,7 +36,6 @@ import type { Put, Update } from '../core/key-change.ts';
 import { keyOrder } from '../core/key-order.ts';
 import { keyRange } from '../core/key-range.ts';
 import { ChangeSignal } from '../features/feeds/change-signal.ts';
-import { isUnchanged } from '../features/linearizable/paxos/watched-state.ts';
 import { Relay } from '../redis/pubsub/relay.ts';
 import { ScriptExchange } from '../redis/scripts/script-exchange.ts';
 import { systemClock } from '../system/system-clock.ts';

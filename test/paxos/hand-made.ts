@@ -38,13 +38,13 @@ const electorate = new Electorate([OWNERS], { total: 'quorum', owners: 0 }, () =
 
 function create(name: string, ttlMs?: number): PlainWrite {
   const change = { kind: 'put', value: Uint8Array.from(Buffer.from(name)), contentType: '', meta: [] } as const;
-  return { change, condition: { kind: 'absent' }, ttlMs, idempotencyKey: name, digest: 1 };
+  return { change, condition: { kind: 'absent' }, ttlMs, idempotencyKey: name, tag: 1 };
 }
 
 const request = (write: PlainWrite | undefined): ProposedRequest => ({
   write,
   sent: timestampAt(MINUTE_MS),
-  fence: write && timestampAt(0),
+  origin: write && timestampAt(0),
   isHedge: false,
 });
 const isUnknown = (step: Step): boolean => step.kind === 'done' && step.results[0]?.verdict === 'unknown';

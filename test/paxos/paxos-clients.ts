@@ -28,7 +28,7 @@ type Record = {
 export interface AttemptReport {
   readonly result: RequestResult;
   readonly hasProposed: boolean;
-  readonly nextFence: Timestamp;
+  readonly nextOrigin: Timestamp;
   readonly proposed?: ProposedReply | undefined;
 }
 
@@ -39,7 +39,7 @@ export interface Client {
   /** A request of it may have been carried out, or may still be. */
   mayHaveBegun: boolean;
   /** Undefined for a read. */
-  readonly fence: Timestamp | undefined;
+  readonly origin: Timestamp | undefined;
   /** Takes the results in place of the client, if a node has handed the write to several owners. */
   readonly sender?: (report: AttemptReport) => void;
   /** How often it is under way. */
@@ -118,7 +118,7 @@ export class Clients {
   private changing(key: ObjectKey, name: string, change: Put | Delete, found: Found | undefined): Client {
     const to = change.kind === 'put' ? name : null;
     const idempotencyKey = this.areBrief ? GENERATED_PREFIX + name : name;
-    const common = { change, ttlMs: undefined, idempotencyKey, digest: this.writes };
+    const common = { change, ttlMs: undefined, idempotencyKey, tag: this.writes };
     const [present] = found ?? [];
     const is = present === undefined ? null : heldIn(present);
     if (found === undefined)
@@ -143,7 +143,7 @@ export class Clients {
       this.ends.push({ key, record: { process: name, input, calledAt: this.time++, returned: undefined } });
     }
     const idempotencyKey = this.areBrief ? GENERATED_PREFIX + name : name;
-    const common = { change, ttlMs, idempotencyKey, digest: this.writes };
+    const common = { change, ttlMs, idempotencyKey, tag: this.writes };
     const shown = this.shown.filter((one) => one.key === key);
     const known = shown.length > 0 ? shown[dice.whole(Math.max(0, shown.length - 3), shown.length - 1)] : undefined;
     const x = dice.next();
@@ -177,7 +177,7 @@ export class Clients {
       mayHaveBegun: false,
       open: 0,
       sent,
-      fence: write !== undefined ? sent : undefined,
+      origin: write !== undefined ? sent : undefined,
       endMs,
       isFollowed,
     };

@@ -81,7 +81,7 @@ export class Owner {
   waiting: (() => void)[] = [];
   /** The stage of the change of owners that it knows, and the earliest that it still serves. */
   stage = 0;
-  fence = 0;
+  earliestStage = 0;
   /** After the loss of its disk: the owners from which it has fetched everything since. */
   fetched: Set<number> | undefined;
   /** The clocks of the others, as of the last exchange. */

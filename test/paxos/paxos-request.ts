@@ -177,7 +177,7 @@ export class Request {
         client.sender({
           result,
           hasProposed,
-          nextFence: at.timestamps.next(proposer.latestKnown),
+          nextOrigin: at.timestamps.next(proposer.latestKnown),
           proposed: proposer.proposedReplyOf(index),
         });
     });
@@ -186,7 +186,7 @@ export class Request {
   private end(client: Client, outcome: RegisterOutput | 'unknown' | 'not applied'): void {
     if (!this.close(client)) return;
     if (client.sender === undefined) this.world.clients.ended(client, outcome);
-    else client.sender({ result: UNKNOWN, hasProposed: outcome === 'unknown', nextFence: NO_TIMESTAMP });
+    else client.sender({ result: UNKNOWN, hasProposed: outcome === 'unknown', nextOrigin: NO_TIMESTAMP });
   }
 
   private close(client: Client): boolean {
@@ -204,7 +204,7 @@ export function outputOf(
   { key }: Client,
   { verdict, current, reply }: RequestResult,
 ): RegisterOutput | undefined {
-  if (verdict === 'unknown' || verdict === 'fenced' || verdict === 'cancelled') {
+  if (verdict === 'unknown' || verdict === 'out-of-range' || verdict === 'cancelled') {
     reached.undecided++;
     return undefined;
   }
@@ -222,7 +222,7 @@ export function swapFor(name: string): Update {
   return {
     kind: 'update',
     input: put.value,
-    apply: (before) => ({ change: put, lifeMs: undefined, reply: before?.value ?? NOTHING, summary: 1 }),
+    apply: (before) => ({ change: put, lifeMs: undefined, reply: before?.value ?? NOTHING, shortReply: 1 }),
   };
 }
 

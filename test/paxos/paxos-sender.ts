@@ -16,7 +16,7 @@ import type { PaxosWorld } from './paxos-world.ts';
 type Event = RequestEvent<RequestMessage, RequestReply>;
 
 const QUORUM = { required: 2, owners: 2, fallbacks: 0, hedged: 0, epoch: epoch(1), timings: [] };
-/** How far the clock of a sender may be off. Proposers take a fence that is up to a second ahead. */
+/** How far the clock of a sender may be off. Proposers take an origin that is up to a second ahead. */
 const OFFSETS_MS = [0, 0, 0, 0, 500, 500, -500, 180_000, -180_000];
 
 /**
@@ -35,7 +35,7 @@ export class Sender {
   ) {
     this.machine = new RequestMachine({
       write: client.write,
-      fence: client.write && timestampAt(world.nowMs + world.dice.pick(OFFSETS_MS)),
+      origin: client.write && timestampAt(world.nowMs + world.dice.pick(OFFSETS_MS)),
       isRetry: false,
       needsAll: false,
       fastRead: undefined,
@@ -68,22 +68,22 @@ export class Sender {
     if (attempt.isHedge) world.reached.hedges++;
     const sender = (report: AttemptReport): void =>
       world.carry(undefined, () => this.step(this.eventOf(attempt, report)));
-    const copy = { ...this.client, fence: attempt.fence, mayHaveBegun: attempt.isHedge, endMs: Infinity, sender };
+    const copy = { ...this.client, origin: attempt.origin, mayHaveBegun: attempt.isHedge, endMs: Infinity, sender };
     world.carry(at, () => new Request(world, at, world.roundWith(copy)).start());
   }
 
   /** As `src/features/linearizable/proposer/paxos-round.ts` replies. */
-  private eventOf(message: Attempt, { result, hasProposed, nextFence, proposed }: AttemptReport): Event {
+  private eventOf(message: Attempt, { result, hasProposed, nextOrigin, proposed }: AttemptReport): Event {
     const { verdict } = result;
     const common = { from: message.to, message, ms: 0 };
     const replied = (reply: ProposerReply): Event => ({ ...common, kind: 'reply', reply });
     if (result.isCancelled === true) this.world.reached.cancelled++;
-    if (verdict === 'fenced' && proposed !== undefined) return replied({ proposed });
-    if (verdict === 'cancelled' || (verdict === 'fenced' && !hasProposed)) {
-      this.world.reached.fenced++;
-      return replied({ nextFence, isCancelled: verdict === 'cancelled' });
+    if (verdict === 'out-of-range' && proposed !== undefined) return replied({ proposed });
+    if (verdict === 'cancelled' || (verdict === 'out-of-range' && !hasProposed)) {
+      this.world.reached.outOfRange++;
+      return replied({ nextOrigin, isCancelled: verdict === 'cancelled' });
     }
-    if (verdict === 'unknown' || verdict === 'fenced')
+    if (verdict === 'unknown' || verdict === 'out-of-range')
       return {
         ...common,
         kind: 'failure',

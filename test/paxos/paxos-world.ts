@@ -63,7 +63,7 @@ export class PaxosWorld {
     swaps: 0,
     hedges: 0,
     cancelled: 0,
-    fenced: 0,
+    outOfRange: 0,
   };
   readonly clients: Clients;
   private readonly owners: readonly Owner[];
@@ -401,7 +401,7 @@ export class PaxosWorld {
     owner.doubtful = { timestamp, stage, clocks };
     for (const other of others)
       this.send(owner, other, () => {
-        if (other.fetched !== undefined || stage < other.fence) return;
+        if (other.fetched !== undefined || stage < other.earliestStage) return;
         const { causalClock } = other.store.memory;
         other.promises.raiseFloor(PARTITION, timestamp);
         this.durable(other, other.store.memory.sequence, () =>
@@ -419,19 +419,19 @@ export class PaxosWorld {
     const { dice, owners } = this;
     const one = dice.pick(owners);
     if (dice.chance(0.5)) one.stage = Math.max(one.stage, this.stage);
-    else one.fence = Math.max(one.fence, one.stage);
+    else one.earliestStage = Math.max(one.earliestStage, one.stage);
     if (this.stage === 0) this.enter(1);
     else if (this.stage === 1) {
       const to = owners[dice.pick(NEW)];
       const from = owners[dice.pick(OLD)];
-      if (to === undefined || from === undefined || from.fence < 1 || to.fetched || from.fetched) return;
-      // The exchange itself is as all others. Only that it took place after the fence counts.
+      if (to === undefined || from === undefined || from.earliestStage < 1 || to.fetched || from.fetched) return;
+      // The exchange itself is as all others. Only that it took place once `from` rejects earlier stages counts.
       if (from.store.disk !== from.store.memory) return;
       this.fetch(to, from, from.store.disk);
       to.flush();
       this.moved.add(`${to.id} ${from.id}`);
       if (this.moved.size === OLD.length * NEW.length) this.enter(2);
-    } else if (this.stage === 2 && owners.every(({ fence }) => fence >= 2)) this.enter(3);
+    } else if (this.stage === 2 && owners.every(({ earliestStage }) => earliestStage >= 2)) this.enter(3);
   }
 
   private enter(stage: number): void {
@@ -534,7 +534,7 @@ export class PaxosWorld {
     const { life } = from;
     const serve = (owner: Owner, answer: (result: T | undefined) => void): ReplyAfterFlush<T> | undefined => {
       owner.stage = Math.max(owner.stage, stage);
-      const isReady = stage >= owner.fence && owner.fetched === undefined && this.isInTime(owner);
+      const isReady = stage >= owner.earliestStage && owner.fetched === undefined && this.isInTime(owner);
       const result = isReady ? act(owner) : undefined;
       if (result === undefined) answer(undefined);
       else this.durable(owner, result.sequence, () => answer(result.reply));

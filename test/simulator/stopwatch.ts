@@ -1,7 +1,7 @@
 import { StoreError } from '../../src/contracts/errors.ts';
 import type { GetRequest, GetResult, KeyApi, WriteRequest, WriteResult } from '../../src/coordinator/api.ts';
 import { type NodeId, objectKey } from '../../src/core/ids.ts';
-import { repliesFromSummary } from '../../src/redis/keys/update.ts';
+import { repliesFromShortReply } from '../../src/redis/keys/update.ts';
 import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import type { Simulation } from './simulation.ts';
 import { isOfLinearizableBucket } from './workloads/agreed-keys.ts';
@@ -95,7 +95,7 @@ function kindOf({ change, condition, context, idempotencyKey }: WriteRequest): s
 
 function endingOf(result: GetResult | WriteResult): Ending {
   const updated = 'updated' in result ? result.updated : undefined;
-  const [reply = null] = updated === undefined || updated.reply ? [] : repliesFromSummary(updated.summary, 1);
+  const [reply = null] = updated === undefined || updated.reply ? [] : repliesFromShortReply(updated.shortReply, 1);
   const text = encodeReply(reply, 2);
   return { failure: text.startsWith('-') ? text.trim() : undefined, explanation: result.explanation ?? result.quorum };
 }

@@ -14,10 +14,10 @@ export function asBefore050(version: Uint8Array): Uint8Array {
   const receipts = readReceipts(source, true);
   const distances = receipts.map(({ timestamp }, index) => timestamp - (receipts[index - 1]?.timestamp ?? 0));
   const idempotencyKey = TIMESTAMPS + distances.map((distance) => distance.toString(RADIX)).join(' ');
-  const timestamps = receipts.slice(-1).map((last) => ({ ...last, idempotencyKey, digest: round }));
+  const timestamps = receipts.slice(-1).map((last) => ({ ...last, idempotencyKey, tag: round }));
   const out = new ByteWriter().raw(version.subarray(0, place)).varint(receipts.length + 1);
-  for (const { idempotencyKey, digest, dot } of [...receipts, ...timestamps])
-    writeDot(out.string(idempotencyKey).u32(digest), dot);
+  for (const { idempotencyKey, tag, dot } of [...receipts, ...timestamps])
+    writeDot(out.string(idempotencyKey).u32(tag), dot);
   const earlier = out.raw(source.rest()).copy();
   earlier[1] = (earlier[1] ?? 0) & ~HAS_TIMESTAMPS;
   return earlier;

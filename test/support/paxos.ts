@@ -2,10 +2,10 @@ import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
 import type { Ballot } from '../../src/features/linearizable/paxos/ballot.ts';
 import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
-import { Fences } from '../../src/features/linearizable/paxos/fences.ts';
 import { KeyHistory } from '../../src/features/linearizable/paxos/key-history.ts';
 import type { LinearizableWrite, PlainWrite } from '../../src/features/linearizable/paxos/linearizable-write.ts';
 import { versionAfterWrite } from '../../src/features/linearizable/paxos/linearizable-write.ts';
+import { Origins } from '../../src/features/linearizable/paxos/origins.ts';
 import type { LocalKnowledge, ProposedRequest } from '../../src/features/linearizable/paxos/proposer.ts';
 import { actor } from './causality.ts';
 
@@ -17,7 +17,7 @@ export const ballot = (timestamp: number, member = 1): Ballot => ({
 
 export function put(text: string, more: Partial<PlainWrite> = {}): PlainWrite {
   const change = { kind: 'put', value: Uint8Array.from(Buffer.from(text)), contentType: '', meta: [] } as const;
-  return { change, condition: undefined, ttlMs: undefined, idempotencyKey: text, digest: 1, ...more };
+  return { change, condition: undefined, ttlMs: undefined, idempotencyKey: text, tag: 1, ...more };
 }
 
 export const remove = (name: string): PlainWrite => put(name, { change: { kind: 'delete' } });
@@ -26,7 +26,7 @@ export const remove = (name: string): PlainWrite => put(name, { change: { kind: 
 export const request = (write: LinearizableWrite | undefined): ProposedRequest => ({
   write,
   sent: timestampAt(3_600_000),
-  fence: write && NO_TIMESTAMP,
+  origin: write && NO_TIMESTAMP,
   isHedge: false,
 });
 
@@ -43,7 +43,7 @@ export function versionBy(write: PlainWrite, by: Ballot, current?: Sibling, nowM
   const dot = { actor: by.actor, counter: by.timestamp };
   return {
     dot,
-    version: versionAfterWrite(write, current, by, dot, nowMs, undefined, Fences.of(current, NO_TIMESTAMP).encode()),
+    version: versionAfterWrite(write, current, by, dot, nowMs, undefined, Origins.of(current, NO_TIMESTAMP).encode()),
   };
 }
 

@@ -181,7 +181,7 @@ function receiptsAfter(
   const { idempotencyKey, change, receipts = NO_FACTS.receipts, timestamp = hlc.last } = write;
   if (idempotencyKey === undefined || change.kind === 'operate') return receipts;
   const others = receipts.filter((one) => one.idempotencyKey !== idempotencyKey);
-  return [{ idempotencyKey, digest: versions.digest(write), dot, timestamp }, ...others];
+  return [{ idempotencyKey, tag: versions.digest(write), dot, timestamp }, ...others];
 }
 
 function explanationHead({ write, view, zone }: WriteTask) {

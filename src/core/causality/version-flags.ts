@@ -17,8 +17,8 @@ export const HAS_TIMESTAMPS = 32;
 export const IS_CHECKED = 64;
 /** The rank and the zone of the check come last in the head. */
 export const HAS_RANK = 128;
-/** Only in linearizable versions: their `Fences` come last in the head. */
-export const HAS_FENCES = 128;
+/** Only in linearizable versions: their `Origins` come last in the head. */
+export const HAS_ORIGINS = 128;
 
 export const hasAnyFlag = (version: Uint8Array, flags: number): boolean =>
   (version[0] === FORMAT || version[0] === FORMAT_WITH_TOUCH) && ((version[1] ?? 0) & flags) !== 0;

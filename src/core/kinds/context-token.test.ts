@@ -69,7 +69,7 @@ describe('context token', () => {
   it('has the receipt of an old sibling beside a long chain of later writes', () => {
     const receipt = (at: string, ms: number) => ({
       idempotencyKey: at,
-      digest: 7,
+      tag: 7,
       dot: dot(at),
       timestamp: timestampAt(ms),
     });
@@ -87,7 +87,7 @@ describe('context token', () => {
   it('has the receipts of what was read, unless the context needs their room', () => {
     const receipts = ['a', 'b', 'c'].map((name) => ({
       idempotencyKey: name.repeat(64),
-      digest: 7,
+      tag: 7,
       dot: dot('1.1.1'),
       timestamp: timestampAt(1),
     }));

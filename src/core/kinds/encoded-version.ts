@@ -148,7 +148,7 @@ export function afterReceipts(version: Uint8Array, first: number, count: number)
   return offset;
 }
 
-/** The offset of the dot, after the `Idempotency-Key` and the digest. */
+/** The offset of the dot, after the `Idempotency-Key` and the tag. */
 const dotOffset = (version: Uint8Array, receipt: number): number =>
-  afterVarint(version, receipt) + varintAt(version, receipt) + DIGEST_BYTES;
-const DIGEST_BYTES = 4;
+  afterVarint(version, receipt) + varintAt(version, receipt) + TAG_BYTES;
+const TAG_BYTES = 4;

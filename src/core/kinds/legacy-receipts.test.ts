@@ -12,7 +12,7 @@ const ROUND =
 
 const bytes = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, 'hex'));
 const receipt = (idempotencyKey: string, at: string, timestamp: number) => {
-  return { idempotencyKey, digest: 1, dot: dot(at), timestamp: timestamp as ReturnType<typeof timestampAt> };
+  return { idempotencyKey, tag: 1, dot: dot(at), timestamp: timestamp as ReturnType<typeof timestampAt> };
 };
 const [a, b] = [receipt('a', '1.1.121', timestampAt(5)), receipt('b', '1.1.1', timestampAt(7000))];
 const [c, d, e] = ['c', 'd', 'e'].map((name, i) => receipt(name, `1.1.${20 + i}`, timestampAt(8000) + i));

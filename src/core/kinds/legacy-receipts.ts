@@ -1,7 +1,7 @@
 /**
  * Reads the receipts of linearizable versions that releases before 0.5.0 have stored without timestamps. The timestamps
  * are in the `Idempotency-Key` of an extra receipt, right after those that they belong to, and the size of the round is
- * its digest. No client can send that key.
+ * its tag. No client can send that key.
  *
  * Release 0.3.0 knew no timestamps, and passed on all receipts that it found: it has left versions with some in front
  * of the timestamps, or without any. This file can go once data that releases before 0.5.0 have written need not be
@@ -29,7 +29,7 @@ export function withTimestamps(
     receipts: receipts.slice(0, max).map((receipt, index) => {
       return { ...receipt, timestamp: timestamps?.[index - first] ?? (index === 0 ? written : NO_TIMESTAMP) };
     }),
-    roundSize: timestamps === undefined ? 1 : Math.max(1, last?.digest ?? 1),
+    roundSize: timestamps === undefined ? 1 : Math.max(1, last?.tag ?? 1),
   };
 }
 

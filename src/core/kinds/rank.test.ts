@@ -14,7 +14,7 @@ import { ALL_ZONES, headOf, type Version } from './version.ts';
 const at = (time: number) => time as Timestamp;
 const receipt = (idempotencyKey: string, of: string, time: number): Receipt => ({
   idempotencyKey,
-  digest: 0,
+  tag: 0,
   dot: dot(of),
   timestamp: at(time),
 });

@@ -6,10 +6,12 @@ import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 export interface Receipt {
   readonly idempotencyKey: string;
   /**
-   * The hash of the request, which detects the reuse of an `Idempotency-Key` for another one. An `Update` has a
-   * generated key and needs no hash: its receipt holds the 32-bit `summary` of its reply here, for a retry.
+   * 32 bits that help to answer a retry. Their meaning depends on the write:
+   * - A put or delete: the digest of the request, which detects the reuse of its `Idempotency-Key` for another one.
+   * - An `Update`: its short reply. It needs no digest, because its key is generated and never reused.
+   * - A linearizable touch: a constant, which tells it from a put with the same `Idempotency-Key`.
    */
-  readonly digest: number;
+  readonly tag: number;
   readonly dot: Dot;
   /** When the coordinator accepted the write. {@link NO_TIMESTAMP} if no node knows that any more. */
   readonly timestamp: Timestamp;
@@ -21,8 +23,8 @@ export interface ReceiptBytes {
   readonly bytes: Uint8Array;
 }
 
-export function writeReceipt(out: ByteWriter, { idempotencyKey, digest, dot, timestamp }: Receipt): ByteWriter {
-  writeDot(out.string(idempotencyKey).u32(digest), dot);
+export function writeReceipt(out: ByteWriter, { idempotencyKey, tag, dot, timestamp }: Receipt): ByteWriter {
+  writeDot(out.string(idempotencyKey).u32(tag), dot);
   return out.varint(timestamp);
 }
 
@@ -36,7 +38,7 @@ export function writeReceipts(out: ByteWriter, receipts: readonly Receipt[] | Re
 export function readReceipt(source: ByteReader, isTimestamped = true): Receipt {
   return {
     idempotencyKey: source.string(),
-    digest: source.u32(),
+    tag: source.u32(),
     dot: readDot(source),
     timestamp: isTimestamped ? (source.varint() as Timestamp) : NO_TIMESTAMP,
   };

@@ -20,7 +20,7 @@ const unordered = (at: string, ms: number): Sibling => ({
 const names = (siblings: readonly Sibling[]): string[] => siblings.map((one) => formatDot(one.dot));
 const receipt = (idempotencyKey: string, at: string) => ({
   idempotencyKey,
-  digest: 1,
+  tag: 1,
   dot: dot(at),
   timestamp: NO_TIMESTAMP,
 });

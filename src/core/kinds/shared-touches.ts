@@ -34,7 +34,7 @@ function isCopyOf(one: Sibling, touched: Sibling, isLww: boolean): boolean {
   if (!a.isTombstone && Buffer.compare(a.value, b.value) !== 0) return false;
   const [mine, its] = [ownReceipt(a, one.dot), ownReceipt(b, touched.dot)];
   if (mine === undefined || its === undefined) return isLww && mine === its && a.timestamp === b.timestamp;
-  return mine.idempotencyKey === its.idempotencyKey && mine.digest === its.digest;
+  return mine.idempotencyKey === its.idempotencyKey && mine.tag === its.tag;
 }
 
 /** Whether a later write may have removed the touched value, which a copy must then not bring back. */

@@ -9,7 +9,7 @@ import { ALL_ZONES, CRDT_TYPES, decodeVersion, encodeVersion, type Version } fro
 
 const anyTimestamp = fc.maxSafeNat().map((timestamp) => timestamp as Timestamp);
 const anyReceipt: fc.Arbitrary<Receipt> = fc.record({
-  ...{ idempotencyKey: fc.string(), digest: fc.nat(), dot: anyDot, timestamp: anyTimestamp },
+  ...{ idempotencyKey: fc.string(), tag: fc.nat(), dot: anyDot, timestamp: anyTimestamp },
 });
 
 const anyVersion: fc.Arbitrary<Version> = fc

@@ -7,7 +7,7 @@ import {
   FORMAT,
   FORMAT_1,
   FORMAT_WITH_TOUCH,
-  HAS_FENCES,
+  HAS_ORIGINS,
   HAS_RANK,
   HAS_RECEIPTS,
   HAS_TIMESTAMPS,
@@ -37,8 +37,8 @@ export interface VersionHead {
   readonly timestamp: Timestamp;
   /** When the coordinator accepted the client's write, in linearizable buckets. Undefined in all others. */
   readonly written?: Timestamp | undefined;
-  /** In linearizable buckets: encoded `Fences` (`src/features/linearizable/paxos/fences.ts`), as a view into the version. */
-  readonly fences?: Uint8Array | undefined;
+  /** In linearizable buckets: encoded `Origins` (`src/features/linearizable/paxos/origins.ts`), as a view into the version. */
+  readonly origins?: Uint8Array | undefined;
   /** Legacy: false in versions of `FORMAT_1`, whose timestamps are wall time and may contradict causality. */
   readonly isOrdered: boolean;
   /** From this time on, in ms since 1970, the version is not visible and may be dropped. Undefined: never. */
@@ -107,7 +107,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
     crdtTag,
     receipts,
     roundSize = 1,
-    fences,
+    origins,
     rank = timestamp,
     checkedIn,
     contentType,
@@ -121,7 +121,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
       (isTombstone ? IS_TOMBSTONE : 0) |
       (receipts.length === 0 ? 0 : HAS_RECEIPTS | HAS_TIMESTAMPS) |
       (crdtTag === undefined ? 0 : IS_CRDT_ENTRY) |
-      (fences === undefined ? 0 : HAS_FENCES) |
+      (origins === undefined ? 0 : HAS_ORIGINS) |
       (written === undefined ? 0 : IS_LINEARIZABLE) |
       (checkedIn === undefined ? 0 : IS_CHECKED) |
       (hasRank ? HAS_RANK : 0),
@@ -133,7 +133,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   if (receipts.length > 0) writeReceipts(written === undefined ? out : out.varint(roundSize), receipts);
   if (crdtTag !== undefined) out.u8(CRDT_TAGS.indexOf(crdtTag));
   if (hasRank) out.varint(rank).string(checkedIn ?? '');
-  if (fences !== undefined) out.bytes(fences);
+  if (origins !== undefined) out.bytes(origins);
   out.string(contentType).varint(meta.length);
   for (const [name, text] of meta) out.string(name).string(text);
   return out.raw(value).copy();
@@ -158,7 +158,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
     crdtTag,
     receipts,
     roundSize,
-    fences: head.fences,
+    origins: head.origins,
     rank,
     checkedIn,
     contentType,
@@ -250,11 +250,11 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
   const rank = hasRank ? (source.varint() as Timestamp) : timestamp;
   const zone = hasRank ? source.string() : ALL_ZONES;
   const checkedIn = (flags & IS_CHECKED) === 0 ? undefined : zone;
-  const fences = written !== undefined && (flags & HAS_FENCES) !== 0 ? source.bytes() : undefined;
+  const origins = written !== undefined && (flags & HAS_ORIGINS) !== 0 ? source.bytes() : undefined;
   return {
     timestamp,
     written,
-    fences,
+    origins,
     isOrdered: true,
     expiresMs,
     touch,
@@ -279,7 +279,7 @@ const NO_RECEIPTS: readonly Receipt[] = [];
 const UNKNOWN_HEAD: HeadWithReceipts = {
   timestamp: NO_TIMESTAMP,
   written: undefined,
-  fences: undefined,
+  origins: undefined,
   isOrdered: false,
   expiresMs: undefined,
   touch: undefined,

@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { httpOptions } from '../../../test/support/http-server.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import { parseDot } from '../../core/causality/dot.ts';
-import type { Condition } from '../../features/linearizable/paxos/linearizable-write.ts';
+import type { Condition } from '../../core/condition.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { HttpContext } from '../http-context.ts';
 import { noHeaders } from './request-headers.ts';

@@ -1,6 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import { type Dot, parseDot } from '../../core/causality/dot.ts';
-import type { Condition } from '../../features/linearizable/paxos/linearizable-write.ts';
+import type { Condition } from '../../core/condition.ts';
 import type { HttpContext } from '../http-context.ts';
 import { etagsIn, originalEtag } from '../response/representations.ts';
 import type { RequestHeaders } from './request-headers.ts';

@@ -9,7 +9,7 @@ import type { KeyCommand, Step } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { bytesOf, type GroupDeps, type Target } from '../keys/key-group.ts';
 import { withEntries } from '../keys/stored-reads.ts';
-import { decodeReplies, repliesFromSummary, updateOf } from '../keys/update.ts';
+import { decodeReplies, repliesFromShortReply, updateOf } from '../keys/update.ts';
 import { failureOf } from '../protocol/errors.ts';
 import { Encoded, encodeReply, Failure } from '../protocol/reply.ts';
 import {
@@ -263,8 +263,8 @@ export class WaitQueue implements Queue {
       const ageMs = clock.monotonicMs() - beganMs;
       try {
         const { updated } = await service.api.keys.write(unknown === undefined ? request : { ...request, ageMs });
-        const { reply: encoded, summary = 0 } = updated ?? {};
-        const [reply = 0] = encoded === undefined ? repliesFromSummary(summary, 1) : decodeReplies(encoded);
+        const { reply: encoded, shortReply = 0 } = updated ?? {};
+        const [reply = 0] = encoded === undefined ? repliesFromShortReply(shortReply, 1) : decodeReplies(encoded);
         return encodeReply(reply, 2);
       } catch (error) {
         if (!(error instanceof StoreError)) throw error;

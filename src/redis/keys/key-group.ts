@@ -10,7 +10,7 @@ import type { Step } from '../commands/command.ts';
 import { failureOf, wrongBucket } from '../protocol/errors.ts';
 import { type Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
 import { paced } from './stored-reads.ts';
-import { applySteps, areRejectedTogether, decodeReplies, entryOf, repliesFromSummary, updateOf } from './update.ts';
+import { applySteps, areRejectedTogether, decodeReplies, entryOf, repliesFromShortReply, updateOf } from './update.ts';
 import type { WatchedKey } from './watched-key.ts';
 
 export interface Task extends Step {
@@ -178,8 +178,9 @@ export class KeyGroup implements Work {
     result
       .then(({ updated, quorum }) => {
         this.queue.deps.written(quorum.owners);
-        const { reply: encoded, summary = 0 } = updated ?? {};
-        const replies = encoded === undefined ? repliesFromSummary(summary, this.tasks.length) : decodeReplies(encoded);
+        const { reply: encoded, shortReply = 0 } = updated ?? {};
+        const replies =
+          encoded === undefined ? repliesFromShortReply(shortReply, this.tasks.length) : decodeReplies(encoded);
         if (this.isDivisible && areRejectedTogether(this.tasks, replies)) this.divide();
         else this.reply(replies);
       })

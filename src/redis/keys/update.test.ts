@@ -3,7 +3,7 @@ import type { CurrentValue, Update } from '../../core/key-change.ts';
 import type { Step } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { encodeReply } from '../protocol/reply.ts';
-import { decodeReplies, readUpdate, repliesFromSummary, summaryOf, updateOf } from './update.ts';
+import { decodeReplies, readUpdate, repliesFromShortReply, shortReplyOf, updateOf } from './update.ts';
 
 const NOW_MS = 1_700_000_000_000;
 const VALUE_BYTES_MAX = 20;
@@ -111,7 +111,7 @@ describe('a repeated command has its first answer,', () => {
   it.each([[['+OK\r\n']], [['+OK\r\n', '+OK\r\n']], [[':0\r\n']], [[':4294967279\r\n']], [['$-1\r\n']]])(
     'such as %j',
     (texts) => {
-      const replies = repliesFromSummary(summaryOf(texts), texts.length);
+      const replies = repliesFromShortReply(shortReplyOf(texts), texts.length);
       expect(replies.map((reply) => encodeReply(reply, 2))).toEqual(texts);
     },
   );
@@ -119,7 +119,7 @@ describe('a repeated command has its first answer,', () => {
   it.each([[[':4294967280\r\n']], [[':-1\r\n']], [['$1\r\na\r\n']], [[':1\r\n', ':2\r\n']], [['-ERR a\r\n']]])(
     'or an error that says that it was done, such as for %j',
     (texts) => {
-      const replies = repliesFromSummary(summaryOf(texts), texts.length);
+      const replies = repliesFromShortReply(shortReplyOf(texts), texts.length);
       expect(replies).toHaveLength(texts.length);
       for (const reply of replies) expect(encodeReply(reply, 2)).toMatch(/^-ERR the command was applied/);
     },

@@ -122,7 +122,7 @@ class RedisUpdate implements Update {
       pages,
       lifeMs,
       reply: encodeReplies(texts, encodePublications(replies)),
-      summary: summaryOf(texts),
+      shortReply: shortReplyOf(texts),
     };
   }
 
@@ -220,20 +220,20 @@ const NULL = 2;
 const FIRST_NUMBER = 16;
 
 /** Encodes `OK`, null or a small number in 32 bits. They are stored with the write, and give a retry its reply. */
-export function summaryOf(texts: readonly string[]): number {
+export function shortReplyOf(texts: readonly string[]): number {
   if (texts.every((text) => text === '+OK\r\n')) return ALL_OK;
   const [text = ''] = texts;
   if (texts.length > 1) return UNKNOWN;
   if (text === '$-1\r\n' || text === '_\r\n') return NULL;
   const number = /^:(\d{1,10})\r\n$/.exec(text)?.[1];
-  const summary = number === undefined ? UNKNOWN : Number(number) + FIRST_NUMBER;
-  return summary < UINT32_RANGE ? summary : UNKNOWN;
+  const shortReply = number === undefined ? UNKNOWN : Number(number) + FIRST_NUMBER;
+  return shortReply < UINT32_RANGE ? shortReply : UNKNOWN;
 }
 
 const REPLY_LOST = new Failure('ERR the command was applied, but its reply was lost with a node: do not retry it');
 
-export function repliesFromSummary(summary: number, count: number): readonly Reply[] {
-  if (summary === ALL_OK) return Array.from({ length: count }, () => new Encoded('+OK\r\n'));
-  if (summary === NULL) return [null];
-  return summary < FIRST_NUMBER ? Array.from({ length: count }, () => REPLY_LOST) : [summary - FIRST_NUMBER];
+export function repliesFromShortReply(shortReply: number, count: number): readonly Reply[] {
+  if (shortReply === ALL_OK) return Array.from({ length: count }, () => new Encoded('+OK\r\n'));
+  if (shortReply === NULL) return [null];
+  return shortReply < FIRST_NUMBER ? Array.from({ length: count }, () => REPLY_LOST) : [shortReply - FIRST_NUMBER];
 }

@@ -1,9 +1,10 @@
 import type { GetResult } from '../../coordinator/api.ts';
 import type { Dot } from '../../core/causality/dot.ts';
+import type { Condition } from '../../core/condition.ts';
+import { isUnchanged, type KeyState, type WatchedState } from '../../core/condition.ts';
 import type { Epoch } from '../../core/ids.ts';
 import { typeOf, valueIn } from '../../features/collections/types/stored-value.ts';
-import { type Condition, REQUEST_MS_MAX } from '../../features/linearizable/paxos/linearizable-write.ts';
-import { isUnchanged, type KeyState, type WatchedState } from '../../features/linearizable/paxos/watched-state.ts';
+import { REQUEST_MS_MAX } from '../../features/linearizable/paxos/linearizable-write.ts';
 
 /** The owners remember a delete for this long, plus the maximum clock skew (rule floor-before-forgetting). */
 const MISSING_KEY_MS_MAX = REQUEST_MS_MAX;

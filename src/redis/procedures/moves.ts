@@ -1,8 +1,8 @@
 /** Commands that move or copy a value or member between keys. A moving one is briefly in both, never in neither. */
 import type { SiblingView } from '../../coordinator/api.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
+import type { Condition } from '../../core/condition.ts';
 import { Dictionary } from '../../features/collections/types/dictionary.ts';
-import type { Condition } from '../../features/linearizable/paxos/linearizable-write.ts';
 import { asType, CommandError, SYNTAX, wrongArity } from '../commands/command.ts';
 import { withEntries } from '../keys/stored-reads.ts';
 import { sameValue } from '../keys/watched-key.ts';

@@ -6,10 +6,10 @@
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import type { SiblingView, WriteResult } from '../../coordinator/api.ts';
+import type { Condition } from '../../core/condition.ts';
 import type { Epoch } from '../../core/ids.ts';
 import { DELETE } from '../../core/key-change.ts';
 import { pageIdGenerator } from '../../features/collections/tree/page-format.ts';
-import type { Condition } from '../../features/linearizable/paxos/linearizable-write.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';

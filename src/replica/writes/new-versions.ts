@@ -117,7 +117,7 @@ export class NewVersions {
     if (name === undefined) return undefined;
     if (isOperation) return this.operations.receiptWith(siblings, name);
     const receipt = receiptWith(valuesIn(siblings), name);
-    return receipt && { dots: [receipt.dot], digest: receipt.digest };
+    return receipt && { dots: [receipt.dot], digest: receipt.tag };
   }
 
   /** The write's own receipt, if it has one, and those that it inherits. */
@@ -136,7 +136,7 @@ export class NewVersions {
     const earlier = receiptsOf(replaced, seen);
     return idempotencyKey === undefined
       ? earlier
-      : [{ idempotencyKey, digest: this.digest(write), dot, timestamp }, ...earlier];
+      : [{ idempotencyKey, tag: this.digest(write), dot, timestamp }, ...earlier];
   }
 
   /** The hash for receipts, which must stay stable. It omits the TTL: a bucket's may change before a retry. */

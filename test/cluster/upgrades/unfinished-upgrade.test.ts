@@ -60,7 +60,7 @@ it('upgraded nodes reject its writes with the reason, until the last member has 
   await expect
     .poll(async () => String((await put('n1', 'b/k', 'rejected')).body))
     .toContain('unsupported write protocol');
-  // Upgraded proposers reject a write without a fence, which must not reach their rounds.
+  // Upgraded proposers reject a write without an origin, which must not reach their rounds.
   for (let i = 0; i < 10; i++) await put('n1', `locks/${i}`, 'unfenced');
   expect(['n2', 'n3'].map((id) => cluster.process(id).isRunning)).toEqual([true, true]);
 

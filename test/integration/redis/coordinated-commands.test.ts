@@ -1,7 +1,7 @@
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
-import { decodeReplies, repliesFromSummary, updateOf } from '../../../src/redis/keys/update.ts';
+import { decodeReplies, repliesFromShortReply, updateOf } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply, requestMethod } from '../../support/messages.ts';
@@ -27,8 +27,8 @@ describe('commands at the coordinator of their key', () => {
 
   async function repliesTo(sent: WriteRequest, node = 'n1', count = 1): Promise<readonly string[]> {
     const { updated } = await api(node).keys.write(sent);
-    const { reply, summary = 0 } = updated ?? {};
-    const replies = reply === undefined ? repliesFromSummary(summary, count) : decodeReplies(reply);
+    const { reply, shortReply = 0 } = updated ?? {};
+    const replies = reply === undefined ? repliesFromShortReply(shortReply, count) : decodeReplies(reply);
     return replies.map((reply) => encodeReply(reply, 2).trim());
   }
 

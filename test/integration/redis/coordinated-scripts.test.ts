@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { decodeReplies, repliesFromSummary, updateOf } from '../../../src/redis/keys/update.ts';
+import { decodeReplies, repliesFromShortReply, updateOf } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { EVAL } from '../../../src/redis/scripts/lua-command.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
@@ -28,8 +28,8 @@ it('a script is not run twice if its answer is lost with a node, and still has i
   const written = cluster.node(asked).api.keys.write({ bucket: 'redis', key: 'k', change, ...terms });
   await cluster.pass(1500);
   const { updated } = await cluster.settle(written);
-  const { reply, summary = 0 } = updated ?? {};
-  const replies = reply === undefined ? repliesFromSummary(summary, 1) : decodeReplies(reply);
+  const { reply, shortReply = 0 } = updated ?? {};
+  const replies = reply === undefined ? repliesFromShortReply(shortReply, 1) : decodeReplies(reply);
   expect([isLost, ...replies.map((reply) => encodeReply(reply, 2))]).toEqual([true, ':2\r\n']);
   cluster.loses = () => false;
   const { siblings } = await cluster.settle(cluster.node('n2').api.keys.get(get('k', { bucket: 'redis' })));

@@ -42,7 +42,7 @@ export const REDIS_MUTATIONS: readonly Mutation[] = [
     ...COMMON,
     name: 'a Redis WATCH misses a key that was created and deleted',
     rule: 'floor-before-forgetting',
-    file: 'features/linearizable/paxos/watched-state.js',
+    file: 'core/condition.js',
     find: 'if (lastWrite === undefined)',
     replace: 'if (!hasValue)',
   },

@@ -1,9 +1,9 @@
 import { StoreError } from '../../../src/contracts/errors.ts';
 import { type Dot, formatDot } from '../../../src/core/causality/dot.ts';
+import type { Condition } from '../../../src/core/condition.ts';
 import { bucketOf, keyOf, type ObjectKey } from '../../../src/core/ids.ts';
 import { isLinearizable } from '../../../src/core/kinds/encoded-version.ts';
-import type { Condition } from '../../../src/features/linearizable/paxos/linearizable-write.ts';
-import { decodeReplies, repliesFromSummary } from '../../../src/redis/keys/update.ts';
+import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { redisUpdate } from '../../support/redis-updates.ts';
 import { changeTo } from '../../support/requests.ts';
@@ -249,7 +249,7 @@ export class LinearizableKeys implements Workload {
       if (next === undefined || !mayRepeat) return;
       this.simulation.later(againAfterMs, () => this.write(operation, asked, condition, next, others));
     });
-    // Only its fence keeps such a write from being applied twice.
+    // Only its origin keeps such a write from being applied twice.
     const isUnnamed = (operation.again ?? []).length === 0 && id % 2 === 1;
     if (machine.node?.membership.view === undefined) return;
     // Until its answer has come.
@@ -308,8 +308,8 @@ export class LinearizableKeys implements Workload {
     this.simulation.say(machine.id, () => `is asked for #${id} to swap ${key} for ${to}`);
     send(machine, write, timeoutMs).then(
       ({ updated }) => {
-        const { reply: answer, summary = 0 } = updated ?? {};
-        const [reply = null] = answer === undefined ? repliesFromSummary(summary, 1) : decodeReplies(answer);
+        const { reply: answer, shortReply = 0 } = updated ?? {};
+        const [reply = null] = answer === undefined ? repliesFromShortReply(shortReply, 1) : decodeReplies(answer);
         const text = encodeReply(reply, 2);
         const [, value] = text.split('\r\n');
         // An error says that it was done, and that nobody knows the answer any more.

@@ -8,7 +8,7 @@ import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
 import { isPageKey, ownerKeyOf, pageKeyOf } from '../../../src/core/pages/page-keys.ts';
 import { wholeValue } from '../../../src/features/collections/pages/whole-value.ts';
 import { referencesOfHead } from '../../../src/features/collections/tree/page-format.ts';
-import { decodeReplies, repliesFromSummary } from '../../../src/redis/keys/update.ts';
+import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { type RedisCommand, redisUpdate, VALUE_BYTES_MAX } from '../../support/redis-updates.ts';
 import type { WriteEvent } from '../history.ts';
@@ -263,8 +263,8 @@ export class LargeCollections implements Workload {
       write.appliedBy = Math.min(write.appliedBy, this.moment++);
       this.simulation.tally.note('a collection was changed');
       if (updated === undefined) return;
-      const { reply, summary } = updated;
-      const replies = reply === undefined ? repliesFromSummary(summary, commands.length) : decodeReplies(reply);
+      const { reply, shortReply } = updated;
+      const replies = reply === undefined ? repliesFromShortReply(shortReply, commands.length) : decodeReplies(reply);
       const texts = replies.map((one) => encodeReply(one, 2).trim());
       // A retry within the cluster may know only that the write was applied.
       if (reply !== undefined || texts[0]?.startsWith(':')) this.checkReplies(write, texts);

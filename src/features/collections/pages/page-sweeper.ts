@@ -202,7 +202,7 @@ export class PageSweeper {
   }
 
   private readChosen({ partition, key }: SweepCandidate, needsBallot: boolean): Promise<Sibling | undefined> {
-    const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, fence: undefined, isHedge: false } as const;
+    const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, origin: undefined, isHedge: false } as const;
     return new Promise((resolve, reject) =>
       enqueueRequest(
         this.deps,

@@ -40,7 +40,7 @@ describe('an owner', () => {
     expect(acceptNack(acceptor, ballot(5))).toEqual(ballot(8));
   });
 
-  it('keeps the promise and the fence of a version that goes', () => {
+  it('keeps the promise and the origin of a version that goes', () => {
     expect(floorAfterDrop(accepted)).toBe(6);
     expect(floorAfterDrop(versionBy(put('v'), ballot(5), undefined, 1))).toBe(timestampAt(1));
   });

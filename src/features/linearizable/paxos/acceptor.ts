@@ -4,7 +4,7 @@ import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../../..
 import { isLinearizable, writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
 import { isAbsent } from '../../../core/kinds/linearizable.ts';
 import { type Ballot, ballotAt, ballotOf, compareBallots, maxBallot, NO_BALLOT, nextBallot } from './ballot.ts';
-import { Fences } from './fences.ts';
+import { Origins } from './origins.ts';
 
 /** An acceptor's reply in phase 1. */
 export interface PromiseReply {
@@ -39,7 +39,7 @@ export function acceptNack(acceptor: AcceptorState, ballot: Ballot): Ballot | un
 export function floorAfterDrop({ dot, version }: Sibling): Timestamp {
   if (!isLinearizable(version)) return NO_TIMESTAMP;
   const { timestamp } = nextBallot({ dot, version });
-  const horizon = Fences.storedIn({ version })?.horizonAfterPurge ?? NO_TIMESTAMP;
+  const horizon = Origins.storedIn({ version })?.horizonAfterPurge ?? NO_TIMESTAMP;
   return Math.max(timestamp, writtenTimestampOf(version), horizon) as Timestamp;
 }
 

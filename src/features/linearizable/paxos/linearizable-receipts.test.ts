@@ -4,9 +4,9 @@ import { asBefore050 } from '../../../../test/support/legacy-receipts.ts';
 import { ballot, put, remove, versionBy } from '../../../../test/support/paxos.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, timestampAt } from '../../../core/causality/timestamp.ts';
-import { Fences } from './fences.ts';
 import { inheritedReceipts, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
 import { reproposedVersion } from './linearizable-write.ts';
+import { Origins } from './origins.ts';
 import { VersionChain } from './version-chain.ts';
 
 const at = (ms: number) => ballot(timestampAt(ms));
@@ -48,7 +48,7 @@ it('are passed on from version to version, whatever has made the version before'
           by,
           { actor: by.actor, counter: by.timestamp },
           nowMs,
-          Fences.of(current, NO_TIMESTAMP),
+          Origins.of(current, NO_TIMESTAMP),
         );
         const names = Array.from({ length: writes }, (_, i) => `${name}-${i}`);
         for (const one of names) chain.write(put(one), undefined);

@@ -45,7 +45,7 @@ describe('the verdict', () => {
     const create = put('a', { condition: { kind: 'absent' } });
     expect(verdict(create, second, 0)).toBe('repeated');
     expect(verdict(create, deleted, 0)).toBe('repeated');
-    expect(verdict({ ...create, digest: 2 }, first, 0)).toBe('mismatch');
+    expect(verdict({ ...create, tag: 2 }, first, 0)).toBe('mismatch');
   });
 
   it('counts an expired value as none, and finds nothing to delete there', () => {
@@ -60,7 +60,7 @@ describe('the verdict', () => {
   });
 });
 
-it('gives each write a greater fence than the one before, also while ballots fall behind the clock', () => {
+it('gives each write a greater origin than the one before, also while ballots fall behind the clock', () => {
   const early = versionBy(put('a'), ballot(1), undefined, 7);
   const next = versionBy(put('b'), ballot(2), early, 7);
   expect(headOf(early.version).written).toBe(timestampAt(7));

@@ -14,6 +14,7 @@ import {
   timestampAfter,
   timestampMs,
 } from '../../../core/causality/timestamp.ts';
+import { type Condition, isUnchanged } from '../../../core/condition.ts';
 import type { Delete, Put, Update } from '../../../core/key-change.ts';
 import { mayExpire, writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
 import { isAbsent } from '../../../core/kinds/linearizable.ts';
@@ -31,23 +32,14 @@ import {
 import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import type { Ballot } from './ballot.ts';
 import { nextReceipts, RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
-import { isUnchanged, type WatchedState } from './watched-state.ts';
-
-export type Condition =
-  | { readonly kind: 'absent' }
-  | { readonly kind: 'present' }
-  /** The current value was written by one of these writes. */
-  | { readonly kind: 'written-by'; readonly dots: readonly Dot[] }
-  /** The key was not written since it had this state. */
-  | ({ readonly kind: 'unchanged' } & WatchedState);
 
 export interface LinearizableWrite {
   readonly change: Put | Delete | Update;
   readonly condition: Condition | undefined;
   readonly ttlMs: number | undefined;
   readonly idempotencyKey: string;
-  /** Hash of the change, to detect a client that reuses its idempotency key for another write. */
-  readonly digest: number;
+  /** What the receipt is to store: see {@link Receipt.tag}. */
+  readonly tag: number;
 }
 
 /** A write whose new value does not depend on the current one. */
@@ -94,8 +86,8 @@ export function verdictOn(
   nowMs: number,
   receipt: Receipt | undefined,
 ): Verdict {
-  // An update's key is unique, and its receipt has a summary in place of the digest: see `Updates.toPlainWrite`.
-  const isSame = receipt?.digest === write.digest || write.change.kind === 'update';
+  // An update's key is unique, and its receipt has a short reply in place of the tag: see `Updates.toPlainWrite`.
+  const isSame = receipt?.tag === write.tag || write.change.kind === 'update';
   if (receipt !== undefined) return isSame ? 'repeated' : 'mismatch';
   const value = isLive(current, nowMs) ? current : undefined;
   if (!conditionHolds(write.condition, current, value, nowMs)) return 'unmet';
@@ -140,25 +132,25 @@ export const lastWriteOf = (current: Sibling | undefined): Dot | undefined => re
 export const lastWrittenOf = (current: Sibling | undefined): Timestamp =>
   current === undefined ? NO_TIMESTAMP : writtenTimestampOf(current.version);
 
-/** `fence`: that of the write. `fences`: the encoded `Fences` that the version is to store. */
+/** `origin`: that of the write. `origins`: the encoded `Origins` that the version is to store. */
 export function versionAfterWrite(
-  { change, ttlMs, idempotencyKey, digest }: PlainWrite,
+  { change, ttlMs, idempotencyKey, tag }: PlainWrite,
   current: Sibling | undefined,
   { timestamp }: Ballot,
   dot: Dot,
   nowMs: number,
-  fence = NO_TIMESTAMP,
-  fences?: Uint8Array,
+  origin = NO_TIMESTAMP,
+  origins?: Uint8Array,
 ): Uint8Array {
   const isTombstone = change.kind === 'delete';
   const { value, contentType, meta } = isTombstone ? NO_CONTENT : change;
   const lifeMs = isTombstone ? tombstoneTtlMs(current, nowMs, idempotencyKey) : ttlMs;
   // Ballots that skip phase 1 fall behind the clock.
-  const written = Math.max(timestamp, timestampAfter(lastWrittenOf(current), nowMs), fence + 1) as Timestamp;
-  const own: Receipt = { idempotencyKey, digest, dot, timestamp: written };
+  const written = Math.max(timestamp, timestampAfter(lastWrittenOf(current), nowMs), origin + 1) as Timestamp;
+  const own: Receipt = { idempotencyKey, tag, dot, timestamp: written };
   const expiresMs = lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, lifeMs);
   const receipts = nextReceipts(own, current);
-  return encodeVersion({ timestamp, written, isTombstone, expiresMs, receipts, fences, value, contentType, meta });
+  return encodeVersion({ timestamp, written, isTombstone, expiresMs, receipts, origins, value, contentType, meta });
 }
 
 /**
@@ -169,14 +161,14 @@ export function reproposedVersion(
   current: Sibling | undefined,
   { timestamp }: Ballot,
   nowMs: number,
-  fences?: Uint8Array,
+  origins?: Uint8Array,
 ): Uint8Array {
   if (current !== undefined && !hasExpired(current, nowMs))
-    return encodeVersion({ ...decodeVersion(current.version), timestamp, fences });
+    return encodeVersion({ ...decodeVersion(current.version), timestamp, origins });
   const expiresMs = expiryTimeMs(timestamp, nowMs, tombstoneTtlMs(current, nowMs));
   const receiptLog = receiptLogOf(current);
   const written = Math.max(timestamp, lastWrittenOf(current)) as Timestamp;
-  return encodeVersion({ ...receiptLog, ...NO_CONTENT, timestamp, written, isTombstone: true, expiresMs, fences });
+  return encodeVersion({ ...receiptLog, ...NO_CONTENT, timestamp, written, isTombstone: true, expiresMs, origins });
 }
 
 /**

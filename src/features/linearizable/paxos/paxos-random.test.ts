@@ -22,7 +22,7 @@ describe('writes that refuse conflicts, under random schedules', () => {
       swaps: 0,
       hedges: 0,
       cancelled: 0,
-      fenced: 0,
+      outOfRange: 0,
     };
     for (let seed = 1; seed <= SCHEDULES; seed++) {
       const { violation, reached } = runPaxos(seed);

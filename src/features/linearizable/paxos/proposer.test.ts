@@ -184,7 +184,7 @@ describe('a round of several requests', () => {
     let accepted = versionBy(put('0'), ballot(1));
     for (let i = 1; i < 9; i++) accepted = versionBy(put(`${i}`), ballot(i + 1), accepted);
     const { version } = carriedOut(
-      names.map((name) => ({ ...write(name), fence: ballot(9).timestamp })),
+      names.map((name) => ({ ...write(name), origin: ballot(9).timestamp })),
       accepted,
     );
     const remembered = receiptsIn(version).map(({ idempotencyKey }) => idempotencyKey);

@@ -16,8 +16,8 @@
  *   their disks and voted again.
  * - No result, not even a failed condition, rests on a version that only a minority has. The next read may not find it.
  * - A proposed version may be chosen at any later time. Only receipts can tell what became of its writes.
- * - Another proposer may have the same write. So a write is evaluated only if all writes since its fence are known
- *   (./fences.ts), and for a client's retry all since it was first sent. Otherwise it could be applied twice.
+ * - Another proposer may have the same write. So a write is evaluated only if all writes since its origin are known
+ *   (./origins.ts), and for a client's retry all since it was first sent. Otherwise it could be applied twice.
  * - One nack ends a ballot. The owners that have not replied may never do so.
  */
 
@@ -31,7 +31,6 @@ import { mapWithPages, type Page } from '../../../core/pages/page.ts';
 import type { PromiseReply } from './acceptor.ts';
 import { type Ballot, NO_BALLOT } from './ballot.ts';
 import type { Electorate } from './electorate.ts';
-import { Fences } from './fences.ts';
 import type { KeyHistory } from './key-history.ts';
 import {
   hasClientKey,
@@ -43,6 +42,7 @@ import {
   verdictOn,
   withReceipt,
 } from './linearizable-write.ts';
+import { Origins } from './origins.ts';
 import { type ProposedReply, Updates } from './updates.ts';
 import { VersionChain } from './version-chain.ts';
 
@@ -61,21 +61,21 @@ export type Step =
 const WAIT: Step = { kind: 'wait' };
 
 /** The timestamps of a key must not follow a sender whose clock is further ahead. */
-const FENCE_AHEAD = timestampAt(1000);
+const ORIGIN_AHEAD = timestampAt(1000);
 
 export interface RequestResult {
   /**
    * With the last three, the write is not applied now:
    * - `unknown`: nobody can tell whether its client has had it applied before.
-   * - `fenced`: its fence is behind the horizon, or too far ahead. Another attempt may have applied it, or may still.
-   * - `cancelled`: it would change the key, but its fence is cancelled. No attempt has applied it, and none will.
+   * - `out-of-range`: its origin is behind the horizon, or too far ahead. Another attempt may have applied it, or may still.
+   * - `cancelled`: it would change the key, but its origin is cancelled. No attempt has applied it, and none will.
    */
-  readonly verdict: Verdict | 'unknown' | 'fenced' | 'cancelled';
+  readonly verdict: Verdict | 'unknown' | 'out-of-range' | 'cancelled';
   /** The version after the request, with the receipt of a write that was applied before. */
   readonly current: Sibling | undefined;
   /** The reply of an update. Undefined if another coordinator has applied it. */
   readonly reply?: Uint8Array | undefined;
-  /** The write changes nothing, and its fence is cancelled: no other attempt can come to another result. */
+  /** The write changes nothing, and its origin is cancelled: no other attempt can come to another result. */
   readonly isCancelled?: boolean | undefined;
 }
 
@@ -88,7 +88,7 @@ interface BaseState {
 interface KnownPast {
   readonly current: Sibling | undefined;
   history: KeyHistory | undefined;
-  fences: Fences | undefined;
+  origins: Origins | undefined;
 }
 
 export interface ProposedRequest {
@@ -97,8 +97,8 @@ export interface ProposedRequest {
   /** When the client first sent it, as far as that is known. */
   readonly sent: Timestamp;
   /** Undefined for a read. */
-  readonly fence: Timestamp | undefined;
-  /** Another proposer may have the write, with the same fence. */
+  readonly origin: Timestamp | undefined;
+  /** Another proposer may have the write, with the same origin. */
   readonly isHedge: boolean;
   /** A read that must leave a version with a new ballot, which rules out all earlier proposals. */
   readonly needsBallot?: boolean | undefined;
@@ -130,7 +130,7 @@ export class Proposer<N> {
   private previousBases = this.proposalBases;
   private excluded: readonly number[] = [];
   private lazyUpdates: Updates | undefined;
-  private past: KnownPast = { current: undefined, history: undefined, fences: undefined };
+  private past: KnownPast = { current: undefined, history: undefined, origins: undefined };
 
   constructor(
     private readonly self: N,
@@ -161,13 +161,13 @@ export class Proposer<N> {
 
   /** What each request would do to the version if it were the first. Errors: MissingPages. */
   evaluate(current: Sibling | undefined, nowMs: number): readonly RequestResult[] {
-    this.past = { current, history: undefined, fences: undefined };
+    this.past = { current, history: undefined, origins: undefined };
     return mapWithPages(this.requests, (_, index) => this.resultOf(index, current, nowMs));
   }
 
   /** As {@link Proposer.needsVersion}, but evaluates only as many requests as it must. Errors: MissingPages. */
   needsVersionAfter(current: Sibling | undefined, nowMs: number): boolean {
-    this.past = { current, history: undefined, fences: undefined };
+    this.past = { current, history: undefined, origins: undefined };
     return this.requests.some((_, index) => this.isNewVersion(index, this.resultOf(index, current, nowMs)));
   }
 
@@ -178,12 +178,12 @@ export class Proposer<N> {
 
   private isNewVersion(index: number, result: RequestResult): boolean {
     if (result.verdict === 'read') return this.requests[index]?.needsBallot === true;
-    return result.verdict === 'change' || this.fenceToCancel(index, result) !== undefined;
+    return result.verdict === 'change' || this.originToCancel(index, result) !== undefined;
   }
 
-  /** A later timestamp passes as a fence for the version that was evaluated last. */
+  /** A later timestamp passes as an origin for the version that was evaluated last. */
   get latestKnown(): Timestamp {
-    return Math.max(lastWrittenOf(this.past.current), this.fences.horizonAfterPurge, this.local.floor()) as Timestamp;
+    return Math.max(lastWrittenOf(this.past.current), this.origins.horizonAfterPurge, this.local.floor()) as Timestamp;
   }
 
   private get history(): KeyHistory {
@@ -191,28 +191,28 @@ export class Proposer<N> {
     return this.past.history;
   }
 
-  private get fences(): Fences {
-    this.past.fences ??= Fences.of(this.past.current, this.local.floor());
-    return this.past.fences;
+  private get origins(): Origins {
+    this.past.origins ??= Origins.of(this.past.current, this.local.floor());
+    return this.past.origins;
   }
 
   /** `chain`: what the earlier requests of the round have done. */
   private resultOf(index: number, current: Sibling | undefined, nowMs: number, chain?: VersionChain): RequestResult {
     const request = this.requests[index];
     if (request === undefined || this.excluded.includes(index)) return { verdict: 'unknown', current };
-    const { write, fence } = request;
+    const { write, origin } = request;
     if (write === undefined) return { verdict: 'read', current };
-    invariant(fence !== undefined, 'every write has a fence');
-    const receipt = chain?.receiptOf(write.idempotencyKey) ?? this.earlierReceiptOf(write, fence);
+    invariant(origin !== undefined, 'every write has an origin');
+    const receipt = chain?.receiptOf(write.idempotencyKey) ?? this.earlierReceiptOf(write, origin);
     if (receipt === undefined && !this.knowsAllRetries(index, write, request, nowMs))
       return { verdict: 'unknown', current };
-    const fences = chain?.fences ?? this.fences;
-    const isFenced = this.isBehindHorizon(fence, fences) || this.isTooFarAhead(fence, nowMs);
-    if (receipt === undefined && isFenced) return { verdict: 'fenced', current };
+    const origins = chain?.origins ?? this.origins;
+    const isOutOfRange = this.isBehindHorizon(origin, origins) || this.isTooFarAhead(origin, nowMs);
+    if (receipt === undefined && isOutOfRange) return { verdict: 'out-of-range', current };
     const result = this.resultOfWrite(write, current, nowMs, receipt);
     if (result.verdict === 'repeated') return result;
-    if (isFenced) return { verdict: 'fenced', current };
-    if (!fences.isCancelled(fence)) return result;
+    if (isOutOfRange) return { verdict: 'out-of-range', current };
+    if (!origins.isCancelled(origin)) return result;
     return result.verdict === 'change' ? { verdict: 'cancelled', current } : { ...result, isCancelled: true };
   }
 
@@ -233,28 +233,28 @@ export class Proposer<N> {
     return { verdict: updated.change === undefined ? 'unneeded' : verdict, current, reply: updated.reply };
   }
 
-  /** Most writes need no history: they have one fence, and nothing was written since. */
-  private earlierReceiptOf(write: LinearizableWrite, fence: Timestamp): Receipt | undefined {
-    const mayExist = hasClientKey(write) || this.isWrittenSince(fence);
+  /** Most writes need no history: they have one origin, and nothing was written since. */
+  private earlierReceiptOf(write: LinearizableWrite, origin: Timestamp): Receipt | undefined {
+    const mayExist = hasClientKey(write) || this.isWrittenSince(origin);
     return mayExist ? this.history.receiptOf(write.idempotencyKey) : undefined;
   }
 
-  private isWrittenSince(fence: Timestamp): boolean {
-    return lastWrittenOf(this.past.current) > fence;
+  private isWrittenSince(origin: Timestamp): boolean {
+    return lastWrittenOf(this.past.current) > origin;
   }
 
-  private isBehindHorizon(fence: Timestamp, { horizon }: Fences): boolean {
+  private isBehindHorizon(origin: Timestamp, { horizon }: Origins): boolean {
     return (
-      horizon > fence || this.local.floor() > fence || (this.isWrittenSince(fence) && this.history.horizon > fence)
+      horizon > origin || this.local.floor() > origin || (this.isWrittenSince(origin) && this.history.horizon > origin)
     );
   }
 
-  private isTooFarAhead(fence: Timestamp, nowMs: number): boolean {
-    const earliest = fence - FENCE_AHEAD;
+  private isTooFarAhead(origin: Timestamp, nowMs: number): boolean {
+    const earliest = origin - ORIGIN_AHEAD;
     return earliest > timestampAt(nowMs) && earliest > this.local.latest() && earliest > this.latestKnown;
   }
 
-  /** Each retry by a client has a fence of its own, so only its age tells how far back the history must reach. */
+  /** Each retry by a client has an origin of its own, so only its age tells how far back the history must reach. */
   private knowsAllRetries(index: number, write: LinearizableWrite, request: ProposedRequest, nowMs: number): boolean {
     const base = this.proposalBases[index];
     if (!hasClientKey(write)) return true;
@@ -263,11 +263,11 @@ export class Proposer<N> {
     return this.history.isCompleteSinceTime(request.sent, nowMs);
   }
 
-  /** The fence of a hedge that changes nothing, unless it is cancelled already. */
-  private fenceToCancel(index: number, { verdict, isCancelled }: RequestResult): Timestamp | undefined {
+  /** The origin of a hedge that changes nothing, unless it is cancelled already. */
+  private originToCancel(index: number, { verdict, isCancelled }: RequestResult): Timestamp | undefined {
     const request = this.requests[index];
     const isUnchanged = verdict === 'unmet' || verdict === 'unneeded' || verdict === 'mismatch';
-    return request?.isHedge === true && isUnchanged && isCancelled !== true ? request.fence : undefined;
+    return request?.isHedge === true && isUnchanged && isCancelled !== true ? request.origin : undefined;
   }
 
   /**
@@ -318,15 +318,15 @@ export class Proposer<N> {
   propose(first: Dot): Sibling {
     invariant(this.baseState !== undefined && this.results.length === 0, 'a version is proposed once for each ballot');
     const { current, nowMs } = this.baseState;
-    if (this.past.current !== current) this.past = { current, history: undefined, fences: undefined };
-    const fences = this.fences.withoutOld(nowMs);
-    const chain = new VersionChain(current, this.ballot, first, nowMs, fences);
+    if (this.past.current !== current) this.past = { current, history: undefined, origins: undefined };
+    const origins = this.origins.withoutOld(nowMs);
+    const chain = new VersionChain(current, this.ballot, first, nowMs, origins);
     this.previousBases = this.proposalBases;
     const proposalBases = [...this.proposalBases];
     const hasUpdates = this.requests.some(({ write }) => write?.change.kind === 'update');
-    const results = this.requests.map(({ write, fence }, index): RequestResult => {
+    const results = this.requests.map(({ write, origin }, index): RequestResult => {
       const result = this.resultOf(index, chain.current, nowMs, chain);
-      const cancelled = this.fenceToCancel(index, result);
+      const cancelled = this.originToCancel(index, result);
       if (cancelled !== undefined) {
         chain.cancel(cancelled);
         return { ...result, isCancelled: true };
@@ -334,7 +334,7 @@ export class Proposer<N> {
       if (write === undefined || result.verdict !== 'change') return result;
       proposalBases[index] = { current };
       const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.current, chain.next, nowMs);
-      const written = chain.write(plain, fence);
+      const written = chain.write(plain, origin);
       if (hasUpdates) this.updates.onWritten(written, plain);
       return { ...result, current: written };
     });
@@ -399,4 +399,4 @@ export class Proposer<N> {
 }
 
 /** Such a result says nothing about the key, so its version need not be chosen. */
-const isUndecided = ({ verdict }: RequestResult): boolean => verdict === 'unknown' || verdict === 'fenced';
+const isUndecided = ({ verdict }: RequestResult): boolean => verdict === 'unknown' || verdict === 'out-of-range';

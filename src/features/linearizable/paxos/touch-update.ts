@@ -1,10 +1,10 @@
 import type { Update, Updated } from '../../../core/key-change.ts';
 import { valueIn } from '../../collections/types/stored-value.ts';
 
-/** The summary in the receipt of a touch. */
+/** The short reply in the receipt of a touch. */
 export const TOUCHED = 0x746f_7563;
 
-const UNCHANGED: Updated = { change: undefined, lifeMs: undefined, reply: new Uint8Array(0), summary: TOUCHED };
+const UNCHANGED: Updated = { change: undefined, lifeMs: undefined, reply: new Uint8Array(0), shortReply: TOUCHED };
 
 /**
  * A touch in a linearizable bucket: writes the current value again, with the expiry of the request. A paged value keeps

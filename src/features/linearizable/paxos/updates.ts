@@ -22,7 +22,7 @@ export interface ProposedReply {
 export class Updates {
   private readonly latest = new Map<Update, { readonly base: object | undefined; readonly updated: Updated }>();
   /** The change that has made each version of a proposal. It identifies the value if the proposal is built again. */
-  private readonly origins = new WeakMap<Sibling, PlainWrite['change']>();
+  private readonly changes = new WeakMap<Sibling, PlainWrite['change']>();
   private readonly applied: (ProposedReply & { readonly update: Update })[] = [];
   newPages: NewPages | undefined;
 
@@ -37,19 +37,19 @@ export class Updates {
   }
 
   onWritten(version: Sibling, { change }: PlainWrite): void {
-    this.origins.set(version, change);
+    this.changes.set(version, change);
   }
 
   /** Errors: MissingPages. */
   of(update: Update, current: Sibling | undefined, nowMs: number, ttlMs?: number): Updated {
     const { paging, newPages: pages } = this;
     const live = isLive(current, nowMs) ? current : undefined;
-    const origin = live && this.origins.get(live);
-    const base = origin ?? live;
+    const change = live && this.changes.get(live);
+    const base = change ?? live;
     const latest = this.latest.get(update);
     if (latest !== undefined && latest.base === base) return latest.updated;
     const value =
-      origin?.kind === 'put' && live ? currentValueOf(origin, live) : live && decodeVersion(live.version, 0);
+      change?.kind === 'put' && live ? currentValueOf(change, live) : live && decodeVersion(live.version, 0);
     const updated = update.apply(
       value,
       nowMs,
@@ -61,14 +61,14 @@ export class Updates {
     return updated;
   }
 
-  /** Turns the update into a put or delete with this dot. Its receipt keeps the summary of the reply. */
+  /** Turns the update into a put or delete with this dot. Its receipt keeps the short reply. */
   toPlainWrite(write: LinearizableWrite, current: Sibling | undefined, dot: Dot, nowMs: number): PlainWrite {
     const { change: update } = write;
     invariant(update.kind === 'update', 'all other writes are carried out as they are');
-    const { change, lifeMs = write.ttlMs, summary, reply } = this.of(update, current, nowMs, write.ttlMs);
+    const { change, lifeMs = write.ttlMs, shortReply, reply } = this.of(update, current, nowMs, write.ttlMs);
     invariant(change !== undefined, 'an update that changes nothing makes no version');
     this.applied.push({ update, dot, reply });
-    return { ...write, change, ttlMs: lifeMs === UNLIMITED ? undefined : lifeMs, digest: summary };
+    return { ...write, change, ttlMs: lifeMs === UNLIMITED ? undefined : lifeMs, tag: shortReply };
   }
 
   lastProposalOf(update: Update): ProposedReply | undefined {

@@ -6,9 +6,9 @@ import { writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
 import type { Receipt } from '../../../core/kinds/receipt.ts';
 import { decodeVersion, encodeVersion } from '../../../core/kinds/version.ts';
 import type { Ballot } from './ballot.ts';
-import type { Fences } from './fences.ts';
 import { inheritedReceipts, receiptLogOf } from './linearizable-receipts.ts';
 import { hasExpired, type PlainWrite, reproposedVersion, versionAfterWrite } from './linearizable-write.ts';
+import type { Origins } from './origins.ts';
 
 /**
  * The successive versions that the writes of one round make. Each has its own dot, and so its own `ETag`.
@@ -27,7 +27,7 @@ export class VersionChain {
     private readonly ballot: Ballot,
     private readonly first: Dot,
     private readonly nowMs: number,
-    public fences: Fences,
+    public origins: Origins,
   ) {
     this.before = current;
     if (hasExpired(current, nowMs)) this.repropose();
@@ -38,7 +38,7 @@ export class VersionChain {
   }
 
   repropose(): void {
-    const version = reproposedVersion(this.current, this.ballot, this.nowMs, this.fences.encode());
+    const version = reproposedVersion(this.current, this.ballot, this.nowMs, this.origins.encode());
     this.current = { dot: this.first, version };
   }
 
@@ -50,18 +50,18 @@ export class VersionChain {
     return { actor: this.first.actor, counter: this.first.counter + this.length };
   }
 
-  write(write: PlainWrite, fence: Timestamp | undefined): Sibling {
+  write(write: PlainWrite, origin: Timestamp | undefined): Sibling {
     const { current, ballot, nowMs, next: dot } = this;
-    const { idempotencyKey, digest } = write;
-    const version = versionAfterWrite(write, current, ballot, dot, nowMs, fence, this.fences.encode());
-    this.receipts = [{ idempotencyKey, digest, dot, timestamp: writtenTimestampOf(version) }, ...this.receipts];
+    const { idempotencyKey, tag } = write;
+    const version = versionAfterWrite(write, current, ballot, dot, nowMs, origin, this.origins.encode());
+    this.receipts = [{ idempotencyKey, tag, dot, timestamp: writtenTimestampOf(version) }, ...this.receipts];
     this.current = { dot, version };
     return this.current;
   }
 
   /** The value, its `ETag` and its fencing token stay as they are. */
-  cancel(fence: Timestamp): void {
-    this.fences = this.fences.withCancelled(fence);
+  cancel(origin: Timestamp): void {
+    this.origins = this.origins.withCancelled(origin);
     this.hasCancelled = true;
   }
 
@@ -70,10 +70,10 @@ export class VersionChain {
     invariant(current !== undefined, 'there is a version of this ballot');
     if (length === 0 || (length === 1 && !this.hasCancelled)) return current;
     const receipts = [...this.receipts, ...inheritedReceipts(receiptLogOf(this.before))];
-    const fences = this.fences.encode();
+    const origins = this.origins.encode();
     return {
       ...current,
-      version: encodeVersion({ ...decodeVersion(current.version, 0), receipts, roundSize: length, fences }),
+      version: encodeVersion({ ...decodeVersion(current.version, 0), receipts, roundSize: length, origins }),
     };
   }
 }

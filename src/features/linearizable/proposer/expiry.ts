@@ -74,7 +74,7 @@ export class LinearizableExpiry {
 
   /** A read of an expired value writes its tombstone. After a failure, a later scan finds the value again. */
   private startRound(partition: Partition, key: ObjectKey): void {
-    const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, fence: undefined, isHedge: false } as const;
+    const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, origin: undefined, isHedge: false } as const;
     enqueueRequest(this.deps, { partition, key, ...read, timeoutMs: ROUND_MS }, this.listener);
   }
 

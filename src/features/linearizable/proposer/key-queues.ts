@@ -105,16 +105,16 @@ export interface LinearizableOutcome {
   readonly durable: Durability;
   /** The reply to an update. Undefined if no node has it any more. */
   readonly reply?: Uint8Array | undefined;
-  /** The write has changed nothing, and no other attempt with its fence will. */
+  /** The write has changed nothing, and no other attempt with its origin will. */
   readonly isCancelled?: boolean | undefined;
   readonly quorum: QuorumReport;
 }
 
-/** This attempt has not applied the write, because of its fence. */
-export interface FenceRejection {
-  /** A fence that this proposer would take. */
-  readonly nextFence: Timestamp;
-  /** No other attempt with the fence has applied the write, and none will. */
+/** This attempt has not applied the write, because of its origin. */
+export interface OriginRejection {
+  /** An origin that this proposer would take. */
+  readonly nextOrigin: Timestamp;
+  /** No other attempt with the origin has applied the write, and none will. */
   readonly isCancelled: boolean;
 }
 
@@ -123,7 +123,7 @@ export interface UndecidedUpdate {
   readonly proposed: ProposedReply;
 }
 
-export type ProposerReply = LinearizableOutcome | FenceRejection | UndecidedUpdate;
+export type ProposerReply = LinearizableOutcome | OriginRejection | UndecidedUpdate;
 
 /** A request at its coordinator, from its arrival to its response. */
 export class QueuedRequest {

@@ -409,11 +409,11 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     this.end();
     this.requests.forEach((request, index) => {
       const { verdict, current, reply, isCancelled } = results[index] ?? { verdict: 'unknown', current: undefined };
-      const proposed = verdict === 'fenced' ? proposer.proposedReplyOf(index) : undefined;
+      const proposed = verdict === 'out-of-range' ? proposer.proposedReplyOf(index) : undefined;
       if (proposed !== undefined) request.done({ proposed });
-      else if (verdict === 'cancelled' || (verdict === 'fenced' && !proposer.hasProposed(index)))
-        request.done({ nextFence: this.deps.hlc.next(proposer.latestKnown), isCancelled: verdict === 'cancelled' });
-      else if (verdict === 'unknown' || verdict === 'fenced') request.failed(this.unknownOutcomeError(index));
+      else if (verdict === 'cancelled' || (verdict === 'out-of-range' && !proposer.hasProposed(index)))
+        request.done({ nextOrigin: this.deps.hlc.next(proposer.latestKnown), isCancelled: verdict === 'cancelled' });
+      else if (verdict === 'unknown' || verdict === 'out-of-range') request.failed(this.unknownOutcomeError(index));
       else request.done({ verdict, current, reply, isCancelled, durable: 'flush', quorum });
     });
     return NO_EFFECTS;

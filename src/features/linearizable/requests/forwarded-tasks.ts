@@ -4,6 +4,7 @@ import { readForwardedError, readTimings, writeTimings } from '../../../coordina
 import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import { type Dot, readDot, writeDot } from '../../../core/causality/dot.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
+import type { Condition } from '../../../core/condition.ts';
 import type { Epoch } from '../../../core/ids.ts';
 import { DELETE, type DecodeUpdate, type Put, type Update } from '../../../core/key-change.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/kinds/version.ts';
@@ -11,7 +12,7 @@ import { LEVEL_WORDS, parseLevel } from '../../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import { readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
 import { defineMethod } from '../../../rpc/method.ts';
-import { type Condition, type LinearizableWrite, VERDICTS } from '../paxos/linearizable-write.ts';
+import { type LinearizableWrite, VERDICTS } from '../paxos/linearizable-write.ts';
 import { isTouchInput, TOUCH_UPDATE } from '../paxos/touch-update.ts';
 import type { LinearizableTask, ProposerReply } from '../proposer/key-queues.ts';
 
@@ -21,7 +22,7 @@ export const AGREE = defineMethod('agree', 12, { batchId: 19, hasEpoch: true, ha
 const DONE = 0;
 const FAILED = 1;
 const DONE_WITH_REPLY = 3;
-const FENCE_REJECTED = 4;
+const ORIGIN_REJECTED = 4;
 const UNDECIDED_UPDATE = 5;
 
 const IS_FLUSHED = 1;
@@ -35,7 +36,7 @@ const WITH_VALUE = 16;
 /** Every task has the time at which its client sent it. */
 const HAS_TIME = 32;
 const IS_UPDATE = 64;
-const HAS_FENCE = 128;
+const HAS_ORIGIN = 128;
 /** A condition is encoded as the index of its kind. */
 const CONDITIONS = ['none', 'absent', 'present', 'written-by', 'unchanged'] as const;
 
@@ -45,7 +46,7 @@ export interface ForwardedTask extends Omit<LinearizableTask, 'timeoutMs'> {
 }
 
 export function writeForwardedTask(out: ByteWriter, task: ForwardedTask): void {
-  const { write, level, sent, fence, isHedge, withValue } = task;
+  const { write, level, sent, origin, isHedge, withValue } = task;
   writeAddress(out, task);
   out.u8(
     (write === undefined ? 0 : IS_WRITE) |
@@ -54,11 +55,11 @@ export function writeForwardedTask(out: ByteWriter, task: ForwardedTask): void {
       (write?.ttlMs === undefined ? 0 : HAS_TTL) |
       (isHedge ? IS_HEDGE : 0) |
       (withValue ? WITH_VALUE : 0) |
-      (fence === undefined ? 0 : HAS_FENCE) |
+      (origin === undefined ? 0 : HAS_ORIGIN) |
       HAS_TIME,
   );
   out.string(String(level)).varint(sent);
-  if (fence !== undefined) out.varint(fence);
+  if (origin !== undefined) out.varint(origin);
   if (write !== undefined) writeWrite(out, write);
 }
 
@@ -70,16 +71,16 @@ export function readForwardedTask(source: ByteReader, readUpdate: DecodeUpdate):
   if (level === undefined) throw new DecodeError(`no quorum level, one of ${LEVEL_WORDS.join(', ')}`);
   if ((flags & HAS_TIME) === 0) throw new DecodeError('a request without its time');
   const sent = source.varint() as Timestamp;
-  const fence = (flags & HAS_FENCE) === 0 ? undefined : (source.varint() as Timestamp);
+  const origin = (flags & HAS_ORIGIN) === 0 ? undefined : (source.varint() as Timestamp);
   const updateOf = (input: Uint8Array): Update => (isTouchInput(input) ? TOUCH_UPDATE : readUpdate(input, key));
   const write = (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, updateOf);
   source.end();
   const [isHedge, withValue] = [(flags & IS_HEDGE) !== 0, (flags & WITH_VALUE) !== 0];
-  return { epoch, partition, key, write, level, sent, fence, isHedge, withValue };
+  return { epoch, partition, key, write, level, sent, origin, isHedge, withValue };
 }
 
-function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey, digest }: LinearizableWrite): void {
-  out.string(idempotencyKey).u32(digest);
+function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey, tag }: LinearizableWrite): void {
+  out.string(idempotencyKey).u32(tag);
   if (ttlMs !== undefined) out.varint(ttlMs);
   out.u8(CONDITIONS.indexOf(condition?.kind ?? 'none'));
   if (condition?.kind === 'written-by') writeDots(out, condition.dots);
@@ -99,13 +100,13 @@ function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey,
 }
 
 function readWrite(source: ByteReader, flags: number, readUpdate: (input: Uint8Array) => Update): LinearizableWrite {
-  const [idempotencyKey, digest] = [source.string(), source.u32()];
+  const [idempotencyKey, tag] = [source.string(), source.u32()];
   const ttlMs = (flags & HAS_TTL) === 0 ? undefined : source.varint();
   const condition = readCondition(source);
   // The message's buffer is reused before the write is proposed.
   const update = (flags & IS_UPDATE) === 0 ? undefined : readUpdate(Uint8Array.from(source.rest()));
   const change = update ?? ((flags & IS_DELETE) === 0 ? readPut(source) : DELETE);
-  return { change, condition, ttlMs, idempotencyKey, digest };
+  return { change, condition, ttlMs, idempotencyKey, tag };
 }
 
 function readCondition(source: ByteReader): Condition | undefined {
@@ -154,8 +155,8 @@ export function writeProposerReply(
     return;
   }
   const cancelled = outcome.isCancelled === true ? IS_CANCELLED : 0;
-  if ('nextFence' in outcome) {
-    out.u8(FENCE_REJECTED).u8(cancelled).varint(outcome.nextFence);
+  if ('nextOrigin' in outcome) {
+    out.u8(ORIGIN_REJECTED).u8(cancelled).varint(outcome.nextOrigin);
     return;
   }
   const { verdict, current, durable, quorum } = outcome;
@@ -179,8 +180,8 @@ export function readProposerReply(source: ByteReader, view: MembershipView): Pro
   const kind = source.u8();
   if (kind === FAILED) throw readForwardedError(source.rest());
   if (kind === UNDECIDED_UPDATE) return { proposed: { dot: readDot(source), reply: Uint8Array.from(source.rest()) } };
-  if (kind === FENCE_REJECTED)
-    return { isCancelled: source.u8() === IS_CANCELLED, nextFence: source.varint() as Timestamp };
+  if (kind === ORIGIN_REJECTED)
+    return { isCancelled: source.u8() === IS_CANCELLED, nextOrigin: source.varint() as Timestamp };
   const verdict = VERDICTS[source.u8()];
   if ((kind !== DONE && kind !== DONE_WITH_REPLY) || verdict === undefined) throw new DecodeError('an unknown outcome');
   const flags = source.u8();

@@ -74,7 +74,7 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
   constructor(
     private readonly deps: ProposerDeps,
     private readonly view: MembershipView,
-    private readonly task: Omit<LinearizableTask, 'timeoutMs' | 'fence' | 'isHedge'>,
+    private readonly task: Omit<LinearizableTask, 'timeoutMs' | 'origin' | 'isHedge'>,
     private readonly withValue: boolean,
     private readonly isBatched: boolean,
   ) {
@@ -82,14 +82,14 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
     this.hedge = task.write === undefined ? read : isBatched ? batch : write;
   }
 
-  local({ fence, isHedge }: Attempt, leftMs: number, listener: LocalListener<ProposerReply>): void {
+  local({ origin, isHedge }: Attempt, leftMs: number, listener: LocalListener<ProposerReply>): void {
     const { clock } = this.deps;
     const { partition, key, write, level, sent } = this.task;
     const timeoutMs = leftMs - Math.min(LOCAL_MARGIN_MS, leftMs / 10);
     const sentMs = clock.monotonicMs();
     const request = enqueueRequest(
       this.deps,
-      { epoch: this.view.epoch, partition, key, write, level, sent, fence, isHedge, timeoutMs },
+      { epoch: this.view.epoch, partition, key, write, level, sent, origin, isHedge, timeoutMs },
       {
         done: (reply) => {
           // The driver measures only other nodes, but this one may be the proposer of all busy keys.
@@ -102,10 +102,10 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
     listener.cancelAtEnd(() => request.cancel());
   }
 
-  encode(out: ByteWriter, { fence, isHedge }: Attempt): void {
+  encode(out: ByteWriter, { origin, isHedge }: Attempt): void {
     const { withValue, view } = this;
     const { partition, key, write, level, sent } = this.task;
-    writeForwardedTask(out, { epoch: view.epoch, partition, key, write, level, sent, fence, isHedge, withValue });
+    writeForwardedTask(out, { epoch: view.epoch, partition, key, write, level, sent, origin, isHedge, withValue });
   }
 
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone): void {
@@ -142,7 +142,7 @@ export function enqueueRequest(
 export function linearizableHandler(deps: ProposerDeps): RequestHandler {
   return coordinatorHandler<ProposerReply>(deps, (body, view) => {
     const task = readForwardedTask(body, deps.readUpdate);
-    if (task.write !== undefined && task.fence === undefined) rejectLegacyWrite();
+    if (task.write !== undefined && task.origin === undefined) rejectLegacyWrite();
     deps.replicas.ownership.check(task);
     requireKnownQuorum(view, { total: task.level, owners: 0 });
     return {

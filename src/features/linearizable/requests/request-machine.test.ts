@@ -29,7 +29,7 @@ const outcome = (verdict: LinearizableOutcome['verdict'], more = {}): Linearizab
   quorum,
   ...more,
 });
-const fenced = (nextFence: number, isCancelled = false) => ({ nextFence: nextFence as Timestamp, isCancelled });
+const outOfRange = (nextOrigin: number, isCancelled = false) => ({ nextOrigin: nextOrigin as Timestamp, isCancelled });
 const REJECTED = { reason: 'no space', code: 'disk-full', mayHaveBegun: false } as const;
 
 /** Plays events to a machine. Each method returns the effects as text. */
@@ -39,8 +39,8 @@ class Play {
   private readonly sent = new Map<string, RequestMessage>();
 
   constructor(options: Partial<RequestOptions> = {}) {
-    const fence = 100 as Timestamp;
-    const defaults = { write: put('x'), fence, isRetry: false, needsAll: false, fastRead: undefined };
+    const origin = 100 as Timestamp;
+    const defaults = { write: put('x'), origin, isRetry: false, needsAll: false, fastRead: undefined };
     this.machine = new RequestMachine({ ...defaults, proposers: () => OWNERS, ...options });
   }
 
@@ -71,14 +71,14 @@ class Play {
       const { to, message } = effect;
       this.sent.set(to, message);
       if (message.kind !== 'attempt') return `query ${to}`;
-      return `${message.isHedge ? 'hedge' : 'send'} ${to} ${message.fence ?? ''}`.trim();
+      return `${message.isHedge ? 'hedge' : 'send'} ${to} ${message.origin ?? ''}`.trim();
     });
     return texts.join(', ');
   }
 }
 
 describe('a write', () => {
-  it('goes to one owner after the other, with the same fence, and ends with the first that has applied it', () => {
+  it('goes to one owner after the other, with the same origin, and ends with the first that has applied it', () => {
     const play = new Play();
     expect(play.on('start', 'timer', 'timer', 'timer')).toBe('send a 100; hedge b 100; hedge c 100; ');
     expect(play.reply('b', outcome('change'))).toBe('change');
@@ -114,7 +114,7 @@ describe('an answer that nothing has changed', () => {
     expect(play.reply('a', outcome('unmet'))).toBe('unmet');
   });
 
-  it('counts after a hedge only if the fence is cancelled', () => {
+  it('counts after a hedge only if the origin is cancelled', () => {
     const play = new Play();
     play.on('start', 'timer');
     expect([play.reply('a', outcome('unmet')), play.on('timer')]).toEqual(['', 'hedge a 100']);
@@ -131,11 +131,15 @@ describe('an answer that nothing has changed', () => {
   });
 });
 
-describe('a fence that was rejected', () => {
+describe('an origin that was rejected', () => {
   it('is renewed once every attempt has ended without proposing', () => {
     const play = new Play();
     play.on('start', 'timer');
-    const steps = [play.reply('b', fenced(200)), play.reply('c', fenced(201)), play.reply('a', fenced(202))];
+    const steps = [
+      play.reply('b', outOfRange(200)),
+      play.reply('c', outOfRange(201)),
+      play.reply('a', outOfRange(202)),
+    ];
     expect(steps).toEqual(['hedge c 100', '', 'send a 202']);
   });
 
@@ -143,7 +147,7 @@ describe('a fence that was rejected', () => {
     const play = new Play();
     play.on('start');
     play.lose('a');
-    expect([play.reply('b', fenced(200)), play.reply('c', fenced(201))]).toEqual([
+    expect([play.reply('b', outOfRange(200)), play.reply('c', outOfRange(201))]).toEqual([
       'hedge c 100',
       'quorum-not-met unknown',
     ]);
@@ -152,23 +156,23 @@ describe('a fence that was rejected', () => {
   it('is renewed at once if it is cancelled, and its other attempts no longer count', () => {
     const play = new Play();
     play.on('start', 'timer', 'timer');
-    expect([play.reply('b', fenced(200, true)), play.lose('c')]).toEqual(['send a 200', '']);
+    expect([play.reply('b', outOfRange(200, true)), play.lose('c')]).toEqual(['send a 200', '']);
     expect(play.reply('a', outcome('unmet'))).toBe('unmet');
   });
 
   it('is renewed a limited number of times', () => {
     const play = new Play();
     play.on('start');
-    for (let i = 0; i < RENEWALS_MAX; i++) play.reply('a', fenced(200 + i));
-    expect(play.reply('a', fenced(300))).toBe('overloaded not_applied');
+    for (let i = 0; i < RENEWALS_MAX; i++) play.reply('a', outOfRange(200 + i));
+    expect(play.reply('a', outOfRange(300))).toBe('overloaded not_applied');
   });
 });
 
 describe('an update that a hedge finds applied', () => {
-  function repeated(summary: number): readonly [Play, string] {
+  function repeated(shortReply: number): readonly [Play, string] {
     const play = new Play({ write: { ...put('x'), change: swapFor('x') } });
     play.on('start', 'timer');
-    const current = versionBy(put('x', { digest: summary }), ballot(5));
+    const current = versionBy(put('x', { tag: shortReply }), ballot(5));
     return [play, play.reply('b', outcome('repeated', { current }))];
   }
 
@@ -184,7 +188,7 @@ describe('an update that a hedge finds applied', () => {
   });
 
   it('takes the reply of a proposer that cannot tell its outcome, if the receipt is of that proposal', () => {
-    const current = versionBy(put('x', { digest: 0 }), ballot(5));
+    const current = versionBy(put('x', { tag: 0 }), ballot(5));
     const reply = Uint8Array.of(1);
     const [[late], [other]] = [repeated(0), repeated(0)];
     late.reply('a', { proposed: { dot: current.dot, reply } });
@@ -212,7 +216,7 @@ describe('a read at an owner', () => {
     const own = { reply: told(old), sequence: 0 };
     const query = { kind: 'query', address, ballot: NO_BALLOT, baseline: old, own } as const;
     const fastRead = new FastReadMachine(new Phase(query, { self, electorate, others, othersNeeded: 1 }), false, 0);
-    const play = new Play({ write: undefined, fence: undefined, fastRead });
+    const play = new Play({ write: undefined, origin: undefined, fastRead });
     expect([play.on('start'), play.reply('c', told(old))]).toEqual(['query a, query c', '']);
     return play;
   }

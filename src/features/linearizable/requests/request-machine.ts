@@ -4,9 +4,9 @@
  * 1. An owner first tries to serve a read without a ballot.
  * 2. The request goes to the first owner that can propose, which may be this node. If that rejects it or is lost, the
  *    next one gets it at once. If it is slow, the next one gets it too, after the hedge delay.
- * 3. All attempts at a write have the same fence, so at most one applies it (`src/features/linearizable/paxos/fences.ts`).
+ * 3. All attempts at a write have the same origin, so at most one applies it (`src/features/linearizable/paxos/origins.ts`).
  * 4. A reply that nothing has changed counts only if no other attempt can still apply the write.
- * 5. The write gets a new fence only if no attempt with the old one has applied it, and none can.
+ * 5. The write gets a new origin only if no attempt with the old one has applied it, and none can.
  */
 
 import { type ErrorCode, StoreError } from '../../../contracts/errors.ts';
@@ -24,7 +24,7 @@ import type { NodeId } from '../../../core/ids.ts';
 import { type LinearizableWrite, receiptOf } from '../paxos/linearizable-write.ts';
 import type { ProposedReply } from '../paxos/updates.ts';
 import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
-import type { FenceRejection, LinearizableOutcome, ProposerReply } from '../proposer/key-queues.ts';
+import type { LinearizableOutcome, OriginRejection, ProposerReply } from '../proposer/key-queues.ts';
 import type { AcceptorMessage, AcceptorReply } from '../proposer/phase.ts';
 import { MAYBE_CHANGED, withUnknownOutcome } from './unknown-outcome.ts';
 
@@ -32,7 +32,7 @@ import { MAYBE_CHANGED, withUnknownOutcome } from './unknown-outcome.ts';
 export interface Attempt {
   readonly kind: 'attempt';
   readonly to: NodeId;
-  readonly fence: Timestamp | undefined;
+  readonly origin: Timestamp | undefined;
   /** Another attempt may apply the write. */
   readonly isHedge: boolean;
 }
@@ -49,7 +49,7 @@ export interface RequestResult {
 export interface RequestOptions {
   /** Undefined for a read. */
   readonly write: LinearizableWrite | undefined;
-  readonly fence: Timestamp | undefined;
+  readonly origin: Timestamp | undefined;
   /** The client says that it has sent the write before. */
   readonly isRetry: boolean;
   /** A hedge would wait for the same slow owner, and so would all requests for the key in that proposer's queue. */
@@ -72,23 +72,23 @@ type Effects = readonly Effect<RequestMessage, RequestResult>[];
 const FORWARDING = { kind: 'forwarding' } as const;
 const ENDED = { kind: 'ended' } as const;
 const NOTHING: readonly never[] = [];
-/** A new fence comes from the proposer that has rejected the old one, so one is nearly always enough. */
+/** A new origin comes from the proposer that has rejected the old one, so one is nearly always enough. */
 export const RENEWALS_MAX = 8;
 
 export class RequestMachine implements Machine<RequestMessage, RequestReply, RequestResult> {
   private state: State;
-  private fence: Timestamp | undefined;
-  /** The attempts with the current fence that have no outcome yet, earliest first. */
+  private origin: Timestamp | undefined;
+  /** The attempts with the current origin that have no outcome yet, earliest first. */
   private inFlight: readonly Attempt[] = NOTHING;
-  /** The owners that get no further attempt with the current fence. */
+  /** The owners that get no further attempt with the current origin. */
   private tried: readonly NodeId[] = NOTHING;
-  /** An attempt with the current fence has ended without an answer. It may have applied the write, or may still. */
+  /** An attempt with the current origin has ended without an answer. It may have applied the write, or may still. */
   private isInDoubt = false;
   /** An answer that holds unless another attempt applies the write. */
   private unconfirmed: LinearizableOutcome | undefined;
   /** From attempts that could not tell whether their update was applied. */
   private proposedReplies: readonly ProposedReply[] = NOTHING;
-  private nextFence: Timestamp | undefined;
+  private nextOrigin: Timestamp | undefined;
   private decidedError: StoreError | undefined;
   private rejection: { readonly code: ErrorCode; readonly reason: string } | undefined;
   private hedgeCount = 0;
@@ -97,7 +97,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   constructor(private readonly options: RequestOptions) {
     const { fastRead: read } = options;
     this.state = read === undefined ? FORWARDING : { kind: 'reading', read };
-    this.fence = options.fence;
+    this.origin = options.origin;
   }
 
   step(event: Event): Effects {
@@ -138,7 +138,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     this.inFlight = this.inFlight.length === 1 ? NOTHING : this.inFlight.toSpliced(position, 1);
     if (event.kind === 'failure') return this.onFailure(event);
     const { reply, message } = event;
-    if ('nextFence' in reply) return this.onFenceRejected(reply);
+    if ('nextOrigin' in reply) return this.onOriginRejected(reply);
     if ('verdict' in reply) return this.onAnswer(this.withProposedReply(reply), message, earlier);
     this.proposedReplies = appended(this.proposedReplies, reply.proposed);
     this.isInDoubt = true;
@@ -169,11 +169,11 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     return this.inFlight.length === 0 ? this.tryNext() : NO_EFFECTS;
   }
 
-  /** A receipt has only a summary of an update's reply, and none if the reply is long. */
+  /** A receipt has only a short reply of an update's reply, and none if the reply is long. */
   private lacksReply({ verdict, reply, current }: LinearizableOutcome): boolean {
     const { write } = this.options;
     if (verdict !== 'repeated' || reply !== undefined || write?.change.kind !== 'update') return false;
-    return (receiptOf(current, write)?.digest ?? 0) === 0;
+    return (receiptOf(current, write)?.tag ?? 0) === 0;
   }
 
   private withProposedReply(outcome: LinearizableOutcome): LinearizableOutcome {
@@ -184,9 +184,9 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     return proposed === undefined ? outcome : { ...outcome, reply: proposed.reply };
   }
 
-  private onFenceRejected({ nextFence, isCancelled }: FenceRejection): Effects {
-    this.nextFence = nextFence;
-    return isCancelled ? this.renewFence() : this.tryNext();
+  private onOriginRejected({ nextOrigin, isCancelled }: OriginRejection): Effects {
+    this.nextOrigin = nextOrigin;
+    return isCancelled ? this.renewOrigin() : this.tryNext();
   }
 
   private onFailure({ error, code, reason, mayHaveBegun }: Failed<Attempt>): Effects {
@@ -212,7 +212,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
 
   private tryNext(): Effects {
     if (!this.mayBeApplied && this.unconfirmed !== undefined) return this.respond(this.unconfirmed);
-    if (!this.mayBeApplied && this.nextFence !== undefined) return this.renewFence();
+    if (!this.mayBeApplied && this.nextOrigin !== undefined) return this.renewOrigin();
     return this.sendToNext() ?? (this.inFlight.length > 0 ? NO_EFFECTS : this.fail(this.finalError()));
   }
 
@@ -221,17 +221,17 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     const all = options.proposers();
     const to = all.find((owner) => !tried.includes(owner));
     if (to === undefined) return undefined;
-    const message: Attempt = { kind: 'attempt', to, fence: this.fence, isHedge: this.mayBeApplied };
+    const message: Attempt = { kind: 'attempt', to, origin: this.origin, isHedge: this.mayBeApplied };
     this.tried = appended(tried, to);
     this.inFlight = appended(this.inFlight, message);
     const send = { kind: 'send', to, message } as const;
     return options.needsAll ? [send] : [send, { kind: 'hedge', message, earlier: this.hedgeCount }];
   }
 
-  /** No attempt with the old fence matters any more. */
-  private renewFence(): Effects {
-    this.fence = this.nextFence;
-    this.nextFence = undefined;
+  /** No attempt with the old origin matters any more. */
+  private renewOrigin(): Effects {
+    this.origin = this.nextOrigin;
+    this.nextOrigin = undefined;
     this.inFlight = NOTHING;
     this.tried = NOTHING;
     this.isInDoubt = false;

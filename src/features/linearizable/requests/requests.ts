@@ -104,7 +104,7 @@ export async function writeLinearizable(
     // Proposers must also recognize this node's own hedges.
     idempotencyKey: request.idempotencyKey ?? deps.newIdempotencyKey(),
     // A generated key is never reused.
-    digest: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
+    tag: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
   };
   if (request.staged !== undefined) await stage(deps, request, request.staged);
   const outcome = await coordinate(deps, request, total, write, batchSize);
@@ -113,8 +113,8 @@ export async function writeLinearizable(
   if (change === TOUCH_UPDATE && verdict !== 'unmet') return resultOfTouch(write, outcome);
   if (change.kind === 'update' && verdict !== 'unmet') {
     const { reply } = outcome;
-    const summary = reply === undefined ? (receiptOf(current, write)?.digest ?? 0) : 0;
-    return { context: '', durable, quorum, updated: { reply, summary } };
+    const shortReply = reply === undefined ? (receiptOf(current, write)?.tag ?? 0) : 0;
+    return { context: '', durable, quorum, updated: { reply, shortReply } };
   }
   if (verdict === 'unmet') throw new PreconditionFailed(write, found, returnValue);
   if (verdict === 'mismatch') throw idempotencyMismatch();
@@ -139,7 +139,7 @@ function resultOfTouch(write: LinearizableWrite, outcome: LinearizableOutcome): 
     throw new StoreError('wrong-type', 'the key holds a hash with expiring fields: use EXPIRE', details);
   }
   const receipt = receiptOf(current, write);
-  if (receipt?.digest !== TOUCHED) throw idempotencyMismatch();
+  if (receipt?.tag !== TOUCHED) throw idempotencyMismatch();
   const { dot, timestamp: fencingToken } = receipt;
   const written = { ...NO_CONTENT, dot, timestampMs: timestampMs(fencingToken), fencingToken };
   return { context: '', durable, quorum, written };
@@ -182,7 +182,7 @@ function coordinate(
   const task = { partition, key, write, level, sent: timestampAt(deps.peerClocks.nowMs() - ageMs) };
   const machine = new RequestMachine({
     write,
-    fence: write === undefined ? undefined : deps.hlc.next(NO_TIMESTAMP),
+    origin: write === undefined ? undefined : deps.hlc.next(NO_TIMESTAMP),
     isRetry: ageMs > 0,
     needsAll: level === 'all' || level === view.state.n,
     fastRead: write === undefined ? fastReadOf(deps, view, task) : undefined,

@@ -5,17 +5,17 @@ import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../../core/causali
 import { decodeVersion, encodeVersion } from '../../../core/kinds/version.ts';
 import { floorAfterDrop } from './acceptor.ts';
 import { ballotOf, NO_BALLOT } from './ballot.ts';
-import { CANCELLED_MAX, Fences } from './fences.ts';
 import { GENERATED_PREFIX, lastWrittenOf, type PlainWrite } from './linearizable-write.ts';
+import { CANCELLED_MAX, Origins } from './origins.ts';
 import { type LocalKnowledge, type ProposedRequest, Proposer } from './proposer.ts';
 
 const at = (timestamp: number) => timestamp as Timestamp;
 const ABSENT = { condition: { kind: 'absent' } } as const;
-const attempt = (name: string, fence: number, more: Partial<PlainWrite> = {}): ProposedRequest => ({
+const attempt = (name: string, origin: number, more: Partial<PlainWrite> = {}): ProposedRequest => ({
   ...request(put(GENERATED_PREFIX + name, more)),
-  fence: at(fence),
+  origin: at(origin),
 });
-const hedge = (name: string, fence: number) => ({ ...attempt(name, fence, ABSENT), isHedge: true });
+const hedge = (name: string, origin: number) => ({ ...attempt(name, origin, ABSENT), isHedge: true });
 
 /** The version that a round proposes after `current`. */
 function proposedAfter(
@@ -34,8 +34,8 @@ function proposedAfter(
 const verdictOn = (current: Sibling | undefined, one: ProposedRequest, local: Partial<LocalKnowledge> = {}) =>
   new Proposer('a', [one], knowing(local)).evaluate(current, 0)[0]?.verdict;
 
-describe('a write with a fence', () => {
-  it('leaves its receipt, or a horizon past its fence', () => {
+describe('a write with an origin', () => {
+  it('leaves its receipt, or a horizon past its origin', () => {
     const write = attempt('x', 500_000);
     let current = proposedAfter(undefined, [write]);
     const verdicts = new Set<string | undefined>();
@@ -43,25 +43,28 @@ describe('a write with a fence', () => {
       verdicts.add(verdictOn(current, write));
       current = proposedAfter(current, [attempt(`${i}`, lastWrittenOf(current))]);
     }
-    expect([...verdicts]).toEqual(['repeated', 'fenced']);
+    expect([...verdicts]).toEqual(['repeated', 'out-of-range']);
   });
 
   it('is rejected behind the floor of a key without a version, also once the key has one', () => {
     const purged = { floor: () => at(500) };
-    expect([499, 500].map((fence) => verdictOn(undefined, attempt('x', fence), purged))).toEqual(['fenced', 'change']);
+    expect([499, 500].map((origin) => verdictOn(undefined, attempt('x', origin), purged))).toEqual([
+      'out-of-range',
+      'change',
+    ]);
     const current = proposedAfter(undefined, [attempt('y', 600)], knowing(purged));
-    expect([499, 500].map((fence) => verdictOn(current, attempt('x', fence)))).toEqual(['fenced', 'change']);
+    expect([499, 500].map((origin) => verdictOn(current, attempt('x', origin)))).toEqual(['out-of-range', 'change']);
   });
 
   it('is rejected if it is older than all receipts of a version from before the upgrade', () => {
     const { dot, version } = versionBy(put('old'), ballot(700));
-    const current = { dot, version: encodeVersion({ ...decodeVersion(version), fences: undefined }) };
-    expect([698, 699].map((fence) => verdictOn(current, attempt('x', fence)))).toEqual(['fenced', 'change']);
+    const current = { dot, version: encodeVersion({ ...decodeVersion(version), origins: undefined }) };
+    expect([698, 699].map((origin) => verdictOn(current, attempt('x', origin)))).toEqual(['out-of-range', 'change']);
   });
 
   it('is rejected if it is far ahead of all that the proposer knows', () => {
     const ahead = attempt('x', timestampAt(60_000));
-    expect(verdictOn(undefined, ahead)).toBe('fenced');
+    expect(verdictOn(undefined, ahead)).toBe('out-of-range');
     expect(verdictOn(undefined, ahead, { latest: () => timestampAt(60_000) })).toBe('change');
   });
 });
@@ -72,10 +75,10 @@ describe('a hedge that changes nothing', () => {
 
   it('leaves the value and its receipts as they are, and stops the other attempts for good', () => {
     const cancelled = proposedAfter(value, [hedge('x', 5000)]);
-    const { timestamp, rank, fences } = decodeVersion(cancelled.version);
-    expect(decodeVersion(cancelled.version)).toEqual({ ...decodeVersion(value.version), timestamp, rank, fences });
+    const { timestamp, rank, origins } = decodeVersion(cancelled.version);
+    expect(decodeVersion(cancelled.version)).toEqual({ ...decodeVersion(value.version), timestamp, rank, origins });
     const deleted = proposedAfter(cancelled, [deletion]);
-    expect([5000, 4999].map((fence) => verdictOn(deleted, attempt('x', fence, ABSENT)))).toEqual([
+    expect([5000, 4999].map((origin) => verdictOn(deleted, attempt('x', origin, ABSENT)))).toEqual([
       'cancelled',
       'change',
     ]);
@@ -93,8 +96,8 @@ describe('a hedge that changes nothing', () => {
     const old = proposedAfter(proposedAfter(value, [hedge('x', 5000)]), [attempt('y', 6000)], knowing(), 61_000);
     const hedges = Array.from({ length: CANCELLED_MAX + 1 }, (_, i) => hedge(`${i}`, 5000 + i));
     for (const current of [old, proposedAfter(value, hedges)]) {
-      expect(Fences.of(current, NO_TIMESTAMP).isCancelled(at(5000))).toBe(false);
-      expect(verdictOn(current, attempt('x', 5000))).toBe('fenced');
+      expect(Origins.of(current, NO_TIMESTAMP).isCancelled(at(5000))).toBe(false);
+      expect(verdictOn(current, attempt('x', 5000))).toBe('out-of-range');
     }
   });
 });

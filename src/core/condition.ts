@@ -1,5 +1,13 @@
-/** Optimistic locking: whether a key was written since a read, even if it looks the same again (the ABA problem). */
-import { type Dot, sameDot } from '../../../core/causality/dot.ts';
+import { type Dot, sameDot } from './causality/dot.ts';
+
+/** What a compare-and-set requires of its key. */
+export type Condition =
+  | { readonly kind: 'absent' }
+  | { readonly kind: 'present' }
+  /** The current value was written by one of these writes. */
+  | { readonly kind: 'written-by'; readonly dots: readonly Dot[] }
+  /** The key was not written since it had this state. */
+  | ({ readonly kind: 'unchanged' } & WatchedState);
 
 export interface KeyState {
   readonly hasValue: boolean;
@@ -15,6 +23,7 @@ export interface WatchedState extends KeyState {
   readonly untilMs: number | undefined;
 }
 
+/** For optimistic locking: a key that was written has changed, even if it looks the same again (the ABA problem). */
 export function isUnchanged(watched: WatchedState, { hasValue, lastWrite }: KeyState, nowMs: number): boolean {
   if (hasValue !== watched.hasValue || nowMs >= (watched.untilMs ?? Number.POSITIVE_INFINITY)) return false;
   // The tombstone that the read saw may be purged by now. A later one cannot be.
