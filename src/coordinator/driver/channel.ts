@@ -7,7 +7,7 @@ import type { OutcomeListener } from '../api.ts';
 /** How one kind of message reaches a node, and how its reply comes back. */
 export interface Channel<Message, Reply> {
   /** Learns from the replies of other nodes how long to wait before a hedge. */
-  readonly hedge?: HedgeDelay;
+  readonly hedge?: HedgeDelay | undefined;
   /**
    * Handles a message to this node. It calls `listener` once, possibly before it returns, or throws instead. A
    * `Rejection` means that the message had no effect, and that another node may succeed.
