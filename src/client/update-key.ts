@@ -1,9 +1,9 @@
 import { setTimeout } from 'node:timers/promises';
+import { jitteredBackoffMs } from '../core/backoff.ts';
 import { bufferOf } from '../core/bytes.ts';
 import { type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError, withOutcome } from './client-error.ts';
 import { isOfLinearizable } from './conditions.ts';
-import { backoffMs } from './requests/backoff.ts';
 import type { Content, ReadResult, Sibling, ValueResult } from './results.ts';
 import { encodeValue, type StoredValue } from './stored-value.ts';
 
@@ -87,7 +87,11 @@ export function valuesOf(read: ReadResult): readonly (Sibling | ValueResult)[] {
 
 /** Backs off, so that clients in conflict spread out. */
 async function pauseAfter(round: number, tookMs: number, signal: AbortSignal | undefined): Promise<void> {
-  const pauseMs = backoffMs({ firstMs: tookMs, maxMs: ROUND_PAUSE_MS_MAX, jitter: [0, 1] }, round);
+  const pauseMs = jitteredBackoffMs(
+    { firstMs: tookMs, maxMs: ROUND_PAUSE_MS_MAX, jitter: [0, 1] },
+    round,
+    Math.random(),
+  );
   // If the signal is aborted, the next call reports that.
   await setTimeout(pauseMs, undefined, signal === undefined ? {} : { signal }).catch(() => {});
 }

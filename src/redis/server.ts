@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { Semaphore } from '../serving/load-limits.ts';
+import { Semaphore } from '../core/semaphore.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
 import { WaitingClients } from './blocking/waiting-clients.ts';
 import { Buckets } from './buckets.ts';

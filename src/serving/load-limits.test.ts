@@ -1,6 +1,7 @@
 import { beforeEach, expect, it, test } from 'vitest';
 import { ManualClock } from '../../test/support/manual-clock.ts';
-import { acquirePermit, ConcurrencyLimit, Semaphore } from './load-limits.ts';
+import { Semaphore } from '../core/semaphore.ts';
+import { acquirePermit, ConcurrencyLimit } from './load-limits.ts';
 
 const MOST = 1000;
 /** The delay of every timer. */

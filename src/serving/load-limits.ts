@@ -7,8 +7,10 @@
  *
  * `HttpContext#admit` enforces `limits.requests`, and changes-route.ts has a limit for change feeds.
  */
+
 import { StoreError } from '../contracts/errors.ts';
 import type { Clock } from '../contracts/ports.ts';
+import type { Semaphore } from '../core/semaphore.ts';
 
 /** The interval of checking the delay of the event loop, and the queue. */
 const POLL_MS = 10;
@@ -131,35 +133,6 @@ export class ConcurrencyLimit {
 
 /** Made once: its stack would take a fifth of the time of a rejection, and rejections must be cheap. */
 const OVERLOADED = new StoreError('overloaded', 'this node is overloaded: it cannot serve more requests in time');
-
-export class Semaphore {
-  private free: number;
-  private readonly waiting: Work[] = [];
-
-  constructor(permits: number) {
-    this.free = permits;
-  }
-
-  /** Starts the work, immediately or later. The work must call {@link release} when it ends. */
-  acquire(work: Work): void {
-    if (this.free === 0) {
-      this.waiting.push(work);
-      return;
-    }
-    this.free--;
-    work.start();
-  }
-
-  release(): void {
-    const work = this.waiting.shift();
-    if (work === undefined) this.free++;
-    else work.start();
-  }
-}
-
-export interface Work {
-  start(): void;
-}
 
 /** A permit that is held for longer is released, so that others can start. */
 const PERMIT_MS_MAX = 500;

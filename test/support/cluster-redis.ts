@@ -1,3 +1,4 @@
+import { Semaphore } from '../../src/core/semaphore.ts';
 import { HttpContext } from '../../src/http/http-context.ts';
 import type { WaitQueueDeps } from '../../src/redis/blocking/wait-queue.ts';
 import { WaitingClients } from '../../src/redis/blocking/waiting-clients.ts';
@@ -10,7 +11,6 @@ import { Subscriptions } from '../../src/redis/pubsub/subscriptions.ts';
 import { Scripts } from '../../src/redis/scripts/scripts.ts';
 import { Sentinel } from '../../src/redis/sentinel/sentinel.ts';
 import { Session } from '../../src/redis/session.ts';
-import { Semaphore } from '../../src/serving/load-limits.ts';
 import { MemoryStore } from '../../src/testing/memory-store.ts';
 import { httpOptions } from './http-server.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';

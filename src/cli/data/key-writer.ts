@@ -5,10 +5,10 @@ import { ClientError } from '../../client/client-error.ts';
 import { isOfLinearizable } from '../../client/conditions.ts';
 import { checkComplete } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
-import { backoffMs } from '../../client/requests/backoff.ts';
 import { NODE_FAILED } from '../../client/requests/round.ts';
 import type { Content, ReadResult } from '../../client/results.ts';
 import { FatalError, messageOf } from '../../contracts/errors.ts';
+import { jitteredBackoffMs } from '../../core/backoff.ts';
 import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
 import { type Hashes, loadHashes } from '../../system/hash.ts';
 import {
@@ -207,7 +207,7 @@ export class KeyWriter {
         if (!this.isTransient(error, attempt, beganMs)) throw error;
         if (attempt >= SILENT_ATTEMPTS) this.reportDelay(name, error);
         const { retryAfterS = 0 } = error.problem;
-        await this.pause(backoffMs({ ...BACKOFF, minMs: retryAfterS * 1000 }, attempt - 1));
+        await this.pause(jitteredBackoffMs({ ...BACKOFF, minMs: retryAfterS * 1000 }, attempt - 1, Math.random()));
       }
     }
   }

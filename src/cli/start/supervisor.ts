@@ -3,6 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { type ClusterConfig, machineUrl, type NodeConfig } from '../../config/cluster-config.ts';
 import { ID_VARIABLE } from '../../config/environment.ts';
 import type { ProcessGroup } from '../../config/processes.ts';
+import { backoffMs } from '../../core/backoff.ts';
 import type { ProcessMessage } from '../../serving/machine-process.ts';
 import { openFilesMax } from '../../system/open-files.ts';
 import type { LogLevel } from '../../system/pino-logger.ts';
@@ -12,9 +13,11 @@ import { ownCommand, sayNonBlocking } from '../terminal.ts';
 import { HangDetector, HEARTBEAT_MS } from './hang-detector.ts';
 import { lockMachines } from './machine-lock.ts';
 import { nodeFlags } from './node-flags.ts';
-import { restartBackoffMs } from './restart-backoff.ts';
 import { SharedListener } from './shared-listener.ts';
 import { STOPPED_BY_SIGNAL, SUPERVISION, stopRequest } from './stop-signals.ts';
+
+/** The pause before a dead process is restarted. It starts over once a process has run for longer than `maxMs`. */
+const RESTART_BACKOFF = { firstMs: 100, maxMs: 60_000 };
 
 export interface SuperviseOptions {
   readonly file: string | undefined;
@@ -95,7 +98,7 @@ class Supervisor {
 
   async run(node: NodeConfig): Promise<number | null> {
     const { id, group } = node;
-    for (let pauseMs = 0; ; ) {
+    for (let restarts = 0; ; restarts++) {
       const startedMs = performance.now();
       const child = startNode(node, this.options);
       this.children.set(id, child);
@@ -109,7 +112,8 @@ class Supervisor {
         this.reportExit(node, end);
         return end.code;
       }
-      pauseMs = restartBackoffMs(pauseMs, performance.now() - startedMs);
+      if (performance.now() - startedMs > RESTART_BACKOFF.maxMs) restarts = 0;
+      const pauseMs = backoffMs(RESTART_BACKOFF, restarts);
       sayNonBlocking(`${describeExit(id, end)}: it starts again in ${pauseMs / 1000} s`);
       await wait(pauseMs, undefined, { signal: this.stopping.signal }).catch(() => {});
       if (this.isStopping) return EXIT.ok;

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { jitteredBackoffMs } from '../../core/backoff.ts';
 import { ClientError } from '../client-error.ts';
 import { contextOf } from '../conditions.ts';
 import { reasonOf } from '../http/reason-of.ts';
-import { backoffMs } from '../requests/backoff.ts';
 import type { Credentials } from '../requests/credentials.ts';
 import { whenAborted } from '../requests/deadline.ts';
 import { linesOf, openStream } from '../requests/open-stream.ts';
@@ -88,7 +88,7 @@ export async function* changeFeed(
         if (!hasBegun && failures >= ROUNDS * rotation.count) throw rejection;
         if (hasBegun && !isInterrupted) yield { kind: 'interrupted', error };
         isInterrupted = true;
-        await delay(backoffMs(BACKOFF, failures), undefined, { signal: ended }).catch(() => {});
+        await delay(jitteredBackoffMs(BACKOFF, failures, Math.random()), undefined, { signal: ended }).catch(() => {});
       }
     }
   } finally {

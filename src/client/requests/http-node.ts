@@ -1,7 +1,10 @@
+import { Semaphore, type Work } from '../../core/semaphore.ts';
 import { ConnectionPool } from '../http/connection-pool.ts';
 import { HealthProbe } from '../routing/health-probe.ts';
 import type { Credentials } from './credentials.ts';
-import { RequestSemaphore, type Waiter } from './request-semaphore.ts';
+
+/** The limit of concurrent requests to one node. */
+const REQUESTS_MAX = 64;
 
 /** Why a request should turn to another node. */
 export interface Alarms {
@@ -15,7 +18,7 @@ export interface Alarms {
 export class HttpNode {
   readonly connections: ConnectionPool;
   readonly probe: HealthProbe;
-  readonly permits = new RequestSemaphore<Waiter & { readonly alarms: Alarms }>();
+  readonly permits = new Semaphore<Work & { readonly alarms: Alarms }>(REQUESTS_MAX);
   private lateMs = Number.NEGATIVE_INFINITY;
 
   constructor(

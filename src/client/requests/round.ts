@@ -8,11 +8,11 @@
  * 3. The first success ends the round. An error waits for the other attempts, which may still succeed. If one of them
  *    hangs with a write, the outcome is unknown.
  */
+import { jitteredBackoffMs } from '../../core/backoff.ts';
 import { invariant } from '../../core/invariant.ts';
 import { ClientError } from '../client-error.ts';
 import type { KeyUse, NodeFacts, NodeOrder } from '../routing/node-order.ts';
 import { Attempt, type AttemptResult, type NodeRequest, type Step } from './attempt.ts';
-import { backoffMs } from './backoff.ts';
 import type { Deadline } from './deadline.ts';
 import type { HedgedRequest, Hedging, WaitKind } from './hedging.ts';
 import type { HttpNode } from './http-node.ts';
@@ -254,7 +254,7 @@ function withAge(request: RoundRequest): NodeRequest {
 /** `Retry-After` with jitter. Undefined if some overloaded node has not sent one. */
 function overloadPauseMs(pauseMs: number | undefined, retryAfterS: number | undefined): number | undefined {
   if (pauseMs === undefined || retryAfterS === undefined) return undefined;
-  return Math.max(pauseMs, backoffMs({ firstMs: retryAfterS * 1000, jitter: [1, 2] }));
+  return Math.max(pauseMs, jitteredBackoffMs({ firstMs: retryAfterS * 1000, jitter: [1, 2] }, 0, Math.random()));
 }
 
 export function problemIn(result: AttemptResult): ClientError | undefined {

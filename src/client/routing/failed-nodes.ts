@@ -1,15 +1,16 @@
 /** Circuit breaker: nodes that have failed are tried last until they are ready again. */
+
 import type { Clock } from '../../contracts/ports.ts';
+import { backoffMs, jitteredBackoffMs } from '../../core/backoff.ts';
 import { systemClock } from '../../system/system-clock.ts';
 import { ConnectionPool } from '../http/connection-pool.ts';
 import { getInBackground } from '../http/get-in-background.ts';
-import { backoffMs } from '../requests/backoff.ts';
 import type { Credentials } from '../requests/credentials.ts';
 
 export type ReadyCheck = (url: string) => Promise<boolean>;
 
 /** The delay from a failure to the first check, and between two checks. */
-const BACKOFF = { firstMs: 5000, maxMs: 80_000 };
+const BACKOFF = { firstMs: 5000, maxMs: 80_000, jitter: [0.5, 1] } as const;
 
 interface Failure {
   /** How often in a row the node has failed again soon after it was ready. Each time doubles the delay. */
@@ -74,7 +75,7 @@ export class FailedNodes {
   }
 }
 
-const checkDelayMs = (relapses: number): number => backoffMs({ ...BACKOFF, jitter: [0.5, 1] }, relapses);
+const checkDelayMs = (relapses: number): number => jitteredBackoffMs(BACKOFF, relapses, Math.random());
 
 const TIMEOUT_MS = 5000;
 

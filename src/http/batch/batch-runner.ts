@@ -3,11 +3,11 @@ import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../co
 import { bufferOf } from '../../core/bytes.ts';
 import { formatDot } from '../../core/causality/dot.ts';
 import type { Condition } from '../../core/condition.ts';
+import type { Work } from '../../core/semaphore.ts';
 import { shortLived } from '../../core/short-lived.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
 import { PreconditionFailed } from '../../features/linearizable/requests/requests.ts';
-import type { Work } from '../../serving/load-limits.ts';
 import { ageOf, permissionOf } from '../data/kv-routes.ts';
 import type { HttpContext } from '../http-context.ts';
 import { type batchParameters, TIMEOUT_MS_MAX } from '../request/query-parameters.ts';

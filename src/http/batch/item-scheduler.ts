@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../contracts/ports.ts';
-import { Semaphore, type Work } from '../../serving/load-limits.ts';
+import { Semaphore, type Work } from '../../core/semaphore.ts';
 
 /** About 10 ms of writes, and as many as share one message to another node. */
 const ITEMS_PER_TICK = 256;

@@ -1,6 +1,7 @@
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep, type Timer } from '../../contracts/ports.ts';
 import type { WriteRequest } from '../../coordinator/api.ts';
+import { backoffMs } from '../../core/backoff.ts';
 import type { Epoch } from '../../core/ids.ts';
 import { type Entry, sizeOf } from '../../features/collections/types/value.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
@@ -284,14 +285,10 @@ export class WaitQueue implements Queue {
     held.bytes += bytes;
     try {
       const { epoch } = service.api.cluster();
-      for (
-        let pauseMs = RETRY_MS;
-        !(await this.tryToPutBack(back, epoch));
-        pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)
-      ) {
+      for (let retries = 0; !(await this.tryToPutBack(back, epoch)); retries++) {
         if (held.bytes > HELD_BYTES_MAX) throw new StoreError('overloaded', 'too many items wait to be put back');
-        if (pauseMs === RETRY_MS) logger.warn(this.target, 'items of a disconnected client wait to be put back');
-        await sleep(clock, pauseMs);
+        if (retries === 0) logger.warn(this.target, 'items of a disconnected client wait to be put back');
+        await sleep(clock, backoffMs({ firstMs: RETRY_MS, maxMs: PAUSE_MS_MAX }, retries));
       }
     } catch (error) {
       logger.error({ err: error, ...this.target }, 'what was taken for a client that has gone could not be put back');

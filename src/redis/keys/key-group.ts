@@ -1,8 +1,8 @@
 import type { RequestOutcome } from '../../admin/request-history.ts';
 import { type ErrorCode, StoreError } from '../../contracts/errors.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../coordinator/api.ts';
+import type { Semaphore, Work } from '../../core/semaphore.ts';
 import { shortLived } from '../../core/short-lived.ts';
-import type { Semaphore, Work } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { Buckets } from '../buckets.ts';

@@ -11,6 +11,7 @@
  */
 
 import { type Clock, type Logger, sleep } from '../../contracts/ports.ts';
+import { backoffMs } from '../../core/backoff.ts';
 import { formatDot } from '../../core/causality/dot.ts';
 import { equalDotSets } from '../../core/causality/dot-set.ts';
 import { keyOf, type NodeId, type ObjectKey, type Partition } from '../../core/ids.ts';
@@ -39,9 +40,8 @@ export const CONTENT_CORRUPT = 'a partition is corrupt: repairs do not mend it';
 const CHECKS_MIN = 2;
 /** After this many unsuccessful repairs it counts as corruption. By then the peer has repaired its replica too. */
 const REPAIRS_MIN = 2;
-/** Exponential backoff: the pause between the first two repairs. Each further one is four times as long. */
-const RETRY_MS = 10_000;
-const RETRY_MS_MAX = 3_600_000;
+/** The pause between two repairs of the same mismatch. It doubles twice with each repair. */
+const BACKOFF = { firstMs: 10_000, maxMs: 3_600_000 };
 const POSTPONE_MS = 5000;
 
 /** Tracks which partitions differ from another owner's although the clocks are equal, and schedules their repairs. */
@@ -102,7 +102,7 @@ export class ContentChecks {
     this.counts.repairs++;
     const { mismatch } = this.options.replicas.of(partition).peer(peer);
     if (mismatch === undefined) return;
-    const retryMs = Math.min(RETRY_MS_MAX, RETRY_MS * 4 ** mismatch.repairs);
+    const retryMs = backoffMs(BACKOFF, 2 * mismatch.repairs);
     mismatch.repairs++;
     mismatch.detectionsSinceRepair = 0;
     mismatch.dueMs = this.options.clock.monotonicMs() + retryMs;

@@ -1,4 +1,5 @@
 import { type Clock, type Logger, type Recount, type Store, type StoredObject, sleep } from '../../contracts/ports.ts';
+import { backoffMs } from '../../core/backoff.ts';
 import { tryDecode } from '../../core/bytes.ts';
 import { decodeContainer } from '../../core/causality/container.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
@@ -26,8 +27,8 @@ const PAUSE_MS = 2;
 const TIME_SLICE_MS = 1000;
 /** Scrubbing: at this interval the next partition is read again, to detect what has vanished from the disk. */
 const RESCAN_MS = 600_000;
-/** A read error may be temporary. The pause after a failed scan doubles with each, up to {@link RESCAN_MS}. */
-const RETRY_MS = 5000;
+/** A failed scan is retried, because a read error may be temporary. */
+const BACKOFF = { firstMs: 5000, maxMs: RESCAN_MS };
 
 export const CONTENT_MISMATCH = 'what is stored of a partition is not what was written';
 export const COUNTS_CORRECTED = 'the counts of keys and bytes in a partition were wrong, and have been corrected';
@@ -47,7 +48,7 @@ export class ContentScan {
   /** Each scan cancels the previous one of its partition, which has one count at a time. */
   private readonly latest = new Map<Partition, Pass>();
   /** The partitions whose last scan has failed. */
-  private readonly retries = new Map<Partition, { readonly atMs: number; readonly pauseMs: number }>();
+  private readonly retries = new Map<Partition, { readonly atMs: number; readonly count: number }>();
   private isStopped = false;
   private rescanAtMs: number;
   private rescans = 0;
@@ -137,8 +138,8 @@ export class ContentScan {
     const last = this.retries.get(partition);
     // Each restored record starts a scan too. If those doubled the pause, seconds of errors would make it minutes.
     if (last !== undefined && this.options.clock.monotonicMs() < last.atMs) return;
-    const pauseMs = last === undefined ? RETRY_MS : Math.min(RESCAN_MS, 2 * last.pauseMs);
-    this.retries.set(partition, { atMs: this.options.clock.monotonicMs() + pauseMs, pauseMs });
+    const count = last === undefined ? 0 : last.count + 1;
+    this.retries.set(partition, { atMs: this.options.clock.monotonicMs() + backoffMs(BACKOFF, count), count });
   }
 
   /** Returns false if the time is up. The last read and the end are one step, or a write between them is missed. */

@@ -1,5 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { Clock, Logger, Random, Store } from '../../contracts/ports.ts';
+import { jitteredBackoffMs } from '../../core/backoff.ts';
 import { ByteWriter, tryDecode } from '../../core/bytes.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { type DotSet, dotsIn, isSubset } from '../../core/causality/dot-set.ts';
@@ -35,8 +36,7 @@ const POLL_MS = 250;
 const IDLE_POLL_MS = 1000;
 /** Jitter: nodes that see another one come back do not all start together. */
 const START_SPREAD_MS = 500;
-const BACK_OFF_MIN_MS = 100;
-const BACK_OFF_MAX_MS = 5000;
+const BACKOFF = { firstMs: 100, maxMs: 5000, jitter: [0.5, 1] } as const;
 const KNOWN_PER_STEP = 32;
 const NEXT_STEP_MS = 5;
 /** The maximum number of hints in flight, to all targets together. */
@@ -184,10 +184,8 @@ export class HintedHandoff {
 
   private backOff(target: Target): void {
     const { clock, random } = this.deps;
-    const ceiling = Math.min(BACK_OFF_MAX_MS, BACK_OFF_MIN_MS * 2 ** target.failures);
-    target.failures++;
     this.failures++;
-    target.notBeforeMs = clock.monotonicMs() + ceiling * (0.5 + 0.5 * random.next());
+    target.notBeforeMs = clock.monotonicMs() + jitteredBackoffMs(BACKOFF, target.failures++, random.next());
   }
 
   private targetOf(number: MemberNumber): Target {

@@ -8,6 +8,7 @@ import type {
   Timer,
   TransportReceiver,
 } from '../../contracts/ports.ts';
+import { jitteredBackoffMs } from '../../core/backoff.ts';
 import { type ClusterIdentity, mayStayConnected } from '../../core/cluster/cluster-identity.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { RpcLimits } from '../limits.ts';
@@ -269,13 +270,10 @@ export class Outbound {
 
   /** Exponential backoff with jitter, so that peers do not reconnect all together. */
   private backOffMs(): number {
-    const ceiling = Math.min(BACK_OFF_MIN_MS * 2 ** this.failures, BACK_OFF_MAX_MS);
-    this.failures++;
-    this.waitedMs = ceiling * (0.5 + 0.5 * this.context.random.next());
+    this.waitedMs = jitteredBackoffMs(BACKOFF, this.failures++, this.context.random.next());
     return this.waitedMs;
   }
 }
 
-const BACK_OFF_MIN_MS = 50;
-const BACK_OFF_MAX_MS = 2_000;
+const BACKOFF = { firstMs: 50, maxMs: 2000, jitter: [0.5, 1] } as const;
 const CLUSTER_FOUND = 'this node has found its cluster, and introduces itself anew';

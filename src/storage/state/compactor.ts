@@ -1,5 +1,6 @@
 import { FatalError, messageOf } from '../../contracts/errors.ts';
 import type { Clock, Compaction, Logger } from '../../contracts/ports.ts';
+import { backoffMs } from '../../core/backoff.ts';
 import type { CompactingTable, CompactionPace } from './compacting-table.ts';
 
 export interface CompactorDeps {
@@ -11,10 +12,8 @@ export interface CompactorDeps {
   readonly gainBytesMin: number;
 }
 
-/** The pause after a compaction: some workloads fill and empty the file all the time. Each failure doubles it ... */
-const PAUSE_MS = 60_000;
-/** ... up to this. */
-const PAUSE_MS_MAX = 6 * 3_600_000;
+/** The pause after a compaction: some workloads fill and empty the file all the time. Each failure doubles it. */
+const PAUSE = { firstMs: 60_000, maxMs: 6 * 3_600_000 };
 /** If the data has shrunk to this share since the last check, deletes are still arriving. */
 const SHRINKING = 0.99;
 /** The copy leaves as much disk space as it takes, up to this. */
@@ -109,7 +108,7 @@ export class Compactor implements Compaction {
   }
 
   private get pauseMs(): number {
-    return Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** this.failuresInRow);
+    return backoffMs(PAUSE, this.failuresInRow);
   }
 
   private pace(): CompactionPace {

@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { sleep } from '../../../src/contracts/ports.ts';
 import type { ListKeysRequest } from '../../../src/coordinator/api.ts';
+import { Semaphore } from '../../../src/core/semaphore.ts';
 import type { FeedRequest, FeedStep } from '../../../src/features/feeds/change-feed.ts';
 import { WaitingClients } from '../../../src/redis/blocking/waiting-clients.ts';
 import { Buckets } from '../../../src/redis/buckets.ts';
@@ -14,7 +15,6 @@ import { Subscriptions } from '../../../src/redis/pubsub/subscriptions.ts';
 import { Scripts } from '../../../src/redis/scripts/scripts.ts';
 import { Sentinel } from '../../../src/redis/sentinel/sentinel.ts';
 import { Session } from '../../../src/redis/session.ts';
-import { Semaphore } from '../../../src/serving/load-limits.ts';
 import type { Service } from '../../../src/serving/service.ts';
 import { MemoryStore } from '../../../src/testing/memory-store.ts';
 import { httpOptions } from '../../support/http-server.ts';

@@ -1,5 +1,7 @@
 /** A queue at a limit drains, and loses nothing. */
+
 import { describe, expect, it } from 'vitest';
+import { Semaphore } from '../../../src/core/semaphore.ts';
 import { WaitingClients } from '../../../src/redis/blocking/waiting-clients.ts';
 import { Buckets } from '../../../src/redis/buckets.ts';
 import type { KeyCommand } from '../../../src/redis/commands/command.ts';
@@ -7,7 +9,6 @@ import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
 import type { Task } from '../../../src/redis/keys/key-group.ts';
 import { KeyQueue } from '../../../src/redis/keys/key-queue.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
-import { Semaphore } from '../../../src/serving/load-limits.ts';
 import type { Service } from '../../../src/serving/service.ts';
 import { MemoryStore } from '../../../src/testing/memory-store.ts';
 import { httpOptions } from '../../support/http-server.ts';

@@ -1,4 +1,5 @@
 import { beforeAll, beforeEach, expect, it } from 'vitest';
+import { Semaphore } from '../../../src/core/semaphore.ts';
 import type { Waiter } from '../../../src/redis/blocking/waiter.ts';
 import { WaitingClients } from '../../../src/redis/blocking/waiting-clients.ts';
 import { Buckets } from '../../../src/redis/buckets.ts';
@@ -6,7 +7,6 @@ import { blockingCallOf } from '../../../src/redis/commands/blocking-call.ts';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
 import { updateOf } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
-import { Semaphore } from '../../../src/serving/load-limits.ts';
 import type { Service } from '../../../src/serving/service.ts';
 import { MemoryStore } from '../../../src/testing/memory-store.ts';
 import { httpOptions } from '../../support/http-server.ts';

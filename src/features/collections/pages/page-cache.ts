@@ -1,11 +1,12 @@
+import { type CacheEntry, SecondChanceCache } from '../../../core/second-chance-cache.ts';
+
 /** Decoded, these take up to five times as much memory. */
-const BYTES_MAX = 8 * 1024 * 1024;
+const BYTES = { sizeMax: 8 * 1024 * 1024, evictedSize: 1024 * 1024 };
 const ENTRY_BYTES = 256;
 
 /** A cache of pages. They never change, and their names are never reused, so no entry can be stale. */
 export class PageCache {
-  private readonly pages = new Map<string, { readonly bytes: Uint8Array; wasUsed: boolean }>();
-  private bytes = 0;
+  private readonly pages = new SecondChanceCache<string, CacheEntry & { readonly bytes: Uint8Array }>(BYTES);
 
   get(name: string): Uint8Array | undefined {
     const page = this.pages.get(name);
@@ -18,20 +19,7 @@ export class PageCache {
     const known = this.get(name);
     if (known !== undefined) return known;
     const bytes = page.buffer.byteLength > 2 * page.length ? new Uint8Array(page) : page;
-    this.pages.set(name, { bytes, wasUsed: false });
-    this.bytes += ENTRY_BYTES + bytes.length;
-    if (this.bytes > BYTES_MAX) this.evict();
+    this.pages.add(name, { bytes, size: ENTRY_BYTES + bytes.length, wasUsed: false });
     return bytes;
-  }
-
-  /** Second-chance eviction, which costs less per read than LRU order. */
-  private evict(): void {
-    for (const [name, page] of this.pages) {
-      if (this.bytes <= (7 / 8) * BYTES_MAX) return;
-      this.pages.delete(name);
-      if (page.wasUsed) this.pages.set(name, page);
-      else this.bytes -= ENTRY_BYTES + page.bytes.length;
-      page.wasUsed = false;
-    }
   }
 }

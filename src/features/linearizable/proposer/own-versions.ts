@@ -1,23 +1,22 @@
 import { type Actor, type Dot, sameDot } from '../../../core/causality/dot.ts';
 import type { Epoch, ObjectKey } from '../../../core/ids.ts';
+import { type CacheEntry, SecondChanceCache } from '../../../core/second-chance-cache.ts';
 
-const KEYS_MAX = 65_536;
-const KEYS_EVICTED = KEYS_MAX / 16;
+const KEYS = { sizeMax: 65_536, evictedSize: 4096 };
 
-interface OwnVersion {
+interface OwnVersion extends CacheEntry {
   actor: Actor;
   counter: number;
-  wasUsed: boolean;
 }
 
 /** The chosen versions that this node has proposed lately. The next write to such a key skips phase 1. */
 export class OwnVersions {
-  private readonly latest = new Map<ObjectKey, OwnVersion>();
+  private latest = new SecondChanceCache<ObjectKey, OwnVersion>(KEYS);
   private epoch: Epoch | undefined;
 
   onChosen(key: ObjectKey, { actor, counter }: Dot, epoch: Epoch): void {
     // New owners have promised nothing.
-    if (epoch !== this.epoch) this.latest.clear();
+    if (epoch !== this.epoch) this.latest = new SecondChanceCache(KEYS);
     this.epoch = epoch;
     const known = this.latest.get(key);
     if (known !== undefined) {
@@ -26,22 +25,11 @@ export class OwnVersions {
       known.wasUsed = true;
       return;
     }
-    this.latest.set(key, { actor, counter, wasUsed: false });
-    if (this.latest.size > KEYS_MAX) this.evict();
+    this.latest.add(key, { actor, counter, size: 1, wasUsed: false });
   }
 
   has(key: ObjectKey, version: Dot, epoch: Epoch): boolean {
     const latest = this.latest.get(key);
     return latest !== undefined && epoch === this.epoch && sameDot(latest, version);
-  }
-
-  /** Second-chance eviction, which costs less per write than LRU order. */
-  private evict(): void {
-    for (const [key, latest] of this.latest) {
-      if (this.latest.size <= KEYS_MAX - KEYS_EVICTED) return;
-      this.latest.delete(key);
-      if (latest.wasUsed) this.latest.set(key, latest);
-      latest.wasUsed = false;
-    }
   }
 }

@@ -4,6 +4,7 @@ import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { drive } from '../../../coordinator/driver/driver.ts';
 import { type Effect, type Machine, NO_EFFECTS, type RequestEvent } from '../../../coordinator/driver/machine.ts';
 import { NO_SPACE } from '../../../coordinator/routing/request-plan.ts';
+import { backoffMs } from '../../../core/backoff.ts';
 import { EMPTY_CONTAINER } from '../../../core/causality/container.ts';
 import type { Actor } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
@@ -65,8 +66,7 @@ const END: Effects = [{ kind: 'respond', result: undefined }];
 const NOBODY: readonly NodeId[] = [];
 
 /** Exponential backoff with jitter after a nack, so that competing proposers can finish. */
-const BACKOFF_MS = 4;
-const BACKOFF_MS_MAX = 250;
+const BACKOFF = { firstMs: 4, maxMs: 250 };
 
 /**
  * Runs Paxos for a batch of requests to one key. A {@link Proposer} decides each step, and the driver exchanges the
@@ -383,7 +383,7 @@ export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
     this.state = { kind: 'backing-off', after };
     // The rival may need as long for its pages as this proposer did, and must not be preempted meanwhile.
     const lostMs = this.hasStoredPages ? this.deps.clock.monotonicMs() - this.ballotSinceMs : 0;
-    const jitterMs = Math.max(lostMs, Math.min(BACKOFF_MS_MAX, BACKOFF_MS * 2 ** this.prepareCount));
+    const jitterMs = Math.max(lostMs, backoffMs(BACKOFF, this.prepareCount));
     const ms = lostMs + jitterMs * this.deps.random.next();
     return [{ kind: 'wait', ms }];
   }

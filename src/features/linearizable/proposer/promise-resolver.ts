@@ -1,4 +1,5 @@
 import { StoreError } from '../../../contracts/errors.ts';
+import { backoffMs } from '../../../core/backoff.ts';
 import { ByteWriter, tryDecode } from '../../../core/bytes.ts';
 import { type DotSet, isSubset, readDotSet } from '../../../core/causality/dot-set.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
@@ -15,8 +16,7 @@ import { REQUEST_MS_MAX } from '../paxos/linearizable-write.ts';
 import { type LinearizableDeps, readLinearizable } from '../requests/requests.ts';
 
 /** The interval starts short, since promises may be in doubt after a crash, and doubles each time. */
-const POLL_MS_MIN = 1000;
-const POLL_MS_MAX = 10_000;
+const POLL_INTERVAL = { firstMs: 1000, maxMs: 10_000 };
 const KEYS_PER_POLL = 100;
 const READ_MS = 5000;
 const CALL_MS = 5000;
@@ -24,7 +24,7 @@ const CALL_MS = 5000;
 /** Resolves the promises of interrupted rounds, which never time out: a read proposes the current version again. */
 export class PromiseResolver {
   private readonly task: PeriodicTask;
-  private pollMs = POLL_MS_MIN;
+  private polls = 0;
   private readonly recovery: AcceptorRecovery;
 
   constructor(
@@ -34,13 +34,12 @@ export class PromiseResolver {
     this.recovery = new AcceptorRecovery(deps, promises);
     this.task = new PeriodicTask(deps.clock, () => {
       this.poll();
-      this.pollMs = Math.min(POLL_MS_MAX, 2 * this.pollMs);
-      this.task.runAfter(this.pollMs);
+      this.task.runAfter(backoffMs(POLL_INTERVAL, ++this.polls));
     });
   }
 
   start(): void {
-    this.task.runAfter(this.pollMs);
+    this.task.runAfter(POLL_INTERVAL.firstMs);
   }
 
   stop(): void {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { backoffMs } from './backoff.ts';
+import { backoffMs, jitteredBackoffMs } from './backoff.ts';
 
 it('doubles up to the maximum, unless the minimum is higher', () => {
   const backoff = { firstMs: 100, maxMs: 1000 };
@@ -8,7 +8,6 @@ it('doubles up to the maximum, unless the minimum is higher', () => {
 });
 
 it('applies the jitter after the limits', () => {
-  const pauses = Array.from({ length: 100 }, () => backoffMs({ firstMs: 100, maxMs: 1000, jitter: [2, 3] }, 9));
-  expect(pauses.filter((ms) => ms < 2000 || ms > 3000)).toEqual([]);
-  expect(new Set(pauses).size).toBeGreaterThan(1);
+  const backoff = { firstMs: 100, maxMs: 1000, jitter: [2, 3] } as const;
+  expect([0, 0.5].map((random) => jitteredBackoffMs(backoff, 9, random))).toEqual([2000, 2500]);
 });
