@@ -1,33 +1,8 @@
 /** Queries about many partitions, for listings, counts and change feeds. */
 
-import { ByteReader, type ByteWriter } from '../../core/bytes.ts';
+import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { HedgeDelay, type HedgePolicy } from '../../core/hedging/hedge-delay.ts';
 import type { NodeId } from '../../core/ids.ts';
-import {
-  COUNT_KEYS,
-  type CountsRequest,
-  countOwned,
-  type PartitionCounts,
-  readCounts,
-  writeCountsRequest,
-} from '../../features/buckets/owned-counts.ts';
-import {
-  type ChangesRequest,
-  changedKeys,
-  LIST_CHANGES,
-  type PartitionChanges,
-  readChanges,
-  writeChangesRequest,
-} from '../../features/feeds/changed-keys.ts';
-import {
-  LIST_KEYS,
-  type Listed,
-  type ListRequest,
-  listOwned,
-  type OwnedPage,
-  readOwnedPage,
-  writeListRequest,
-} from '../../features/listings/key-listing.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
 import type { Channel } from '../driver/channel.ts';
@@ -36,45 +11,25 @@ import { type PartitionQuery, type QueryCall, QueryMachine, type Question } from
 
 /** A hedge repeats much work, so it waits longer than a full page takes at a healthy node. */
 const QUERIES: HedgePolicy = { initialMs: 20, minMs: 20, maxMs: 500 };
-/** Takes the times of overtaken replies. One slow node may send half of all, and would raise the delay above its own. */
+/**
+ * A sink for the latencies of replies that come after their question has ended. One slow node may send half of all
+ * replies. If they counted, the hedge delay would rise above its latency, and it would no longer be hedged.
+ */
 const OVERTAKEN = new HedgeDelay(QUERIES);
-/** How long an owner that a hedge has overtaken is asked last. The ranking of peers does not see these calls. */
+/** How long an owner that a hedge has overtaken is asked last. Queries vary too much for `Method.latencyOf`. */
 const DEMOTED_MS = 1000;
 
-/** Calls that take about the same time share a hedge delay. */
-type CallSize = 'changes' | `counts ${CountsRequest['selection']}` | `${Listed} of ${'one' | 'many'}`;
-
-interface OwnerMethod<Request, Reply> {
-  readonly id: Method;
-  local(deps: CoordinatorDeps, request: Request, withinMs: number): Promise<Reply>;
-  write(out: ByteWriter, request: Request): void;
-  read(source: ByteReader): Reply;
-  sizeOf(request: Request): CallSize;
+/** A message that asks an owner about several of its partitions, with its encoding and its handler. */
+export interface OwnerMethod<Request, Reply> extends Method {
+  handle(deps: CoordinatorDeps, request: Request, withinMs: number): Promise<Reply>;
+  writeRequest(out: ByteWriter, request: Request): void;
+  readRequest(source: ByteReader): Request;
+  writeReply(out: ByteWriter, reply: Reply): void;
+  /** The reply may keep views into the source. */
+  readReply(source: ByteReader): Reply;
+  /** Names the kind of work. Requests of one kind take about the same time, so they share a hedge delay. */
+  workOf(request: Request): string;
 }
-
-export const LIST: OwnerMethod<ListRequest, OwnedPage> = {
-  id: LIST_KEYS,
-  local: listOwned,
-  write: writeListRequest,
-  read: readOwnedPage,
-  sizeOf: ({ listed, partitions }) => `${listed} of ${partitions.length === 1 ? 'one' : 'many'}`,
-};
-
-export const CHANGES: OwnerMethod<ChangesRequest, readonly PartitionChanges[]> = {
-  id: LIST_CHANGES,
-  local: changedKeys,
-  write: writeChangesRequest,
-  read: readChanges,
-  sizeOf: () => 'changes',
-};
-
-export const COUNTS: OwnerMethod<CountsRequest, readonly PartitionCounts[]> = {
-  id: COUNT_KEYS,
-  local: countOwned,
-  write: writeCountsRequest,
-  read: readCounts,
-  sizeOf: ({ selection }) => `counts ${selection}`,
-};
 
 interface OwnerQuestion<Query extends PartitionQuery, Request, Reply> extends Question<Query, Reply> {
   requestFor(batch: readonly Query[]): Request;
@@ -82,10 +37,23 @@ interface OwnerQuestion<Query extends PartitionQuery, Request, Reply> extends Qu
 
 /** Runs {@link QueryMachine}s, and remembers how long their calls take and which owners were late. */
 export class OwnerQueries {
-  private readonly hedgeDelays = new Map<CallSize, HedgeDelay>();
+  private readonly hedgeDelays = new Map<string, HedgeDelay>();
   private readonly demotedUntilMs = new Map<NodeId, number>();
+  private readonly out = new ByteWriter();
 
   constructor(private readonly deps: CoordinatorDeps) {}
+
+  /** Serves the method to other nodes. */
+  serve<Request, Reply>(method: OwnerMethod<Request, Reply>): void {
+    const { deps } = this;
+    deps.calls.serve(method, async (body, incoming) => {
+      const request = method.readRequest(body);
+      body.end();
+      const reply = await method.handle(deps, request, incoming.deadlineMs - deps.clock.monotonicMs());
+      method.writeReply(this.out.reset(), reply);
+      incoming.reply(this.out.view());
+    });
+  }
 
   /** Resolves when the queries are settled, or nothing more can be expected in time. */
   async ask<Query extends PartitionQuery, Request, Reply>(
@@ -116,13 +84,13 @@ export class OwnerQueries {
     for (const [owner, untilMs] of this.demotedUntilMs) if (untilMs <= nowMs) this.demotedUntilMs.delete(owner);
     if (this.demotedUntilMs.size === 0) return ({ owners }) => owners;
     const demoted = new Set(this.demotedUntilMs.keys());
-    const ranks = new Map<NodeId, number>();
-    const rankOf = (owner: NodeId): number => {
-      const rank = ranks.get(owner) ?? (owner === self || detector.isPreferred(owner, nowMs) ? +demoted.has(owner) : 2);
-      ranks.set(owner, rank);
-      return rank;
+    const tiers = new Map<NodeId, number>();
+    const tierOf = (owner: NodeId): number => {
+      const tier = tiers.get(owner) ?? (owner === self || detector.isPreferred(owner, nowMs) ? +demoted.has(owner) : 2);
+      tiers.set(owner, tier);
+      return tier;
     };
-    return ({ owners }) => owners.toSorted((one, other) => rankOf(one) - rankOf(other));
+    return ({ owners }) => owners.toSorted((one, other) => tierOf(one) - tierOf(other));
   }
 
   private channelOf<Request, Reply>(
@@ -131,23 +99,28 @@ export class OwnerQueries {
     hasEnded: () => boolean,
   ): Channel<unknown, Reply> {
     const { deps } = this;
-    const size = method.sizeOf(request);
-    const hedge = this.hedgeDelays.get(size) ?? new HedgeDelay(QUERIES);
-    this.hedgeDelays.set(size, hedge);
+    const work = method.workOf(request);
+    const hedge = this.hedgeDelays.get(work) ?? new HedgeDelay(QUERIES);
+    this.hedgeDelays.set(work, hedge);
     return {
       get hedge() {
         return hasEnded() ? OVERTAKEN : hedge;
       },
       local(_message, timeoutMs, listener) {
-        method.local(deps, request, timeoutMs).then(
+        method.handle(deps, request, timeoutMs).then(
           (reply) => listener.done(reply),
           (error: unknown) => listener.failed(error),
         );
       },
-      encode: (out) => method.write(out, request),
-      call: (to, body, timeoutMs, done) => deps.calls.call(to, method.id, body, timeoutMs, done),
-      // The message's buffer is reused, and replies have views into theirs.
-      decode: (body) => method.read(new ByteReader(Uint8Array.from(body.rest()))),
+      encode: (out) => method.writeRequest(out, request),
+      call: (to, body, timeoutMs, done) => deps.calls.call(to, method, body, timeoutMs, done),
+      decode(body) {
+        // A copy, because the message's buffer is reused.
+        const source = new ByteReader(Uint8Array.from(body.rest()));
+        const reply = method.readReply(source);
+        source.end();
+        return reply;
+      },
     };
   }
 }

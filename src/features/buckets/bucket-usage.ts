@@ -1,18 +1,15 @@
 /** The keys and bytes of buckets in the whole cluster, summed from the counts that owners keep. */
 
 import type { Accuracy, BucketPage, BucketUsage, KeyCount, UsageOfBucket } from '../../coordinator/api.ts';
-import { type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
-import { COUNTS, type OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
+import { requireView } from '../../coordinator/coordinator-deps.ts';
 import { dotCount, equalDotSets } from '../../core/causality/dot-set.ts';
 import { consistencyOf, propertiesIn } from '../../core/cluster/bucket-properties.ts';
-import { compareKeys, type NodeId, type Partition, partition as partitionOf } from '../../core/ids.ts';
+import { compareKeys, type NodeId, type Partition } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
+import { type ListingDeps, partitionsOf } from '../listings/listing.ts';
 import type { BucketRow, CountsRequest, PartitionCounts } from './owned-counts.ts';
-
-export interface UsageDeps extends CoordinatorDeps {
-  readonly ownerQueries: OwnerQueries;
-}
+import { COUNT_KEYS } from './owned-counts.ts';
 
 /** The most buckets without properties in one page. */
 export const BUCKETS_MAX = 1000;
@@ -22,7 +19,7 @@ const CONFIRMATION_MS = 500;
 const AGREEMENT_TRIES = 3;
 
 /** Lists buckets after the named one, until the page is full or half of the time is over. Errors: not-ready. */
-export async function listBuckets(deps: UsageDeps, after: string, timeoutMs: number): Promise<BucketPage> {
+export async function listBuckets(deps: ListingDeps, after: string, timeoutMs: number): Promise<BucketPage> {
   const view = requireView(deps);
   const configured = configuredBuckets(view);
   const census = new Census(deps, timeoutMs);
@@ -32,7 +29,7 @@ export async function listBuckets(deps: UsageDeps, after: string, timeoutMs: num
   let last: string | undefined = after;
   do {
     const from: string = last;
-    const sums: Sums = new Sums(await census.take('after', from, allPartitions(view), majorityOf(view)));
+    const sums: Sums = new Sums(await census.take('after', from, partitionsOf(view), majorityOf(view)));
     missingPartitions = Math.max(missingPartitions, sums.missingPartitions);
     last = sums.last;
     for (const bucket of sums.bucketsWith(configured, from)) {
@@ -53,20 +50,20 @@ export async function listBuckets(deps: UsageDeps, after: string, timeoutMs: num
 }
 
 /** Errors: not-ready. */
-export async function usageOf(deps: UsageDeps, bucket: string, timeoutMs: number): Promise<UsageOfBucket> {
+export async function usageOf(deps: ListingDeps, bucket: string, timeoutMs: number): Promise<UsageOfBucket> {
   const view = requireView(deps);
-  const sums = new Sums(await new Census(deps, timeoutMs).take('one', bucket, allPartitions(view), majorityOf(view)));
+  const sums = new Sums(await new Census(deps, timeoutMs).take('one', bucket, partitionsOf(view), majorityOf(view)));
   return { ...sums.usageOf(bucket), missingPartitions: sums.missingPartitions };
 }
 
 /** The bucket's bytes in all but the given partitions, from one owner of each. Errors: not-ready. */
 export async function bytesOutside(
-  deps: UsageDeps,
+  deps: ListingDeps,
   bucket: string,
   excluded: ReadonlySet<Partition>,
   timeoutMs: number,
 ): Promise<{ readonly bytes: number; readonly isComplete: boolean }> {
-  const partitions = allPartitions(requireView(deps)).filter((partition) => !excluded.has(partition));
+  const partitions = partitionsOf(requireView(deps)).filter((partition) => !excluded.has(partition));
   const sums = new Sums(await new Census(deps, timeoutMs).take('one', bucket, partitions, 1));
   return { bytes: sums.usageOf(bucket).bytes, isComplete: sums.missingPartitions === 0 };
 }
@@ -76,10 +73,10 @@ export async function bytesOutside(
  * owners have equal causal clocks: then they have every acknowledged write. Equal counts would not prove that, since
  * each owner may lack another key. Errors: not-ready; conflict while the bucket is being deleted.
  */
-export async function countKeys(deps: UsageDeps, bucket: string, timeoutMs: number): Promise<KeyCount> {
+export async function countKeys(deps: ListingDeps, bucket: string, timeoutMs: number): Promise<KeyCount> {
   const view = requireView(deps);
   checkNotDeleting(view.state, bucket);
-  let uncounted = allPartitions(view);
+  let uncounted = partitionsOf(view);
   let keys = 0;
   const selection = consistencyOf(view.state, bucket) === 'eventual' ? 'one' : 'unexpired';
   const census = new Census(deps, timeoutMs);
@@ -99,14 +96,11 @@ function isCertain({ missing, replies: [first, ...others] }: Poll): boolean {
   return others.every((one) => equalDotSets(one.causalClock, first.causalClock) && keysOf(one) === keysOf(first));
 }
 
-/** A bucket that was LWW, or has touches, keeps a record, even without properties. */
+/** Not every record counts: a bucket that was LWW, or has touches, keeps one even without properties. */
 function configuredBuckets({ state }: MembershipView): ReadonlySet<string> {
   const hasProperties = (bucket: string) => Object.keys(propertiesIn(state.buckets.get(bucket))).length > 0;
   return new Set([...state.buckets.keys()].filter(hasProperties));
 }
-
-const allPartitions = ({ state }: MembershipView): readonly Partition[] =>
-  state.ownership.map((_, index) => partitionOf(index));
 
 const majorityOf = ({ state }: MembershipView): number => Math.floor(state.n / 2) + 1;
 
@@ -117,7 +111,7 @@ interface Poll {
   /** How many more exact replies are wanted. */
   missing: number;
   readonly replies: PartitionCounts[];
-  /** A reply that is not exact. Better than none. */
+  /** A reply that is not exact. It is summed only if no exact one comes. */
   stale: PartitionCounts | undefined;
 }
 
@@ -126,7 +120,7 @@ class Census {
   private readonly endMs: number;
 
   constructor(
-    private readonly deps: UsageDeps,
+    private readonly deps: ListingDeps,
     timeoutMs: number,
   ) {
     this.endMs = deps.clock.monotonicMs() + timeoutMs;
@@ -158,7 +152,7 @@ class Census {
 
   private async ask(request: Omit<CountsRequest, 'partitions'>, polls: readonly Poll[], timeoutMs: number) {
     if (polls.length === 0) return;
-    await this.deps.ownerQueries.ask(COUNTS, {
+    await this.deps.ownerQueries.ask(COUNT_KEYS, {
       queries: polls,
       timeoutMs,
       requestFor: (batch) => ({ ...request, partitions: batch.map(({ partition }) => partition) }),

@@ -63,13 +63,13 @@ async function convert(
 ): Promise<void> {
   const { state } = requireView(deps);
   const before = state.buckets.get(bucket);
-  // This node reports a purge only after it has proposed the step, so no deletion can end in between.
+  // No deletion can end between the check and the step: it needs this node's report, which is proposed after the step.
   const step = (next: BucketProperties, stage?: ConversionStage): Promise<void> => {
     if (mayBeDeleted(requireView(deps), { epoch: state.epoch, key: objectKey(bucket, '') }))
       throw conflictError(`${bucket} was deleted meanwhile`, true);
     return membership.putBucket(bucket, next, leftMs(), stage);
   };
-  // A bucket in use is not changed.
+  // Checked before the first step too, because that step makes a bucket in use reject its clients.
   const inUse = await whyNotEmpty(deps, membership, bucket, leftMs);
   if (inUse !== undefined) throw inUse;
   await step(properties, 'closed');

@@ -1,7 +1,7 @@
-/** An owner reports the keys and bytes of buckets in its partitions. */
-
 import { sleep } from '../../contracts/ports.ts';
-import { type ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
+import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
+import type { OwnerMethod } from '../../coordinator/queries/owner-queries.ts';
+import { type ByteReader, type ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { type DotSet, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import {
   bucketOf,
@@ -12,12 +12,19 @@ import {
   partition as partitionOf,
 } from '../../core/ids.ts';
 import { isTombstone } from '../../core/kinds/encoded-version.ts';
-import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
-import { readableClock } from '../feeds/changed-keys.ts';
-import { type ListDeps, readList } from '../listings/key-listing.ts';
+import { readableClock, readList } from '../listings/owned-keys.ts';
 
-export const COUNT_KEYS = defineMethod('counts', 50, { hasEpoch: true });
+/** Asks an owner for the keys and bytes of buckets in some of its partitions. */
+export const COUNT_KEYS: OwnerMethod<CountsRequest, readonly PartitionCounts[]> = {
+  ...defineMethod('counts', 50, { hasEpoch: true }),
+  handle: countOwned,
+  writeRequest,
+  readRequest,
+  writeReply,
+  readReply,
+  workOf: ({ selection }) => `counts ${selection}`,
+};
 
 /**
  * - `after`: the first buckets after the named one.
@@ -57,14 +64,14 @@ const ROWS_MAX = 16_384;
 const PARTITION_ROWS_MAX = 1024;
 /** After this many rows, the event loop serves other requests. */
 const YIELD_ROWS = 1000;
-/** With more entries due in the expiry index, a listing is hardly slower. */
+/** With more entries due in the expiry index, the caller lists the keys: checking each entry would take as long. */
 const DUE_MAX = 5000;
 
 /**
  * Replies once the counted writes are durable (rule reply-after-flush). Omits unreadable partitions. Errors: as
  * `listOwned`.
  */
-export async function countOwned(deps: ListDeps, request: CountsRequest): Promise<readonly PartitionCounts[]> {
+async function countOwned(deps: CoordinatorDeps, request: CountsRequest): Promise<readonly PartitionCounts[]> {
   const { store, replicas, clock } = deps;
   const found: PartitionCounts[] = [];
   const expired = new ExpiredKeys(deps, request.bucket);
@@ -89,7 +96,11 @@ export async function countOwned(deps: ListDeps, request: CountsRequest): Promis
 
 type Counted = Pick<PartitionCounts, 'isExact' | 'rows' | 'hasMore'>;
 
-function nextBuckets({ store }: ListDeps, { bucket: after, partitions }: CountsRequest, partition: Partition): Counted {
+function nextBuckets(
+  { store }: CoordinatorDeps,
+  { bucket: after, partitions }: CountsRequest,
+  partition: Partition,
+): Counted {
   const limit = Math.min(PARTITION_ROWS_MAX, Math.ceil(ROWS_MAX / partitions.length));
   const rows = store.counts
     .after(partition, after, limit)
@@ -97,7 +108,12 @@ function nextBuckets({ store }: ListDeps, { bucket: after, partitions }: CountsR
   return { isExact: store.counts.isExact(partition), rows, hasMore: rows.length === limit };
 }
 
-function oneBucket({ store }: ListDeps, request: CountsRequest, partition: Partition, expired: ExpiredKeys): Counted {
+function oneBucket(
+  { store }: CoordinatorDeps,
+  request: CountsRequest,
+  partition: Partition,
+  expired: ExpiredKeys,
+): Counted {
   const { bucket, selection } = request;
   const { keys, expiring, bytes } = store.counts.of(partition, bucket);
   const hidden = selection === 'unexpired' && expiring > 0 ? expired.countIn(partition) : 0;
@@ -111,7 +127,7 @@ class ExpiredKeys {
   private due: Map<Partition, Set<ObjectKey>> | 'too many' | undefined;
 
   constructor(
-    private readonly deps: ListDeps,
+    private readonly deps: CoordinatorDeps,
     private readonly bucket: string,
   ) {}
 
@@ -144,24 +160,22 @@ class ExpiredKeys {
   }
 }
 
-/** The epoch comes first in every message about partitions. */
-export function writeCountsRequest(out: ByteWriter, request: CountsRequest): void {
+function writeRequest(out: ByteWriter, request: CountsRequest): void {
   out.varint(request.epoch).u8(SELECTIONS.indexOf(request.selection)).string(request.bucket);
   out.varint(request.partitions.length);
   for (const partition of request.partitions) out.varint(partition);
 }
 
-function readCountsRequest(source: ByteReader): CountsRequest {
+function readRequest(source: ByteReader): CountsRequest {
   const sent = epoch(source.varint());
   const selection = SELECTIONS[source.u8()];
   if (selection === undefined) throw new DecodeError('an unknown selection of buckets');
   const bucket = source.string();
   const partitions = readList(source, () => partitionOf(source.varint()));
-  source.end();
   return { epoch: sent, selection, bucket, partitions };
 }
 
-function writeCounts(out: ByteWriter, found: readonly PartitionCounts[]): void {
+function writeReply(out: ByteWriter, found: readonly PartitionCounts[]): void {
   out.varint(found.length);
   for (const { partition, causalClock, isExact, hasMore, rows } of found) {
     writeDotSet(out.varint(partition), causalClock);
@@ -170,23 +184,12 @@ function writeCounts(out: ByteWriter, found: readonly PartitionCounts[]): void {
   }
 }
 
-export function readCounts(source: ByteReader): readonly PartitionCounts[] {
-  const found = readList(source, () => ({
+function readReply(source: ByteReader): readonly PartitionCounts[] {
+  return readList(source, () => ({
     partition: partitionOf(source.varint()),
     causalClock: readDotSet(source),
     isExact: source.u8() === 1,
     hasMore: source.u8() === 1,
     rows: readList(source, () => ({ bucket: source.string(), keys: source.varint(), bytes: source.varint() })),
   }));
-  source.end();
-  return found;
-}
-
-export function countsHandler(deps: ListDeps): RequestHandler {
-  const out = new ByteWriter();
-  return async (body, request) => {
-    const found = await countOwned(deps, readCountsRequest(body));
-    writeCounts(out.reset(), found);
-    request.reply(out.view());
-  };
 }

@@ -2,7 +2,8 @@ import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import type { Partition } from '../../core/ids.ts';
 import { rethrowIfBug } from '../../replica/partition/damaged-records.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
-import { bytesOutside, type UsageDeps } from './bucket-usage.ts';
+import type { ListingDeps } from '../listings/listing.ts';
+import { bytesOutside } from './bucket-usage.ts';
 
 const TICK_MS = 250;
 /** Limits the load if there are many quotas: a poll takes about a millisecond. Then each is polled less often. */
@@ -26,7 +27,7 @@ export class QuotaPolls {
   private known: ClusterState['buckets'] | undefined;
   private isRunning = false;
 
-  constructor(private readonly deps: UsageDeps) {
+  constructor(private readonly deps: ListingDeps) {
     this.task = new PeriodicTask(deps.clock, () => void this.tick());
   }
 

@@ -14,7 +14,6 @@ import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import type { ListedEntry } from '../../coordinator/api.ts';
 import { requireView } from '../../coordinator/coordinator-deps.ts';
-import { FIRST_WITH_COMPRESSED_CURSORS, openFeedCursor, sealFeedCursor } from '../../coordinator/queries/cursors.ts';
 import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { addDots, type DotSet } from '../../core/causality/dot-set.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
@@ -25,8 +24,8 @@ import { acceptedIn } from '../../core/kinds/linearizable.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { withoutHeads } from '../collections/pages/whole-value.ts';
 import { type LinearizableDeps, readLinearizable } from '../linearizable/requests/requests.ts';
-import type { ListedKey } from '../listings/key-listing.ts';
 import { listedEntry } from '../listings/listing.ts';
+import type { ListedKey } from '../listings/owned-keys.ts';
 import {
   ChangeQueries,
   type FeedScope,
@@ -36,6 +35,7 @@ import {
   type SnapshotSource,
 } from './change-queries.ts';
 import type { ChangeSignal } from './change-signal.ts';
+import { FIRST_WITH_COMPRESSED_CURSORS, openFeedCursor, sealFeedCursor } from './feed-cursors.ts';
 
 /** `since` is `now`, `beginning` or a cursor. */
 export interface FeedRequest {
@@ -78,6 +78,7 @@ export interface FeedStep {
   readonly cursor: string;
 }
 
+/** A reader that was woken waits this long, so that one step carries a whole burst of changes. */
 const BATCH_MS = 10;
 /** Heartbeat interval: a step without events follows after this time. */
 const IDLE_MS = 5000;
@@ -89,6 +90,7 @@ const READS_MAX = 16;
 /** Number of steps that are cached for readers that follow shortly after. */
 const STEPS_MAX = 8;
 
+/** Computes the steps of all readers at this node. */
 export class ChangeFeeds {
   private readonly steps = new Map<string, Promise<FeedStep>>();
   private readonly queries: ChangeQueries;
@@ -131,11 +133,8 @@ export class ChangeFeeds {
     const forget = (): void => {
       if (this.steps.get(name) === step) this.steps.delete(name);
     };
-    // After a step without changes, the next one has the same name.
-    const end = ({ cursor }: FeedStep): unknown => {
-      return cursor === after.cursor ? forget() : this.deps.clock.after(RETRY_MS, forget);
-    };
-    step.then(end, forget);
+    // A step without changes keeps the cursor. It must leave the cache at once, or its readers would get it again.
+    step.then(({ cursor }) => (cursor === after.cursor ? forget() : this.deps.clock.after(RETRY_MS, forget)), forget);
     for (const oldest of this.steps.keys()) {
       if (this.steps.size <= STEPS_MAX) break;
       this.steps.delete(oldest);
@@ -261,13 +260,12 @@ export class ChangeFeeds {
     // Restarts the snapshot, perhaps with another owner.
     if (fetched === undefined) return isBeginning ? undefined : { events: [], position: NEW_SNAPSHOT };
     const { owner, page } = fetched;
-    // The page may be newer than the clock. An owner that lacks these values must not follow them with older ones.
+    // The page may have values that are newer than the snapshot's clock. Their dots join it, so that an owner that
+    // lacks them cannot continue the feed, and show older values after them.
     const isEventual = consistencyOf(view.state, bucket) === 'eventual';
     const shown = isEventual ? page.entries.flatMap(({ container }) => container?.siblings ?? []) : [];
-    const clock = addDots(
-      fetched.clock,
-      shown.map(({ dot }) => dot),
-    );
+    const dots = shown.map(({ dot }) => dot);
+    const clock = addDots(fetched.clock, dots);
     const pageEvents = await this.changeEvents(scope, view, partition, page.entries);
     if (pageEvents === undefined) return undefined;
     const events: readonly FeedEvent[] = [

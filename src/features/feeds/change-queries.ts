@@ -1,7 +1,5 @@
-/** Finds an owner for each partition that can tell what has changed, or send a snapshot. */
-
 import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
-import { CHANGES, LIST, type OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
+import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import type { PartitionQuery } from '../../coordinator/queries/query-machine.ts';
 import { ByteWriter } from '../../core/bytes.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
@@ -9,9 +7,11 @@ import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import { ASCENDING } from '../../core/key-order.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import type { Listed, ListedKey, ListRequest, OwnedPage } from '../listings/key-listing.ts';
+import type { PartitionChanges, PartitionPosition } from '../listings/changed-keys.ts';
+import { LIST_CHANGES } from '../listings/changed-keys.ts';
+import type { Listed, ListedKey, ListRequest, OwnedPage } from '../listings/owned-keys.ts';
+import { fetchPage } from '../listings/owned-keys.ts';
 import { WATCH_CHANGES, WATCH_MS } from './change-signal.ts';
-import type { PartitionChanges, PartitionPosition } from './changed-keys.ts';
 
 /** An owner that has everything that the reader has seen, and its clock. */
 export interface UpToDateOwner {
@@ -72,6 +72,7 @@ interface ChangeQuery extends PartitionQuery {
   hasReply: boolean;
 }
 
+/** Finds an owner for each partition that can tell what has changed, or send a snapshot. */
 export class ChangeQueries {
   /** When each other node was last subscribed to, by node and bucket. */
   private readonly watched = new Map<string, number>();
@@ -89,10 +90,10 @@ export class ChangeQueries {
   ): Promise<ReadonlyMap<Partition, PartitionChangesResult>> {
     const { self } = this.deps;
     const queries = positions.map((position) => this.queryOf(view, position));
-    // The owner that is asked may hang before the next change. Then the others must report it.
+    // Subscribes to all owners: the one that is asked may hang before the next change, and would never report it.
     for (const owner of new Set(queries.flatMap(({ owners }) => (owners[0] === self ? [] : owners))))
       this.watch(bucket, owner);
-    await this.ownerQueries.ask(CHANGES, {
+    await this.ownerQueries.ask(LIST_CHANGES, {
       queries,
       timeoutMs: CHANGES_MS,
       requestFor: (batch) => ({
@@ -138,25 +139,11 @@ export class ChangeQueries {
     };
     const first = from ?? (await findOwner());
     if (first === undefined) return undefined;
-    const page = await this.fetchPage(first.owner, request, true);
+    const page = await fetchPage(this.ownerQueries, first.owner, request, PAGE_MS, 'until late');
     if (page !== undefined) return { owner: first.owner, clock: first.clock, page };
     const { owner, clock } = (await findOwner()) ?? first;
-    const again = await this.fetchPage(owner, request, false);
+    const again = await fetchPage(this.ownerQueries, owner, request, PAGE_MS, 'until timeout');
     return again && { owner, clock, page: again };
-  }
-
-  private async fetchPage(owner: NodeId, request: ListRequest, isOptional: boolean): Promise<OwnedPage | undefined> {
-    let page: OwnedPage | undefined;
-    await this.ownerQueries.ask(LIST, {
-      queries: [{ owners: [owner], missing: 1 }],
-      timeoutMs: PAGE_MS,
-      requestFor: () => request,
-      accept(_owner, _batch, reply) {
-        if (reply.partitions.length > 0) page = reply;
-      },
-      isOptional: () => isOptional,
-    });
-    return page;
   }
 
   private queryOf(view: MembershipView, position: QueriedPosition): ChangeQuery {
@@ -183,11 +170,11 @@ export class ChangeQueries {
 function applyReply(owner: NodeId, queries: readonly ChangeQuery[], reply: readonly PartitionChanges[]): void {
   const byPartition = new Map(reply.map((one) => [one.partition, one]));
   for (const query of queries) {
-    const told = byPartition.get(query.position.partition);
+    const changes = byPartition.get(query.position.partition);
     query.hasReply = true;
-    if (told === undefined) continue;
-    record(query.found, owner, told);
-    if (told.entries === undefined) query.forgottenCount++;
+    if (changes === undefined) continue;
+    record(query.found, owner, changes);
+    if (changes.entries === undefined) query.forgottenCount++;
     else query.missing = 0;
   }
 }
@@ -195,8 +182,8 @@ function applyReply(owner: NodeId, queries: readonly ChangeQuery[], reply: reado
 function keepLateReply(owner: NodeId, queries: readonly ChangeQuery[], reply: readonly PartitionChanges[]): void {
   const byPartition = new Map(reply.map((one) => [one.partition, one]));
   for (const { position, missing, late } of queries) {
-    const told = byPartition.get(position.partition);
-    if (told !== undefined && missing > 0) record(late, owner, told);
+    const changes = byPartition.get(position.partition);
+    if (changes !== undefined && missing > 0) record(late, owner, changes);
   }
 }
 

@@ -4,7 +4,6 @@ import type { ObjectKey } from '../../core/ids.ts';
 import type { LinearizableDeps } from '../linearizable/requests/requests.ts';
 import { ChangeFeeds } from './change-feed.ts';
 import { ChangeSignal, ChangeWatch, HAS_CHANGED, WATCH_CHANGES } from './change-signal.ts';
-import { changesHandler, LIST_CHANGES } from './changed-keys.ts';
 import { KeyWatch } from './key-watch.ts';
 
 /** Change feeds of buckets, and watches of single keys. */
@@ -16,7 +15,6 @@ export function createFeeds(deps: LinearizableDeps, ownerQueries: OwnerQueries) 
   const watchers = new ChangeWatch(changedHere, clock, (node, name) =>
     calls.notify(node, HAS_CHANGED, new ByteWriter().string(name).view()),
   );
-  calls.serve(LIST_CHANGES, changesHandler(deps));
   calls.listen(WATCH_CHANGES, (from, body) => watchers.watch(from, body.string()));
   calls.listen(HAS_CHANGED, (_, body) => followed.wake(body.string()));
   return {

@@ -1,7 +1,9 @@
-import { LIST_KEYS, listHandler } from './key-listing.ts';
+import { LIST_CHANGES } from './changed-keys.ts';
 import type { ListingDeps } from './listing.ts';
+import { LIST_KEYS } from './owned-keys.ts';
 
 /** Serves the listings of other nodes. Those of this node's clients begin at `listKeys`. */
 export function createListings(deps: ListingDeps): void {
-  deps.calls.serve(LIST_KEYS, listHandler(deps));
+  deps.ownerQueries.serve(LIST_KEYS);
+  deps.ownerQueries.serve(LIST_CHANGES);
 }

@@ -1,15 +1,8 @@
 import { StoreError } from '../../contracts/errors.ts';
 import { endsWithin } from '../../contracts/ports.ts';
 import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult } from '../../coordinator/api.ts';
-import {
-  type ClusterDeps,
-  type CoordinatorDeps,
-  localZone,
-  requireView,
-  type StorageDeps,
-} from '../../coordinator/coordinator-deps.ts';
-import { openListCursor, sealListCursor } from '../../coordinator/queries/cursors.ts';
-import { CHANGES, LIST, type OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
+import { type CoordinatorDeps, localZone, requireView } from '../../coordinator/coordinator-deps.ts';
+import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { requireQuorum } from '../../coordinator/routing/request-plan.ts';
 import { contextOfRead, visibleSiblings } from '../../coordinator/visible-siblings.ts';
 import { sameSiblings } from '../../core/causality/container.ts';
@@ -20,15 +13,23 @@ import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partitio
 import { type KeyOrder, keyOrder } from '../../core/key-order.ts';
 import { type KeyPage, mergePages } from '../../core/key-page.ts';
 import { ALL_KEYS, type KeyRange, keyRange } from '../../core/key-range.ts';
-import type { TokenMac } from '../../core/kinds/context-token.ts';
 import { pagedHeadIn } from '../../core/kinds/version.ts';
 import { type QuorumLevel, resolveLevel } from '../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
 import { withoutHeads } from '../collections/pages/whole-value.ts';
-import { readableClock } from '../feeds/changed-keys.ts';
-import { hasContainers, type Listed, type ListedKey, type ListRequest, type OwnedPage } from './key-listing.ts';
+import { LIST_CHANGES } from './changed-keys.ts';
+import { openListCursor, sealListCursor } from './cursors.ts';
 import { type ListingQuorum, PartitionTally } from './listing-quorum.ts';
+import {
+  fetchPage,
+  LIST_KEYS,
+  type Listed,
+  type ListedKey,
+  type ListRequest,
+  type OwnedPage,
+  readableClock,
+} from './owned-keys.ts';
 
 export interface ListingDeps extends CoordinatorDeps {
   readonly ownerQueries: OwnerQueries;
@@ -51,17 +52,15 @@ export async function listKeys(
   keys: Pick<KeyApi, 'get'>,
   request: ListKeysRequest,
 ): Promise<ListKeysResult> {
-  const { bucket, cursor, limit, values, timeoutMs } = request;
+  const { bucket, cursor, limit, values } = request;
   const view = requireView(deps);
   const macOf = deps.tokenMac(view);
   const order = keyOrder(request.reverse);
   const whole = keyRange(bucket, request);
-  const range = cursor === undefined ? whole : order.rest(whole, boundaryIn(bucket, cursor, order, macOf));
+  const range = cursor === undefined ? whole : order.rest(whole, openListCursor(bucket, cursor, order, macOf));
   checkNotDeleting(view.state, bucket);
-  const isEventual = consistencyOf(view.state, bucket) === 'eventual';
-  const quorum = quorumOf(view, request, isEventual);
-  const partitions = partitionsOf(view, request.partition);
-  const search = new KeySearch(deps, listedFor(values), timeoutMs, quorum, partitions, order, isEventual);
+  const search = new KeySearch(deps, view, request);
+  const { quorum, isEventual } = search;
   const { entries, next, isComplete } = await search.find(range, limit);
   const needsPages = (entry: ListedKey): boolean => values === true && !isEventual && hasPagedValue(entry);
   const isRequired = quorum.kind === 'required';
@@ -82,8 +81,8 @@ export async function listKeys(
 }
 
 /** Errors: bad-parameter. */
-function quorumOf(view: MembershipView, { bucket, r }: ListKeysRequest, isEventual: boolean): ListingQuorum {
-  if (r === undefined && isEventual)
+function quorumOf(view: MembershipView, { bucket, r }: ListKeysRequest): ListingQuorum {
+  if (r === undefined && consistencyOf(view.state, bucket) === 'eventual')
     return { kind: 'preferred', level: requireQuorum(view, 'r', bucket, undefined).total };
   const level = resolveLevel(r ?? 'quorum', view.state.n);
   if (level === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
@@ -111,17 +110,6 @@ async function readAll(
   return read;
 }
 
-/** Errors: bad-parameter. */
-function boundaryIn(bucket: string, cursor: string, order: KeyOrder, macOf: TokenMac): ObjectKey {
-  const boundary = openListCursor(bucket, cursor, order, macOf);
-  if (boundary !== undefined) return boundary;
-  const isOfOtherOrder = openListCursor(bucket, cursor, keyOrder(!order.isReverse), macOf) !== undefined;
-  const detail = isOfOtherOrder
-    ? `the cursor continues a listing with reverse=${!order.isReverse}: expected the same direction on every page`
-    : 'the cursor is not from this bucket';
-  throw new StoreError('bad-parameter', detail, { field: 'cursor' });
-}
-
 function listedFor(values: ListKeysRequest['values']): Listed {
   if (values === 'heads') return 'heads';
   return values ? 'values' : 'keys';
@@ -147,7 +135,7 @@ async function readFrom(
   }
 }
 
-export function partitionsOf({ state: { ownership } }: MembershipView, only: number | undefined): readonly Partition[] {
+export function partitionsOf({ state: { ownership } }: MembershipView, only?: number): readonly Partition[] {
   if (only === undefined) return ownership.map((_, index) => partition(index));
   if (only < ownership.length) return [partition(only)];
   throw new StoreError('bad-parameter', `partition: expected 0..${ownership.length - 1}`, { field: 'partition' });
@@ -176,7 +164,11 @@ type Clocks = ReadonlyMap<Partition, ReadonlyMap<NodeId, DotSet>>;
  * If `r > 1` and this node is an owner, it first fetches the others' causal clocks. Where they have no write that it
  * lacks, it lists the partition alone. Not in linearizable buckets: there, a local tombstone may never be chosen.
  */
-export class KeySearch {
+class KeySearch {
+  readonly quorum: ListingQuorum;
+  readonly isEventual: boolean;
+  private readonly partitions: readonly Partition[];
+  private readonly order: KeyOrder;
   private readonly startMs: number;
   /** The keys on which owners differ, with the quorum for their reads. */
   readonly divergent = new Map<ObjectKey, QuorumLevel>();
@@ -185,30 +177,28 @@ export class KeySearch {
 
   constructor(
     private readonly deps: ListingDeps,
-    private readonly listed: Listed,
-    private readonly timeoutMs: number,
-    readonly quorum: ListingQuorum,
-    private readonly partitions: readonly Partition[],
-    private readonly order: KeyOrder,
-    private readonly mayListLocally = true,
+    view: MembershipView,
+    private readonly request: ListKeysRequest,
   ) {
+    this.isEventual = consistencyOf(view.state, request.bucket) === 'eventual';
+    this.quorum = quorumOf(view, request);
+    this.partitions = partitionsOf(view, request.partition);
+    this.order = keyOrder(request.reverse);
     this.startMs = deps.clock.monotonicMs();
   }
 
   /**
-   * Continues until it has `limit` entries, or half of the time is over. Values come in one small page. Errors:
-   * quorum-impossible or deadline-exceeded if no owner of any partition replies.
+   * Continues until it has `limit` entries, or half of the time is over. With values, it stops at the first page
+   * that has any, since owners limit the bytes of a page. Errors: quorum-impossible or deadline-exceeded if no owner
+   * of any partition replies.
    */
   async find(range: KeyRange, limit: number): Promise<Found> {
     let found = await this.findPage(range, limit);
-    // A client that lists all partitions must get the others.
+    // A client that lists the partitions one by one would stop at an error, and miss the keys of all the others.
     if (found === undefined && this.partitions.length === 1) return { entries: [], next: undefined, isComplete: false };
     if (found === undefined) throw this.noReplyError();
-    while (
-      found.next !== undefined &&
-      found.entries.length < this.entriesWanted(limit) &&
-      this.leftMs > this.timeoutMs / 2
-    ) {
+    const wanted = this.request.values ? 1 : limit;
+    while (found.next !== undefined && found.entries.length < wanted && this.leftMs > this.request.timeoutMs / 2) {
       const rest = await this.findPage(this.order.rest(range, found.next), limit - found.entries.length);
       if (rest === undefined) break;
       const isComplete: boolean = found.isComplete && rest.isComplete;
@@ -217,25 +207,24 @@ export class KeySearch {
     return found;
   }
 
-  private entriesWanted(limit: number): number {
-    return hasContainers(this.listed) ? 1 : limit;
-  }
-
   /** Undefined if no owner responds. */
   private async findPage(range: KeyRange, limit: number): Promise<Found | undefined> {
-    const { self, plans } = this.deps;
+    const { self, plans, ownerQueries } = this.deps;
     const view = requireView(this.deps);
     const zone = localZone(this.deps, view);
     const tallies = this.partitions.map(
       (one) => new PartitionTally(one, this.quorum, plans.plan(view, one, false), zone),
     );
     const asksSeveral = tallies.some(({ missing }) => missing > 1);
-    const clocks = asksSeveral && this.mayListLocally ? await this.locallyListable(view, tallies) : NO_CLOCKS;
+    const clocks = asksSeveral && this.isEventual ? await this.locallyListable(view, tallies) : NO_CLOCKS;
     const local = tallies.filter(({ partition }) => clocks.has(partition));
     const shared = tallies.filter(({ partition }) => !clocks.has(partition));
     const [reported, own] = await Promise.all([
       this.queryPages(view, shared, range, limit),
-      this.ownPage(view, local, range, limit),
+      // If this node's disk hangs, the other owners must be asked in time.
+      local.length === 0
+        ? undefined
+        : fetchPage(ownerQueries, self, this.requestFor(view, local, range, limit), this.leftMs, 'until late'),
     ]);
     const listed = new Set(own?.partitions);
     for (const tally of local)
@@ -264,7 +253,7 @@ export class KeySearch {
     const complete = new Promise<void>((resolve) => {
       onComplete = resolve;
     });
-    const asking = this.deps.ownerQueries.ask(LIST, {
+    const asking = this.deps.ownerQueries.ask(LIST_KEYS, {
       queries: tallies,
       timeoutMs: this.leftMs,
       requestFor: (batch) => this.requestFor(view, batch, range, limit),
@@ -293,28 +282,7 @@ export class KeySearch {
     const { self, clock, detector } = this.deps;
     const isLive = (owner: NodeId): boolean => owner === self || detector.isUp(owner, clock.monotonicMs());
     while (!(await endsWithin(clock, Math.min(LIVENESS_POLL_MS, this.leftMs / 2), asking)))
-      if (this.leftMs <= this.timeoutMs / 2 || !tallies.some(({ awaited }) => awaited.some(isLive))) return;
-  }
-
-  private async ownPage(
-    view: MembershipView,
-    local: readonly PartitionTally[],
-    range: KeyRange,
-    limit: number,
-  ): Promise<OwnedPage | undefined> {
-    if (local.length === 0) return undefined;
-    let own: OwnedPage | undefined;
-    await this.deps.ownerQueries.ask(LIST, {
-      queries: [{ owners: [this.deps.self], missing: 1 }],
-      timeoutMs: this.leftMs,
-      requestFor: () => this.requestFor(view, local, range, limit),
-      // If this node's disk hangs, the other owners must be asked in time.
-      isOptional: () => true,
-      accept(_owner, _batch, page) {
-        if (page.partitions.length > 0) own = page;
-      },
-    });
-    return own;
+      if (this.leftMs <= this.request.timeoutMs / 2 || !tallies.some(({ awaited }) => awaited.some(isLive))) return;
   }
 
   private requestFor(
@@ -325,7 +293,14 @@ export class KeySearch {
   ): ListRequest {
     const share = shareOf(limit, pending.length / this.partitions.length);
     const partitions = pending.map(({ partition }) => partition);
-    return { epoch: view.epoch, partitions, range, limit: share, order: this.order, listed: this.listed };
+    return {
+      epoch: view.epoch,
+      partitions,
+      range,
+      limit: share,
+      order: this.order,
+      listed: listedFor(this.request.values),
+    };
   }
 
   /** Returns the partitions that this node can list alone, with the clocks of the other owners that count. */
@@ -340,7 +315,7 @@ export class KeySearch {
         owners: owners.slice(1),
         received: new Map<NodeId, DotSet>(),
       }));
-    await ownerQueries.ask(CHANGES, {
+    await ownerQueries.ask(LIST_CHANGES, {
       queries,
       timeoutMs: Math.min(CLOCKS_MS_MAX, this.leftMs / CLOCKS_TIME_DIVISOR),
       // Without a clock of this node, they only send theirs, and no keys.
@@ -387,7 +362,7 @@ export class KeySearch {
   }
 
   get leftMs(): number {
-    return this.startMs + this.timeoutMs - this.deps.clock.monotonicMs();
+    return this.startMs + this.request.timeoutMs - this.deps.clock.monotonicMs();
   }
 
   private noReplyError(): StoreError {
@@ -401,7 +376,7 @@ const NO_CLOCKS: Clocks = new Map();
 const CLOCKS_TIME_DIVISOR = 4;
 const CLOCKS_MS_MAX = 1000;
 
-function localClock(deps: ClusterDeps & StorageDeps, epoch: Epoch, partition: Partition): DotSet | undefined {
+function localClock(deps: CoordinatorDeps, epoch: Epoch, partition: Partition): DotSet | undefined {
   try {
     return readableClock(deps, epoch, partition);
   } catch (error) {

@@ -5,7 +5,7 @@ export const FEED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a reader is not told of a change',
     rule: 'cursor-follows-data',
-    file: 'features/feeds/changed-keys.js',
+    file: 'features/listings/changed-keys.js',
     find: 'entries.push({ key, container });',
     replace: 'if (entries.length !== 1) entries.push({ key, container });',
     checkers: ['feeds'],

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { openFeedCursor, sealFeedCursor } from '../../../src/coordinator/queries/cursors.ts';
 import { ByteReader, ByteWriter } from '../../../src/core/bytes.ts';
 import { type DotSet, dotSetOf, union } from '../../../src/core/causality/dot-set.ts';
 import { ALL_COUNTERS } from '../../../src/core/causality/runs.ts';
 import { type Clocks, readCompressed, writeCompressed } from '../../../src/features/feeds/compressed-clocks.ts';
+import { openFeedCursor, sealFeedCursor } from '../../../src/features/feeds/feed-cursors.ts';
 import { tokenMacs } from '../../../src/system/token-mac.ts';
 import { actor, floor } from '../../support/causality.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

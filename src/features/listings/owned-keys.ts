@@ -1,6 +1,8 @@
 import { StoreError } from '../../contracts/errors.ts';
-import { type Clock, type Store, type StoredObject, sleep } from '../../contracts/ports.ts';
-import { type ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { type StoredObject, sleep } from '../../contracts/ports.ts';
+import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
+import type { OwnerMethod, OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
+import { type ByteReader, type ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { type Container, fill, readContainer, versionBytes, writeContainer } from '../../core/causality/container.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import {
@@ -8,6 +10,7 @@ import {
   decodedObjectKey,
   type Epoch,
   epoch as epochOf,
+  type NodeId,
   type ObjectKey,
   objectKey,
   type Partition,
@@ -21,15 +24,20 @@ import { hasAllHeads } from '../../core/kinds/outline.ts';
 import { pagedHeadIn } from '../../core/kinds/version.ts';
 import { totalsOfHead } from '../../core/pages/head.ts';
 import { isPageKey, PAGES_BUCKET } from '../../core/pages/page-keys.ts';
-import type { Permissions } from '../../membership/permissions.ts';
-import type { Admit } from '../../replica/admission.ts';
 import { type DamagedKeys, decodeStored } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
-import type { Replicas } from '../../replica/replicas.ts';
-import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
 
-export const LIST_KEYS = defineMethod('list', 30, { hasEpoch: true });
+/** Asks an owner for one page of the keys in some of its partitions. */
+export const LIST_KEYS: OwnerMethod<ListRequest, OwnedPage> = {
+  ...defineMethod('list', 30, { hasEpoch: true }),
+  handle: listOwned,
+  writeRequest,
+  readRequest,
+  writeReply,
+  readReply,
+  workOf: ({ listed, partitions }) => `${listed} of ${partitions.length === 1 ? 'one' : 'many'}`,
+};
 
 /**
  * - `heads`: like `values`, but large values are empty, except those of CRDTs.
@@ -39,7 +47,7 @@ export type Listed = (typeof LISTED)[number];
 
 const LISTED = ['keys', 'values', 'buckets', 'heads'] as const;
 
-export const hasContainers = (listed: Listed): boolean => listed === 'values' || listed === 'heads';
+const hasContainers = (listed: Listed): boolean => listed === 'values' || listed === 'heads';
 
 export interface ListRequest extends PageShape {
   readonly epoch: Epoch;
@@ -60,15 +68,28 @@ export interface OwnedPage extends KeyPage<ListedKey> {
   readonly partitions: readonly Partition[];
 }
 
-export interface ListDeps {
-  readonly replicas: Replicas;
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly admit: Admit;
-  readonly permissions: Pick<Permissions, 'isReadable'>;
+/** Asks one owner. Undefined if it can read none of the partitions, or does not reply while the caller `waits`. */
+export async function fetchPage(
+  ownerQueries: OwnerQueries,
+  owner: NodeId,
+  request: ListRequest,
+  timeoutMs: number,
+  waits: 'until late' | 'until timeout',
+): Promise<OwnedPage | undefined> {
+  let page: OwnedPage | undefined;
+  await ownerQueries.ask(LIST_KEYS, {
+    queries: [{ owners: [owner], missing: 1 }],
+    timeoutMs,
+    requestFor: () => request,
+    accept(_owner, _batch, reply) {
+      if (reply.partitions.length > 0) page = reply;
+    },
+    isOptional: () => waits === 'until late',
+  });
+  return page;
 }
 
-/** Allows for an uneven distribution of keys over the partitions. */
+/** A partition is scanned for this many times its share of a page, since keys are not spread evenly. */
 const SPREAD = 1.25;
 /** After this many entries, which take 2 us each, the event loop serves other requests. */
 const YIELD_ENTRIES = 500;
@@ -89,14 +110,11 @@ const KEPT_BYTES = 4096;
  * need, and more where these were too few: 1.3 are read for each listed key, as long as the page has several keys of
  * each partition.
  */
-export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: number): Promise<OwnedPage> {
-  const { replicas, store, clock, admit, permissions } = deps;
+async function listOwned(deps: CoordinatorDeps, request: ListRequest, withinMs: number): Promise<OwnedPage> {
+  const { replicas, store, clock } = deps;
   const { epoch, limit, order, listed } = request;
-  const isServed = ({ partition, mayHaveSkipped }: PartitionScan): boolean => {
-    admit('list', { epoch, partition });
-    // If a record is damaged, another owner has to list the partition.
-    return permissions.isReadable(partition) && replicas.of(partition).damaged.size === 0 && !mayHaveSkipped;
-  };
+  const isServed = ({ partition, mayHaveSkipped }: PartitionScan): boolean =>
+    readableClock(deps, epoch, partition) !== undefined && !mayHaveSkipped;
   const endMs = clock.monotonicMs() + withinMs / 2;
   let scans = request.partitions.map((partition) => new PartitionScan(deps, partition, request)).filter(isServed);
   const count = Math.ceil((SPREAD * limit) / Math.max(1, scans.length));
@@ -120,10 +138,24 @@ export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: 
   }
   const page = cutPage(keysOf(scans, found), scans, request);
   const { entries, next } = hasContainers(listed) ? withContainers(deps, page, request) : page;
-  // Only now may a large value have turned out to be damaged.
+  // The scan reads only the outline of a large value, so damage within one has not shown until now.
   scans = scans.filter(isServed);
   await store.durable(store.lastSequence, replicas.ownership.durability(epoch));
   return { entries: keysOf(scans, entries), next, partitions: scans.map(({ partition }) => partition) };
+}
+
+/**
+ * The clock of a partition that this node can list. Undefined if another owner must list it, because this one is
+ * resyncing or has a damaged record. Errors: conflict (as `Ownership.check`).
+ */
+export function readableClock(
+  { replicas, admit, permissions }: CoordinatorDeps,
+  epoch: Epoch,
+  partition: Partition,
+): DotSet | undefined {
+  admit('list', { epoch, partition });
+  const { causalClock, damaged } = replicas.of(partition);
+  return permissions.isReadable(partition) && damaged.size === 0 ? causalClock : undefined;
 }
 
 function keysOf(scans: readonly PartitionScan[], keys: readonly ScannedKey[]): readonly ScannedKey[] {
@@ -138,6 +170,7 @@ interface ScannedKey {
   readonly container?: Container | undefined;
 }
 
+/** Reads the visible keys of one partition in order, a few at a time. */
 class PartitionScan {
   /** Everything up to this key has been scanned. */
   private lastKey: ObjectKey;
@@ -147,7 +180,7 @@ class PartitionScan {
   private readonly failedReadsBefore: number;
 
   constructor(
-    private readonly deps: ListDeps,
+    private readonly deps: CoordinatorDeps,
     readonly partition: Partition,
     private readonly request: ListRequest,
   ) {
@@ -235,7 +268,7 @@ class PartitionScan {
 
 /** The page ends where the values exceed the limit. */
 function withContainers(
-  { replicas }: ListDeps,
+  { replicas }: CoordinatorDeps,
   page: KeyPage<ScannedKey>,
   { listed, order }: ListRequest,
 ): KeyPage<ScannedKey> {
@@ -276,15 +309,14 @@ export function unlessDamaged<T>(replica: PartitionReplica, key: ObjectKey, read
 /** A flag beside the kind of listing. */
 const REVERSE = 0x80;
 
-/** The epoch comes first in every message about partitions. */
-export function writeListRequest(out: ByteWriter, request: ListRequest): void {
+function writeRequest(out: ByteWriter, request: ListRequest): void {
   const { epoch, partitions, range, limit, order, listed } = request;
   out.varint(epoch).u8(LISTED.indexOf(listed) | (order.isReverse ? REVERSE : 0));
   out.varint(limit).string(range.from).string(range.to);
   writeList(out, partitions, (partition) => out.varint(partition));
 }
 
-function readListRequest(source: ByteReader): ListRequest {
+function readRequest(source: ByteReader): ListRequest {
   const sent = epochOf(source.varint());
   const code = source.u8();
   const listed = LISTED[code & ~REVERSE];
@@ -292,11 +324,10 @@ function readListRequest(source: ByteReader): ListRequest {
   const limit = source.varint();
   const range = { from: readKey(source), to: readKey(source) };
   const partitions = readList(source, () => partitionOf(source.varint()));
-  source.end();
   return { epoch: sent, partitions, range, limit, order: keyOrder(code >= REVERSE), listed };
 }
 
-function writeOwnedPage(out: ByteWriter, { partitions, entries, next }: OwnedPage): void {
+function writeReply(out: ByteWriter, { partitions, entries, next }: OwnedPage): void {
   writeList(out, partitions, (partition) => out.varint(partition));
   writeList(out, next === undefined ? [] : [next], (key) => out.string(key));
   writeList(out, entries, ({ key, container }) => {
@@ -305,26 +336,14 @@ function writeOwnedPage(out: ByteWriter, { partitions, entries, next }: OwnedPag
   });
 }
 
-/** Values are views into the source. */
-export function readOwnedPage(source: ByteReader): OwnedPage {
+function readReply(source: ByteReader): OwnedPage {
   const partitions = readList(source, () => partitionOf(source.varint()));
   const [next] = readList(source, () => readKey(source));
   const entries = readList(source, (): ListedKey => {
     const key = readKey(source);
     return source.u8() === 0 ? { key } : { key, container: readContainer(source) };
   });
-  source.end();
   return { partitions, entries, next };
-}
-
-export function listHandler(deps: ListDeps): RequestHandler {
-  const out = new ByteWriter();
-  return async (body, request) => {
-    const listRequest = readListRequest(body);
-    const page = await listOwned(deps, listRequest, request.deadlineMs - deps.clock.monotonicMs());
-    writeOwnedPage(out.reset(), page);
-    request.reply(out.view());
-  };
 }
 
 /** Bounds and cursors need not be existing keys. */

@@ -1,5 +1,7 @@
 import { StoreError } from '../../contracts/errors.ts';
-import { type ByteReader, ByteWriter } from '../../core/bytes.ts';
+import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
+import type { OwnerMethod } from '../../coordinator/queries/owner-queries.ts';
+import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import {
   type Container,
   EMPTY_CONTAINER,
@@ -33,16 +35,25 @@ import {
 } from '../../core/ids.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import { hasAllHeads } from '../../core/kinds/outline.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
 import { decodeStored } from '../../replica/partition/damaged-records.ts';
 import { keysOfDots } from '../../replica/partition/dot-log.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
-import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
-import { type ListDeps, type ListedKey, listedBytes, readList, unlessDamaged } from '../listings/key-listing.ts';
+import { type ListedKey, listedBytes, readableClock, readList, unlessDamaged } from './owned-keys.ts';
 
-/** Asks for the causal clocks of some partitions, and the changes since the clocks that are sent, if any. */
-export const LIST_CHANGES = defineMethod('changes', 33, { hasEpoch: true });
+/**
+ * Asks an owner for the causal clocks of some partitions, and for the keys that have changed since the clocks that are
+ * sent. Change feeds read the keys. Listings send no clocks, and only learn whether the owners agree.
+ */
+export const LIST_CHANGES: OwnerMethod<ChangesRequest, readonly PartitionChanges[]> = {
+  ...defineMethod('changes', 33, { hasEpoch: true }),
+  handle: changedKeys,
+  writeRequest,
+  readRequest,
+  writeReply,
+  readReply,
+  workOf: () => 'changes',
+};
 
 /** A reader's clock of a partition. Undefined: it only asks for the owner's clock. */
 export interface PartitionPosition {
@@ -54,7 +65,7 @@ export interface ChangesRequest {
   readonly epoch: Epoch;
   readonly range: KeyRange;
   readonly positions: readonly PartitionPosition[];
-  /** As the kind of listing `heads`. */
+  /** Large values may be empty, as in a listing of `heads`. */
   readonly onlyHeads?: boolean;
 }
 
@@ -66,10 +77,6 @@ export interface PartitionChanges {
   readonly entries: readonly ListedKey[] | undefined;
 }
 
-export interface ChangesDeps extends Omit<ListDeps, 'clock'> {
-  readonly currentView: () => MembershipView | undefined;
-}
-
 /** Limits of one reply, which always has at least one key. */
 const KEYS_MAX = 1000;
 const BYTES_MAX = 1024 * 1024;
@@ -78,7 +85,7 @@ const BYTES_MAX = 1024 * 1024;
  * Change feed: returns the changes since the readers' clocks, once they are durable (rule reply-after-flush). Omits
  * partitions that are unreadable here, or behind the reader's clock. Errors: conflict (as `Ownership.check`).
  */
-export async function changedKeys(deps: ChangesDeps, request: ChangesRequest): Promise<readonly PartitionChanges[]> {
+async function changedKeys(deps: CoordinatorDeps, request: ChangesRequest): Promise<readonly PartitionChanges[]> {
   const { store } = deps;
   const retirements = [...(deps.currentView()?.state.retirements.values() ?? [])];
   const budget = { keys: KEYS_MAX, bytes: BYTES_MAX };
@@ -96,7 +103,7 @@ export async function changedKeys(deps: ChangesDeps, request: ChangesRequest): P
 }
 
 function partitionChanges(
-  deps: ChangesDeps,
+  deps: CoordinatorDeps,
   { epoch, range, onlyHeads }: ChangesRequest,
   { partition, clock }: PartitionPosition,
   retirements: readonly Retirement[],
@@ -133,7 +140,7 @@ function partitionChanges(
 }
 
 /** Errors: storage-failed. */
-function headsOf({ store }: ChangesDeps, replica: PartitionReplica, key: ObjectKey): Container {
+function headsOf({ store }: CoordinatorDeps, replica: PartitionReplica, key: ObjectKey): Container {
   const heads = unlessDamaged(replica, key, () => {
     const found = store.readOutline(replica.partition, key);
     return found === undefined ? EMPTY_CONTAINER : decodeStored(replica.partition, found.object);
@@ -141,21 +148,10 @@ function headsOf({ store }: ChangesDeps, replica: PartitionReplica, key: ObjectK
   return heads !== undefined && hasAllHeads(heads) ? heads : replica.container(key);
 }
 
-/** The clock of a partition that this node can list, else undefined. Errors: conflict (as `Ownership.check`). */
-export function readableClock(
-  { replicas, admit, permissions }: Omit<ListDeps, 'store' | 'clock'>,
-  epoch: Epoch,
-  partition: Partition,
-): DotSet | undefined {
-  admit('list', { epoch, partition });
-  const { causalClock, damaged } = replicas.of(partition);
-  return permissions.isReadable(partition) && damaged.size === 0 ? causalClock : undefined;
-}
-
 const withFloors = (clock: DotSet, partition: Partition, retirements: readonly Retirement[]): DotSet =>
   union(clock, adoptableFloors(clock, partition, retirements));
 
-/** Enumerates the writes that a floor stands for. Undefined if they are no longer known. */
+/** Replaces each floor by the writes of retired incarnations that it stands for. Undefined if these are forgotten. */
 function expandFloors(
   missing: DotSet,
   known: DotSet,
@@ -178,7 +174,7 @@ function expandFloors(
   return dots;
 }
 
-export function writeChangesRequest(out: ByteWriter, { epoch, range, positions, onlyHeads }: ChangesRequest): void {
+function writeRequest(out: ByteWriter, { epoch, range, positions, onlyHeads }: ChangesRequest): void {
   out.varint(epoch).string(range.from).string(range.to).varint(positions.length);
   for (const { partition, clock } of positions) {
     out.varint(partition).u8(clock === undefined ? 0 : 1);
@@ -187,16 +183,15 @@ export function writeChangesRequest(out: ByteWriter, { epoch, range, positions, 
   if (onlyHeads) out.u8(1);
 }
 
-function readChangesRequest(source: ByteReader): ChangesRequest {
+function readRequest(source: ByteReader): ChangesRequest {
   const sent = epochOf(source.varint());
   const range = { from: decodedObjectKey(source.string()), to: decodedObjectKey(source.string()) };
   const positions = readList(source, () => ({ partition: partitionOf(source.varint()), clock: readClock(source) }));
   const onlyHeads = source.remaining > 0 && source.u8() === 1;
-  source.end();
   return { epoch: sent, range, positions, onlyHeads };
 }
 
-function writeChanges(out: ByteWriter, changes: readonly PartitionChanges[]): void {
+function writeReply(out: ByteWriter, changes: readonly PartitionChanges[]): void {
   out.varint(changes.length);
   for (const { partition, clock, entries } of changes) {
     writeDotSet(out.varint(partition), clock);
@@ -207,28 +202,13 @@ function writeChanges(out: ByteWriter, changes: readonly PartitionChanges[]): vo
   }
 }
 
-/** Values are views into the source. */
-export function readChanges(source: ByteReader): readonly PartitionChanges[] {
-  const changes = readList(source, (): PartitionChanges => {
+function readReply(source: ByteReader): readonly PartitionChanges[] {
+  const readEntry = (): ListedKey => ({ key: decodedObjectKey(source.string()), container: readContainer(source) });
+  return readList(source, (): PartitionChanges => {
     const [id, clock] = [partitionOf(source.varint()), readDotSet(source)];
-    const entries = source.u8() === 0 ? undefined : readList(source, () => readEntry(source));
+    const entries = source.u8() === 0 ? undefined : readList(source, readEntry);
     return { partition: id, clock, entries };
   });
-  source.end();
-  return changes;
-}
-
-function readEntry(source: ByteReader): ListedKey {
-  return { key: decodedObjectKey(source.string()), container: readContainer(source) };
 }
 
 const readClock = (source: ByteReader): DotSet | undefined => (source.u8() === 0 ? undefined : readDotSet(source));
-
-export function changesHandler(deps: ChangesDeps): RequestHandler {
-  return async (body, request) => {
-    const changes = await changedKeys(deps, readChangesRequest(body));
-    const out = new ByteWriter();
-    writeChanges(out, changes);
-    request.reply(out.view());
-  };
-}
