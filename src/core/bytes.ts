@@ -257,3 +257,10 @@ export function bufferOf(bytes: Uint8Array): Buffer {
 
 /** Whether the text is well-formed UTF-16. Node would encode half a surrogate pair as a replacement character. */
 export const isWellFormed = (text: string): boolean => text.isWellFormed();
+
+/** Reads a count, and that many items of at least one byte each. Errors: DecodeError. */
+export function readList<Item>(source: ByteReader, read: () => Item): Item[] {
+  const length = source.varint();
+  if (length > source.remaining) throw new DecodeError('a list longer than the message');
+  return Array.from({ length }, read);
+}

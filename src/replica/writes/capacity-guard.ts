@@ -8,7 +8,7 @@ import { visibleEntries } from '../../core/kinds/crdt/crdt-kind.ts';
 import { isRemoval, isTombstone } from '../../core/kinds/encoded-version.ts';
 import { contentBytes, crdtBytes, statsOf, valuesIn } from '../../core/kinds/sibling-stats.ts';
 import { pagedBytesOf } from '../../core/kinds/weight.ts';
-import type { PageClaim } from '../../features/collections/pages/page-messages.ts';
+import type { PageClaim } from '../../features/collections/pages/page-store.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Quotas } from './quotas.ts';
 

@@ -7,9 +7,9 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a head is proposed while only its proposer has the new pages',
     rule: 'pages-before-head',
-    file: 'features/collections/pages/page-writer.js',
-    find: 'await replicatePages(deps, deps.pageStore.create(address, some, birth, claim), electorate);',
-    replace: 'deps.pageStore.create(address, some, birth, claim);',
+    file: 'features/collections/pages/change-pages.js',
+    find: 'await replicatePages(deps, changes, electorate, timeoutMs);',
+    replace: '',
     seedsMax: 5,
     ...COMMON,
   },

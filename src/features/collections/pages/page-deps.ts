@@ -1,4 +1,5 @@
 import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
+import type { HedgeDelay } from '../../../core/hedging/hedge-delay.ts';
 import type { PageCache } from './page-cache.ts';
 import type { PageHolds } from './page-holds.ts';
 import type { PageStore } from './page-store.ts';
@@ -7,5 +8,7 @@ export interface PageDeps extends CoordinatorDeps {
   readonly pageStore: PageStore;
   readonly pageCache: PageCache;
   readonly pageHolds: PageHolds;
+  readonly fetchHedge: HedgeDelay;
+  readonly stageHedge: HedgeDelay;
   readonly newPageId: () => string;
 }

@@ -1,16 +1,14 @@
 import { StoreError } from '../../../contracts/errors.ts';
-import { endsWithin, sleep } from '../../../contracts/ports.ts';
-import { requireView } from '../../../coordinator/coordinator-deps.ts';
-import { ByteWriter, tryDecode } from '../../../core/bytes.ts';
-import type { NodeId, ObjectKey, Partition } from '../../../core/ids.ts';
+import { sleep } from '../../../contracts/ports.ts';
+import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import { MissingPages, mapWithPages, type Page } from '../../../core/pages/page.ts';
-import { writeAddress } from '../../../replica/messages/key-address.ts';
 import { type PageReference, referencesOfHead, referencesOfPage } from '../tree/page-format.ts';
-import { lacksSpace } from './owner-space.ts';
+import { fetchPages } from './fetch-pages.ts';
+import { lacksSpace } from './owner-states.ts';
 import type { PageAccess } from './page-access.ts';
 import type { PageDeps } from './page-deps.ts';
-import { FETCH_PAGES, readPages, writeNames } from './page-messages.ts';
 
+/** The timeout of a fetch that no single request waits for. */
 const FETCH_MS = 2000;
 /** What one computation may fetch. It stays in memory until the computation succeeds. */
 const FETCHED_BYTES_MAX = 128 * 1024 * 1024;
@@ -27,6 +25,8 @@ export class PageReader implements PageAccess {
     private readonly deps: PageDeps,
     private readonly partition: Partition,
     private readonly key: ObjectKey,
+    /** For each fetch, since a large value may need any number of them. */
+    private readonly timeoutMs = FETCH_MS,
   ) {}
 
   read(name: string): Uint8Array {
@@ -70,7 +70,7 @@ export class PageReader implements PageAccess {
     return this.deps.pageHolds.hold(this.partition, this.key, head);
   }
 
-  /** Until half of the reserve is used, this node can afford removals that wait in the tree. */
+  /** A removal that waits in the tree takes space. This node affords that until half of its disk's reserve is used. */
   isShortOfSpace(): boolean {
     return lacksSpace(this.deps, this.partition, 'catchUp');
   }
@@ -92,29 +92,23 @@ export class PageReader implements PageAccess {
       await this.fetchSome(missing);
   }
 
-  /** A reply has a limited size. */
+  /** Fetches at least one of the pages. A reply has a limited size, and its sender may lack some. */
   private async fetchSome(names: readonly string[]): Promise<void> {
-    const { clock, hedge } = this.deps;
+    const { deps, partition, key } = this;
     if (this.fetchedBytes > FETCHED_BYTES_MAX) {
       const detail = `the command needs more than ${FETCHED_BYTES_MAX} bytes from other nodes: send it to an owner of the key`;
       throw new StoreError('value-too-large', detail, { outcome: 'not_applied', retryable: false });
     }
-    const before = this.fetched.size;
-    const isDone = (): boolean => this.fetched.size > before;
-    const asked = new Set<Promise<void>>();
-    for (const owner of this.otherHolders()) {
-      const call: Promise<void> = this.fetchFrom(owner, names).then(() => void asked.delete(call));
-      asked.add(call);
-      await endsWithin(clock, hedge.delayMs, Promise.race(asked));
-      if (isDone()) return;
+    for (const { name, bytes } of await fetchPages(deps, { partition, key }, names, this.timeoutMs)) {
+      this.fetched.set(name, deps.pageCache.add(name, bytes));
+      this.fetchedBytes += bytes.length;
     }
-    while (asked.size > 0 && !isDone()) await Promise.race(asked);
-    if (isDone() || names.some((name) => this.pin(name))) return;
+    if (names.some((name) => this.pin(name))) return;
     const detail = 'no owner that can be reached has a part of the collection, which may have changed meanwhile';
     throw new StoreError('quorum-impossible', detail, { outcome: 'not_applied', retryable: true });
   }
 
-  /** Keeps a page that has arrived otherwise, since the cache may drop it. False if this node lacks it. */
+  /** Whether this node has the page now. If so, it is kept until the computation ends, even if the cache drops it. */
   private pin(name: string): boolean {
     try {
       this.fetched.set(name, this.read(name));
@@ -122,32 +116,6 @@ export class PageReader implements PageAccess {
     } catch (error) {
       if (error instanceof MissingPages) return false;
       throw error;
-    }
-  }
-
-  private otherHolders(): readonly NodeId[] {
-    const { self, detector, clock } = this.deps;
-    const nowMs = clock.monotonicMs();
-    const others = requireView(this.deps)
-      .holdersOf(this.partition)
-      .filter(({ id }) => id !== self);
-    const rankOf = (id: NodeId): number => Number(!detector.isPreferred(id, nowMs));
-    return others.map(({ id }) => id).sort((one, other) => rankOf(one) - rankOf(other));
-  }
-
-  private async fetchFrom(owner: NodeId, names: readonly string[]): Promise<void> {
-    const { calls, pageCache } = this.deps;
-    const out = new ByteWriter();
-    writeAddress(out, { epoch: requireView(this.deps).epoch, partition: this.partition, key: this.key });
-    writeNames(out, names);
-    const pages = await new Promise<readonly Page[] | undefined>((resolve) =>
-      calls.call(owner, FETCH_PAGES, out.view(), FETCH_MS, (outcome) =>
-        resolve(outcome.kind === 'reply' ? tryDecode(() => readPages(outcome.body)) : undefined),
-      ),
-    );
-    for (const { name, bytes } of pages ?? []) {
-      this.fetched.set(name, pageCache.add(name, bytes));
-      this.fetchedBytes += bytes.length;
     }
   }
 }

@@ -1,54 +1,48 @@
 import { StoreError } from '../../../contracts/errors.ts';
-import type { Sequence, Store } from '../../../contracts/ports.ts';
+import type { Sequence, SpaceClaim } from '../../../contracts/ports.ts';
+import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import { ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import { type Container, dotsOf, replaceCovered } from '../../../core/causality/container.ts';
-import type { Actor } from '../../../core/causality/dot.ts';
+import type { Actor, Dot } from '../../../core/causality/dot.ts';
 import { dotSetOf, union } from '../../../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/kinds/version.ts';
 import type { Page } from '../../../core/pages/page.ts';
 import { pageKeyOf } from '../../../core/pages/page-keys.ts';
-import type { MembershipView } from '../../../membership/membership-view.ts';
-import type { Permissions } from '../../../membership/permissions.ts';
-import { type Admit, checkBackpressure } from '../../../replica/admission.ts';
+import { checkBackpressure } from '../../../replica/admission.ts';
 import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
-import type { HybridClock } from '../../../replica/hybrid-clock.ts';
-import { type KeyAddress, readAddress } from '../../../replica/messages/key-address.ts';
-import type { Replicas } from '../../../replica/replicas.ts';
-import type { RequestHandler } from '../../../rpc/incoming.ts';
+import type { KeyAddress } from '../../../replica/messages/key-address.ts';
 import { type Ballot, readBallot, writeBallot } from '../../linearizable/paxos/ballot.ts';
-import {
-  type PageChange,
-  type PageChanges,
-  type PageClaim,
-  readNames,
-  readPageChanges,
-  writePages,
-} from './page-messages.ts';
 
-export interface PageStoreDeps {
-  readonly replicas: Replicas;
-  readonly store: Store;
-  readonly hlc: HybridClock;
-  readonly permissions: Permissions;
-  readonly admit: Admit;
-  readonly currentView: () => MembershipView | undefined;
-}
+/** Decides how much of a disk's reserve the pages may use. */
+export type PageClaim = Extract<SpaceClaim, 'copying' | 'growing' | 'replacing'>;
 
-export interface StoredPage {
-  /** Only a version with at most this ballot can be the first to refer to the page (rule sweep-older-pages). */
+export interface NewPages {
+  readonly pages: readonly Page[];
+  /** Only a version with at most this ballot can be the first to refer to the pages (rule sweep-older-pages). */
   readonly birth: Ballot;
-  readonly bytes: Uint8Array;
+  readonly claim: PageClaim;
 }
 
-/** The size from which pages go into another message. */
-export const PAGE_MESSAGE_BYTES = 512 * 1024;
+interface PageChange {
+  readonly name: string;
+  readonly dot: Dot;
+  /** Without siblings for a delete. */
+  readonly container: Container;
+}
+
+/** What an owner has done to the pages of one key, and the other owners must merge. */
+export interface PageChanges extends KeyAddress {
+  readonly changes: readonly PageChange[];
+  readonly claim: PageClaim;
+}
+
 /** About what the record of a page has beside its content and its owner's key: name, dot, timestamp and birth. */
 const RECORD_BYTES = 64;
 
 /** This node's copies of pages. Each is written once and deleted once, by ordinary writes with dots of their own. */
 export class PageStore {
-  constructor(private readonly deps: PageStoreDeps) {}
+  constructor(private readonly deps: CoordinatorDeps) {}
 
   /** Undefined also if the record is damaged: other owners have the page, and it is restored like any record. */
   read(partition: Partition, owner: ObjectKey, name: string): Uint8Array | undefined {
@@ -61,18 +55,14 @@ export class PageStore {
   }
 
   /** Stores new pages, and returns what the other owners need. Errors: conflict, not-ready, overloaded, disk-full. */
-  create(address: KeyAddress, pages: readonly Page[], birth: Ballot, claim: PageClaim): PageChanges {
+  create(address: KeyAddress, { pages, birth, claim }: NewPages): PageChanges {
     const actor = this.actorFor(address);
-    this.checkDisk(
-      address.key,
-      pages.map(({ bytes }) => bytes),
-      claim,
-    );
+    this.requireSpace(address.key, pages, claim);
     const changes = pages.map((page) => this.write(address, actor, page.name, this.versionOf(page, birth)));
     return { ...address, changes, claim };
   }
 
-  /** As {@link PageStore.create}. */
+  /** Deletes pages, and returns what the other owners need. Errors: conflict, not-ready, overloaded. */
   delete(address: KeyAddress, names: readonly string[]): PageChanges {
     const actor = this.actorFor(address);
     const replica = this.deps.replicas.of(address.partition);
@@ -84,8 +74,8 @@ export class PageStore {
   /** Merges another owner's changes. Errors: as {@link PageStore.create}, and storage-failed. */
   merge({ epoch, partition, key: owner, changes, claim }: PageChanges): Sequence {
     const { replicas, admit, store } = this.deps;
-    const versions = changes.flatMap(({ container }) => container.siblings.map(({ version }) => version));
-    this.checkDisk(owner, versions, claim);
+    const versions = changes.flatMap(({ container }) => container.siblings.map(({ version }) => ({ bytes: version })));
+    this.requireSpace(owner, versions, claim);
     for (const { name, dot, container } of changes) {
       const key = pageKeyOf(owner, name);
       admit('replicate', { epoch, partition, key, dots: [dot], container });
@@ -128,40 +118,19 @@ export class PageStore {
   }
 
   /** Each page is a record, which the store rounds up to whole blocks. Errors: disk-full. */
-  checkDisk(owner: ObjectKey, pages: readonly Uint8Array[], claim: PageClaim): void {
-    const sizes = pages.map(({ length }) => RECORD_BYTES + owner.length + length);
+  requireSpace(owner: ObjectKey, pages: readonly Pick<Page, 'bytes'>[], claim: PageClaim): void {
+    const sizes = pages.map(({ bytes }) => RECORD_BYTES + owner.length + bytes.length);
     if (sizes.length > 0) this.deps.replicas.capacity.requireSpace(sizes, claim);
   }
 }
 
 const out = new ByteWriter();
 
-/** Two owners may have stored the same page. Errors: DecodeError. */
-export function pageIn({ siblings: [first] }: Container): StoredPage | undefined {
+/** If two owners have staged the same page, it has two siblings with equal content, and either will do. Errors: DecodeError. */
+export function pageIn({
+  siblings: [first],
+}: Container): { readonly birth: Ballot; readonly bytes: Uint8Array } | undefined {
   if (first === undefined) return undefined;
   const source = new ByteReader(decodeVersion(first.version, 0).value);
   return { birth: readBallot(source), bytes: source.rest() };
-}
-
-/** Flushes regardless of the cluster's durability, as an acceptor does. */
-export function changePagesHandler(pages: PageStore, store: Pick<Store, 'durable'>): RequestHandler {
-  return (body, request) =>
-    request.replyAfter(store.durable(pages.merge(readPageChanges(body)), 'flush'), new Uint8Array(0));
-}
-
-/** Pages never change, so any node that has one may send it, whatever its role and state. */
-export function fetchPagesHandler(pages: PageStore): RequestHandler {
-  return (body, request) => {
-    const { partition, key } = readAddress(body);
-    const found: Page[] = [];
-    let size = 0;
-    for (const name of readNames(body)) {
-      const bytes = pages.read(partition, key, name);
-      if (bytes !== undefined) found.push({ name, bytes });
-      size += bytes?.length ?? 0;
-      if (size >= PAGE_MESSAGE_BYTES) break;
-    }
-    writePages(out.reset(), found);
-    request.reply(out.view());
-  };
 }

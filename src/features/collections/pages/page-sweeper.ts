@@ -12,11 +12,11 @@ import { decodeStored, rethrowIfBug } from '../../../replica/partition/damaged-r
 import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
 import { type Ballot, ballotOf, compareBallots, maxBallot, NO_BALLOT } from '../../linearizable/paxos/ballot.ts';
 import { enqueueRequest, type ProposerDeps } from '../../linearizable/requests/proposers.ts';
-import { lacksSpace } from './owner-space.ts';
+import { replicatePages } from './change-pages.ts';
+import { lacksSpace } from './owner-states.ts';
 import type { Hold } from './page-holds.ts';
 import { PageReader } from './page-reader.ts';
 import { pageIn } from './page-store.ts';
-import { replicatePages } from './page-writer.ts';
 import { type SweepBacklog, type SweepCandidate, summaryIn } from './sweep-backlog.ts';
 
 const TICK_MS = 1000;
@@ -29,6 +29,7 @@ const HURRIED_MS = 250;
 /** How long the other owners leave a key to its proposer. One whose disk is full waits only the grace period. */
 const TAKEOVER_MS = 30_000;
 const ROUND_MS = 2000;
+const DELETE_MS = 5000;
 const SCAN_PAGES = 64;
 const SCAN_BYTES = 256 * 1024;
 const DELETED_AT_ONCE = 128;
@@ -292,7 +293,7 @@ export class PageSweeper {
       const view = requireView(this.deps);
       const { electorate } = acceptorCalls.votersOf(view, { partition, key, level: 'quorum' }, 'accept');
       const changes = pageStore.delete({ epoch: view.epoch, partition, key }, names.splice(-DELETED_AT_ONCE));
-      await replicatePages(this.deps, changes, electorate);
+      await replicatePages(this.deps, changes, electorate, DELETE_MS);
     }
   }
 

@@ -2,7 +2,7 @@
 
 import type { LocalChannel } from '../../../coordinator/driver/channel.ts';
 import type { Page } from '../../../core/pages/page.ts';
-import type { PageClaim } from '../../collections/pages/page-messages.ts';
+import type { PageClaim } from '../../collections/pages/page-store.ts';
 
 /** Fetches or stores pages. To the driver, it is a message to this node. */
 export interface PageWork {

@@ -23,7 +23,7 @@ import type { NewVersions } from '../../../replica/writes/new-versions.ts';
 import { isRejection } from '../../../rpc/transport/rejection.ts';
 import type { StagedPages } from '../../collections/pages/page-access.ts';
 import { PageReader } from '../../collections/pages/page-reader.ts';
-import { stagePages } from '../../collections/pages/page-writer.ts';
+import { stagePages } from '../../collections/pages/stage-pages.ts';
 import { wholeValue } from '../../collections/pages/whole-value.ts';
 import { mayBeChosenLater } from '../paxos/acceptor.ts';
 import { ballotOf } from '../paxos/ballot.ts';
@@ -73,7 +73,7 @@ export async function readLinearizable(
   const [found] = siblings;
   if (found === undefined || !isPaged(found)) return { siblings, context: '', quorum, lastWrite };
   const key = objectKey(request.bucket, request.key);
-  const pages = new PageReader(deps, deps.partitionOf(key), key);
+  const pages = new PageReader(deps, deps.partitionOf(key), key, request.timeoutMs);
   const shown = request.paged === true ? { ...found, pages } : await wholeValue(found, pages, deps.valueBytes);
   return { siblings: [shown], context: '', quorum };
 }

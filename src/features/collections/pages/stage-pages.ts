@@ -1,0 +1,120 @@
+/**
+ * The message `stagePages`: pages that the receiver, an owner, is to store on a majority. The reply is empty. It serves
+ * values that are computed outside a Paxos round and at any node, such as the copy of another key.
+ */
+import { StoreError } from '../../../contracts/errors.ts';
+import { requireView } from '../../../coordinator/coordinator-deps.ts';
+import { askNodes } from '../../../coordinator/driver/ask-nodes.ts';
+import { type Timestamp, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
+import type { ObjectKey, Partition } from '../../../core/ids.ts';
+import type { Page } from '../../../core/pages/page.ts';
+import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
+import type { RequestHandler } from '../../../rpc/incoming.ts';
+import { defineMethod } from '../../../rpc/method.ts';
+import { CLOCK_SKEW_MS_MAX } from '../../linearizable/paxos/acceptor.ts';
+import { type Ballot, ballotAt, NO_BALLOT } from '../../linearizable/paxos/ballot.ts';
+import type { AcceptorCalls } from '../../linearizable/proposer/acceptor-calls.ts';
+import { storePages } from './change-pages.ts';
+import { othersByPreference } from './owner-states.ts';
+import type { StagedPages } from './page-access.ts';
+import type { PageDeps } from './page-deps.ts';
+import { inMessages, readPages, writePages } from './page-lists.ts';
+
+export const STAGE_PAGES = defineMethod('stagePages', 41, { hasEpoch: true });
+
+export interface PageWriterDeps extends PageDeps {
+  readonly acceptorCalls: AcceptorCalls;
+}
+
+interface StageRequest extends Omit<KeyAddress, 'epoch'> {
+  readonly pages: readonly Page[];
+  readonly birth: Timestamp;
+}
+
+const LEASE_MS_MIN = 10_000;
+/** The lease grows with the size of the value, at a rate that every healthy cluster exceeds. */
+const LEASE_BYTES_PER_MS = 500;
+
+/**
+ * Stores the pages of a put before that is proposed (rule pages-before-head). A value may need any number of messages,
+ * so each gets the request's `timeoutMs`, as does the put that follows.
+ *
+ * A sweep deletes unreferenced pages once the key has a ballot above their birth (rule sweep-older-pages). The put's
+ * ballot is not known yet, so the pages get a birth in the future: a lease, within which staging and put must end.
+ * Ballots follow wall clocks, which can jump, so the key's ballot is read in the end to confirm the lease.
+ *
+ * Errors: those of {@link storePages}, deadline-exceeded.
+ */
+export async function stagePages(
+  deps: PageWriterDeps,
+  partition: Partition,
+  key: ObjectKey,
+  { batches, bytes }: StagedPages,
+  timeoutMs: number,
+  readBallot: () => Promise<Ballot>,
+): Promise<void> {
+  const { clock, peerClocks } = deps;
+  const leaseMs = LEASE_MS_MIN + bytes / LEASE_BYTES_PER_MS;
+  const endMs = clock.monotonicMs() + leaseMs;
+  const latestMs = peerClocks.nowMs() + leaseMs + CLOCK_SKEW_MS_MAX;
+  const birth = timestampAt(latestMs + timeoutMs + CLOCK_SKEW_MS_MAX);
+  const requireInTime = (ballot: Ballot): void => {
+    if (clock.monotonicMs() > endMs || Math.max(peerClocks.nowMs(), timestampMs(ballot.timestamp)) > latestMs)
+      throw new StoreError('deadline-exceeded', 'the value was not stored in time', { outcome: 'not_applied' });
+  };
+  for await (const batch of batches)
+    for (const pages of inMessages(batch)) {
+      await stageAtAnyOwner(deps, { partition, key, pages, birth }, timeoutMs);
+      requireInTime(NO_BALLOT);
+    }
+  requireInTime(await readBallot());
+}
+
+/**
+ * A hedge can make two owners store the same pages. That costs space, but is safe: both copies of a page have the same
+ * bytes and birth, so readers and sweeps may use either. One that is stored after a sweep is garbage for the next.
+ */
+async function stageAtAnyOwner(deps: PageWriterDeps, request: StageRequest, timeoutMs: number): Promise<void> {
+  const { self, detector, clock, permissions } = deps;
+  const { partition, key, pages, birth } = request;
+  const view = requireView(deps);
+  if (view.owns(self, partition) && permissions.actorOf(partition) !== undefined)
+    return stageHere(deps, request, timeoutMs);
+  const ready = view.readersOf(partition).filter(({ id }) => detector.mayCoordinate(id, clock.monotonicMs()));
+  const { outcome, failures } = await askNodes(deps, {
+    method: STAGE_PAGES,
+    nodes: othersByPreference(deps, ready),
+    hedge: deps.stageHedge,
+    batchSize: pages.length,
+    timeoutMs,
+    encode(out) {
+      writeAddress(out, { epoch: view.epoch, partition, key });
+      writePages(out.varint(birth), pages);
+    },
+    decode() {},
+    isEnough: (replies) => replies.size > 0,
+  });
+  if (outcome === 'enough') return;
+  const refusal = failures.findLast((failure) => failure.code !== undefined);
+  const { code = 'quorum-impossible', reason = 'no owner can be reached' } = refusal ?? {};
+  throw new StoreError(code, reason, { outcome: 'not_applied' });
+}
+
+function stageHere(
+  deps: PageWriterDeps,
+  { partition, key, pages, birth }: StageRequest,
+  timeoutMs: number,
+): Promise<void> {
+  const view = requireView(deps);
+  const { electorate } = deps.acceptorCalls.votersOf(view, { partition, key, level: 'quorum' }, 'accept');
+  const address = { epoch: view.epoch, partition, key };
+  return storePages(deps, address, electorate, { pages, birth: ballotAt(birth), claim: 'growing' }, timeoutMs);
+}
+
+export function stagePagesHandler(deps: PageWriterDeps): RequestHandler {
+  return async (body, request) => {
+    const staged = { ...readAddress(body), birth: body.varint() as Timestamp, pages: readPages(body) };
+    await stageHere(deps, staged, request.workMs(deps.clock.monotonicMs()));
+    request.reply(new Uint8Array(0));
+  };
+}

@@ -1,0 +1,91 @@
+/** Rules no-single-wait and bounded-waits, for the messages that carry pages. All times are virtual. */
+import { beforeEach, describe, expect, it } from 'vitest';
+import { partition } from '../../../src/core/ids.ts';
+import { List } from '../../../src/features/collections/types/list.ts';
+import { pagedValue } from '../../../src/features/collections/types/stored-value.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { itemsUpTo, LargeList } from '../../support/large-lists.ts';
+import { errorOf, get, put } from '../../support/requests.ts';
+
+const ITEMS = itemsUpTo(20);
+const TIMEOUT_MS = 500;
+let cluster: InProcessCluster;
+let list: LargeList;
+let owners: readonly string[];
+let first: string;
+let outsider: string;
+
+beforeEach(async () => {
+  cluster = new InProcessCluster({ nodes: 5, partitions: 1 });
+  await cluster.start();
+  list = new LargeList(cluster);
+  await list.createBucket();
+  owners = (cluster.node('n1').membership.view?.readersOf(partition(0)) ?? []).map(({ id }) => id);
+  first = owners[0] as string;
+  outsider = cluster.ids.find((id) => !owners.includes(id)) as string;
+});
+
+/** Writes the list as COPY and RENAME do. Throws if the request outlasts its timeout. */
+function copyThrough(node: string) {
+  let ids = 0;
+  const { pages, ...head } = pagedValue({ type: 'list', items: List.of(ITEMS) }, 'copy', () => `p${ids++}`);
+  const change = { kind: 'put', ...head, meta: [] } as const;
+  const staged = { batches: [pages], bytes: 40_000 };
+  const request = put(list.key, '', { bucket: list.bucket, change, staged, timeoutMs: TIMEOUT_MS });
+  return cluster.settle(cluster.node(node).api.keys.write(request), TIMEOUT_MS + 10);
+}
+
+describe('the copy of a large list', () => {
+  it('is hedged around a frozen first owner, and survives sweeps after that owner has stored it too', async () => {
+    cluster.pause(first);
+    await copyThrough(outsider);
+    cluster.resume(first);
+    await cluster.pass(8000);
+    for (const owner of owners) expect(await list.items(owner)).toEqual(ITEMS);
+  });
+
+  it('leaves no page behind if the frozen owner stores it only after the key was deleted', async () => {
+    cluster.pause(first);
+    await copyThrough(outsider);
+    await list.send(outsider, ['DEL']);
+    cluster.resume(first);
+    await cluster.pass(100);
+    const pages = () => owners.flatMap((id) => list.pagesAt(id));
+    expect(pages()).not.toEqual([]);
+    for (let seconds = 0; seconds < 100 && pages().length > 0; seconds++) await cluster.pass(1000);
+    expect(pages()).toEqual([]);
+  });
+
+  it.each(['an owner', 'another node'])('fails by its deadline without a majority, through %s', async (through) => {
+    for (const owner of owners.slice(1)) cluster.pause(owner);
+    const { code, details } = await errorOf(copyThrough(through === 'an owner' ? first : outsider));
+    expect([code, details.outcome]).toEqual(['quorum-impossible', 'not_applied']);
+  });
+});
+
+describe('a node that fetches pages', () => {
+  async function pagesAtOutsider() {
+    await copyThrough(first);
+    const request = get(list.key, { bucket: list.bucket, paged: true, timeoutMs: TIMEOUT_MS });
+    const [head] = (await cluster.settle(cluster.node(outsider).api.keys.get(request))).siblings;
+    if (head?.pages === undefined) throw new Error('expected a paged value');
+    return head.pages;
+  }
+
+  it('counts its hedge around a frozen owner like any other', async () => {
+    const pages = await pagesAtOutsider();
+    const { hedges } = cluster.node(outsider);
+    const before = hedges.hedged;
+    cluster.pause(first);
+    await cluster.settle(pages.fetchMissing(['copy.p0']), TIMEOUT_MS);
+    expect(Buffer.from(pages.read('copy.p0')).toString()).toContain(ITEMS[0]);
+    expect(hedges.hedged).toBe(before + 1);
+  });
+
+  it('fails by the timeout of its request if all owners are frozen', async () => {
+    const pages = await pagesAtOutsider();
+    for (const owner of owners) cluster.pause(owner);
+    const error = await errorOf(cluster.settle(pages.fetchMissing(['copy.p0']), TIMEOUT_MS + 10));
+    expect(error.code).toBe('quorum-impossible');
+  });
+});
