@@ -16,7 +16,7 @@ export interface SeenMember {
   /** Whether any heartbeat has arrived over the current connection. */
   readonly wasHeard: boolean;
   readonly condition: Condition;
-  /** Without one it may not create dots for writes. */
+  /** Whether it has an incarnation, without which it cannot coordinate writes. */
   readonly hasIncarnation: boolean;
   /** The first release that this node is compatible with, if the member runs an older one. */
   readonly neededRelease?: string | undefined;

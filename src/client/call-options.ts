@@ -330,7 +330,7 @@ export function checkCall(options: object, kind: keyof typeof UNSUPPORTED): void
 export function checkConditions(options: object, kind: keyof typeof UNSUPPORTED): void {
   const given: PutOptions & ReadOptions & UpdateOptions & Pick<PostResult, 'etag'> = options;
   const { ifMatch, ifAbsent, etag, context } = given;
-  // The program has not chosen the fields of a result that it passes for its content type and metadata.
+  // A program may pass a whole result as options, for its content type and metadata. Its other fields are no mistake.
   const isResult = 'facts' in options || 'lastModified' in options;
   const [names, reason] = UNSUPPORTED[kind];
   for (const name of names)

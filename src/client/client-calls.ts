@@ -18,7 +18,7 @@ export interface KeyTarget {
   readonly bucket: string;
   /** Undefined: the server generates one. */
   readonly key?: string;
-  /** By default, only a write without a causal context does: its bucket may be linearizable. */
+  /** Default: only for a write without a causal context, since in a linearizable bucket the first owner proposes it. */
   readonly prefersFirstOwner?: boolean;
 }
 

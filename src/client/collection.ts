@@ -96,7 +96,7 @@ export class Collection {
         return { url, body };
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
-        // Older nodes say `not-found` of the path itself.
+        // Only a missing key has an epoch. Without one, the node is of a release that lacks this route.
         if (error.code === 'not-found' && error.problem.epoch !== undefined) return undefined;
         if (!NODE_FAILED.has(error.code)) throw error;
         nodes.failed(url);

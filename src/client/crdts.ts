@@ -148,7 +148,7 @@ export class FieldMap<Fields extends object = Record<string, unknown>> extends C
     options: OperationOptions = {},
   ): Promise<void> {
     const updates = Object.entries(fields);
-    // A Map has no entries here either, and is rejected.
+    // Nothing is sent for an empty update. A Map looks empty to `Object.entries` too, so encoding must reject it.
     if (updates.length === 0) return void encodeValue({ json: fields });
     const members = (part: 'add' | 'remove') =>
       updates.flatMap(([field, update]) => memberNames(field, fieldsOf(update)[part]));

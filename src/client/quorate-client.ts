@@ -370,7 +370,8 @@ export class QuorateClient extends ClusterAdmin {
     });
     if (response.status !== 200) throw isRead ? problemOf(response) : writeProblemOf(response);
     const results = batchResults(response, bucket, items);
-    // Other nodes may be able to serve these items. But an overloaded owner would get its keys back from them.
+    // If the node has failed some items, other nodes are asked first from now on. Not so for an overloaded owner with
+    // ring-aware routing: the others would only forward the items to it.
     const isNodeFailure = ({ code }: ClientError): boolean =>
       NODE_FAILED.has(code) && (code !== 'overloaded' || this.router === undefined);
     if (results.some((one) => one.kind === 'failed' && isNodeFailure(one.error))) this.transport.avoid(response);
@@ -473,5 +474,5 @@ export class QuorateClient extends ClusterAdmin {
 
 const targetOf = (bucket: string, key: string): KeyTarget => ({ path: objectPath(bucket, key), bucket, key });
 
-/** A retry must state its age, and a write in a batch has none of its own. */
+/** Whether the write is a retry. It must send its own `Idempotency-Age`, which an item of a batch cannot. */
 const isAlone = ({ firstSentMs }: SentOptions): boolean => firstSentMs !== undefined;

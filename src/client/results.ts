@@ -179,7 +179,7 @@ export function siblingOf(sibling: unknown, response: NodeResponse, path: string
   return withContent({ dot, ...contentOf(fields, response), lastModified: timestamp, ...end, ...merged }, path);
 }
 
-/** Its value must not look empty. */
+/** A collection that is too large to be listed. Reading its value throws, so that nobody takes it for empty. */
 function tooLargeSibling(facts: Omit<Sibling, keyof Content>, fields: Fields, path: string): Sibling {
   const { members, bytes } = fieldsOf(fields.tooLarge);
   const tooLarge = { members: Number(members), bytes: Number(bytes) };

@@ -70,7 +70,7 @@ export function batchValuesMax({ valueBytes }: HttpLimits): number {
   return Math.max(BATCH_VALUES_MAX, valueBytes / 2);
 }
 
-/** Most connections are idle. */
+/** Connections allowed for each concurrent request. It is more than one, because most connections are idle. */
 const CONNECTIONS_PER_REQUEST = 4;
 const CONNECTIONS_FLOOR = 1024;
 /** A node that could serve fewer clients than this refuses to start. */

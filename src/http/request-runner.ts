@@ -96,7 +96,7 @@ function checkHead(http: HttpContext, ctx: RequestContext): void {
     method.length + (incoming.url ?? '').length + LINE_EXTRA_BYTES,
     bytesMax,
   );
-  // RFC 9110 allows omitting it if there is no body, but Java's clients then hang or throw.
+  // RFC 9110 allows omitting `100 Continue` if there is no body, but Java's clients then hang or throw.
   if (!ctx.hasBody) ctx.sendContinue();
   const { host, contentRange, transferEncoding } = ctx.headers;
   // A proxy may disagree on where such a request ends (RFC 9112 6.1).

@@ -19,7 +19,7 @@ import type { RequestContext } from './request/request-context.ts';
 import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
 import { guarded, type Handler, run } from './request-runner.ts';
 
-/** `secure`: TLS; default: clients are not encrypted. `other`: a second protocol on the same port. */
+/** Without `tls`, clients are not encrypted. `other` creates a second protocol for the same port, such as Redis. */
 export function createHttpServer(
   options: HttpOptions,
   tls?: TlsOptions,

@@ -12,7 +12,7 @@ export interface CompactionTurnsDeps {
   readonly onFatal: (error: Error) => void;
 }
 
-/** Also the time for which a claim stands before it counts: several heartbeats. */
+/** A node also waits this long after its claim, so that the heartbeats with concurrent claims can arrive. */
 const POLL_MS = 1000;
 
 /**

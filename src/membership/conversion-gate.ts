@@ -14,7 +14,10 @@ import { commandIn } from './raft-group/raft-storage.ts';
  * come to another state. So the leader checks it before it appends the command.
  */
 export class ConversionGate {
-  /** By converting bucket: the members that have closed it. Those before a snapshot are unknown, and must retry. */
+  /**
+   * `closers`: for each converting bucket, the members that have closed it. Snapshots do not record them, so a member
+   * that has closed a bucket before the snapshot is rejected, and must begin again.
+   */
   constructor(private readonly closers = new Map<string, readonly NodeId[]>()) {}
 
   applied(command: Command, before: ClusterState | undefined, after: ClusterState | undefined): void {
@@ -33,7 +36,8 @@ export class ConversionGate {
     const last = unapplied.reduce((before, entry) => atEnd.follow(before, entry), state);
     const isCompleted = last !== undefined && consistencyOf(last, bucket) === 'linearizable';
     if (isCompleted || atEnd.closers.get(bucket)?.includes(origin.member)) return command;
-    // Every release rejects a plan for an epoch that is over. That tells the proposer, and voids its duplicates.
+    // The proposal is replaced by one with the same origin that every release rejects: a plan for a past epoch. So the
+    // proposer gets an error, and duplicates of its proposal get the same result (rule apply-commands-once).
     return { kind: 'apply', origin, epoch: epoch(1), ownership: [] };
   }
 

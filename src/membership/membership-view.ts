@@ -5,7 +5,10 @@ import { invariant } from '../core/invariant.ts';
 import { FallbackPlacement } from '../core/ring/fallback-placement.ts';
 import { type PreferenceList, preferenceList, type Ring } from '../core/ring/preference-list.ts';
 
-/** The cluster state of one epoch, indexed for requests. Immutable. */
+/**
+ * The cluster state, indexed for requests: this is where they look up a partition's owners and fallbacks on the ring. A
+ * view is immutable, so a request that keeps one sees consistent owners while the state changes.
+ */
 export class MembershipView {
   readonly epoch: Epoch;
   private readonly readers: readonly (readonly Member[])[];
@@ -106,7 +109,10 @@ export class MembershipView {
     return change.others.includes(number) && !owners.includes(number) && !change.done.includes(number);
   }
 
-  /** Whether the node fetches the partition, but may wait for disk space. Not if an owner is lost: copies are missing. */
+  /**
+   * Whether the node fetches the partition, and may wait for disk space first. It may not if an owner was declared
+   * lost, because the partition has too few replicas until the fetch is done.
+   */
   mayPostponeFetch(node: NodeId, partition: Partition): boolean {
     return this.isFetching(node, partition) && this.readersOf(partition).every(({ state }) => state !== 'down');
   }

@@ -40,11 +40,11 @@ import { dueReport } from './self-report.ts';
 const PROVISIONAL_AFTER_MS = 5000;
 const PROVISIONAL_RETRY_MS = 500;
 /**
- * How long a node that has reached a foreign cluster searches for its own. Shorter than a start waits for silent peers,
- * so that it gets no incarnation meanwhile.
+ * How long a node that has reached a foreign cluster searches for its own, before it exits. `StaleFolderCheck` waits
+ * longer than this for silent peers, so a node with the wrong folder exits before it can get an incarnation.
  */
 const FIND_OWN_MS = 500;
-/** A step that takes longer is proposed again. */
+/** The timeout of proposals that background work makes, and repeats after a failure. */
 const STEP_MS = 2000;
 const NEXT_REPORT_MS = 50;
 const REPORT_RETRY_MS = 1000;
@@ -53,7 +53,17 @@ const REPORT_RETRY_MS = 1000;
 export const OBJECTS_VANISHED =
   'the disk has lost objects of a partition: it is not served until every other owner has told what is missing';
 
-/** This node's view of the cluster, its permissions, its failure detector, and its part in the metadata group. */
+/**
+ * What a node knows about its cluster. There are two sources, and neither changes the other:
+ *
+ * - Members, owners and settings are *agreed*, by Raft (`raft-group/`). Each new cluster state becomes a {@link
+ *   MembershipView}, which requests read without waiting for the group. The methods here propose changes.
+ * - Which peers are up is *observed*, by each node for itself, from heartbeats (`failure-detection/`). That decides
+ *   whom a request asks, but only an operator removes a member.
+ *
+ * At its start, a node finds its cluster, checks that its data folder is the latest, and gets an incarnation
+ * (`joining/`). Until then, {@link Permissions} limits what it serves.
+ */
 export class Membership {
   readonly detector = new FailureDetector();
   readonly catchUp: CatchUp;
@@ -201,7 +211,8 @@ export class Membership {
     if (cause === 'outdated') return this.groupMembership.replaced();
     if (cause === 'too-old') return void this.tooOld.add(peer);
     this.foreignPeers.add(peer);
-    // A node with a confirmed folder continues. If neither is confirmed, either folder may be the wrong one.
+    // One of the two nodes has the wrong data folder. It can be this one only if it has no incarnation, and is known
+    // not to be the peer only if that has one (`isConfirmed`).
     if (this.permissions.actor !== undefined || !isConfirmed || this.isSearchingCluster) return;
     this.isSearchingCluster = true;
     // Another cluster may run at a member's former address. This node is at fault only if it finds no member.
@@ -301,7 +312,10 @@ export class Membership {
     return this.propose((origin) => ({ kind: 'touched', origin, bucket, since }), timeoutMs, 'conflict');
   }
 
-  /** When a change of now takes effect: after the timestamps that other nodes have given, though their clocks differ. */
+  /**
+   * The timestamp from which a change that is made now takes effect. It is ahead by the largest difference between two
+   * nodes' clocks, so that every write before the change has an earlier one.
+   */
   private effectiveAt(): Timestamp {
     return timestampAt(this.peerClocks.nowMs() + 2 * SKEW_MS_MAX);
   }
@@ -365,7 +379,7 @@ export class Membership {
     this.shownEpoch = Math.max(this.shownEpoch, epoch);
   }
 
-  /** Whether another node has shown a later epoch. False proves nothing. */
+  /** Whether a message of another node has had a later epoch. If not, the view may still be outdated. */
   get isViewOutdated(): boolean {
     return this.shownEpoch > (this.current?.epoch ?? 0);
   }
@@ -389,8 +403,8 @@ export class Membership {
   }
 
   /**
-   * The owners with which the partition has yet to sync (rule catch-up-after-loss). One declared lost counts only while
-   * it is up.
+   * The owners with which the partition has yet to sync (rule catch-up-after-loss). One that an operator has excepted
+   * counts again while it is up, since its writes can then be fetched after all.
    */
   waitsFor(view: MembershipView, partition: Partition): readonly Member[] {
     const { self, clock } = this.options;
@@ -401,6 +415,7 @@ export class Membership {
     });
   }
 
+  /** Proposes this node's machine and address, until the cluster state agrees with its configuration. */
   private async report(): Promise<void> {
     const { self, config, clock, hasSharedPort = false } = this.options;
     const own = config.nodes.find(({ id }) => id === self);
@@ -480,7 +495,8 @@ export class Membership {
     if (this.current?.epoch !== state.epoch) {
       this.options.logger.info({ epoch: state.epoch, members: state.members.length }, 'cluster state');
       const isCurrent = this.permissions.actor !== undefined;
-      // A joining node already knows all members. States from before it joined name fewer.
+      // A node that joins replays old states, which may lack members that it knows from its introduction. It must stay
+      // connected to these, so states from before its admission are skipped.
       if (isCurrent || state.members.some(({ id }) => id === this.options.self))
         this.peers.setMembers(state.members, isCurrent);
       if (isCurrent) this.peerClocks.keepOnly(state.members);
@@ -500,7 +516,8 @@ export class Membership {
   private readProvisionally(): void {
     const { clock, logger } = this.options;
     if (this.permissions.mayRead || this.isStopped || this.current === undefined) return;
-    // A leader will soon decide whether this folder is the latest. A foreign peer suggests that it is the wrong one.
+    // Keeps waiting if there is a leader, which will soon decide whether this folder is the latest; and if a peer
+    // belongs to another cluster, because then this may be the wrong folder altogether.
     if (this.leader !== undefined || this.foreignPeers.size > 0)
       return void clock.after(PROVISIONAL_RETRY_MS, () => this.readProvisionally());
     logger.warn({}, 'no metadata leader: reads are answered from this data folder, be it the latest or not');

@@ -1,4 +1,3 @@
-/** Which requests with the default quorums the reachable nodes can serve, now and after one more loss. */
 import { requirementsOf } from '../../coordinator/routing/request-plan.ts';
 import type { BucketRecord } from '../../core/cluster/bucket-properties.ts';
 import type { ClusterState, Member } from '../../core/cluster/cluster-state.ts';
@@ -36,6 +35,7 @@ interface Group {
   readonly owners: readonly Member[];
 }
 
+/** Tells which requests with the default quorums the reachable nodes can serve, now and after one more loss. */
 export class Availability {
   /** The cluster's own come first. */
   readonly quorums: readonly DefaultQuorum[];
@@ -124,7 +124,7 @@ export class Availability {
 
 function abilityOf({ seen, isUp, condition, hasIncarnation }: SeenMember): Ability {
   const { mayCoordinate, isStalled, isFull, isCatchingUp, awaitsIncarnation } = condition;
-  // Reads do not wait for a hanging disk. But a node that does not answer some calls may not answer any.
+  // A member that is stalled by its disk still serves reads. One whose calls time out is assumed to serve nothing.
   const responds = seen === 'up' || (seen === 'stalled' && isStalled === true);
   const takesValues = seen === 'up' && isFull !== true;
   return {

@@ -4,13 +4,14 @@ import type { NodeId } from '../../core/ids.ts';
 import type { SeenMember } from '../seen-members.ts';
 import { formatDuration, type Problem } from './problem-text.ts';
 
-/** A disk that needs less for a flush is slow. It does not hang, even if it seems so during each flush. */
+/** A disk whose flushes take less than this is reported as slow, even though it counts as stalled during each one. */
 const HANGS_MS = 5000;
 const LOSSES: readonly Finding['kind'][] = ['receives-nothing', 'sends-nothing', 'one-way', 'cut'];
 
 /** The kinds of findings that are about one node. */
 export type Trouble = 'paused' | 'busy' | 'slow-disk' | 'slow-network' | 'receives-nothing' | 'sends-nothing';
 
+/** The slow nodes and faulty links that the members' reports reveal, as one node sees them. */
 export class Findings {
   readonly all: readonly Finding[];
   private readonly unheard: readonly NodeId[];
@@ -24,7 +25,8 @@ export class Findings {
     this.unheard = reports.find(({ id }) => id === self)?.report.unheard ?? [];
     const nodes = members.flatMap((one) => reports.find(({ id }) => id === one.member.id) ?? []);
     const found = diagnose(nodes).filter((finding) => !hasWorseDisk(finding, members));
-    // A node that receives nothing has no reports to diagnose that from.
+    // A node that receives nothing gets no reports, so `diagnose` cannot find that fault. It shows in that all peers
+    // are unheard, and several fell silent while their connections stayed open.
     const hasFallenSilent = members.filter(({ seen, wasHeard }) => seen === 'suspect' && wasHeard);
     const isDeaf = hasFallenSilent.length > 1 && this.unheard.length === members.length - 1;
     this.all = isDeaf ? [{ kind: 'receives-nothing', nodes: [self] }, ...found] : found;

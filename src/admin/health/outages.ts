@@ -1,4 +1,7 @@
-/** Zones and machines with no reachable node. That has one cause, so operators must not replace node after node. */
+/**
+ * Finds zones and machines without a reachable node. They are reported as one problem, because they have one cause, and
+ * an operator should not replace the nodes one by one.
+ */
 import { locationOf } from '../../core/cluster/member-location.ts';
 import { describeNodes } from '../../core/cluster/processes.ts';
 import type { NodeId } from '../../core/ids.ts';

@@ -252,7 +252,10 @@ export function memberProblems(context: HealthContext, view: MembershipView): re
   ];
 }
 
-/** Whether this node reaches a leader, or enough voters to elect one. A leader notices only later that it has lost them. */
+/**
+ * Whether this node reaches a leader, or enough voters to elect one. That it leads itself proves nothing, because a
+ * leader steps down only an election timeout after it has lost its majority.
+ */
 function hasMajority({ node, membership, members }: HealthContext): boolean {
   const up = members.all().flatMap(({ member, isUp }) => (isUp ? [member.id] : []));
   if (up.some((id) => id === membership.leader && id !== node.self)) return true;

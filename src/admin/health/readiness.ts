@@ -41,7 +41,7 @@ export class Readiness {
       return `this node ${CATCHING_UP}`;
     const index = this.partitionWithoutQuorum(view);
     if (index !== undefined) return `the default quorum of partition ${index} has not been reachable yet`;
-    // A node of another zone coordinates writes with the quorum of its own zone.
+    // With `local_quorum`, a coordinator in another zone reports on that zone's quorums, which this node does not need.
     const isLocal = [view.state.settings.r, view.state.settings.w].includes('local_quorum');
     for (const index of view.state.ownership.keys()) {
       const coordinators = view.readersOf(partition(index)).filter(({ id }) => members.mayCoordinate(id));

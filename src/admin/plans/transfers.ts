@@ -188,11 +188,11 @@ function copying(
   const previous = isCopied ? others : owners;
   const needed = isCopied ? [...new Set([...owners, ...others])] : others;
   const late = named(without(needed, [...done, ...lost]).toSorted((a, b) => a - b));
-  // Owners confirm the change only once they have heard from every other owner.
+  // An owner confirms the change only once it has heard from all others. So a silent one is named as the cause.
   const open = without([...new Set([...owners, ...others])], [...done, ...lost]);
   const silent = named(open).filter((id) => !reports.has(id));
   const [whom, why] = silent.length === 0 ? [late, ' to confirm the change'] : [silent, ', which does not answer'];
-  // Nearly every partition has different owners, so listing them would yield a separate reason for each.
+  // Many nodes are only counted: `quorate status` groups transfers by this text, which would differ for each partition.
   const rest = late.length === 0 ? null : `${whom.length > NAMED_MAX ? `${whom.length} nodes` : whom.join(', ')}${why}`;
   const fetching = without(next, previous);
   if (fetching.length === 0)

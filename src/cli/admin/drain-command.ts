@@ -60,7 +60,7 @@ async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<num
   }
 }
 
-/** A process that is down may have hints, and is not draining once it is back. */
+/** Drains one process. One that is down is waited for: it may have hints, and will not be draining once it is back. */
 async function drainNode(node: TargetNode): Promise<Pick<DrainView, 'waitsFor' | 'withoutQuorum'> & { node: string }> {
   const view = await unlessDown(node, clientOf(node.options).drain());
   return view ?? { node: node.id ?? '', waitsFor: ['its restart'] };

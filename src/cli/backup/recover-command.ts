@@ -33,7 +33,7 @@ const TIMEOUT_MS = 2000;
  * Errors: FatalError if the folder cannot be used, or there still is a majority.
  */
 export async function recover({ data, config, withoutTokens = false, yes = false }: RecoverOptions): Promise<number> {
-  // Opening it would create one.
+  // Checked first, because opening a store creates its folder.
   if (!existsSync(join(data, 'state'))) throw new FatalError(`${data} is not the data folder of a node`, 2);
   const { checksum32 } = await loadHashes();
   const store = await openStoreFolder({ folder: data, clock: systemClock, logger: onStderr, checksum32, failed });

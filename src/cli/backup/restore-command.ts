@@ -77,9 +77,10 @@ async function openBackup(folder: string, checksum32: Checksum32): Promise<OpenB
   const rejection = (reason: string) =>
     new FatalError(`${folder} is ${reason}: expected a folder that \`quorate backup\` created`, EXIT.usage);
   await requireFinished(folder);
-  // Opening would make one.
+  // Checked first, because opening a state folder creates it.
   if (!hasState(folder)) throw rejection('not a backup');
-  // The table of a node that was started on a backup has the mark until its first checkpoint, but lacks all changes.
+  // If a node was started on a backup, the state file is marked as a backup until the first checkpoint. But the node's
+  // changes are only in its log, which a restore would ignore.
   if (await hasLoggedChanges(join(folder, 'log'))) throw rejection(DATA_FOLDER);
   const state = await openStateFolder(folder);
   const copy = new BackupTable(state, checksum32);

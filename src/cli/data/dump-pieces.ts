@@ -9,7 +9,7 @@ import { FatalError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { TRANSIENT } from './key-writer.ts';
 
-/** Values cannot contain this, since their quotes are escaped. The operation of a map can. */
+/** Finds candidate lines without parsing them. Values have escaped quotes, but the operation of a map may match too. */
 const MARK = ',"tooLarge":{';
 const ATTEMPTS = 5;
 const PAUSE_MS = 500;

@@ -62,7 +62,7 @@ export class KeyWriter {
   private readonly done: KeyCount;
   private readonly open = new Set<string>();
   private openBytes = 0;
-  /** The earlier values of those that are deleted first. */
+  /** The values of keys that must be deleted before they are written, to put back if the write fails. */
   private readonly earlier = new Map<string, DumpedKey>();
   private isClosed = false;
   private ended = (): void => {};

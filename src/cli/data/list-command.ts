@@ -79,7 +79,7 @@ export async function changes(bucket: string, options: ChangesCommandOptions): P
   try {
     const { signal } = controller;
     for await (const event of clientOf({ url }).changes(bucket, { prefix, since, values: !keysOnly, signal })) {
-      // Elsewhere, heartbeats also reveal whether the reader is still there.
+      // Heartbeats are hidden on a terminal. They are written to a pipe, since only a write reveals that it is closed.
       const isHeartbeat = event.kind === 'cursor' && last === 'cursor';
       last = event.kind;
       if (event.kind === 'interrupted') say(`${event.error.message}: continues as soon as a node responds`);

@@ -9,6 +9,7 @@ export interface TextReader {
   end(): void | Promise<void>;
 }
 
+/** Detects a file's encoding and format from its first bytes, and passes it as UTF-8 to the reader for that format. */
 export class FileDecoder {
   /** Buffered until the format can be detected. */
   private beginning: Buffer | undefined = Buffer.alloc(0);

@@ -18,6 +18,7 @@ interface Failures {
   failed(name: string, error: unknown): void;
 }
 
+/** Turns the text of a dump, a table or a list of JSON objects into keys to write. */
 export class KeyReader {
   private count = 0;
 

@@ -11,9 +11,9 @@ const STARTING_MS_MAX = 30 * 60_000;
 export type Liveness = 'responsive' | 'silent' | 'hung';
 
 /**
- * Time is counted in checks, not read from a clock. While the whole machine is paused no check runs, so the pause does
- * not count as silence. Readiness plays no part: a process that is drained, or has lost its peers, still sends
- * heartbeats.
+ * Tells from its heartbeats whether a child process hangs. Time is counted in checks, not read from a clock: while the
+ * whole machine is paused no check runs, so the pause does not count as silence. Readiness plays no part, since a process
+ * that is drained, or has lost its peers, still sends heartbeats.
  */
 export class HangDetector {
   silentMs = 0;

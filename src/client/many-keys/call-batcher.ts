@@ -26,7 +26,7 @@ export type SendBatch = (
 
 const CALLS_MAX = 1000;
 const BYTES_MAX = 4 * 1024 * 1024;
-/** For calls of which none could be served. The first retry goes to another node; later ones follow a pause. */
+/** The most attempts in a row that serve no call. The first retry goes to another node; later ones follow a pause. */
 const ATTEMPTS_MAX = 4;
 const PAUSE_MS = 400;
 
@@ -118,7 +118,7 @@ export class CallBatcher {
   /** Never rejects. */
   private async run(group: Group): Promise<void> {
     await new Promise<void>((resolve) => {
-      // Then nothing is sent, and there is nothing to wait for.
+      // An aborted group sends nothing, so it need not wait for the groups before it.
       const ignoreSignal = whenAborted(group.options.signal, resolve);
       void Promise.all(group.after)
         .then(() => resolve())
@@ -174,7 +174,8 @@ export class CallBatcher {
     error: unknown,
   ): Promise<void> {
     const { status, outcome, detail } = error instanceof ClientError ? error.problem : NO_PROBLEM;
-    // Nothing was applied. Items after the invalid one are unchecked: each time, twice as many are sent alone.
+    // The node rejects the whole batch for its first invalid item. That item is sent alone, to get its own error. More
+    // may be invalid, so each rejection doubles the number sent alone. A batch that is too large is halved.
     const invalid = status === 400 ? /^items\.(\d+)/.exec(detail)?.[1] : undefined;
     const [from, to] =
       invalid === undefined

@@ -25,7 +25,10 @@ export type WaitKind = HedgedRequest | 'handshake';
 
 /** Scheduling and garbage collection often delay a healthy node by less than this. */
 const DELAY_MS_MIN = 10;
-/** The nodes use a multiple of the median. With a client's longer tail, that would spend the budget in calm times. */
+/**
+ * The nodes hedge after a multiple of the median. Clients see a longer tail of latencies, so that rule would use up
+ * their budget even while all nodes are healthy.
+ */
 const QUANTILE = 0.99;
 const SAMPLES = 256;
 /** The delay is computed after this many calls, and again after as many more. */

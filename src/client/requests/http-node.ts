@@ -29,7 +29,10 @@ export class HttpNode {
     this.probe = new HealthProbe(this.connections, () => this.raise('hangs'));
   }
 
-  /** Another node has served a request that this one got at `sentMs`. Alarms the queue once for each silence. */
+  /**
+   * Another node has served a request that this one got at `sentMs`. If this one has been silent since, the requests in
+   * its queue are told to hedge, once for each such silence.
+   */
   overtaken(sentMs: number): void {
     const { heardMs } = this.probe;
     if (heardMs >= sentMs || heardMs < this.lateMs) return;

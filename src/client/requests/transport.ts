@@ -25,6 +25,7 @@ export interface TransportRequest extends Omit<RoundRequest, 'isRead' | 'isIdemp
 /** How long starting nodes may take until they listen, if none does. */
 const LISTENING_MS = 5000;
 
+/** Sends each call to one node after another ({@link Round}), until one serves it or its time is up. */
 export class Transport implements RoundNodes {
   private readonly nodes = new Map<string, HttpNode>();
 
@@ -55,7 +56,8 @@ export class Transport implements RoundNodes {
           if (deadline.isAborted) throw abortedError(deadline, request.isRead, isUnknown(result));
           break;
         }
-        // A write that all have rejected is new again. Restarted owners can decide about it sooner than an old one.
+        // No node has applied the write, so its age starts again. That helps after a restart of the owners, which
+        // reject a write that is older than the receipts that they remember.
         if (firstSentMs === undefined && !isUnknown(result)) request = roundRequestOf(call);
         const next = await this.tryNodes(request, deadline);
         result = combined(result, next.result);

@@ -147,6 +147,10 @@ function create(command: CreateCommand): Applied {
   return { state, result: { kind: 'done', epoch: first } };
 }
 
+/**
+ * Gives a start of a member its incarnation, which is the command's log index, and so unique. The folder must know the
+ * start that got the previous one: otherwise it is an old copy, which has forgotten writes and votes.
+ */
 function newIncarnation(state: ClusterState, command: IncarnationCommand, index: LogIndex): Applied {
   const member = state.members.find(({ id }) => id === command.member);
   if (member === undefined) return rejected(state, 'unknown-member', `${command.member} is not a member`);
@@ -206,8 +210,9 @@ function changeBucket(state: ClusterState, { bucket, properties, stamp: timestam
   if (problem !== undefined) return rejected(state, 'invalid', problem);
   if (deletionOf(state, bucket) !== undefined) return rejected(state, 'moved', `${bucket} is being deleted`);
   const before = state.buckets.get(bucket);
-  // Such a command was made for the deleted bucket. The new one would become linearizable unchecked (rule
-  // convert-when-empty).
+  // Only a bucket that is converting or linearizable may be set to `refuse` directly. If it is neither, the command was
+  // made for a bucket that has been deleted since. It would make a new bucket of that name linearizable, without the
+  // check that it is empty (rule convert-when-empty).
   const skipsConversion = properties.conflict === 'refuse' && stage !== 'closed' && before?.conflict !== 'refuse';
   if (skipsConversion && state.deletions?.ended.some((one) => one.bucket === bucket))
     return rejected(state, 'moved', `${bucket} was deleted meanwhile`);
@@ -272,7 +277,7 @@ function stage(state: ClusterState, { change }: StageCommand): Applied {
     : done({ ...state, staged, epoch: nextEpoch(state) });
 }
 
-/** A change that others depend on stays: without it, they would block every later change. */
+/** Rejects discarding a change that other staged ones depend on. They would be invalid, and so block all staging. */
 function discard(state: ClusterState, { change }: DiscardCommand): Applied {
   const staged = change === undefined ? [] : state.staged.filter((one) => !isSameChange(one, change));
   if (change !== undefined && staged.length === state.staged.length)

@@ -11,7 +11,7 @@ import type { ClusterState, Deletions, Member, RunningDeletion } from './cluster
 import { withEntry } from './with-entry.ts';
 
 export const RUNNING_DELETIONS_MAX = 100;
-/** A message that is older than this many deletions is rejected, whatever its bucket. */
+/** How many ended deletions the state remembers. A message from before all of them is rejected, whatever its bucket. */
 export const ENDED_DELETIONS_MAX = 100;
 
 const NO_DELETIONS: Deletions = { running: [], ended: [] };
@@ -21,7 +21,7 @@ type WithDeletions = Pick<ClusterState, 'deletions'>;
 export const deletionOf = ({ deletions }: WithDeletions, bucket: string): RunningDeletion | undefined =>
   deletions?.running.find((one) => one.bucket === bucket);
 
-/** Whether any bucket is being deleted, or was after that epoch. It spares most messages a look at their bucket. */
+/** Whether any bucket is being deleted, or was after that epoch. If not, a message's bucket need not be checked. */
 export function hasDeletionsSince({ deletions }: WithDeletions, since: Epoch): boolean {
   return deletions !== undefined && (deletions.running.length > 0 || (deletions.ended.at(-1)?.epoch ?? 0) > since);
 }

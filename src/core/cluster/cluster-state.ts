@@ -42,7 +42,7 @@ export interface ClusterState {
   readonly access: ClusterAccess;
 }
 
-/** Of buckets: see {@link ./bucket-deletion.ts}. */
+/** The deletions of buckets: see {@link ./bucket-deletion.ts}. */
 export interface Deletions {
   readonly running: readonly RunningDeletion[];
   /** The latest ones, the oldest first. */

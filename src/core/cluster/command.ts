@@ -159,7 +159,10 @@ export interface PurgedCommand {
 export interface RetireCommand extends Retirement {
   readonly kind: 'retire';
   readonly origin: Origin;
-  /** Each member's incarnation when it agreed. A restart since voids the agreement: its folder may lack the promise. */
+  /**
+   * Each member's incarnation when it promised to reject late writes of the retired ones. If a member has restarted
+   * since, the command is rejected, because it may run on a data folder that lacks that promise.
+   */
   readonly lives: readonly MemberIncarnation[];
 }
 

@@ -125,7 +125,7 @@ function best(members: readonly Member[], count: number, isPreferred: (member: M
   return chosen;
 }
 
-/** A member that joins and votes already is as good as any. */
+/** Higher for a worse voter. A joining member that votes already has none, or the voters would change twice. */
 function voterPenalty(member: Member, isPreferred: (member: Member) => boolean): number {
   if (member.state === 'leaving') return 2;
   return member.state === 'joining' && !isPreferred(member) ? 1 : 0;

@@ -2,13 +2,13 @@
  * Live migration of partitions: their owners change while they are read and written, by joint quorums as in Raft's
  * joint consensus.
  *
- * | stage    | reads go to | write quorums of | it ends when                                            |
- * |----------|-------------|------------------|---------------------------------------------------------|
- * | stable   | the owners  | the owners       | the target names others                                 |
- * | joint    | old owners  | old and new      | each new owner has all that any old one had once fenced |
- * | switched | new owners  | new and old      | all are fenced, so nobody reads from the old ones       |
+ * | stage    | reads go to | write quorums of | it ends when                                                         |
+ * |----------|-------------|------------------|----------------------------------------------------------------------|
+ * | stable   | the owners  | the owners       | the target names others                                              |
+ * | joint    | old owners  | old and new      | each new owner has all that any old one had when entering this stage |
+ * | switched | new owners  | new and old      | all have entered this stage, so nobody reads from the old ones       |
  *
- * An owner is fenced once it rejects requests from earlier views.
+ * An owner has entered a stage once it rejects requests from the views of earlier ones.
  *
  * After these stages the partition is stable again. A former owner keeps its replica until the current ones have all of
  * it, and then drops it.

@@ -67,7 +67,8 @@ export function recoveredState(
   invariant(own !== undefined, `${self} is a member`);
   const metadata = foundingConfiguration([own.raft]);
   const since = epoch(first);
-  // The lost group may have moved partitions, so every other member counts as a former owner at first.
+  // The lost group may have moved partitions, so any member may hold the only copy of a write. As a former owner, it
+  // hands over whatever it has before it drops it (rule drop-after-handover).
   const ownership = before.ownership.map(({ owners }) => {
     const former = members.map(({ number }) => number).filter((number) => !owners.includes(number));
     return former.length === 0 ? { owners, since } : { owners, since, former };

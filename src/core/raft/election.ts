@@ -1,4 +1,8 @@
-/** Elections (Raft 5.2), with pre-votes (dissertation 9.6), and the timeouts that lead to them. */
+/**
+ * Leader election (Raft 5.2). A follower that has heard from no leader for its election timeout first asks whether it
+ * could win (pre-vote, dissertation 9.6). Only if a majority says yes does it begin a new term and ask for real votes.
+ * So a node that is cut off never raises its term, and cannot unseat the leader when it returns.
+ */
 import { term } from '../ids.ts';
 import type { MessageOf } from './message.ts';
 import { voteOfQuorum, votersOf } from './quorum.ts';
@@ -48,7 +52,10 @@ export function campaign(raft: RaftState): void {
   countVote(raft, raft.id, true);
 }
 
-/** Campaigns because the leader asks for it. No pre-vote: others would reject it, since they hear that leader. */
+/**
+ * Campaigns because the leader hands over to this node. It skips the pre-vote, which would fail: the others still hear
+ * from that leader.
+ */
 export function handleTimeoutNow(raft: RaftState): void {
   if (raft.role === 'leader' || !raft.isPromotable) return;
   raft.becomePreCandidate();

@@ -14,15 +14,19 @@ export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe';
   /** The last index up to which the logs match and the member has the entries on disk. Always below `next`. */
   match: LogIndex = logIndex(0);
-  /** The last index of each unacknowledged append, in ascending order. */
+  /** The last index of each append that the member has not acknowledged, in ascending order. */
   inflight: readonly LogIndex[] = [];
   /** Whether the member was heard from since the leader last checked its quorum. */
   recentlyActive = false;
+  /** The highest commit index that the member was sent. A higher one may need an empty append to tell it. */
   sentCommit: LogIndex = logIndex(0);
+  /** Whether sending waits for a reply: a probe is unanswered, or the window of appends is full. */
   private isWaiting = false;
+  /** The election timeouts that have passed since the snapshot was sent. */
   private snapshotTimeouts = 0;
 
   constructor(
+    /** The index of the next entry to send. While probing, it is a guess, which each rejection lowers. */
     public next: LogIndex,
     private readonly inflightMax: number,
   ) {}

@@ -16,10 +16,15 @@ const ENTRY_OVERHEAD_BYTES = 16;
  * 3. The snapshot covers everything up to `start`, and only committed entries.
  */
 export class RaftLog {
+  /** The latest snapshot, which is sent to members that need compacted entries. */
   snapshot: Snapshot;
+  /** The last entry that is known to be committed: every future leader has it. */
   committed: LogIndex;
+  /** The last entry that is on this node's disk. */
   persisted: LogIndex;
+  /** The last entry that the state machine has applied. */
   applied: LogIndex;
+  /** The entry just before the first of `entries`. */
   private start: EntryId;
   private entries: Entry[];
   /** A received snapshot that no Ready has contained yet. */

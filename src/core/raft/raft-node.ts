@@ -48,11 +48,20 @@ type RaftRejection = { readonly kind: 'refused'; readonly reason: 'no-leader' | 
 /**
  * A Raft server as a pure state machine (Ongaro and Ousterhout 2014; Ongaro's dissertation). It reads no clock and
  * sends nothing: it takes messages, ticks and requests, and lists the effects in {@link Ready}.
+ *
+ * The servers elect a leader ({@link ./election.ts}), which appends each proposal to its log and copies the log to the
+ * others ({@link ./replication.ts}). An entry is committed once a majority has it on disk, and every server applies the
+ * committed entries in the same order. {@link ./step.ts} dispatches the messages.
+ *
+ * The log holds only changes of the cluster state, never keys or values. `MetadataGroup` connects the machine to disk,
+ * network and clock.
  */
 export class RaftNode {
   private readonly raft: RaftState;
+  /** The hard state as of the latest Ready, to tell whether the next one must write it. */
   private hardState: HardState;
   private isReadyOutstanding = false;
+  /** The size of the proposals that wait in the outbox to be forwarded to the leader. */
   private forwardedBytes = 0;
 
   /** `stored` must be on disk already, a {@link foundingState} or {@link joiningState} too. */
@@ -93,7 +102,8 @@ export class RaftNode {
     const { raft } = this;
     if (raft.role === 'leader') return this.append(data);
     if (raft.leader === undefined) return rejected('no-leader');
-    // Messages wait for the flush. While it is slow, forwarded proposals are limited like a leader's uncommitted ones.
+    // The outbox is emptied only after a flush. Without this limit, proposals would pile up there while the disk is
+    // slow.
     const bytes = this.forwardedBytes + data.length;
     if (this.forwardedBytes > 0 && bytes > raft.config.uncommittedBytesMax) return rejected('dropped');
     this.forwardedBytes = bytes;
@@ -137,7 +147,8 @@ export class RaftNode {
       if (!handleReadIndex(raft, { from: raft.id, token })) return rejected('dropped');
     } else {
       if (raft.leader === undefined) return rejected('no-leader');
-      // Reads whose messages were lost get no reply. If they stayed, they would block all others under this leader.
+      // A read whose message was lost never gets a reply. So the oldest one makes room, or lost reads would use up the
+      // limit for as long as this leader stays.
       const [oldest = ''] = raft.forwardedReads;
       if (raft.forwardedReads.size >= raft.config.pendingReadsMax) raft.forwardedReads.delete(oldest);
       raft.forwardedReads.add(token);

@@ -44,6 +44,7 @@ export class RaftState {
   term: Term;
   vote: RaftId | undefined;
   leader: RaftId | undefined;
+  /** The replies to this node's current campaign: whether each voter has granted its vote. */
   readonly votes = new Map<RaftId, boolean>();
   /** The progress of every member, the leader included, in ascending order. Empty unless this node leads. */
   readonly progress = new Map<RaftId, Progress>();
@@ -55,13 +56,16 @@ export class RaftState {
    * new-id-after-loss).
    */
   isHalted = false;
-  /** No entry after this one changes the configuration. Kept at a leader. */
+  /** At a leader, the last entry that may change the configuration. The next change waits until it is applied. */
   lastReconfiguration: LogIndex = logIndex(0);
+  /** The voter to which this leader is handing over ({@link ./transfer.ts}). */
   transferee: RaftId | undefined;
   reads: ReadRounds;
+  /** At a follower, the tokens of the reads that it has asked the leader to confirm. */
   readonly forwardedReads = new Set<string>();
   confirmedReads: ConfirmedRead[] = [];
   outbox: RaftMessage[] = [];
+  /** Drawn again with each change of role, so that two candidates rarely split the votes twice. */
   private electionTimeout = 0;
 
   constructor(

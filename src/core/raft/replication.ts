@@ -1,4 +1,10 @@
-/** Log replication (Raft 5.3) and linearizable reads (dissertation 6.4), as the leader and its followers do them. */
+/**
+ * Log replication (Raft 5.3) and linearizable reads (dissertation 6.4), as the leader and its followers do them.
+ *
+ * Each append names the entry before it, and a follower accepts it only if it has that entry. So its log then equals
+ * the leader's up to the end of the append. After a rejection, the leader goes back until the logs match, and
+ * overwrites the rest. {@link Progress} tracks that for each follower, and {@link advanceCommit} counts the copies.
+ */
 import { type LogIndex, logIndex } from '../ids.ts';
 import { invariant } from '../invariant.ts';
 import type { MessageOf } from './message.ts';
@@ -50,7 +56,7 @@ function sendAppend(raft: RaftState, to: RaftId, progress: Progress): boolean {
 }
 
 function sendSnapshot(raft: RaftState, to: RaftId, progress: Progress): boolean {
-  // A node that is down would not receive it. Its first heartbeat reply leads back here.
+  // A snapshot is large, so none is sent to a member that may be down. Its next heartbeat reply causes a new attempt.
   if (!progress.recentlyActive) return false;
   raft.send(to, { kind: 'snapshot', snapshot: raft.log.snapshot });
   progress.becomeSnapshot(raft.log.snapshot.index);

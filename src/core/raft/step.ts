@@ -39,8 +39,9 @@ function enterTerm(raft: RaftState, message: RaftMessage): boolean {
 }
 
 /**
- * Tells a leader or pre-candidate of an earlier term about the later one. With pre-vote and check-quorum no election
- * would, and a node whose term is ahead of the group's could never rejoin it.
+ * Tells a leader or pre-candidate of an earlier term about this node's later one. In plain Raft, this node's next
+ * election would do that. But with pre-votes it begins none while the others have a leader, and it ignores that
+ * leader's messages as stale: it could never rejoin the group.
  */
 function handleStale(raft: RaftState, { from, kind }: RaftMessage): void {
   if (kind === 'append' || kind === 'heartbeat' || kind === 'snapshot') raft.send(from, { kind: 'stale-term' });

@@ -24,7 +24,8 @@ export interface Entry extends EntryId {
 
 /**
  * Voters count towards quorums; learners only receive the log. During a joint configuration, `outgoing` holds the
- * previous voters, and every decision needs a majority of both sets. Otherwise it is empty.
+ * previous voters, and every decision needs a majority of both sets. The metadata group leaves it empty, because it
+ * changes one voter at a time (rule one-voter-at-a-time).
  */
 export interface Configuration {
   readonly voters: readonly RaftId[];

@@ -54,9 +54,12 @@ export function fairShares(members: readonly Holder[], partitions: number, repli
 }
 
 /**
- * Lets all groups share by weight. Those beyond their limits are set to them, either those below or those above, and
- * the others share again. If the groups below lack more than the others have too much, all levels can only fall, so
- * they will not rise above their limits again; and the reverse.
+ * Shares the replicas among the groups by weight. A group whose share is outside its limits is fixed at the limit, and
+ * the others share the rest again, until all shares fit.
+ *
+ * Each pass fixes only the groups below their limits, or only those above, whichever deviate more in total. If those
+ * below do, raising them leaves less for all others, so they would still be below in the next pass: fixing them is
+ * final. Those above may then fit after all. The reverse holds too.
  */
 function poolsOf(groups: readonly SpreadGroup<Holder>[], replicas: number): Pools {
   const limited = new Map<SpreadGroup<Holder>, number>();
@@ -84,7 +87,8 @@ function poolsOf(groups: readonly SpreadGroup<Holder>[], replicas: number): Pool
 /** Shares `replicas` by weight among the subgroups, none of which gets more than one. */
 function filled(subgroups: readonly Subgroup[], replicas: number): Pools {
   const weights = subgroups.map(weightOf);
-  // At level 1/x a subgroup of weight w holds min(1, w/x) of every partition: full from w = x on.
+  // If weight x earns one replica of every partition, a subgroup of weight w gets min(1, w/x). Finds the lowest such x
+  // among the weights for which the replicas suffice: subgroups of at least that weight are full.
   const x = Math.min(...weights.filter((at) => sum(weights.map((weight) => Math.min(at, weight))) <= replicas * at));
   const full = subgroups.filter((_, index) => (weights[index] ?? 0) >= x);
   const rest = subgroups.filter((subgroup) => !full.includes(subgroup)).flat();
@@ -97,7 +101,10 @@ function filled(subgroups: readonly Subgroup[], replicas: number): Pools {
   );
 }
 
-/** The members' total share. They are whole pools and at most part of one more, because the levels nest. */
+/**
+ * The total share of one member, one zone or one group. Zones, machines and members nest, so these members make up
+ * whole pools, and a part of at most one more. The sum thus has a single denominator, and stays exact.
+ */
 function shareOf(members: readonly Holder[], pools: Pools, partitions: number): Share {
   let whole = 0;
   let subgroup: Pool = { replicas: 0, weight: 1 };

@@ -43,7 +43,7 @@ export class FallbackPlacement<N> {
     return all.slice(made.length);
   }
 
-  /** The first unused candidate of each machine: the others are allowed exactly if that one is. */
+  /** The first unused candidate of each machine. Only machines matter here, so the others need not be tried. */
   private firstUnused(candidates: readonly N[], made: readonly Substitution<N>[]): readonly N[] {
     const first = new Map<string, N>();
     for (const candidate of candidates) {

@@ -11,13 +11,13 @@ export interface Placement {
   readonly replicas: number;
 }
 
-/** Divides the members. Each set gets a node for each partition that has replicas there. */
+/** A division of the members into groups, or into subgroups. Members are named by their index in the placement. */
 interface Level {
   /** Members, by set. */
   readonly sets: readonly (readonly number[])[];
   /** The set of each member. */
   readonly setOf: readonly number[];
-  /** By partition x sets + set. */
+  /** The network's node through which a partition's replicas reach a set, by partition x sets + set. */
   readonly nodes: Map<number, number>;
 }
 
@@ -109,7 +109,7 @@ export class OwnerNetwork {
     return owners.map(scattered);
   }
 
-  /** Every group needs a replica, so it needs its node from the start. */
+  /** Adds the partition's supply, and a node for each group: an edge with a lower limit cannot be added later. */
   private addPartition(partition: number): void {
     const root = this.firstPartition + partition;
     this.network.supply(root, this.placement.replicas);
@@ -121,8 +121,9 @@ export class OwnerNetwork {
 
   private addReplica(partition: number, member: number, cost: number): void {
     const subgroup = this.subgroups.setOf[member] ?? 0;
-    // A member that is alone in its subgroup needs no node. It still gets one where the subgroups are zones: other
-    // paths would yield other tables, on which the simulator's recorded schedules depend.
+    // A subgroup's node limits it to one replica, which the edge of its only member does too. If the subgroups are
+    // zones, the node is added anyway: without it, the solver would choose another of the equally good tables, and the
+    // simulator's recorded schedules depend on that choice.
     const isAlone = this.subgroups.sets[subgroup]?.length === 1 && this.limits.length > 1;
     if (!isAlone && nodeFor(this.subgroups, partition, member) === undefined)
       this.addNode(this.subgroups, partition, subgroup, this.network.branch(this.nodeTowards(partition, member), 0, 1));
@@ -193,7 +194,7 @@ function levelOf<Member>(members: readonly Member[], sets: readonly (readonly Me
 const nodeFor = ({ sets, setOf, nodes }: Level, partition: number, member: number): number | undefined =>
   nodes.get(partition * sets.length + (setOf[member] ?? 0));
 
-/** Finds the members beyond a distance, in any order, once for each distance: there are few. */
+/** Finds the members beyond a distance, in any order. Caches the result, since many partitions ask for the same. */
 class Distances {
   private readonly found = new Map<number, number[]>();
 

@@ -28,7 +28,10 @@ export interface PlanRequest {
 }
 
 /**
- * Decides who owns each partition (Dynamo 6.2, strategy 3). The same request gives the same table.
+ * Decides who owns each partition. The ring is cut into Q equal partitions once ({@link ./partitioner.ts}), and a table
+ * in the cluster state names the N owners of each (Dynamo 6.2, strategy 3). So a change of members moves whole
+ * partitions, and a request only looks up a row ({@link ./preference-list.ts}). This function computes that table when
+ * the cluster is created or an operator changes it. The same request gives the same table.
  *
  * With k = min(N, members), in this order of importance:
  * 1. Every partition has k distinct owners, in min(k, zones) distinct zones, and on min(k, machines) distinct machines,
@@ -59,8 +62,8 @@ export function planOwnership(request: PlanRequest): OwnershipTable {
 }
 
 /**
- * Meets 4, one position of the order at a time. The first matters most: a write without a context goes to the first
- * live owner.
+ * Orders the owners of each partition, one position at a time (goal 4 of {@link planOwnership}). The first position
+ * matters most: in a linearizable bucket, the first live owner proposes the partition's writes.
  *
  * An even choice always exists: to take the same fraction of every remaining owner is even, and integers can do the
  * same up to rounding (an equitable edge colouring; de Werra 1971).
@@ -68,8 +71,8 @@ export function planOwnership(request: PlanRequest): OwnershipTable {
 function orderOwners(owners: OwnershipTable, before: OwnershipTable): OwnershipTable {
   const ordered: MemberNumber[][] = owners.map(() => []);
   let left = owners;
-  for (let rank = 0; rank < (owners[0]?.length ?? 0); rank++) {
-    const current = before.map((all) => all[rank]);
+  for (let position = 0; position < (owners[0]?.length ?? 0); position++) {
+    const current = before.map((all) => all[position]);
     const chosen = chooseOne(left, current);
     for (const [partition, member] of chosen.entries()) ordered[partition]?.push(member);
     left = left.map((members, partition) => members.filter((member) => member !== chosen[partition]));
@@ -144,7 +147,7 @@ function withReachable(
   });
 }
 
-/** Every way to replace an unreachable owner by one of `kept`. Those that have yet to fetch their replica go first. */
+/** Every way to replace an unavailable owner by one of `kept`. Owners without a replica yet are replaced first. */
 function swaps(
   owners: Owners,
   current: Owners,

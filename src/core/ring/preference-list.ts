@@ -4,7 +4,7 @@ import type { OwnershipTable } from './planner.ts';
 
 export interface Ring {
   readonly table: OwnershipTable;
-  /** Of every member that may store hints. */
+  /** Where each member runs that may act as a fallback. */
   readonly locations: Locations;
 }
 
@@ -19,9 +19,12 @@ export interface PreferenceList {
 }
 
 /**
- * A partition's preference list (Dynamo 4.6). Fallbacks come in the order in which a clockwise walk of the ring meets
- * them as owners, then those that own nothing, by number. The first one from each zone without an owner goes before all
- * others, then the first one from each machine without an owner.
+ * A partition's preference list (Dynamo 4.6): its owners, and the fallbacks that accept writes for unreachable ones.
+ * Every node computes the same list, so a read finds the fallbacks that a write has used.
+ *
+ * Fallbacks come in the order in which a clockwise walk of the ring meets them as owners, then those that own nothing,
+ * by number. The first one from each zone without an owner goes before all others, then the first one from each machine
+ * without an owner: these are least likely to fail together with an owner.
  */
 export function preferenceList(ring: Ring, partition: Partition, others: readonly MemberNumber[] = []): PreferenceList {
   const owners = ring.table[partition] ?? [];

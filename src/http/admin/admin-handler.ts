@@ -10,7 +10,10 @@ import { closeIfUnread, type FlatHeaders, sendBytes, sendEmpty, sendHead } from 
 import { ResponseChunk, sendStream } from '../response/response-stream.ts';
 import type { Environment } from './environment.ts';
 
-/** The process may belong to an application, and the connection deals with unread bodies itself. */
+/**
+ * The library must not replace the global `Request` and `Response`, since the node may run inside an application's
+ * tests. Nor must it discard unread bodies, which `Connection` handles.
+ */
 const LISTENER_OPTIONS = { overrideGlobalObjects: false, autoCleanupIncoming: false };
 
 /**

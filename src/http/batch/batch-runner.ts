@@ -81,7 +81,10 @@ export class BatchRunner {
 class RunningItem implements Work {
   /** The next item of the same key. */
   next: RunningItem | undefined;
-  /** Counts from its start or, if the client may have given up, from when no earlier item of the key was left. */
+  /**
+   * The time that the item may take. The wait in the scheduler's queue is added to it, but only while the client is
+   * known to be waiting: a write must not be applied long after its client has given up (rule no-late-writes).
+   */
   private readonly timeoutMs: number;
   private deadlineMs: number;
   private queuedMs = 0;
@@ -206,7 +209,7 @@ export function valueBytesOf(outcome: ItemOutcome): number {
   return bytes;
 }
 
-/** For values that do not fit into the response. An applied write must not seem to have failed. */
+/** Drops values that cannot be sent. A read then fails; a write was applied, so it still succeeds. */
 export function withoutValues(outcome: ItemOutcome, error: StoreError): ItemOutcome {
   if (outcome.kind !== 'written') return { kind: 'failed', error };
   return { ...outcome, result: { ...outcome.result, siblings: [] } };

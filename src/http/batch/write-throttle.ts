@@ -2,12 +2,12 @@ import type { Clock } from '../../contracts/ports.ts';
 
 /** The longest time for which one reading of the rate holds: the end of a checkpoint lifts the limit at once. */
 const INTERVAL_MS_MAX = 100;
-/** A third of the time that a batch has by default. */
+/** The longest wait of a batch without a timeout: a third of the 60 s that a request may take at most. */
 const WAIT_MS_MAX = 20_000;
 
 export interface ThrottleWait {
   readonly waitMsMax?: number | undefined;
-  /** For a request that may end while it waits. The limit on requests then also bounds the queue. */
+  /** Tells whether the request has ended while it waits. It then leaves the queue, which would otherwise grow. */
   readonly isAbandoned?: () => boolean;
 }
 

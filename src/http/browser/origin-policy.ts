@@ -4,7 +4,10 @@ import type { RequestContext } from '../request/request-context.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
 import { UI_PATH } from './ui-files.ts';
 
-/** By default, nginx sends the name in `proxy_pass`. Listed under `hosts`, it would admit every page. */
+/**
+ * Advice for a rejected request. By default, nginx replaces `Host` by the name in `proxy_pass`. To list that name under
+ * `hosts` would be the wrong remedy, because the requests of every web page would then pass.
+ */
 const HOST_CHANGED = 'a proxy has changed its `Host`: `proxy_set_header Host $http_host;` in nginx passes it on';
 
 export interface OriginOptions {

@@ -212,7 +212,7 @@ export class Connection {
    * connection is closed. A client that stalls within a request gets an error, and can retry elsewhere.
    */
   close(): void {
-    // Until now silence was allowed.
+    // A client's silence counts only from the first call on, because it was harmless while the node kept running.
     if (!this.isClosing) this.progress.resetSilence();
     this.isClosing = true;
     this.adjustReading();

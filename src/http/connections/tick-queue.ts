@@ -1,4 +1,7 @@
-/** Admission control always admits this many requests at once. Those that need no other node end with their group. */
+/**
+ * No more than admission control always admits at once. A larger group could be taken for an overload, although
+ * requests that need no other node end before the next group begins.
+ */
 const GROUP_MAX = 32;
 
 /**

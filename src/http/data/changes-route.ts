@@ -86,7 +86,7 @@ async function beginFeed(http: HttpContext, ctx: RequestContext, request: FeedQu
   // The first cursor is sent immediately. For `now`, that is the owners' current position.
   const first = request.since === 'now' ? await api.feeds.next(request, begun) : begun;
   const feed = new Feed(http, ctx, request, type, first);
-  // The drain has already ended all feeds, and would miss this one.
+  // A drain that has begun meanwhile could not end this feed, because its stream had not started yet.
   if (http.draining) throw new StoreError('not-ready', 'the node is draining', { retryable: true });
   http.recheckPermission(ctx);
   // The last header makes nginx forward changes immediately. It would buffer up to 4 KiB.

@@ -22,7 +22,7 @@ import { ResponseChunk, type ResponseStream, sendStream } from '../response/resp
 import { fencingHeaders, respondToWrite } from './kv-response.ts';
 import { checkWriteHeaders, permissionOf, putOf, readRequest, writeRequest } from './kv-routes.ts';
 
-/** More would keep the key's coordinator from other requests for too long. */
+/** The most members in one piece. A larger piece would block the key's coordinator for too long. */
 const PIECE_MEMBERS_MAX = 10_000;
 
 export function collectionRoutes(http: HttpContext): Router {
@@ -78,7 +78,7 @@ class PieceStream implements ResponseStream {
     const { position, value, found } = this;
     if (position === undefined) return this.description();
     if (position === sizeOf(value)) return undefined;
-    // A fast reader on this machine never makes the response wait.
+    // Yields to other requests. Otherwise a reader that never causes backpressure would occupy the event loop.
     await sleep(this.http.options.clock, 0);
     const compute = (): Collection => pieceAt(value, position);
     const piece = found.pages === undefined ? compute() : await found.pages.run(compute);
@@ -125,7 +125,7 @@ async function write(http: HttpContext, ctx: RequestContext): Promise<void> {
 
 /** Errors: `bad-body`, `value-too-large`. */
 function pieceIn(piece: StoredValue): Collection {
-  // A field with an expiry counts twice.
+  // Only checks the size, before the real parser runs. It allows for fields with an expiry, which occur twice.
   parseJson(bufferOf(piece.value), 'piece', 3 * PIECE_MEMBERS_MAX);
   const value = valueInPlain(piece);
   if (value.type === 'string') throw badBody('', `expected ${FORMS[typeOfPlain(piece.contentType)]}, at least one`);

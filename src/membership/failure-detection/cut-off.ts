@@ -12,8 +12,9 @@ export function isCutOff(view: MembershipView, self: NodeId, detector: FailureDe
   const members = view.state.members.filter(({ state }) => state !== 'down');
   const silent = members.filter(({ id }) => id !== self && !detector.isUp(id, nowMs));
   if (silent.length === 0) return false;
-  // Peers that are lost together are suspected up to a heartbeat apart. Meanwhile, this node would replace the first as
-  // the Redis master. So a peer counts only if it was heard well after the others fell silent.
+  // Peers that are lost together become suspect up to a heartbeat apart. In between, this node would think that it
+  // still has a majority, and announce itself as the Redis master in place of the first one. So a peer counts only if
+  // it was heard well after the others fell silent.
   const heardMs = ({ id }: Member): number => detector.heardMs(id) ?? Number.NEGATIVE_INFINITY;
   const sinceMs = Math.max(...silent.map(heardMs)) + 1.5 * HEARTBEAT_MS;
   const reachesMost = (nodes: readonly Member[]): boolean =>

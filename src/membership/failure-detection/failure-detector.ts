@@ -87,7 +87,7 @@ export class FailureDetector {
   /** How often peers were lost since the start: they became silent, disconnected or stalled. */
   losses = 0;
 
-  /** The peer is still `suspect`, since its process may only be starting. */
+  /** Records a new connection. The peer stays `suspect` until its first heartbeat, since it may only be starting. */
   connected(id: NodeId): void {
     const lostMs = this.peers.get(id)?.lostMs ?? [];
     this.peers.set(id, { connected: true, lostMs, ...UNHEARD });
@@ -156,8 +156,9 @@ export class FailureDetector {
   }
 
   /**
-   * Whether calls to it time out, but not those to all others. If all do, the cause is load, or this node itself. Then
-   * every node would consider itself the best proposer, and they would preempt each other.
+   * Whether calls to the peer time out, while those to some other peer do not. If all time out, the cause is load, or
+   * this node itself. To blame the peers then would make every node choose itself as the Paxos proposer, and the
+   * proposers would preempt each other.
    */
   private isSilent(peer: Peer, nowMs: number): boolean {
     if (nowMs >= peer.stalledUntilMs) return false;
@@ -181,7 +182,7 @@ export class FailureDetector {
     return this.seenAs(id, nowMs) === 'up' && !this.isFlapping(id, nowMs);
   }
 
-  /** Steady, and not avoided for being slow. For a peer whose share is growing again, that varies by request. */
+  /** Steady, and not avoided for being slow. A peer that has recovered is preferred for a growing share of calls. */
   isPreferred(id: NodeId, nowMs: number): boolean {
     return this.isSteady(id, nowMs) && !this.ranking.avoids(id, nowMs);
   }

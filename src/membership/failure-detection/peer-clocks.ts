@@ -98,13 +98,19 @@ export class PeerClocks {
     return this.clock.monotonicMs() + this.wallAheadMs - (this.agrees ? 0 : this.ownSkewMs);
   }
 
-  /** The next heartbeats may have been in flight for long: without the earlier ones they would turn the time back. */
+  /**
+   * Adjusts the samples to a jump of this node's clock. To drop them would be wrong: the next heartbeats may be
+   * delayed, and without better samples, the peers' time would seem to go back.
+   */
   private jumped(jumpMs: number): void {
     const moved = (skewMs: number): number => skewMs - jumpMs;
     for (const [peer, skews] of this.skews) this.skews.set(peer, skews.map(moved));
   }
 
-  /** Whether a peer's skew stays on one side of the median. Saves a quarter of an idle node's time with 50 nodes. */
+  /**
+   * Whether a peer's skew stays on one side of the median, which then need not be computed again. With 50 nodes, that
+   * saves a quarter of an idle node's processor time.
+   */
   private areOnOneSide(beforeMs: number, afterMs: number): boolean {
     const mostMs = -this.ownSkewMs;
     return beforeMs === afterMs || (beforeMs < mostMs && afterMs < mostMs) || (beforeMs > mostMs && afterMs > mostMs);

@@ -23,12 +23,16 @@ export interface VitalsDeps {
 const SAMPLE_MS = [1000, 830, 1130, 910, 1070, 770, 1210];
 /** After a late sample, pauses are measured precisely for this long. */
 const WATCH_MS = 15_000;
-/** A process that has just started compiles its code and replays its log. Connections take up to two seconds more. */
+/** Nothing is measured for this long after a start: the process compiles code, replays its log, and connects. */
 const SETTLE_MS = 5000;
+/** A peer whose heartbeats have been missing for this long is reported as unheard. */
 const UNHEARD_MS = 3000;
-/** Less than {@link UNHEARD_MS}: a node that stops must not seem to run when the first peer misses it. */
+/**
+ * A report proves for this long that its node runs. It is less than {@link UNHEARD_MS}: otherwise a stopped node would
+ * count as running but unheard for a moment, which is diagnosed as a faulty link.
+ */
 const CURRENT_MS = 2000;
-/** The report of a node that is paused again and again must outlast its pauses. */
+/** How long a report is kept. A node that is paused repeatedly must not lose its report during each pause. */
 const REPORT_MS = 10_000;
 /** A route to another zone may become longer for good, so the best round trip grows by this much with each sample. */
 const FORGET_MS = 0.01;
@@ -86,7 +90,7 @@ export class Vitals {
     this.pauses.stop();
   }
 
-  /** The peer's next process has another clock, and symptoms of its own. */
+  /** Forgets the measurements, because the peer may come back as a new process, with another monotonic clock. */
   disconnected(id: NodeId): void {
     const peer = this.peers.get(id);
     if (peer === undefined) return;

@@ -69,7 +69,10 @@ export class CatchUp {
     return this.stored === NOTHING;
   }
 
-  /** Whether the folder must be examined, in its first incarnation, before it is synced or written to. */
+  /**
+   * Whether the folder may hold writes that the cluster has retired as lost. It must be examined for them, in its first
+   * incarnation, before it is synced or written to.
+   */
   get isUnexamined(): boolean {
     return this.stored.unexamined === true;
   }

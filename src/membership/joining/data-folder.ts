@@ -136,7 +136,7 @@ export class DataFolder {
     if (own === undefined || own.protocol < PROTOCOL_VERSION || upgradeObstacle(state, this.format) !== undefined)
       return;
     this.identity = { ...this.claimed, ...FORMAT };
-    // Everything that only later releases can read follows this record in the log, so it never exists without it.
+    // No flush is needed: data in the new format follows this record in the log, so it is never durable without it.
     this.deps.store.applyMeta([identityRecord(this.identity)]);
     this.useFormat();
   }

@@ -210,7 +210,10 @@ export const placementOf = ({ zone, weight, machine }: NodeConfig): z.infer<type
   ...(machine !== undefined && { machine }),
 });
 
-/** The state names a founder's folder only from its first incarnation, but the founder may have voted before. */
+/**
+ * The members with their data folders. The state names a founder's folder only from its first incarnation on, but the
+ * founder may have voted before. So the folders recorded at the creation fill the gaps, and their loss is noticed too.
+ */
 function membersIn(state: ClusterState | undefined, folder: DataFolder): readonly (RaftMember & Addresses)[] {
   const folders = new Map(folder.members.map(({ number, store }) => [number, store]));
   return (state?.members ?? []).map(({ id, number, raft, store, host, http, rpc }) => {

@@ -112,7 +112,8 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
     for (const { node, reply } of replies) {
       if (reply !== undefined) requireAgreement(reply, node, own, deps);
       if (reply?.kind === 'new') placements.set(node, reply.place);
-      // A voter that knows another folder of this node creates the cluster with that one, and readmits this one.
+      // A voter that has met an earlier folder of this node may create the cluster with that folder. This one must then
+      // wait to be readmitted, since the earlier one may have voted.
       const isAlsoNew = reply?.kind === 'new' && (reply.known ?? own.store) === own.store;
       if (isAlsoNew && mayCreate && voters.includes(node)) newFolders.set(node, reply.store);
     }
@@ -250,7 +251,7 @@ function waitAtMember({ self, config, peers, onWaiting }: JoinDeps, replies: rea
   return first.node;
 }
 
-/** Undefined if only the log says more. */
+/** Why the node cannot join yet, for its status. Undefined if the replies do not tell. */
 function joinProblemIn(
   { self, config }: JoinDeps,
   replies: readonly PeerReply[],

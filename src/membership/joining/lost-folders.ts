@@ -1,7 +1,7 @@
 import type { Clock } from '../../contracts/ports.ts';
 import type { NodeId } from '../../core/ids.ts';
 
-/** Such a node introduces itself every few seconds. */
+/** A node that waits for readmission introduces itself again within this time. */
 const RECENT_MS = 5000;
 
 /** Members that run without their latest data folder, and wait for the metadata group to readmit them. */
@@ -10,7 +10,7 @@ export class LostFolders {
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
 
-  /** The node has just introduced itself. `isEmpty`: not with an older copy of its folder. */
+  /** Records that the node has just introduced itself. `isEmpty`: its folder is empty, rather than an older copy. */
   introduced(node: NodeId, isEmpty: boolean): void {
     this.heard.set(node, { atMs: this.clock.monotonicMs(), isEmpty });
   }

@@ -23,12 +23,13 @@ export function upgradeObstacle(state: ClusterState, format: number): UpgradeObs
 }
 
 /**
- * A member that is too old for this release, and that may get its writes through another one. This node must not
- * write meanwhile.
+ * A member that is too old for this release, and that may get its writes through a node of the previous release. This
+ * node must not write meanwhile.
  *
- * Each start records its release with its incarnation. So there is no such path if no member has recorded the previous
- * release, and a majority of the voters have recorded this one: a voter that has made a leader possible may have yet to
- * get its own incarnation. This is why a cluster of any release can be stopped, and started with this one.
+ * Each start records its release with its incarnation. A node of the previous release may run without a record: as a
+ * voter, it can help to elect a leader before it has its own incarnation. So it is ruled out only if no member has
+ * recorded the previous release, and a majority of the voters have recorded this one. This is why a cluster of any
+ * release can be stopped, and started with this one.
  */
 function incompatibleMember({ members, metadata }: ClusterState): NodeId | undefined {
   const tooOld = olderMember({ members }, PROTOCOL_VERSION_MIN);

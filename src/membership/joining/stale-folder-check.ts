@@ -124,7 +124,7 @@ export class StaleFolderCheck {
     return !isDone() && !this.group.isStopped;
   }
 
-  /** A lower Raft id than this node's proves nothing: the peer itself lags behind. */
+  /** Whether the peer knows a later folder of this node. A lower Raft id only shows that the peer lags behind. */
   private isLater({ start, grant: incarnation, raft } = NOTHING_KNOWN): boolean {
     const { id } = this.group;
     return raft > id || (raft === id && start !== '' && this.deps.folder.isBehind(incarnation, start));

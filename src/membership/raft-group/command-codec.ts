@@ -27,7 +27,7 @@ const member = positive.max(2 ** 20 - 1);
 const port = positive.max(65_535);
 const level = z.union([positive.max(64), z.enum(LEVEL_WORDS)]);
 const settings = z.strictObject({ r: level, w: level, durability: z.enum(['flush', 'os']) });
-/** An unchanged setting must be absent: one that is undefined would be removed. */
+/** Settings that do not change must be absent. An explicit `undefined` would overwrite the current value. */
 const changed = z.strictObject({
   r: level.exactOptional(),
   w: level.exactOptional(),

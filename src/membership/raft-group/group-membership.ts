@@ -276,7 +276,8 @@ export class GroupMembership {
     folder.raiseFormat(state);
     const own = state.members.find(({ number }) => number === folder.number);
     if (folder.number !== undefined && isGone(state, self, folder.number)) {
-      // A member that an operator has declared lost still has the state `down`.
+      // A leaving member has handed over all its data only if it is gone from the state. If it is still there, as
+      // `down`, an operator has declared it lost, and the process must not exit as if it had succeeded.
       this.isLeaving &&= own === undefined;
       this.group?.stop();
       return onFatal(this.removedError());
@@ -307,7 +308,10 @@ export class GroupMembership {
     );
   }
 
-  /** Waits until the others reach this new member: its first incarnation brings partitions whose writes need it. */
+  /**
+   * Waits until this new member is connected to the others. Its first incarnation starts the move of partitions to it,
+   * and from then on their writes need it for a quorum.
+   */
   private async waitForPeers(group: MetadataGroup): Promise<void> {
     const { clock, mayLead } = this.options;
     const endMs = clock.monotonicMs() + PEERS_WAIT_MS;
@@ -316,8 +320,9 @@ export class GroupMembership {
   }
 
   /**
-   * Gets an incarnation, and examines a restored or damaged folder before it takes effect. Before that, writes could
-   * still be retired without this folder; after that, its data is synced with other owners.
+   * Gets an incarnation, and examines a restored or damaged folder before the node uses it. An earlier examination
+   * could miss a retirement, which the cluster can agree on without this folder until then. A later one would let the
+   * folder spread retired writes to other owners.
    */
   private async firstIncarnation(
     deps: JoinDeps,

@@ -47,7 +47,8 @@ export class Leadership {
       followers.some(({ id, match, recentlyActive }) => id === member && recentlyActive && match >= commit);
     const to = nextConfiguration(state, isCaughtUp);
     if (to === undefined) return;
-    // The next leader removes this one's vote. If no node takes over, this one does it itself, and steps down (rule
+    // This leader is to lose its vote. It tries once in its term to hand over, so that its successor makes the change
+    // without an election timeout. If that fails, it makes the change itself, and steps down (rule
     // removed-leader-resigns).
     if (!to.voters.includes(self) && this.lastTerm !== term) {
       this.lastTerm = term;
@@ -119,7 +120,10 @@ export class RaftTicks {
     });
   }
 
-  /** Catches up by at most one heartbeat interval: a paused process has received no messages (rule no-leases). */
+  /**
+   * Lets the ticks since the last run pass, but at most those of one heartbeat. A paused process could not read the
+   * leader's messages, so the pause must not count as the leader's silence (rule no-leases).
+   */
   private run(): void {
     const nowMs = this.clock.monotonicMs();
     const passed = Math.round((nowMs - this.lastMs) / TICK_MS);

@@ -55,13 +55,19 @@ export interface MetadataGroupOptions extends LeadershipDeps {
   readonly effectiveAt: () => Timestamp;
 }
 
-/** For this many ticks after its start the first voter campaigns at once. Pre-vote protects a live leader. */
+/**
+ * For this many ticks after its start, the first voter campaigns without an election timeout, so that a cluster starts
+ * quickly. If there is a leader already, the pre-vote fails, and does no harm.
+ */
 const EAGER_TICKS = 20;
 
 /**
- * Drives the Raft machine, and the replicated cluster state on top of it: processes each `Ready` (writes and flushes
- * before it sends the messages that depend on that, rule persist-before-send), applies committed entries, and retries
- * this node's own proposals until they are applied.
+ * The metadata group on one node: a Raft server whose log holds commands, and whose state machine is the cluster state.
+ *
+ * A change begins in {@link propose}, and Raft carries it to the leader and into all logs. {@link drain} carries out
+ * what the Raft machine asks for: it writes and flushes, only then sends (rule persist-before-send), and passes
+ * committed entries to `applyCommand`. When the proposer applies its own command, its caller gets the result. Until
+ * then, the proposal is retried.
  */
 export class MetadataGroup {
   private readonly raft: RaftNode;
@@ -165,7 +171,7 @@ export class MetadataGroup {
     this.reads.stop();
   }
 
-  /** Reports to Raft that messages to the node may be lost, above all a snapshot, which is never requested again. */
+  /** Tells Raft that messages to the node may be lost. It would otherwise wait for the reply to a lost snapshot. */
   disconnected(node: NodeId): void {
     const id = this.raftIds.idOf(node);
     if (id === undefined) return;
@@ -177,7 +183,7 @@ export class MetadataGroup {
   received(from: NodeId, body: ByteReader): void {
     const message = parseRaftMessage(unpackOrFail(body.rest()));
     if (this.isStopped || !this.raftIds.accepts(from, message.from)) return;
-    // A member that cannot read a committed command stops.
+    // Drops a proposal that some member's release cannot read: once committed, it would stop that member.
     if (message.kind === 'propose' && this.membersTooOld(decodeCommand(message.data)).length > 0) return;
     this.raft.step(message.kind === 'propose' ? { ...message, data: this.admitted(message.data) } : message);
     this.pump();
@@ -246,12 +252,12 @@ export class MetadataGroup {
     this.proposals.proposeDue((bytes) => this.raft.propose(this.admitted(bytes)).kind !== 'refused');
   }
 
-  /** The entry for a proposal, if this node is the leader. */
+  /** The entry to append for a proposal. The leader adjusts changes of buckets; all else stays as it was proposed. */
   private admitted(proposal: Uint8Array): Uint8Array {
     const command = this.raft.leader === this.id ? decodeCommand(proposal) : undefined;
     if (command?.kind !== 'bucket') return proposal;
-    // The proposal may have been delayed. Until now, reads have proved the old properties to replicas (rule
-    // drop-on-proof).
+    // The proposal may have been delayed, and until now, replicas may have dropped versions because a fresh read showed
+    // them the old properties (rule drop-on-proof). So the change must not take effect at an earlier time.
     const stamp = Math.max(command.stamp, this.options.effectiveAt()) as Timestamp;
     return encodeCommand(this.conversions.admit({ ...command, stamp }, this.state, this.raft.unapplied()));
   }
@@ -276,7 +282,10 @@ export class MetadataGroup {
     });
   }
 
-  /** Never runs again after an error: promises of the machine may not be on disk. */
+  /**
+   * Processes each Ready, in the order that it prescribes. After an error, `isPumping` stays set for good: a vote or an
+   * entry may not be on disk, so no later message may be sent.
+   */
   private async drain(): Promise<void> {
     for (let ready = this.raft.ready(); ready !== undefined && !this.isStopped; ready = this.raft.ready()) {
       const sequence = this.options.storage.save(ready);
@@ -296,7 +305,8 @@ export class MetadataGroup {
 
   private send(message: RaftMessage): void {
     const to = this.raftIds.nodeOf(message.to);
-    // A leader that was paused must not append a proposal after its caller has given up, behind later ones.
+    // A forwarded proposal expires with its caller's timeout. Otherwise a leader that was paused could append it much
+    // later, and undo changes that were made since.
     const withinMs = message.kind === 'propose' ? this.proposals.leftMs : undefined;
     if (to === undefined || this.options.calls.notify(to, RAFT, pack(message), withinMs)) return;
     if (message.kind === 'snapshot') this.raft.reportLostSnapshot(message.to);

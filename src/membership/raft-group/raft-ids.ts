@@ -10,7 +10,7 @@ import type { RaftId } from '../../core/raft/types.ts';
  */
 export class RaftIds {
   private readonly ids = new Map<NodeId, RaftId>();
-  /** Whether the id predates the latest cluster state, which then names its node unless the id is obsolete. */
+  /** Whether the id was assigned before the latest cluster state. If that state does not list it, it is obsolete. */
   private isAssigned: (id: RaftId) => boolean = () => false;
 
   constructor(known: ReadonlyMap<RaftId, NodeId>) {

@@ -127,7 +127,10 @@ export function snapshotState({ data }: StoredState['snapshot']): ClusterState |
   return data.length === 0 ? undefined : decodeState(data);
 }
 
-/** Undefined for a term's empty entry. Errors: FatalError (2) for an unknown command: skipping it would diverge. */
+/**
+ * The entry's command; undefined for the empty entry that begins a term. Errors: FatalError (2) for an unknown command,
+ * because a node that skipped it would have another state than the others.
+ */
 export function commandIn({ index, data }: Entry): Command | undefined {
   if (data.length === 0) return undefined;
   try {
