@@ -109,7 +109,7 @@ export async function queryStates(sources: StateSources, members: readonly Membe
   const replies = await queryMembers(sources.node, members, {
     method: REPORT_STATE,
     withinMs: 1000,
-    isHopeless: (id) => isLongSilent(sources.node, id),
+    isSkipped: (id) => isLongSilent(sources.node, id),
     own: () => ownState(sources),
     read: (body) => unpackAs(STATE, body),
   });

@@ -7,6 +7,7 @@ import { type ClusterDeps, type RpcDeps, requireView } from '../coordinator/coor
 import { probeRequest } from '../coordinator/routing/node-distances.ts';
 import type { LatencyKind } from '../coordinator/routing/request-latencies.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
+import { sum } from '../core/lists.ts';
 import { QuorumSimulation } from '../core/predictions/quorum-simulation.ts';
 import { type NodeLatencies, SAMPLES_MIN, StoreModel } from '../core/predictions/store-model.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
@@ -87,9 +88,7 @@ export class QuorumPredictions {
     );
     const model = new StoreModel(nodes, ownerships, () => deps.random.next());
     const simulation = new QuorumSimulation(model, Math.min(RUNS, Math.floor(OUTCOMES_MAX / model.n ** 2)));
-    const samples = nodes
-      .flatMap(({ reads, writes }) => [...reads, ...writes])
-      .reduce((sum, { length }) => sum + length, 0);
+    const samples = sum(nodes.flatMap(({ reads, writes }) => [...reads, ...writes]).map(({ length }) => length));
     const head = { node: deps.self, n, model: 'store', samples } as const;
     if (!model.hasEnoughSamples)
       return { facts: { ...head, runs: 0, rows: [], waitsFor: lacking(view, reports) }, simulation };

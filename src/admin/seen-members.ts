@@ -118,10 +118,7 @@ export function hasQuorum(
   );
 }
 
-export function defaultLevels({
-  settings,
-  buckets,
-}: Pick<ClusterState, 'settings' | 'buckets'>): ReadonlySet<QuorumLevel> {
+export function defaultLevels({ settings, buckets }: ClusterState): ReadonlySet<QuorumLevel> {
   return new Set([settings, ...buckets.values()].flatMap(({ r = settings.r, w = settings.w }) => [r, w]));
 }
 

@@ -1,4 +1,5 @@
 import type { Transfer } from '../admin/api.ts';
+import { groupedBy, sum } from '../core/lists.ts';
 import { readableSize } from '../core/text/readable-size.ts';
 
 export interface Progress {
@@ -33,48 +34,36 @@ export function rateText(keys: number, seconds: number): string {
 
 /** One line for each member that fetches or drops replicas, and one for each reason why some of them are waiting. */
 export function progressLines(transfers: readonly Transfer[], withBars: boolean): readonly string[] {
-  const arriving = groupedBy(transfers, ({ to }) => to);
-  const leaving = groupedBy(transfers, ({ from, to }) => (to === null ? from : null));
+  const arriving = transfersBy(transfers, ({ to }) => to);
+  const leaving = transfersBy(transfers, ({ from, to }) => (to === null ? from : null));
   return [
-    ...[...arriving].flatMap(([to, replicas]) => [arrivalLine(to, replicas, withBars), ...waitLines(replicas)]),
-    ...[...leaving].flatMap(([from, replicas]) => [`${from} gives up ${counted(replicas)}`, ...waitLines(replicas)]),
+    ...arriving.flatMap(([to, replicas]) => [arrivalLine(to, replicas, withBars), ...waitLines(replicas)]),
+    ...leaving.flatMap(([from, replicas]) => [`${from} gives up ${counted(replicas)}`, ...waitLines(replicas)]),
   ];
 }
 
 function arrivalLine(to: string, replicas: readonly Transfer[], withBars: boolean): string {
-  const sum = (figure: (replica: Transfer) => number): number =>
-    replicas.reduce((total, replica) => total + figure(replica), 0);
   const bytes = {
-    done: sum((replica) => replica.doneBytes),
-    total: sum((replica) => replica.bytes ?? replica.doneBytes),
-    perSecond: sum((replica) => replica.bytesPerSecond),
+    done: sum(replicas.map((replica) => replica.doneBytes)),
+    total: sum(replicas.map((replica) => replica.bytes ?? replica.doneBytes)),
+    perSecond: sum(replicas.map((replica) => replica.bytesPerSecond)),
   };
   const progress = bytes.total === 0 ? '' : `: ${progressText(bytes, withBars, readableSize)}`;
   return `${to} fetches ${counted(replicas)}${progress}`;
 }
 
 function waitLines(replicas: readonly Transfer[]): readonly string[] {
-  const waiting = groupedBy(replicas, ({ waitsFor }) => waitsFor);
-  return Array.from(
-    waiting,
-    ([reason, those]) => `  ${those.length} ${those.length === 1 ? 'waits' : 'wait'} for ${reason}`,
-  );
+  const waiting = transfersBy(replicas, ({ waitsFor }) => waitsFor);
+  return waiting.map(([reason, { length }]) => `  ${length} ${length === 1 ? 'waits' : 'wait'} for ${reason}`);
 }
 
 function counted({ length }: readonly unknown[]): string {
   return `${length} ${length === 1 ? 'partition' : 'partitions'}`;
 }
 
-function groupedBy(
-  transfers: readonly Transfer[],
-  groupOf: (transfer: Transfer) => string | null,
-): ReadonlyMap<string, readonly Transfer[]> {
-  const groups = new Map<string, Transfer[]>();
-  for (const transfer of transfers) {
-    const group = groupOf(transfer);
-    if (group !== null) groups.set(group, [...(groups.get(group) ?? []), transfer]);
-  }
-  return groups;
+/** Leaves out the transfers whose group is null. */
+function transfersBy(transfers: readonly Transfer[], groupOf: (transfer: Transfer) => string | null) {
+  return [...groupedBy(transfers, groupOf)].filter((group): group is [string, Transfer[]] => group[0] !== null);
 }
 
 /** `1,234,567`. */

@@ -78,7 +78,7 @@ export class Membership {
   /** The session of this node's proposals: its latest start that got an incarnation. */
   private start: string | undefined;
   private proposals = 0;
-  private shownEpoch = 0;
+  private latestPeerEpoch = 0;
   private isStopped = false;
   private hasSeenQuorums = false;
   private isReporting = false;
@@ -91,7 +91,7 @@ export class Membership {
   private readonly tooOld = new Set<NodeId>();
   /** Whether one of them has rejected this node, which now searches for members of its own cluster. */
   private isSearchingCluster = false;
-  private readonly onViews = new Map<() => void, Epoch>();
+  private readonly epochWaiters = new Map<() => void, Epoch>();
 
   constructor(private readonly options: MembershipOptions) {
     this.catchUp = new CatchUp(options.store);
@@ -146,9 +146,7 @@ export class Membership {
   }
 
   get leaderAdvice(): string {
-    const { self, config } = this.options;
-    const data = config.nodes.find(({ id }) => id === self)?.data ?? '';
-    return leaderAdvice(this.metadata?.lostVoters ?? [], self, data);
+    return leaderAdvice(this.metadata?.lostVoters ?? [], this.options);
   }
 
   hasLostFolder(node: NodeId): boolean {
@@ -376,12 +374,12 @@ export class Membership {
   }
 
   onLaterEpoch(epoch: Epoch): void {
-    this.shownEpoch = Math.max(this.shownEpoch, epoch);
+    this.latestPeerEpoch = Math.max(this.latestPeerEpoch, epoch);
   }
 
   /** Whether a message of another node has had a later epoch. If not, the view may still be outdated. */
   get isViewOutdated(): boolean {
-    return this.shownEpoch > (this.current?.epoch ?? 0);
+    return this.latestPeerEpoch > (this.current?.epoch ?? 0);
   }
 
   /** Resolves when this node has the view of that epoch, or a later one, or after `withinMs`. */
@@ -389,11 +387,11 @@ export class Membership {
     return new Promise((resolve) => {
       const timer = this.options.clock.after(withinMs, () => waiting());
       const waiting = (): void => {
-        if (!this.onViews.delete(waiting)) return;
+        if (!this.epochWaiters.delete(waiting)) return;
         timer.cancel();
         resolve();
       };
-      this.onViews.set(waiting, epoch);
+      this.epochWaiters.set(waiting, epoch);
     });
   }
 
@@ -481,7 +479,7 @@ export class Membership {
     if (incarnation === undefined) this.permissions.revoke();
     else {
       this.start = incarnation.start;
-      this.peers.setMembers(incarnation.state.members, true);
+      this.peers.setMembers(incarnation.state.members, { isCurrent: true });
       this.permissions.setActor(incarnation.actor);
       void this.report();
     }
@@ -498,7 +496,7 @@ export class Membership {
       // A node that joins replays old states, which may lack members that it knows from its introduction. It must stay
       // connected to these, so states from before its admission are skipped.
       if (isCurrent || state.members.some(({ id }) => id === this.options.self))
-        this.peers.setMembers(state.members, isCurrent);
+        this.peers.setMembers(state.members, { isCurrent });
       if (isCurrent) this.peerClocks.keepOnly(state.members);
     }
     const isFirst = this.current === undefined;
@@ -507,7 +505,7 @@ export class Membership {
     const zone = state.members.find(({ id }) => id === this.options.self)?.zone;
     const others = state.members.filter(({ id }) => id !== this.options.self);
     this.detector.ranking.setPeers(others.map((member) => ({ id: member.id, isDistant: member.zone !== zone })));
-    for (const [waiting, epoch] of this.onViews) if (epoch <= state.epoch) waiting();
+    for (const [waiting, epoch] of this.epochWaiters) if (epoch <= state.epoch) waiting();
     this.options.onView?.();
     void this.report();
     if (isFirst) this.heartbeats?.beat();

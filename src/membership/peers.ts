@@ -40,7 +40,7 @@ export class Peers {
   }
 
   /** `isCurrent`: they are from the metadata group, not from an older record. */
-  setMembers(members: readonly KnownNode[], isCurrent: boolean): void {
+  setMembers(members: readonly KnownNode[], { isCurrent }: { readonly isCurrent: boolean }): void {
     this.members = members;
     this.isCurrent = isCurrent;
     if (isCurrent) this.ownReports.clear();
@@ -103,7 +103,7 @@ export class Peers {
     for (const [id, { host, rpc }] of this.ownReports) add(id, host, rpc);
     for (const { id, host, rpc } of config.nodes) if (isWanted(id)) add(id, host, rpc);
     for (const [{ host, port }, id] of this.found) if (isWanted(id)) add(id, host, port);
-    if (isSame(addresses, this.addresses)) return;
+    if (JSON.stringify([...addresses]) === JSON.stringify([...this.addresses])) return;
     this.addresses = addresses;
     transport.setPeers(addresses);
   }
@@ -117,12 +117,4 @@ export function withConfigAddresses(nodes: ClusterConfig['nodes'], state: Cluste
     return listed === undefined ? member : { ...member, host: listed.host, http: listed.http, rpc: listed.rpc };
   });
   return { ...state, members };
-}
-
-function isSame(
-  a: ReadonlyMap<NodeId, readonly PeerAddress[]>,
-  b: ReadonlyMap<NodeId, readonly PeerAddress[]>,
-): boolean {
-  const textOf = (addresses: typeof a): string => JSON.stringify([...addresses]);
-  return textOf(a) === textOf(b);
 }

@@ -9,7 +9,7 @@ export interface MemberQuery<T> {
   readonly body?: Uint8Array;
   readonly withinMs: number;
   /** Members that count as timed out without being asked. Default: none. */
-  readonly isHopeless?: (node: NodeId) => boolean;
+  readonly isSkipped?: (node: NodeId) => boolean;
   /** This node's own reply. */
   readonly own: () => T | Promise<T>;
   readonly read: (body: ByteReader) => T | undefined;
@@ -25,11 +25,11 @@ export type CallFailure = Exclude<CallOutcome, { readonly kind: 'reply' }> | { r
 export function queryMembers<T>(
   { self, calls }: { readonly self: NodeId; readonly calls: Calls },
   members: readonly Member[],
-  { method, body = new Uint8Array(0), withinMs, isHopeless, own, read }: MemberQuery<T>,
+  { method, body = new Uint8Array(0), withinMs, isSkipped, own, read }: MemberQuery<T>,
 ): Promise<readonly MemberReply<T>[]> {
   const query = async (node: NodeId): Promise<MemberReply<T>> => {
     if (node === self) return { node, reply: await own() };
-    if (isHopeless?.(node)) return { node, failure: { kind: 'failed', reason: 'timeout' } };
+    if (isSkipped?.(node)) return { node, failure: { kind: 'failed', reason: 'timeout' } };
     const outcome = await calls.request(node, method, body, withinMs);
     if (outcome.kind !== 'reply') return { node, failure: outcome };
     const reply = read(outcome.body);

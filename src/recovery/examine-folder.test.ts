@@ -72,7 +72,7 @@ async function again(): Promise<void> {
 beforeEach(async () => {
   isStopped = false;
   test = await openTestStore();
-  test.store.applyMeta([CatchUp.ofWholeFolder(true)]);
+  test.store.applyMeta([CatchUp.ofWholeFolder({ isUnexamined: true })]);
   hints = new HintStore(test.store, test.clock, 1 << 20, test.logger);
   catchUp = new CatchUp(test.store);
   store(p0, 'agreed', '1.3.1');

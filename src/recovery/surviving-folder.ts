@@ -57,7 +57,7 @@ export class SurvivingFolder {
       ...renewed.changes,
       foundersRecord(state.members),
       // The new group starts with this folder's retirements, so there is nothing new to examine.
-      CatchUp.ofWholeFolder(new CatchUp(store).isUnexamined),
+      CatchUp.ofWholeFolder({ isUnexamined: new CatchUp(store).isUnexamined }),
     ]);
     await store.durable(sequence, 'flush');
     return recovery;

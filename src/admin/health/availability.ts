@@ -155,14 +155,14 @@ function groupsIn(view: MembershipView): readonly Group[] {
 /** Without duplicates, however many buckets have the same quorum. */
 function defaultQuorums({ settings, buckets }: ClusterState): readonly DefaultQuorum[] {
   const found = new Map<string, DefaultQuorum>();
-  const add = ({ r = settings.r, w = settings.w, conflict }: BucketRecord, isOwn = false): void => {
+  const add = ({ r = settings.r, w = settings.w, conflict }: BucketRecord, { isOwn = false } = {}): void => {
     const isLinearizable = conflict === 'refuse';
     for (const [kind, level] of [['reads', r] as const, ['writes', w] as const]) {
       const name = `${kind} ${level} ${isLinearizable}`;
       if (!found.has(name)) found.set(name, { kind, level, isLinearizable, isOwn });
     }
   };
-  add(settings, true);
+  add(settings, { isOwn: true });
   for (const record of buckets.values()) add(record);
   return [...found.values()];
 }

@@ -47,11 +47,8 @@ export function healthOf(context: HealthContext): HealthView {
     const start = 'Start the other nodes, and look at the log of this one if it takes longer than a minute';
     const action = isWaiting ? 'Admit it, or stop it' : (membership.joinProblem?.action ?? start);
     const effect = 'this node serves no requests yet';
-    return {
-      node: self,
-      epoch: epoch(0),
-      ...summarize([{ severity: 'failing', problem: membership.whyNoView, effect, action }]),
-    };
+    const overall = summarize([{ severity: 'failing', problem: membership.whyNoView, effect, action }]);
+    return { node: self, epoch: epoch(0), ...overall };
   }
   const availability = new Availability(view, members);
   const ofMembers = [...memberProblems(context, view), ...transientProblems(context, view)].map((found) => {

@@ -2,11 +2,12 @@
  * Finds zones and machines without a reachable node. They are reported as one problem, because they have one cause, and
  * an operator should not replace the nodes one by one.
  */
+
 import { locationOf } from '../../core/cluster/member-location.ts';
 import { describeNodes } from '../../core/cluster/processes.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { formatList, groupedBy } from '../../core/lists.ts';
 import type { SeenMember } from '../seen-members.ts';
-import { formatList } from './problem-text.ts';
 
 export interface Outage {
   /** `the zones oslo and rome`. */
@@ -36,9 +37,7 @@ function lostGroups(
   members: readonly SeenMember[],
   nameOf: (one: SeenMember) => string,
 ): ReadonlyMap<string, readonly SeenMember[]> {
-  const groups = new Map<string, SeenMember[]>();
-  for (const one of members) groups.set(nameOf(one), [...(groups.get(nameOf(one)) ?? []), one]);
-  return new Map([...groups].filter(([, nodes]) => nodes.every(({ isUp }) => !isUp)));
+  return new Map([...groupedBy(members, nameOf)].filter(([, nodes]) => nodes.every(({ isUp }) => !isUp)));
 }
 
 function outage(kind: string, names: readonly string[], nodes: readonly SeenMember[]): Outage {

@@ -2,10 +2,12 @@
  * The kinds of problems that a cluster can have, as seen by one node, in a table. `quorate status`, `/readyz`, rejected
  * requests and `/v1/cluster/health` all use its texts. Problems contain no figures, so that equal ones can be counted.
  */
+
 import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { formatList } from '../../core/lists.ts';
 import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
 import type { Membership } from '../../membership/membership.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
@@ -15,7 +17,7 @@ import type { SeenMember, SeenMembers } from '../seen-members.ts';
 import { hasCorruptReplicas, ownersAhead } from '../sync-view.ts';
 import { Findings, findingProblem } from './findings.ts';
 import { type Outage, outagesOf } from './outages.ts';
-import { formatDuration, formatList, type Problem } from './problem-text.ts';
+import { formatDuration, type Problem } from './problem-text.ts';
 
 export interface HealthContext {
   readonly node: CoordinatorDeps;

@@ -1,7 +1,9 @@
 /** Replicas that share a machine although they could be on different ones. A plan would move them. */
+
 import type { ClusterState, Member } from '../../core/cluster/cluster-state.ts';
 import { locationOf } from '../../core/cluster/member-location.ts';
 import { mayOwn } from '../../core/cluster/staged-changes.ts';
+import { occurrences, sum } from '../../core/lists.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { byNumber, defaultLevels, hasQuorum, named } from '../seen-members.ts';
 
@@ -37,7 +39,7 @@ const machineOf = (member: Member): string => locationOf(member).machine;
 
 function find(state: ClusterState): SharedMachines | undefined {
   const { members, ownership, target } = state;
-  const nodes = [...counted(members.filter(mayOwn).map(machineOf)).values()];
+  const nodes = [...occurrences(members.filter(mayOwn).map(machineOf)).values()];
   if (nodes.length < 2 || target !== undefined) return undefined;
   const known = new Map(members.map(byNumber));
   const levels = [...defaultLevels(state)];
@@ -46,7 +48,7 @@ function find(state: ClusterState): SharedMachines | undefined {
   for (const { owners } of ownership) {
     const all = named(owners, known);
     const fewest = fewestTogether(nodes, all.length);
-    const crowded = [...counted(all.map(machineOf))].filter(([, replicaCount]) => replicaCount > fewest);
+    const crowded = [...occurrences(all.map(machineOf))].filter(([, replicaCount]) => replicaCount > fewest);
     if (crowded.length > 0) partitions++;
     for (const [machine] of crowded) {
       const isUnavailable = (member: Member): boolean => machineOf(member) === machine;
@@ -67,13 +69,6 @@ function find(state: ClusterState): SharedMachines | undefined {
 /** The minimum number of replicas that one machine must hold. `nodes`: the number of nodes on each machine. */
 function fewestTogether(nodes: readonly number[], replicaCount: number): number {
   let together = 1;
-  while (together < replicaCount && nodes.reduce((sum, on) => sum + Math.min(on, together), 0) < replicaCount)
-    together++;
+  while (together < replicaCount && sum(nodes.map((on) => Math.min(on, together))) < replicaCount) together++;
   return together;
-}
-
-function counted(names: readonly string[]): ReadonlyMap<string, number> {
-  const counts = new Map<string, number>();
-  for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1);
-  return counts;
 }

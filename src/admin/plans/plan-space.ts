@@ -1,10 +1,11 @@
 /** The disk space that a plan needs on each node, and the warnings if it is not there. */
+
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { locationOf } from '../../core/cluster/member-location.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { formatList, groupsBy, sum } from '../../core/lists.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
 import type { PlanSpace, PlanView, PlanWarning } from '../api.ts';
-import { formatList } from '../health/problem-text.ts';
 import type { NodeReports } from './transfers.ts';
 
 interface Receiver extends PlanSpace {
@@ -30,11 +31,9 @@ export function planSpace(
     const disk = `${locationOf(member).machine} ${report?.diskBytes ?? id}`;
     return [{ id, disk, neededBytes: sum(missing), availableBytes: report?.bytesForMoves ?? null }];
   });
-  const disks = new Set(receivers.map(({ disk }) => disk));
   return {
     space: Object.fromEntries(receivers.map(({ id, disk: _, ...space }) => [id, space])),
-    warnings: [...disks].flatMap((disk) => {
-      const sharing = receivers.filter((one) => one.disk === disk);
+    warnings: groupsBy(receivers, ({ disk }) => disk).flatMap((sharing) => {
       const certain = sharing.flatMap((one) => shortageOf([one]));
       return certain.length > 0 ? certain : shortageOf(sharing);
     }),
@@ -52,5 +51,3 @@ function shortageOf(sharing: readonly Receiver[]): readonly PlanWarning[] {
     { code: 'disk-space', detail: `${who} ${sizes}: the other copies may have to wait for space`, prevents: false },
   ];
 }
-
-const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);

@@ -2,6 +2,7 @@ import type { ClusterState, Member, StagedChange } from '../../core/cluster/clus
 import { locationOf } from '../../core/cluster/member-location.ts';
 import { type ChangedMembers, isStaying, unfitQuorums } from '../../core/cluster/staged-changes.ts';
 import { type MemberNumber, type NodeId, type Partition, partition as partitionAt } from '../../core/ids.ts';
+import { occurrences } from '../../core/lists.ts';
 import type { OwnershipTable } from '../../core/ring/planner.ts';
 import type { BeforeAndAfter, Holding, PlanView, PlanWarning } from '../api.ts';
 import {
@@ -31,8 +32,11 @@ export function planView(
   const { epoch } = state;
   const before = state.ownership.map(({ owners }) => owners);
   const { changed, ownership: after } = typeof planned === 'string' ? { changed: state, ownership: before } : planned;
-  const members = { before: state.members, after: changed.members };
-  const tables = { before, after };
+  const ownersBy = (groupOf: (member: Member) => string) => ({
+    before: groupedOwners(state.members, before, groupOf),
+    after: groupedOwners(changed.members, after, groupOf),
+  });
+  const zones = ownersBy(({ zone }) => zone);
   const bytesOf = sizesIn(state, reports);
   const moves = movesBetween(before, after, new Map([...state.members, ...changed.members].map(byNumber)), bytesOf);
   const { space, warnings: shortages } = planSpace(changed.members, moves, reports);
@@ -43,10 +47,10 @@ export function planView(
     moves,
     bytes: moves.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
     space,
-    balance: holdings(members, tables, ({ id }) => id),
-    zones: holdings(members, tables, ({ zone }) => zone),
-    spread: leastSpread(members, tables, ({ zone }) => zone),
-    machines: leastSpread(members, tables, (member) => locationOf(member).machine),
+    balance: holdings(ownersBy(({ id }) => id)),
+    zones: holdings(zones),
+    spread: leastSpread(zones),
+    machines: leastSpread(ownersBy((member) => locationOf(member).machine)),
     warnings: [...planWarnings(state, planned, seen), ...shortages, ...(isUnknown ? [SIZE_UNKNOWN] : [])],
   };
 }
@@ -60,7 +64,7 @@ export function planWarnings(
   planned: PlannedCluster | string,
   seen: SeenMembers,
 ): readonly PlanWarning[] {
-  if (typeof planned === 'string') return [warning('impossible', planned, true)];
+  if (typeof planned === 'string') return [blocker('impossible', planned)];
   const isChanging = state.target !== undefined || state.ownership.some(({ change }) => change !== undefined);
   const warnings = [
     ...quorumWarnings(state, planned.changed.n),
@@ -148,22 +152,18 @@ function quorumWarnings(state: ClusterState, n: number): readonly PlanWarning[] 
     const levels = `${whose}: r=${r} w=${w}`;
     const found =
       problem === 'above-n'
-        ? warning('quorum-above-n', `${levels} does not fit n=${n}: change that first`, true)
+        ? blocker('quorum-above-n', `${levels} does not fit n=${n}: change that first`)
         : warning('quorums-apart', `${levels} no longer overlap with n=${n}: a read may miss the last write`);
     return { ...found, ...named };
   });
 }
 
-const warning = (code: PlanWarning['code'], detail: string, prevents = false): PlanWarning => ({
-  code,
-  detail,
-  prevents,
-});
+const warning = (code: PlanWarning['code'], detail: string): PlanWarning => ({ code, detail, prevents: false });
+const blocker = (code: PlanWarning['code'], detail: string): PlanWarning => ({ code, detail, prevents: true });
 
 const deadIsUp = (id: NodeId, seenAs: SeenAs): PlanWarning => {
   const how = seenAs === 'up' ? 'can be reached' : 'is connected, though it hardly responds';
-  const detail = `${id} ${how}, and data that only it has would be lost: stop it, or let it leave`;
-  return warning('dead-is-up', detail, true);
+  return blocker('dead-is-up', `${id} ${how}, and data that only it has would be lost: stop it, or let it leave`);
 };
 
 const ownerIsDown = (id: NodeId, partitions: number): PlanWarning => {
@@ -205,53 +205,34 @@ function movesBetween(
   });
 }
 
-/** Counts the replicas of each group of members, in the order of the members. */
-function holdings(
-  members: BeforeAndAfter<readonly Member[]>,
-  tables: BeforeAndAfter<OwnershipTable>,
-  groupOf: (member: Member) => string,
-): Readonly<Record<string, BeforeAndAfter<Holding>>> {
-  const before = holdingsIn(members.before, tables.before, groupOf);
-  const after = holdingsIn(members.after, tables.after, groupOf);
-  const groups = new Set([...members.before, ...members.after].map(groupOf));
-  return Object.fromEntries(
-    Array.from(groups, (group) => [group, { before: before(group), after: after(group) }] as const),
-  );
+/** An ownership table in which each owner is replaced by its group, such as its zone; and the groups of all members. */
+function groupedOwners(members: readonly Member[], table: OwnershipTable, groupOf: (member: Member) => string) {
+  const groups = new Map(members.map((member) => [member.number, groupOf(member)]));
+  const rows = table.map((owners) => owners.flatMap((owner) => groups.get(owner) ?? []));
+  return { groups: [...groups.values()], rows };
 }
 
-function holdingsIn(
-  members: readonly Member[],
-  table: OwnershipTable,
-  groupOf: (member: Member) => string,
-): (group: string) => Holding {
-  const groups = new Map(members.map((member) => [member.number, groupOf(member)]));
-  const partitions = new Map<string, number>();
-  const replicaCount = new Map<string, number>();
-  const add = (counts: Map<string, number>, group: string): void =>
-    void counts.set(group, (counts.get(group) ?? 0) + 1);
-  for (const owners of table) {
-    const named = owners.flatMap((owner) => groups.get(owner) ?? []);
-    for (const group of named) add(replicaCount, group);
-    for (const group of new Set(named)) add(partitions, group);
-  }
-  const total = table.reduce((sum, owners) => sum + owners.length, 0);
+type GroupedOwners = ReturnType<typeof groupedOwners>;
+
+/** Counts the replicas of each group, in the order of the members. */
+function holdings(owners: BeforeAndAfter<GroupedOwners>): PlanView['balance'] {
+  const [before, after] = [holdingsIn(owners.before), holdingsIn(owners.after)];
+  const groups = [...owners.before.groups, ...owners.after.groups];
+  return Object.fromEntries(groups.map((group) => [group, { before: before(group), after: after(group) }]));
+}
+
+function holdingsIn({ rows }: GroupedOwners): (group: string) => Holding {
+  const all = rows.flat();
+  const replicas = occurrences(all);
+  const partitions = occurrences(rows.flatMap((groups) => [...new Set(groups)]));
   return (group) => ({
     partitions: partitions.get(group) ?? 0,
-    share: Math.round((10_000 * (replicaCount.get(group) ?? 0)) / total) / 10_000,
+    share: Math.round((10_000 * (replicas.get(group) ?? 0)) / all.length) / 10_000,
   });
 }
 
-function leastSpread(
-  members: BeforeAndAfter<readonly Member[]>,
-  tables: BeforeAndAfter<OwnershipTable>,
-  groupOf: (member: Member) => string,
-): BeforeAndAfter<number> {
-  const least = (all: readonly Member[], table: OwnershipTable): number => {
-    const groups = new Map(all.map((member) => [member.number, groupOf(member)]));
-    return table.reduce(
-      (fewest, owners) => Math.min(fewest, new Set(owners.map((owner) => groups.get(owner))).size),
-      Number.POSITIVE_INFINITY,
-    );
-  };
-  return { before: least(members.before, tables.before), after: least(members.after, tables.after) };
+function leastSpread({ before, after }: BeforeAndAfter<GroupedOwners>): BeforeAndAfter<number> {
+  const least = ({ rows }: GroupedOwners) =>
+    rows.reduce((fewest, row) => Math.min(fewest, new Set(row).size), Infinity);
+  return { before: least(before), after: least(after) };
 }

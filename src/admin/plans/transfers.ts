@@ -64,11 +64,8 @@ function progressHere(
     return { from: pull.peer, bytesPerSecond, waitsFor: null };
   }
   const unavailable = steps.waitsFor(view, partition).find(({ id }) => !detector.isUp(id, nowMs));
-  return {
-    from: null,
-    bytesPerSecond: 0,
-    waitsFor: unavailable === undefined ? null : `${unavailable.id}, which is down`,
-  };
+  const waitsFor = unavailable === undefined ? null : `${unavailable.id}, which is down`;
+  return { from: null, bytesPerSecond: 0, waitsFor };
 }
 
 export interface NodeReport {

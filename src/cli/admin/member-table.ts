@@ -1,6 +1,7 @@
 import type { ClusterView } from '../../admin/api.ts';
 import { canonicalHost } from '../../core/cluster/member-location.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
+import { groupsBy } from '../../core/lists.ts';
 import { table } from '../terminal.ts';
 
 type Member = ClusterView['members'][number];
@@ -37,14 +38,8 @@ function announcedAddress(nodes: readonly Member[]): string {
   return `${host.includes(':') ? `[${host}]` : host}:${span(addresses.map(({ http }) => http))}`;
 }
 
-function inSameState(nodes: readonly Member[]): readonly (readonly Member[])[] {
-  const groups = new Map<string, Member[]>();
-  for (const node of nodes) {
-    const name = JSON.stringify([node.zone, node.weight, node.state, node.seenAs]);
-    groups.set(name, [...(groups.get(name) ?? []), node]);
-  }
-  return [...groups.values()];
-}
+const inSameState = (nodes: readonly Member[]) =>
+  groupsBy(nodes, ({ zone, weight, state, seenAs }) => JSON.stringify([zone, weight, state, seenAs]));
 
 function span(ports: readonly number[]): string {
   const [first, last] = [Math.min(...ports), Math.max(...ports)];

@@ -96,7 +96,7 @@ export class Round {
 
   /** Asks the next node if no attempt is promising, or ends the round if none is left. */
   advance(): void {
-    if (this.isFinal) this.dropHopeless();
+    if (this.isFinal) this.dropUnpromising();
     const isStuck = this.writer === undefined && [...this.running].every(({ isHung }) => isHung);
     if (isStuck && this.mayAsk()) this.askNext();
     else if (this.running.size === 0) {
@@ -222,7 +222,7 @@ export class Round {
   }
 
   /** After a final error, only attempts whose node has the request and does not hang are worth waiting for. */
-  private dropHopeless(): void {
+  private dropUnpromising(): void {
     for (const running of this.running) {
       const { attempt, isHung } = running;
       if (attempt.isSent && !isHung) continue;

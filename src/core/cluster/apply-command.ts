@@ -20,7 +20,7 @@ import type { OwnershipTable } from '../ring/planner.ts';
 import { changedAccess, UNSECURED } from './access.ts';
 import { isSameAddress, withoutAnnouncement } from './announcement.ts';
 import { deletionOf, RUNNING_DELETIONS_MAX, withDeletion, withPurge } from './bucket-deletion.ts';
-import { type BucketProperties, nextRecord } from './bucket-properties.ts';
+import { type BucketProperties, type BucketRecord, nextRecord } from './bucket-properties.ts';
 import {
   type ClusterState,
   type CommandRejection,
@@ -49,7 +49,6 @@ import type {
   RetireCommand,
   SettingsCommand,
   StageCommand,
-  StepCommand,
   TouchedCommand,
 } from './command.ts';
 import { foundingConfiguration, laterRaftId, sameConfiguration, stepProblem } from './metadata-configuration.ts';
@@ -77,34 +76,44 @@ export function applyCommand(state: ClusterState | undefined, command: Command, 
       return readmit(state, command, index);
     case 'reconfigure':
       return reconfigure(state, command);
-    case 'settings':
-      return once(state, command.origin, () => changeSettings(state, command));
-    case 'bucket':
-      return once(state, command.origin, () => changeBucket(state, command));
-    case 'touched':
-      return once(state, command.origin, () => markTouched(state, command));
-    case 'deleteBucket':
-      return once(state, command.origin, () => deleteBucket(state, command));
-    case 'purged':
-      return once(state, command.origin, () => notePurge(state, command));
-    case 'retire':
-      return once(state, command.origin, () => retire(state, command));
     case 'introduce':
       return introduce(state, command);
+    default:
+      return once(state, command);
+  }
+}
+
+/** A command that a member proposes in its own name. Its origin tells a retry from a new command. */
+type Proposal = Extract<Command, { readonly origin: Origin }>;
+
+function applyProposal(state: ClusterState, command: Proposal, proposer: Member): Applied {
+  switch (command.kind) {
+    case 'settings':
+      return changeSettings(state, command);
+    case 'bucket':
+      return changeBucket(state, command);
+    case 'touched':
+      return markTouched(state, command);
+    case 'deleteBucket':
+      return deleteBucket(state, command);
+    case 'purged':
+      return notePurge(state, command, proposer);
+    case 'retire':
+      return retire(state, command);
     case 'stage':
-      return once(state, command.origin, () => stage(state, command));
+      return stage(state, command);
     case 'discard':
-      return once(state, command.origin, () => discard(state, command));
+      return discard(state, command);
     case 'apply':
-      return once(state, command.origin, () => applyStaged(state, command));
+      return applyStaged(state, command);
     case 'step':
-      return once(state, command.origin, () => step(state, command));
+      return done(withStep(state, proposer.number, command));
     case 'access':
-      return once(state, command.origin, () => changeAccess(state, command));
+      return changeAccess(state, command);
     case 'announce':
-      return once(state, command.origin, () => announce(state, command));
+      return announce(state, command, proposer);
     case 'locate':
-      return once(state, command.origin, () => locate(state, command));
+      return locate(state, command, proposer);
     default:
       return unreachable(command);
   }
@@ -216,15 +225,18 @@ function changeBucket(state: ClusterState, { bucket, properties, stamp: timestam
   const skipsConversion = properties.conflict === 'refuse' && stage !== 'closed' && before?.conflict !== 'refuse';
   if (skipsConversion && state.deletions?.ended.some((one) => one.bucket === bucket))
     return rejected(state, 'moved', `${bucket} was deleted meanwhile`);
-  const buckets = withEntry(state.buckets, bucket, nextRecord(before, properties, timestamp, stage));
-  if (buckets.size > BUCKETS_MAX) return rejected(state, 'invalid', `at most ${BUCKETS_MAX} buckets have properties`);
-  return done({ ...state, buckets, epoch: nextEpoch(state) });
+  return setBucket(state, bucket, nextRecord(before, properties, timestamp, stage));
 }
 
 function markTouched(state: ClusterState, { bucket, since }: TouchedCommand): Applied {
   const before = state.buckets.get(bucket);
-  if (before?.touchedSince !== undefined) return done(state);
-  const buckets = withEntry(state.buckets, bucket, { ...before, touchedSince: since });
+  return before?.touchedSince === undefined
+    ? setBucket(state, bucket, { ...before, touchedSince: since })
+    : done(state);
+}
+
+function setBucket(state: ClusterState, bucket: string, record: BucketRecord | undefined): Applied {
+  const buckets = withEntry(state.buckets, bucket, record);
   if (buckets.size > BUCKETS_MAX) return rejected(state, 'invalid', `at most ${BUCKETS_MAX} buckets have properties`);
   return done({ ...state, buckets, epoch: nextEpoch(state) });
 }
@@ -236,10 +248,9 @@ function deleteBucket(state: ClusterState, { bucket }: DeleteBucketCommand): App
   return done(withDeletion(state, bucket));
 }
 
-function notePurge(state: ClusterState, { origin, bucket, since }: PurgedCommand): Applied {
+function notePurge(state: ClusterState, { bucket, since }: PurgedCommand, member: Member): Applied {
   const deletion = deletionOf(state, bucket);
-  const member = state.members.find(({ id }) => id === origin.member);
-  return done(deletion?.since === since && member !== undefined ? withPurge(state, deletion, member.number) : state);
+  return done(deletion?.since === since ? withPurge(state, deletion, member.number) : state);
 }
 
 function retire(state: ClusterState, command: RetireCommand): Applied {
@@ -306,25 +317,17 @@ function changeAccess(state: ClusterState, { change }: AccessCommand): Applied {
   return typeof access === 'string' ? rejected(state, 'invalid', access) : done({ ...state, access });
 }
 
-function locate(state: ClusterState, { origin, machine }: LocateCommand): Applied {
-  const member = state.members.find(({ id }) => id === origin.member);
-  if (member === undefined || member.machine === machine) return done(state);
+function locate(state: ClusterState, { machine }: LocateCommand, member: Member): Applied {
+  if (member.machine === machine) return done(state);
   const { machine: _, ...unlocated } = member;
   const located = machine === undefined ? unlocated : { ...unlocated, machine };
   return done({ ...withMember(state, located), epoch: nextEpoch(state) });
 }
 
-function announce(state: ClusterState, { origin, announcement }: AnnounceCommand): Applied {
-  const member = state.members.find(({ id }) => id === origin.member);
-  if (member === undefined) return done(state);
+function announce(state: ClusterState, { announcement }: AnnounceCommand, member: Member): Applied {
   const next = withMember(state, { ...withoutAnnouncement(member), ...announcement });
   // HTTP clients fetch the addresses again when the epoch grows. They do not use the shared port.
   return done(isSameAddress(member.announced, announcement.announced) ? next : { ...next, epoch: nextEpoch(state) });
-}
-
-function step(state: ClusterState, command: StepCommand): Applied {
-  const member = state.members.find(({ id }) => id === command.origin.member);
-  return done(member === undefined ? state : withStep(state, member.number, command));
 }
 
 function ownershipProblem(
@@ -341,7 +344,8 @@ function ownershipProblem(
 }
 
 /** Deduplication: applies a proposal unless it, or a later one of its member, was applied before. */
-function once(state: ClusterState, origin: Origin, change: () => Applied): Applied {
+function once(state: ClusterState, command: Proposal): Applied {
+  const { origin } = command;
   const member = state.members.find(({ id }) => id === origin.member);
   if (member === undefined) return rejected(state, 'unknown-member', `${origin.member} is not a member`);
   if (member.starts.at(-1) !== origin.start)
@@ -352,7 +356,7 @@ function once(state: ClusterState, origin: Origin, change: () => Applied): Appli
       ? { state, result: last.result }
       : rejected(state, 'superseded', 'a later proposal of the member was applied');
   }
-  const applied = change();
+  const applied = applyProposal(state, command, member);
   const { start, sequence } = origin;
   const next = applied.state ?? state;
   if (!next.members.some(({ id }) => id === origin.member)) return applied;

@@ -1,5 +1,7 @@
 /** Names of the processes of one entry of cluster.yaml: `n1` is all of them, and `n1.2` the second. */
+
 import type { NodeId } from '../ids.ts';
+import { groupedBy } from '../lists.ts';
 import type { Member } from './cluster-state.ts';
 import { canonicalHost, locationOf } from './member-location.ts';
 
@@ -37,13 +39,7 @@ export function byEntry<Node extends Named>(nodes: readonly Node[]): readonly (r
     const first = known.get(parseName(node.id)[0]);
     return first !== undefined && isProcessOf(node, first) ? first : node;
   };
-  const entries = new Map<Node, Node[]>();
-  for (const node of nodes) {
-    const first = firstOf(node);
-    const processes = entries.get(first) ?? [first];
-    entries.set(first, node === first ? processes : [...processes, node]);
-  }
-  return [...entries.values()];
+  return Array.from(groupedBy(nodes, firstOf), ([first, all]) => [first, ...all.filter((node) => node !== first)]);
 }
 
 export function describeNodes(nodes: readonly Named[]): string {

@@ -60,10 +60,10 @@ export function handleTimeoutNow(raft: RaftState): void {
   if (raft.role === 'leader' || !raft.isPromotable) return;
   raft.becomePreCandidate();
   raft.becomeCandidate();
-  requestVotes(raft, 'vote', true);
+  requestVotes(raft, 'vote', { isTransfer: true });
 }
 
-function requestVotes(raft: RaftState, kind: 'vote' | 'pre-vote', isTransfer = false): void {
+function requestVotes(raft: RaftState, kind: 'vote' | 'pre-vote', { isTransfer = false } = {}): void {
   const electionTerm = kind === 'pre-vote' ? term(raft.term + 1) : raft.term;
   const { lastIndex, lastTerm } = raft.log;
   for (const id of votersOf(raft.configuration)) {

@@ -1,6 +1,7 @@
 import { invariant } from '../invariant.ts';
+import { groupedBy, sum } from '../lists.ts';
 import type { Location } from './location.ts';
-import { groupsBy, type SpreadGroup, spreadGroups } from './spread.ts';
+import { type SpreadGroup, spreadGroups } from './spread.ts';
 
 export interface Holder extends Location {
   /** The member's share relative to others: an integer from 1. */
@@ -46,10 +47,10 @@ type Subgroup = readonly Holder[];
 export function fairShares(members: readonly Holder[], partitions: number, replicas: number): FairShares {
   for (const { weight } of members) invariant(Number.isSafeInteger(weight) && weight > 0, `weight ${weight}`);
   const pools = poolsOf(spreadGroups(members, replicas), replicas);
-  const zones = groupsBy(members, ({ zone }) => zone);
+  const zones = groupedBy(members, ({ zone }) => zone);
   return {
     members: members.map((member) => shareOf([member], pools, partitions)),
-    zones: new Map(zones.map((zone) => [zone[0]?.zone ?? '', shareOf(zone, pools, partitions)])),
+    zones: new Map(Array.from(zones, ([zone, inZone]) => [zone, shareOf(inZone, pools, partitions)])),
   };
 }
 
@@ -66,11 +67,9 @@ function poolsOf(groups: readonly SpreadGroup<Holder>[], replicas: number): Pool
   for (;;) {
     const free = groups.filter((group) => !limited.has(group));
     const left = replicas - sum([...limited.values()]);
+    const freeSubgroups = free.flatMap(({ subgroups }) => subgroups);
     const pools = new Map([
-      ...filled(
-        free.flatMap(({ subgroups }) => subgroups),
-        left,
-      ),
+      ...filled(freeSubgroups, left),
       ...Array.from(limited, ([{ subgroups }, limit]) => [...filled(subgroups, limit)]).flat(),
     ]);
     const beyond = free.flatMap((group) => {
@@ -108,8 +107,7 @@ function filled(subgroups: readonly Subgroup[], replicas: number): Pools {
 function shareOf(members: readonly Holder[], pools: Pools, partitions: number): Share {
   let whole = 0;
   let subgroup: Pool = { replicas: 0, weight: 1 };
-  for (const those of groupsBy(members, (member) => pools.get(member))) {
-    const pool = those[0] && pools.get(those[0]);
+  for (const [pool, those] of groupedBy(members, (member) => pools.get(member))) {
     invariant(pool !== undefined, 'every member is in a pool');
     const weight = weightOf(those);
     if (weight === pool.weight) whole += pool.replicas;
@@ -127,7 +125,3 @@ function share(partitions: number, numerator: number, denominator: number): Shar
 }
 
 const weightOf = (members: readonly Holder[]): number => sum(members.map(({ weight }) => weight));
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0);
-}

@@ -22,13 +22,13 @@ interface Level {
 }
 
 /** A node from which new replicas of a partition can flow to these members. */
-interface Origin {
+interface Branch {
   readonly partition: number;
   readonly members: readonly number[];
   readonly node: number;
 }
 
-/** How many edges an origin gets per search. With fewer, there are more searches; with more, each takes longer. */
+/** How many edges a branch gets per search. With fewer, there are more searches; with more, each takes longer. */
 const EDGES_AT_ONCE = 8;
 
 /**
@@ -47,7 +47,7 @@ const EDGES_AT_ONCE = 8;
  */
 export class OwnerNetwork {
   private readonly network: FlowNetwork;
-  private readonly origins: Origin[] = [];
+  private readonly branches: Branch[] = [];
   private readonly limits: readonly SpreadGroup<Holder>[];
   private readonly groups: Level;
   private readonly subgroups: Level;
@@ -133,7 +133,7 @@ export class OwnerNetwork {
 
   private addNode({ sets, nodes }: Level, partition: number, set: number, node: number): void {
     nodes.set(partition * sets.length + set, node);
-    this.origins.push({ partition, members: sets[set] ?? [], node });
+    this.branches.push({ partition, members: sets[set] ?? [], node });
   }
 
   /** The last node that the partition's replicas share on their way to the member. */
@@ -148,8 +148,8 @@ export class OwnerNetwork {
     const distances = this.placement.members.map((_, member) => this.network.distanceTo(member));
     const groups = new Map<readonly number[], Distances>();
     const edgeCount = this.edges.size;
-    // New edges may add origins, which are handled after the next search.
-    for (const { partition, members, node } of [...this.origins]) {
+    // New edges may add branches, which are handled after the next search.
+    for (const { partition, members, node } of [...this.branches]) {
       const candidates = groups.get(members) ?? new Distances(distances, members);
       groups.set(members, candidates);
       this.addShortcuts(partition, candidates.beyond(this.network.distanceTo(node) + 1));

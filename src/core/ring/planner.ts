@@ -1,11 +1,12 @@
 import type { MemberNumber } from '../ids.ts';
 import { invariant } from '../invariant.ts';
+import { groupsBy, occurrences } from '../lists.ts';
 import type { fairShares, Holder } from './fair-share.ts';
 import { compareSpread, type Locations } from './location.ts';
 import { FlowNetwork } from './min-cost-flow.ts';
 import { OwnerNetwork } from './owner-network.ts';
 import { isPartitionCount } from './partitioner.ts';
-import { groupsBy, type spreadGroups } from './spread.ts';
+import type { spreadGroups } from './spread.ts';
 
 /** The owners of each partition, in order of preference. */
 export type OwnershipTable = readonly (readonly MemberNumber[])[];
@@ -107,11 +108,8 @@ function chooseOne(table: OwnershipTable, current: readonly (MemberNumber | unde
   });
 }
 
-export function holdings(table: OwnershipTable): Map<MemberNumber, number> {
-  const held = new Map<MemberNumber, number>();
-  for (const owner of table.flat()) held.set(owner, (held.get(owner) ?? 0) + 1);
-  return held;
-}
+/** How many partitions each member owns. */
+export const holdings = (table: OwnershipTable): Map<MemberNumber, number> => occurrences(table.flat());
 
 type Owners = readonly MemberNumber[];
 

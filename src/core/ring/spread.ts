@@ -1,4 +1,5 @@
 import { invariant } from '../invariant.ts';
+import { groupsBy, sum } from '../lists.ts';
 import { type Location, machineIn } from './location.ts';
 
 /** A group of members that holds between `least` and `most` replicas of each partition, no two in the same subgroup. */
@@ -35,19 +36,3 @@ export function spreadGroups<Member extends Location>(
     most: Math.min(machine.length, height + 1),
   }));
 }
-
-/** Groups members, in the order of the first member of each group. */
-export function groupsBy<Member>(
-  members: readonly Member[],
-  groupOf: (member: Member) => unknown,
-): readonly (readonly Member[])[] {
-  const groups = new Map<unknown, Member[]>();
-  for (const member of members) {
-    const group = groups.get(groupOf(member));
-    if (group === undefined) groups.set(groupOf(member), [member]);
-    else group.push(member);
-  }
-  return [...groups.values()];
-}
-
-const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);

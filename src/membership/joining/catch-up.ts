@@ -1,7 +1,8 @@
-import { pack, unpack } from 'msgpackr';
+import { pack } from 'msgpackr';
 import type { MetaChange, Sequence, Store } from '../../contracts/ports.ts';
 import type { CopyEpochs } from '../../core/cluster/bucket-deletion.ts';
 import type { MemberNumber, Partition } from '../../core/ids.ts';
+import { recordIn } from '../raft-group/command-codec.ts';
 
 /** Exists while the data folder lacks data. */
 interface CatchUpRecord {
@@ -41,9 +42,9 @@ export class CatchUp {
     this.reload();
   }
 
-  /** Marks all partitions for catch-up. `unexamined`: see {@link CatchUp.isUnexamined}. */
-  static ofWholeFolder(unexamined: boolean): MetaChange {
-    return { key: CATCH_UP, value: pack({ ...NOTHING, all: true, unexamined }) };
+  /** Marks all partitions for catch-up. See {@link CatchUp.isUnexamined}. */
+  static ofWholeFolder({ isUnexamined }: { readonly isUnexamined: boolean }): MetaChange {
+    return { key: CATCH_UP, value: pack({ ...NOTHING, all: true, unexamined: isUnexamined }) };
   }
 
   static ofBackup(copiedIn: CopyEpochs): MetaChange {
@@ -56,8 +57,7 @@ export class CatchUp {
   }
 
   reload(): void {
-    const bytes = this.store.meta(CATCH_UP);
-    this.stored = bytes === undefined ? NOTHING : unpack(bytes);
+    this.stored = recordIn(this.store, CATCH_UP) ?? NOTHING;
   }
 
   isPending(partition: Partition): boolean {

@@ -1,10 +1,11 @@
-import { pack, unpack } from 'msgpackr';
+import { pack } from 'msgpackr';
 import { FatalError } from '../../contracts/errors.ts';
 import type { MetaChange, Random, Store } from '../../contracts/ports.ts';
 import type { ClusterIdentity } from '../../core/cluster/cluster-identity.ts';
 import type { Addresses, ClusterState, Member } from '../../core/cluster/cluster-state.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../../core/ids.ts';
 import { PROTOCOL_VERSION } from '../../rpc/protocol.ts';
+import { recordIn } from '../raft-group/command-codec.ts';
 import { upgradeLegacyIdentity } from './legacy-folder.ts';
 import { upgradeObstacle } from './skipped-release.ts';
 
@@ -253,11 +254,6 @@ export function foundersRecord(members: readonly RaftMember[]): MetaChange {
 
 export function identityRecord(identity: StoreIdentity): MetaChange {
   return { key: IDENTITY, value: pack(identity) };
-}
-
-function recordIn<T>(store: Pick<Store, 'meta'>, key: string): T | undefined {
-  const bytes = store.meta(key);
-  return bytes === undefined ? undefined : unpack(bytes);
 }
 
 function nonce(random: Random): string {

@@ -41,7 +41,7 @@ const placement = z.object({
 
 const introduction = z.object({
   store: z.string().max(256),
-  /** See {@link fileDigest}. Empty if the node's file does not create a cluster. */
+  /** See {@link foundingSettings}. Empty if the node's file does not create a cluster. */
   file: z.string(),
   /** The folder by which the cluster knows the node. The node asks to be readmitted with `store` instead. */
   replaces: z.string().max(256).optional(),
@@ -119,6 +119,7 @@ export function introductionHandler(deps: IntroductionHandlerDeps): RequestHandl
 async function replyTo(from: NodeId, theirs: Introduction, deps: IntroductionHandlerDeps): Promise<IntroductionReply> {
   const { config, folder } = deps;
   const group = deps.group();
+  const own = config.nodes.find(({ id }) => id === deps.self);
   // A folder that has lost its Raft state still has the cluster's data, so it must not create another cluster.
   const hasLostRaftState =
     folder.clusterIdentity.clusterId !== undefined && folder.clusterIdentity.recoveries === undefined;
@@ -126,21 +127,12 @@ async function replyTo(from: NodeId, theirs: Introduction, deps: IntroductionHan
   if (group?.currentState === undefined) {
     const known = folder.others.get(from);
     if (known === undefined && theirs.file !== '') folder.others.set(from, theirs.store);
-    const own = config.nodes.find(({ id }) => id === deps.self);
-    return {
-      kind: 'new',
-      store: folder.id,
-      file: fileDigest(config),
-      known,
-      place: own && placementOf(own),
-    };
+    return { kind: 'new', store: folder.id, file: foundingSettings(config), known, place: own && placementOf(own) };
   }
   if (group.currentState.members.some((one) => one.id === from))
-    deps.lostFolders.introduced(from, theirs.number === undefined);
-  if (!(await group.refresh(REFRESH_MS))) {
-    const data = config.nodes.find(({ id }) => id === deps.self)?.data ?? '';
-    return { kind: 'unsure', why: group.whyNoLeader, action: leaderAdvice(group.lostVoters, deps.self, data) };
-  }
+    deps.lostFolders.introduced(from, { isEmpty: theirs.number === undefined });
+  if (!(await group.refresh(REFRESH_MS)))
+    return { kind: 'unsure', why: group.whyNoLeader, action: leaderAdvice(group.lostVoters, deps) };
   const state = group.currentState;
   const known = state.members.find((one) => one.id === from);
   if (theirs.number !== undefined && !isMember(state, from, theirs.number)) return { kind: 'gone' };
@@ -222,7 +214,7 @@ function membersIn(state: ClusterState | undefined, folder: DataFolder): readonl
 }
 
 /** The settings that must be the same in all files when the cluster is created. */
-export function fileDigest({ cluster, partitions, replication, nodes, join }: ClusterConfig): string {
+export function foundingSettings({ cluster, partitions, replication, nodes, join }: ClusterConfig): string {
   if (join.length > 0) return '';
   return JSON.stringify([cluster, partitions, replication.n, nodes.map(({ id }) => id)]);
 }

@@ -35,7 +35,7 @@ import { unpackAs } from '../raft-group/command-codec.ts';
 import type { CatchUp } from './catch-up.ts';
 import type { DataFolder, FolderCluster, RaftMember } from './data-folder.ts';
 import {
-  fileDigest,
+  foundingSettings,
   INTRODUCE,
   type Introduction,
   type IntroductionReply,
@@ -138,7 +138,7 @@ function introductionOf({ self, config, folder }: JoinDeps): Introduction {
   if (listed === undefined) throw new FatalError(`${self} is not in the configuration`, 2);
   const { host, http, rpc } = listed;
   const node = { host, http, rpc, ...placementOf(listed) };
-  return { store: folder.id, file: fileDigest(config), number: folder.number, node };
+  return { store: folder.id, file: foundingSettings(config), number: folder.number, node };
 }
 
 /**
@@ -154,16 +154,8 @@ function newCluster(
   const members = nodes.map((node, index) => {
     const { id, host, http, rpc } = node;
     const number = memberNumber(index + 1);
-    return {
-      id,
-      number,
-      raft: firstRaftId(number),
-      store: folders.get(id) ?? '',
-      host,
-      http,
-      rpc,
-      ...placementOf(node),
-    };
+    const store = folders.get(id) ?? '';
+    return { id, number, raft: firstRaftId(number), store, host, http, rpc, ...placementOf(node) };
   });
   return { clusterId: members[0]?.store ?? '', recoveries: [], partitions, members, isNew: true };
 }
@@ -242,7 +234,7 @@ function waitAtMember({ self, config, peers, onWaiting }: JoinDeps, replies: rea
   const first = replies.find((one): one is { node: NodeId; reply: WaitingReply } => one.reply?.kind === 'waiting');
   if (first === undefined) return undefined;
   const { obstacle, members } = first.reply;
-  peers.setMembers(members, false);
+  peers.setMembers(members, { isCurrent: false });
   const member = members.find(({ id }) => id === first.node);
   const url = member === undefined ? '' : ` --url ${clientUrl(config, member)}`;
   // The name of the entry admits all of its waiting processes.

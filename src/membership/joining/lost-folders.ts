@@ -1,5 +1,7 @@
+import type { ClusterConfig } from '../../config/cluster-config.ts';
 import type { Clock } from '../../contracts/ports.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { formatList } from '../../core/lists.ts';
 
 /** A node that waits for readmission introduces itself again within this time. */
 const RECENT_MS = 5000;
@@ -11,7 +13,7 @@ export class LostFolders {
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
 
   /** Records that the node has just introduced itself. `isEmpty`: its folder is empty, rather than an older copy. */
-  introduced(node: NodeId, isEmpty: boolean): void {
+  introduced(node: NodeId, { isEmpty }: { readonly isEmpty: boolean }): void {
     this.heard.set(node, { atMs: this.clock.monotonicMs(), isEmpty });
   }
 
@@ -23,13 +25,16 @@ export class LostFolders {
   /** `n1 and n2 have empty data folders`. */
   describe(nodes: readonly NodeId[]): string {
     const kind = nodes.every((id) => this.heard.get(id)?.isEmpty === true) ? 'empty' : 'outdated or empty';
-    const names = nodes.length < 2 ? nodes.join('') : `${nodes.slice(0, -1).join(', ')} and ${nodes.at(-1)}`;
-    return `${names} ${nodes.length === 1 ? `has an ${kind} data folder` : `have ${kind} data folders`}`;
+    return `${formatList(nodes)} ${nodes.length === 1 ? `has an ${kind} data folder` : `have ${kind} data folders`}`;
   }
 }
 
 /** What to do while the metadata group has no leader. `lost`: voters without whose folders there will never be one. */
-export function leaderAdvice(lost: readonly NodeId[], self: NodeId, data: string): string {
+export function leaderAdvice(
+  lost: readonly NodeId[],
+  { self, config }: { self: NodeId; config: ClusterConfig },
+): string {
+  const data = config.nodes.find(({ id }) => id === self)?.data ?? '';
   if (lost.length === 0) return 'Start those of them that are down, and check their network';
   return `If their data is lost for good, stop ${self}, and run \`quorate recover --data ${data}\`. Otherwise give them their data folders back`;
 }

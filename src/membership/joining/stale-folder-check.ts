@@ -3,7 +3,6 @@ import { z } from 'zod';
 import { FatalError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import { DecodeError } from '../../core/bytes.ts';
-import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { isGone } from '../../core/cluster/member-status.ts';
 import { logIndex, memberNumber, type NodeId, nodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
@@ -13,7 +12,6 @@ import { defineMethod } from '../../rpc/method.ts';
 import type { Peers } from '../peers.ts';
 import { unpackAs } from '../raft-group/command-codec.ts';
 import type { MetadataGroup } from '../raft-group/metadata-group.ts';
-import type { KnownStart } from '../raft-group/raft-storage.ts';
 import type { JoinDeps } from './join-cluster.ts';
 
 /** Asks for the latest start of the sender that a peer knows. */
@@ -28,11 +26,7 @@ const POLL_MS = 500;
 const SILENCE_MS = 3000;
 
 const address = z.object({ host: z.string().min(1).max(256), rpc: z.int().min(1).max(65_535) });
-const requestSchema = z.object({
-  number: z.int().min(1).transform(memberNumber),
-  ...address.shape,
-});
-type LatestStartRequest = z.infer<typeof requestSchema>;
+const requestSchema = address.extend({ number: z.int().min(1).transform(memberNumber) });
 
 const replySchema = z.object({
   /** Empty if no start of the node is known. */
@@ -139,7 +133,7 @@ export class StaleFolderCheck {
     const own = config.nodes.find(({ id }) => id === self);
     const { number } = folder;
     invariant(own !== undefined && number !== undefined, 'only a member asks');
-    const body = pack({ number, host: own.host, rpc: own.rpc } satisfies LatestStartRequest);
+    const body = pack({ number, host: own.host, rpc: own.rpc } satisfies z.infer<typeof requestSchema>);
     const replies = await Promise.all(
       queried.map(async (peer) => {
         const outcome = await calls.request(peer, LATEST_START, body, Math.max(1, withinMs));
@@ -152,19 +146,13 @@ export class StaleFolderCheck {
   }
 }
 
-export interface LatestStartDeps {
-  readonly latestStart: (node: NodeId) => KnownStart | undefined;
-  readonly currentState: () => ClusterState | undefined;
-  readonly peers: Peers;
-}
-
-export function latestStartHandler({ latestStart, currentState, peers }: LatestStartDeps): RequestHandler {
+export function latestStartHandler(group: () => MetadataGroup | undefined, peers: Peers): RequestHandler {
   return (body, request) => {
     const { from } = request;
     const sender = unpackAs(requestSchema, body);
     if (sender === undefined) throw new DecodeError('not a question for the latest start');
-    const state = currentState();
-    const known = latestStart(from);
+    const state = group()?.currentState;
+    const known = group()?.latestStart(from);
     // A later member with the same name is another node.
     const isSameMember = known?.number === sender.number;
     if (isSameMember) peers.noteAddress(from, sender);

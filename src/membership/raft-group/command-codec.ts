@@ -1,7 +1,9 @@
 /** Encodes Raft's log entries (commands) and snapshots (cluster state), which later releases read too. */
+
 import { pack, unpack } from 'msgpackr';
 import { z } from 'zod';
 import { FatalError, messageOf } from '../../contracts/errors.ts';
+import type { Store } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import {
   type PartitionDots,
@@ -236,6 +238,12 @@ function decodeEntries(bytes: Uint8Array): PartitionDots {
   const entries = readPartitionDots(source);
   source.end();
   return entries;
+}
+
+/** A meta record of this node's own store, which needs no validation. Undefined if there is none. */
+export function recordIn<T>(store: Pick<Store, 'meta'>, key: string): T | undefined {
+  const bytes = store.meta(key);
+  return bytes === undefined ? undefined : unpack(bytes);
 }
 
 /** Errors: DecodeError. */

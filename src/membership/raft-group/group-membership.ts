@@ -104,18 +104,13 @@ export class GroupMembership {
 
   serve(calls: Calls): void {
     const { options, folder, lostFolders } = this;
-    const { peers } = options;
-    const introductions = {
-      ...options,
-      folder,
-      lostFolders,
-      group: () => this.current,
-      isWaiting: () => this.isWaiting,
-    };
-    const latestStart = (node: NodeId) => this.group?.latestStart(node);
-    const currentState = () => this.group?.currentState;
-    calls.serve(INTRODUCE, introductionHandler(introductions));
-    calls.serve(LATEST_START, latestStartHandler({ latestStart, currentState, peers }));
+    const group = () => this.current;
+    const isWaiting = () => this.isWaiting;
+    calls.serve(INTRODUCE, introductionHandler({ ...options, folder, lostFolders, group, isWaiting }));
+    calls.serve(
+      LATEST_START,
+      latestStartHandler(() => this.group, options.peers),
+    );
   }
 
   get current(): MetadataGroup | undefined {
@@ -133,7 +128,7 @@ export class GroupMembership {
       this.requireSecret(state);
       security?.setSecured(state.access.isClosed);
     }
-    peers.setMembers(state?.members ?? this.folder.members, false);
+    peers.setMembers(state?.members ?? this.folder.members, { isCurrent: false });
   }
 
   /** Resolves when this node has an incarnation, or was stopped. Errors: FatalError if it must not take part. */
@@ -217,11 +212,11 @@ export class GroupMembership {
     const cluster = await joinCluster(deps);
     if (cluster === undefined || this.isStopped) return undefined;
     const { members, isNew } = cluster;
-    this.options.peers.setMembers(members, false);
+    this.options.peers.setMembers(members, { isCurrent: false });
     const configuration = foundingConfiguration(members.map(({ raft }) => raft));
     const state = isNew ? foundingState({ ...configuration, outgoing: [] }, new Uint8Array(0)) : joiningState();
     const isReadmitted = members.some(({ id, number, raft }) => id === self && raft !== firstRaftId(number));
-    const behind = isReadmitted && catchUp.isDone ? [CatchUp.ofWholeFolder(true)] : [];
+    const behind = isReadmitted && catchUp.isDone ? [CatchUp.ofWholeFolder({ isUnexamined: true })] : [];
     const sequence = storage.create(state, [...this.folder.join(cluster), ...behind]);
     catchUp.reload();
     await store.durable(sequence, 'flush');
@@ -229,22 +224,14 @@ export class GroupMembership {
   }
 
   private createGroup({ calls }: JoinDeps, storage: RaftStorage, stored: StoredState): MetadataGroup {
-    const { self, store, clock, random, logger, config, onFatal, metadataLog, mayLead } = this.options;
+    const { self, random, config } = this.options;
     const { members, clusterIdentity } = this.folder;
     const own = members.find(({ id }) => id === self);
     if (own === undefined) throw new FatalError(`${self} is not a member of the cluster`, 2);
     const options = {
-      self,
-      store,
+      ...this.options,
       storage,
       calls,
-      clock,
-      random,
-      logger,
-      onFatal,
-      metadataLog,
-      mayLead,
-      effectiveAt: this.options.effectiveAt,
       nodes: new Map(members.map(({ id, raft }) => [raft, id])),
       // Uses the partition count that the founders agreed on, even if an upgrade has changed the default since.
       creation: () =>
@@ -362,7 +349,7 @@ export class GroupMembership {
     this.group?.stop();
     const storage = new RaftStorage(store);
     storage.load();
-    const behind = CatchUp.ofWholeFolder(!this.hadIncarnation);
+    const behind = CatchUp.ofWholeFolder({ isUnexamined: !this.hadIncarnation });
     const sequence = store.applyMeta([...this.folder.renew(), ...storage.removal(), behind]);
     // Before the flush: a sync that completes meanwhile must be recorded in the new record.
     catchUp.reload();

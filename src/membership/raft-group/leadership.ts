@@ -94,7 +94,7 @@ export class RaftTicks {
   /** `pass` lets `ticks` pass, and returns whether the next ones can wait for the next heartbeat. */
   constructor(
     private readonly clock: Clock,
-    private readonly pass: (ticks: number) => 'calm' | 'busy',
+    private readonly pass: (ticks: number) => 'idle' | 'busy',
   ) {
     this.lastMs = clock.monotonicMs();
   }

@@ -23,11 +23,11 @@ import { RaftIds } from './raft-ids.ts';
 import {
   commandIn,
   type KnownStart,
-  latestStartOf,
   METADATA_LOG,
   type MetadataLogLimits,
   type RaftStorage,
   snapshotState,
+  stateAfter,
 } from './raft-storage.ts';
 
 export const RAFT = defineMethod('raft', 2);
@@ -49,7 +49,7 @@ export interface MetadataGroupOptions extends LeadershipDeps {
    * new-id-after-loss).
    */
   readonly onLostLog: () => void;
-  readonly metadataLog: MetadataLogLimits | undefined;
+  readonly metadataLog?: MetadataLogLimits | undefined;
   readonly lostFolders: LostFolders;
   /** When a change of a bucket takes effect if it is made now. */
   readonly effectiveAt: () => Timestamp;
@@ -223,14 +223,14 @@ export class MetadataGroup {
     return this.state === undefined ? [] : membersBefore(this.state, readableFrom(command));
   }
 
-  private tick(ticks: number): 'calm' | 'busy' {
+  private tick(ticks: number): 'idle' | 'busy' {
     for (let tick = 0; tick < ticks; tick++) this.raft.tick();
     this.ticks += ticks;
     const { leader, configuration, id, role, isHalted, electionElapsed } = this.raft.status();
     if (isHalted) {
       this.stop();
       this.options.onLostLog();
-      return 'calm';
+      return 'idle';
     }
     if (leader === undefined && this.ticks <= EAGER_TICKS && id === Math.min(...configuration.voters))
       this.raft.campaign();
@@ -239,13 +239,14 @@ export class MetadataGroup {
     this.proposeDue();
     this.pump();
     const isHeard = role === 'leader' || electionElapsed <= TICKS_PER_HEARTBEAT;
-    return leader !== undefined && isHeard && this.state !== undefined && this.proposals.isEmpty ? 'calm' : 'busy';
+    return leader !== undefined && isHeard && this.state !== undefined && this.proposals.isEmpty ? 'idle' : 'busy';
   }
 
   /** The node's latest start in this log, committed or not: after a full restart no node knows the commit index. */
   latestStart(node: NodeId): KnownStart | undefined {
-    const commands = this.raft.unapplied().map((entry) => ({ ...entry, command: commandIn(entry) }));
-    return latestStartOf(this.state, commands, node);
+    const member = stateAfter(this.state, this.raft.unapplied())?.members.find(({ id }) => id === node);
+    if (member === undefined) return undefined;
+    return { number: member.number, start: member.starts.at(-1) ?? '', grant: member.grant, raft: member.raft };
   }
 
   private proposeDue(): void {

@@ -4,11 +4,11 @@ import { DecodeError } from '../../core/bytes.ts';
 import { applyCommand } from '../../core/cluster/apply-command.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import type { Command } from '../../core/cluster/command.ts';
-import { type LogIndex, logIndex, type MemberNumber, type NodeId, type Term } from '../../core/ids.ts';
+import { type LogIndex, logIndex, type MemberNumber, type Term } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import type { Ready } from '../../core/raft/raft-node.ts';
 import type { Entry, HardState, RaftId, Snapshot, StoredState } from '../../core/raft/types.ts';
-import { cannotRead, decodeCommand, decodeState } from './command-codec.ts';
+import { cannotRead, decodeCommand, decodeState, recordIn } from './command-codec.ts';
 
 const HARD_STATE = 'raft/hard';
 const SNAPSHOT = 'raft/snapshot';
@@ -26,8 +26,8 @@ export class RaftStorage {
 
   /** Undefined if the store never took part in a group. */
   load(): StoredState | undefined {
-    const hardState = this.record<HardState>(HARD_STATE);
-    const snapshot = this.record<Snapshot>(SNAPSHOT);
+    const hardState = recordIn<HardState>(this.store, HARD_STATE);
+    const snapshot = recordIn<Snapshot>(this.store, SNAPSHOT);
     if (hardState === undefined || snapshot === undefined) return undefined;
     const entries = this.store.metaWithPrefix(ENTRIES).map(({ value }): Entry => unpack(value));
     for (const [i, entry] of entries.entries()) {
@@ -88,11 +88,6 @@ export class RaftStorage {
     }
     return changes;
   }
-
-  private record<T>(key: string): T | undefined {
-    const bytes = this.store.meta(key);
-    return bytes === undefined ? undefined : (unpack(bytes) as T);
-  }
 }
 
 /** The records of a node that starts from this state, with an empty log. */
@@ -114,9 +109,13 @@ function storable({ term, vote, commit }: HardState): { term: Term; vote?: HardS
 
 /** The cluster state after the entry `upTo`; undefined if there was no cluster yet. Errors: as {@link commandIn}. */
 export function clusterStateIn({ snapshot, entries }: StoredState, upTo: LogIndex): ClusterState | undefined {
-  let state = snapshotState(snapshot);
+  const wanted = entries.filter(({ index }) => index > snapshot.index && index <= upTo);
+  return stateAfter(snapshotState(snapshot), wanted);
+}
+
+export function stateAfter(before: ClusterState | undefined, entries: readonly Entry[]): ClusterState | undefined {
+  let state = before;
   for (const entry of entries) {
-    if (entry.index <= snapshot.index || entry.index > upTo) continue;
     const command = commandIn(entry);
     if (command !== undefined) state = applyCommand(state, command, entry.index).state;
   }
@@ -150,19 +149,6 @@ export interface KnownStart {
   readonly grant: LogIndex;
   /** If it is greater than a folder's own, another folder has replaced that one. */
   readonly raft: RaftId;
-}
-
-/** The member's latest start once the commands are applied to the state. */
-export function latestStartOf(
-  state: ClusterState | undefined,
-  commands: readonly { readonly index: LogIndex; readonly command: Command | undefined }[],
-  node: NodeId,
-): KnownStart | undefined {
-  let current = state;
-  for (const { index, command } of commands)
-    if (command !== undefined) current = applyCommand(current, command, index).state;
-  const member = current?.members.find(({ id }) => id === node);
-  return member && { number: member.number, start: member.starts.at(-1) ?? '', grant: member.grant, raft: member.raft };
 }
 
 export interface MetadataLogLimits {
