@@ -325,7 +325,7 @@ export interface OutlineScan {
   /** Default: ascending. A descending scan returns the keys below `after`, the highest first. */
   readonly order?: KeyOrder;
   readonly bytesMax?: number;
-  /** Otherwise those that are stored separately take hardly any time, however many there are. Older ones may appear. */
+  /** Without it, the scan skips tombstones that are stored apart at no cost. Those among the values still appear. */
   readonly withTombstones?: boolean;
 }
 

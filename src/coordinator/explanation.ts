@@ -1,4 +1,3 @@
-import { StoreError } from '../contracts/errors.ts';
 import type { Epoch, NodeId } from '../core/ids.ts';
 
 /**
@@ -87,10 +86,4 @@ export interface WrittenReplica {
 
 export function roundedMs(ms: number): number {
   return Math.round(ms * 1000) / 1000;
-}
-
-/** Adds the explanation to the details of a StoreError. Returns any other error unchanged. */
-export function explained(error: unknown, explain: ReadExplanation | WriteExplanation): unknown {
-  if (!(error instanceof StoreError)) return error;
-  return new StoreError(error.code, error.message, { ...error.details, explain }, { cause: error });
 }

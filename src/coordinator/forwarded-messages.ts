@@ -1,11 +1,15 @@
-/** The parts of a coordinator's reply that are the same in all buckets. */
+/** What all forwarded requests share, whatever their bucket: the frame of their handler, and parts of their reply. */
+
 import { pack } from 'msgpackr';
 import { ERROR_CODES, type ErrorDetails, StoreError } from '../contracts/errors.ts';
-import { type ByteReader, type ByteWriter, DecodeError } from '../core/bytes.ts';
+import { type ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { epoch, memberNumber, type NodeId } from '../core/ids.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { unpackOrFail } from '../membership/raft-group/command-codec.ts';
-import type { QuorumReport } from './api.ts';
+import type { RequestHandler } from '../rpc/incoming.ts';
+import { Rejection } from '../rpc/transport/rejection.ts';
+import type { OutcomeListener, QuorumReport } from './api.ts';
+import { type ClusterDeps, requireView } from './coordinator-deps.ts';
 
 /** The first byte of a coordinator's reply, if an error follows. */
 export const FAILED = 1;
@@ -30,7 +34,8 @@ export function writeTimings(out: ByteWriter, view: MembershipView, { epoch, tim
 
 export function readTimings(source: ByteReader, view: MembershipView): Pick<QuorumReport, 'epoch' | 'timings'> {
   const inEpoch = epoch(source.varint());
-  const count = countIn(source);
+  const count = source.varint();
+  if (count > source.remaining) throw new DecodeError('a list longer than the message');
   const timings: { readonly node: NodeId; readonly ms: number }[] = [];
   for (let i = 0; i < count; i++) timings.push({ node: nameOf(view, source.varint()), ms: source.varint() / 1000 });
   return { epoch: inEpoch, timings };
@@ -43,8 +48,34 @@ function nameOf(view: MembershipView, number: number): NodeId {
   return member.id;
 }
 
-function countIn(source: ByteReader): number {
-  const count = source.varint();
-  if (count > source.remaining) throw new DecodeError('a list longer than the message');
-  return count;
+export interface Forwarded<Outcome> {
+  /** Errors: as {@link OutcomeListener.failed}. */
+  begin(timeoutMs: number, listener: OutcomeListener<Outcome>): void;
+  writeOutcome(out: ByteWriter, outcome: Outcome): void;
+}
+
+/** Coordinates or rejects forwarded requests. `read` throws a StoreError if this node may not coordinate. */
+export function coordinatorHandler<Outcome>(
+  deps: ClusterDeps,
+  read: (body: ByteReader, view: MembershipView, from: NodeId) => Forwarded<Outcome>,
+): RequestHandler {
+  const out = new ByteWriter();
+  return (body, request) =>
+    new Promise((resolve, reject) => {
+      const forwarded = read(body, requireView(deps), request.from);
+      const timeoutMs = request.workMs(deps.clock.monotonicMs());
+      // The request may have used up its time while it waited for this node to get the sender's view.
+      if (timeoutMs <= 0) throw new Rejection('not-ready', 'the request timed out before it began');
+      forwarded.begin(timeoutMs, {
+        done(outcome) {
+          forwarded.writeOutcome(out.reset(), outcome);
+          resolve(request.reply(out.view()));
+        },
+        failed(error) {
+          if (!(error instanceof StoreError) || error instanceof Rejection) return reject(error);
+          writeForwardedError(out.reset(), error);
+          resolve(request.reply(out.view()));
+        },
+      });
+    });
 }

@@ -13,7 +13,7 @@ const BYTES_MAX = 256 * 1024;
  * Batches requests of one kind that are made to one peer in one event-loop tick into one message, which gets one reply.
  * Each request has an outcome of its own. A single request is an ordinary call.
  *
- * The reply waits for the last request, so only those that take about the same time may share one object.
+ * The reply waits for the last request, so only requests that take about the same time may share a batcher.
  */
 export class CallBatcher {
   private readonly batches = new Map<NodeId, Batch>();

@@ -103,6 +103,7 @@ const SHARED_WRITER_BYTES = 1024 * 1024;
  */
 export class Calls implements ReplySender {
   isStopped = false;
+  /** The requests of peers whose handlers are still running. */
   serving = 0;
   /** How many of those have {@link Method.hasDeadline}. */
   servingWithDeadline = 0;

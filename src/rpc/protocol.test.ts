@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { readForwardedWrite, writeForwardedWrite } from '../coordinator/write/forwarded-write.ts';
+import { readForwardedWrite, writeForwardedWrite } from '../coordinator/write/store-message.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { type Container, dotsOf, encodeContainer } from '../core/causality/container.ts';
 import { actorOf, compareDots, type Dot, sameDot } from '../core/causality/dot.ts';

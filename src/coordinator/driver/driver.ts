@@ -1,4 +1,4 @@
-import { type ErrorCode, StoreError } from '../../contracts/errors.ts';
+import { StoreError } from '../../contracts/errors.ts';
 import type { Clock, Timer } from '../../contracts/ports.ts';
 import { appended } from '../../core/appended.ts';
 import { ByteWriter, DecodeError } from '../../core/bytes.ts';
@@ -7,12 +7,12 @@ import { InvariantViolation, invariant } from '../../core/invariant.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
 import { mayHaveBegun, Rejection } from '../../rpc/transport/rejection.ts';
 import type { GetRequest, WriteRequest } from '../api.ts';
-import { explained, type ReadExplanation, type WriteExplanation } from '../explanation.ts';
+import type { ReadExplanation, WriteExplanation } from '../explanation.ts';
 import { MALFORMED } from '../routing/request-plan.ts';
 import type { SlowLog } from '../slow-log.ts';
 import type { Channel, Channels, LocalChannel, LocalListener } from './channel.ts';
 import type { HedgePermit, Hedges } from './hedges.ts';
-import type { Effect, Failed, Machine, Replied, RequestEvent } from './machine.ts';
+import type { Effect, Failed, Failure, Machine, Replied, RequestEvent } from './machine.ts';
 
 export interface DriverDeps {
   readonly self: NodeId;
@@ -58,9 +58,9 @@ export function drive<Message, Reply, Result, Explained extends Explanation = ne
 const START = { kind: 'start' } as const;
 const TIMER = { kind: 'timer' } as const;
 const DEADLINE = { kind: 'deadline' } as const;
-/** A request that keeps hedging looks again at least this often. */
+/** The delay doubles with each hedge of a request, but only this often. */
 const HEDGE_DOUBLINGS_MAX = 4;
-/** A healthy node takes less for each request of a batch. Hedged after the usual delay, a large one would run twice. */
+/** A batch is not hedged before this time for each request: a large one exceeds the usual delay at a healthy node. */
 const BATCH_ITEM_MS = 1;
 
 const NONE: readonly never[] = [];
@@ -103,7 +103,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
     this.queued = NONE;
     try {
       for (let next = 0, event: typeof first | undefined = first; event !== undefined; event = this.queued[next++]) {
-        // A call gets all of the remaining time, so the request has timed out as well.
+        // A call gets all the time that its request has left. If the call has timed out, so has the request.
         if (isTimeout(event) && this.state === 'running') this.step(DEADLINE);
         if (this.state !== 'aborted') this.step(event);
       }
@@ -127,6 +127,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
     const nowMs = this.deps.clock.monotonicMs();
     const ms = nowMs - this.startedMs;
     if ('call' in channel) {
+      // The replies of a slow node would raise the hedge delay until that node is no longer hedged.
       const isTypical = channel.hedge !== undefined && from !== this.deps.self && !this.deps.hedges.isSlow(from, nowMs);
       if (isTypical) channel.hedge?.record(ms - exchange.sentMs);
       channel.measured?.(message, ms - exchange.sentMs, nowMs);
@@ -136,13 +137,8 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
   }
 
   failed(exchange: OpenExchange<Message, Reply>, failure: Failure): void {
-    exchange.outcome = {
-      kind: 'failure',
-      from: exchange.to,
-      message: exchange.message,
-      ...failure,
-      ms: this.elapsedMs,
-    };
+    const { to: from, message } = exchange;
+    exchange.outcome = { kind: 'failure', from, message, ...failure, ms: this.elapsedMs };
     this.dispatch(exchange.outcome);
   }
 
@@ -236,7 +232,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
   }
 
   private respond(result: Result): void {
-    const explanation = this.end(result, undefined);
+    const explanation = this.end(result);
     try {
       this.driven.done(result, explanation);
     } catch (error) {
@@ -247,34 +243,31 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
   }
 
   private fail(error: StoreError): void {
-    const explanation = this.end(error, error.code);
-    this.driven.failed(explanation === undefined ? error : explained(error, explanation));
+    const { code, message, details } = error;
+    const explain = this.end(error);
+    this.driven.failed(explain ? new StoreError(code, message, { ...details, explain }, { cause: error }) : error);
   }
 
   /** Returns the explanation, if the client has asked for one. */
-  private end(outcome: Result | StoreError, code: ErrorCode | undefined): Explained | undefined {
+  private end(outcome: Result | StoreError): Explained | undefined {
     invariant(this.state === 'running', 'a request ends once');
-    const explanation = this.report(outcome, code);
+    const explanation = this.report(outcome);
     this.stop('ended');
     return explanation;
   }
 
-  private report(outcome: Result | StoreError, code: ErrorCode | undefined): Explained | undefined {
+  private report(outcome: Result | StoreError): Explained | undefined {
     const { request } = this.driven;
     if (request === undefined) return undefined;
     const nowMs = this.deps.clock.monotonicMs();
     const tookMs = nowMs - this.startedMs;
-    if (this.deps.slowLog.isSlow(tookMs, nowMs)) this.logSlow(request, tookMs, code, outcome);
+    if (this.deps.slowLog.isSlow(tookMs, nowMs)) this.logSlow(request, tookMs, outcome);
     return request.explain === true ? this.driven.explain?.(this.exchanges, outcome) : undefined;
   }
 
-  private logSlow(
-    request: GetRequest | WriteRequest,
-    tookMs: number,
-    code: ErrorCode | undefined,
-    outcome: Result | StoreError,
-  ): void {
+  private logSlow(request: GetRequest | WriteRequest, tookMs: number, outcome: Result | StoreError): void {
     const { driven, exchanges } = this;
+    const code = outcome instanceof StoreError ? outcome.code : undefined;
     this.deps.slowLog.write(request, tookMs, code, () => driven.explain?.(exchanges, outcome));
   }
 
@@ -294,8 +287,6 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
     return this.deps.clock.monotonicMs() - this.startedMs;
   }
 }
-
-type Failure = Pick<Failed<unknown>, 'reason' | 'code' | 'mayHaveBegun' | 'error'>;
 
 const CANCELLED: Failure = { reason: 'cancelled', code: undefined, mayHaveBegun: false, error: undefined };
 const UNDECODABLE: Failure = { reason: MALFORMED, code: undefined, mayHaveBegun: true, error: undefined };

@@ -32,10 +32,14 @@ export interface Replied<Message, Reply> {
   readonly ms: number;
 }
 
-export interface Failed<Message> {
+export interface Failed<Message> extends Failure {
   readonly kind: 'failure';
   readonly from: NodeId;
   readonly message: Message;
+  readonly ms: number;
+}
+
+export interface Failure {
   /** As clients see it. */
   readonly reason: string;
   /** Undefined if the node did not respond. */
@@ -44,7 +48,6 @@ export interface Failed<Message> {
   readonly mayHaveBegun: boolean;
   /** Set if the node has decided the request with this error, instead of leaving it to another one. */
   readonly error: StoreError | undefined;
-  readonly ms: number;
 }
 
 /** A request has one timer: `hedge` and `wait` replace what was set before. `respond` and `fail` end the request. */

@@ -5,7 +5,6 @@ import { type Container, dotsOf } from '../../core/causality/container.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, without } from '../../core/causality/dot-set.ts';
 import { objectKey } from '../../core/ids.ts';
-import type { ReadRepairs } from '../../repair/read-repair/read-repairs.ts';
 import type { GetRequest, GetResult, SiblingView } from '../api.ts';
 import { type CoordinatorDeps, localZone, requireView } from '../coordinator-deps.ts';
 import type { Channels } from '../driver/channel.ts';
@@ -14,12 +13,11 @@ import type { ReadExplanation } from '../explanation.ts';
 import { requireQuorum } from '../routing/request-plan.ts';
 import { contextOfRead, visibleSiblings } from '../visible-siblings.ts';
 import { explainRead } from './explain-read.ts';
-import { readChannels } from './read-channels.ts';
 import { ReadMachine, type ReadOutcome } from './read-machine.ts';
 import type { PlannedRead, ReadMessage, ReadReply } from './read-messages.ts';
 
 export interface ReadDeps extends CoordinatorDeps {
-  readonly readRepairs: ReadRepairs;
+  readonly readChannels: Channels<ReadMessage, ReadReply>;
 }
 
 export function readEventual(deps: ReadDeps, request: GetRequest): Promise<GetResult> {
@@ -38,17 +36,7 @@ function planRead(deps: ReadDeps, request: GetRequest): PlannedRead {
   return { epoch: view.epoch, partition, key, self: deps.self, zone, view, plan, quorum, requirements };
 }
 
-const channelsByNode = new WeakMap<ReadRepairs, Channels<ReadMessage, ReadReply>>();
-
-function channelsOf(deps: ReadDeps): Channels<ReadMessage, ReadReply> {
-  let channels = channelsByNode.get(deps.readRepairs);
-  if (channels === undefined) {
-    channels = readChannels(deps, deps.readRepairs);
-    channelsByNode.set(deps.readRepairs, channels);
-  }
-  return channels;
-}
-
+/** What the driver needs of one read. It is a class, so that a read allocates no closures for it. */
 class ClientRead implements DrivenRequest<ReadMessage, ReadReply, ReadOutcome, ReadExplanation> {
   readonly machine: ReadMachine;
   readonly channels: Channels<ReadMessage, ReadReply>;
@@ -63,7 +51,7 @@ class ClientRead implements DrivenRequest<ReadMessage, ReadReply, ReadOutcome, R
   ) {
     this.read = planRead(deps, request);
     this.machine = new ReadMachine(this.read);
-    this.channels = channelsOf(deps);
+    this.channels = deps.readChannels;
     this.timeoutMs = request.timeoutMs;
   }
 

@@ -56,7 +56,7 @@ function queryOutcome(outcome: ReadExchange['outcome']): Partial<AskedReplica> {
   return omittedDot(container) === undefined ? replied : { ...replied, digest: true };
 }
 
-/** The node may have a newer value by now than its digest said. */
+/** The node may have a newer value by now than the one whose dot it has sent. */
 function fetchOutcome(outcome: ReadExchange['outcome']): Partial<AskedReplica> {
   if (outcome?.kind !== 'reply' || outcome.reply.kind !== 'found') return {};
   return { fetchedMs: roundedMs(outcome.ms), siblings: dotsOf(outcome.reply.container) };

@@ -19,10 +19,10 @@ import { isOwner } from '../routing/request-plan.ts';
 import type {
   Found,
   PlannedRead,
-  Query,
   ReadMessage,
   ReadReply,
   RepairMessage,
+  ReplicaQuery,
   WriteBackMessage,
 } from './read-messages.ts';
 
@@ -44,7 +44,7 @@ export function readChannels(deps: CoordinatorDeps, repairs: ReadRepairs): Chann
 const ACK: ReadReply = { kind: 'ack' };
 const NO_HINT: ReadReply = { kind: 'no-hint' };
 
-class QueryChannel implements Channel<Query, ReadReply> {
+class QueryChannel implements Channel<ReplicaQuery, ReadReply> {
   readonly hedge: HedgeDelay;
 
   constructor(private readonly deps: CoordinatorDeps) {
@@ -52,21 +52,21 @@ class QueryChannel implements Channel<Query, ReadReply> {
   }
 
   /** Replies synchronously, unless it must wait for a flush or for this node's incarnation. */
-  local(query: Query, _: number, listener: LocalListener<ReadReply>): void {
+  local(query: ReplicaQuery, _: number, listener: LocalListener<ReadReply>): void {
     if (isOwner(query.contact) && !this.deps.permissions.isReadable(query.read.partition))
       this.readWhenReadable(query, listener);
     else this.readNow(query, listener);
   }
 
-  encode(out: ByteWriter, { read, isDigestEnough }: Query): void {
-    writeReadRequest(out, read, isDigestEnough);
+  encode(out: ByteWriter, { read, areDotsEnough }: ReplicaQuery): void {
+    writeReadRequest(out, read, areDotsEnough);
   }
 
-  call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone, { contact }: Query): void {
+  call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone, { contact }: ReplicaQuery): void {
     this.deps.calls.call(to, isOwner(contact) ? READ_KEY : READ_HINT, body, timeoutMs, done);
   }
 
-  decode(body: ByteReader, { contact }: Query): ReadReply {
+  decode(body: ByteReader, { contact }: ReplicaQuery): ReadReply {
     if (isOwner(contact)) {
       const { stored, causalClock, deletions } = readReadReply(body);
       return foundInReplica(fill(stored ?? EMPTY_CONTAINER, causalClock), deletions);
@@ -75,15 +75,15 @@ class QueryChannel implements Channel<Query, ReadReply> {
     return hint === undefined ? NO_HINT : foundInHints(hint.container, hint.dots);
   }
 
-  measured({ contact }: Query, tookMs: number, nowMs: number): void {
+  measured({ contact }: ReplicaQuery, tookMs: number, nowMs: number): void {
     if (isOwner(contact)) this.deps.latencies.record('reads', contact.node.id, tookMs, nowMs);
   }
 
-  private readWhenReadable(query: Query, listener: LocalListener<ReadReply>): void {
+  private readWhenReadable(query: ReplicaQuery, listener: LocalListener<ReadReply>): void {
     listener.cancelAtEnd(this.deps.permissions.whenReadable(query.read.partition, () => this.readNow(query, listener)));
   }
 
-  private readNow({ read, contact }: Query, listener: LocalListener<ReadReply>): void {
+  private readNow({ read, contact }: ReplicaQuery, listener: LocalListener<ReadReply>): void {
     let reply = NO_HINT;
     /** Must be durable before the reply (rule reply-after-flush); 0 if it already is. */
     let sequence: Sequence = 0;
@@ -141,5 +141,5 @@ function writeBackChannel(repairs: ReadRepairs): Channel<WriteBackMessage, ReadR
   };
 }
 
-/** A read reports only the reason of a node's failure, not its code. */
+/** The code does not matter: of a node's failure, a read reports only the reason. */
 const localFailure = (reason: string): StoreError => new StoreError('storage-failed', reason);

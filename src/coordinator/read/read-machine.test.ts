@@ -127,7 +127,7 @@ function describeEffect(effect: Effect<ReadMessage, ReadOutcome>): string {
   if (message.kind === 'repair') return `repair ${message.owners}`;
   if (message.kind === 'write-back') return `write ${to}`;
   if (message.askedAs === 'holder') return `fetch ${to}`;
-  return `${message.isDigestEnough ? 'digest' : 'query'} ${to}`;
+  return `${message.areDotsEnough ? 'digest' : 'query'} ${to}`;
 }
 
 const [OLD_VALUE, NEW_VALUE] = [OLD, NEW].map(({ siblings }) => `respond ${textsOf(siblings.map((one) => one.dot))}`);

@@ -17,7 +17,7 @@ import {
   type RequestEvent,
 } from '../driver/machine.ts';
 import { type Contact, isOwner } from '../routing/request-plan.ts';
-import type { PlannedRead, Query, ReadMessage, ReadReply, WriteBackMessage } from './read-messages.ts';
+import type { PlannedRead, ReadMessage, ReadReply, ReplicaQuery, WriteBackMessage } from './read-messages.ts';
 import { ReadQuorum } from './read-quorum.ts';
 import { WriteBack } from './write-back.ts';
 
@@ -49,7 +49,7 @@ const NONE: readonly never[] = [];
  * One eventual read. Most reads skip the second and third state.
  *
  * 1. `querying`: asks as many nodes as must reply, and merges their replies.
- * 2. `fetching`: a sibling is known only from a digest. Asks for its version.
+ * 2. `fetching`: a sibling is known only by its dot, since its node has left out a large value. Asks for its version.
  * 3. `writing-back`: too few owners have the result for the next read to find it (rule monotonic-reads). Sends it to
  *    them.
  * 4. `repairing`: the client has its response. After the last reply, the owners that are stale get the result (read
@@ -65,7 +65,7 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
   /** Includes late replies. */
   private readonly replies = new MergedReplies<Contact>();
   private timings: QuorumReport['timings'] = NONE;
-  /** The nodes that were asked for versions that their digests have omitted. */
+  /** The nodes that were asked for versions of which they had sent only the dots. */
   private holders: readonly Contact[] = NONE;
   private queriesInFlight = 0;
   private fetchesInFlight = 0;
@@ -110,7 +110,7 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     else this.queriesInFlight--;
     if (event.kind === 'failure' || event.reply.kind !== 'found') return;
     const { container, hidden } = event.reply;
-    // A full reply may be newer than its digest, and then covers the siblings that were overwritten since.
+    // The node's second reply may be newer than its first, and then covers the siblings that were overwritten since.
     if (isFetch) return this.replies.replace(message.contact, container);
     this.replies.add(message.contact, container, hidden);
     this.timings = appended(this.timings, { node: event.from, ms: event.ms });
@@ -165,7 +165,7 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     if (event.kind === 'deadline') return this.fail(this.quorum.timedOut('could not fetch the value from an owner'));
     if (event.kind === 'timer') return this.sendAndHedge(this.nextFetch() ?? this.quorum.next('hedge'));
     if (this.replies.isComplete) return this.decide();
-    // A late digest may name a holder that is faster than the one that was asked.
+    // A late reply may show another node that has the version, and is faster than the one that was asked.
     return this.fetchesInFlight > 0 ? this.sendAndHedge(this.nextFetch()) : this.findVersions();
   }
 
@@ -178,11 +178,11 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     return this.fail(this.quorum.impossible('the owners that returned the value are no longer reachable'));
   }
 
-  private nextFetch(): Query | undefined {
+  private nextFetch(): ReplicaQuery | undefined {
     const contact = this.replies.holderOfOmitted(this.holders);
     if (contact === undefined) return undefined;
     this.holders = [...this.holders, contact];
-    return { kind: 'query', read: this.read, contact, askedAs: 'holder', isDigestEnough: false };
+    return { kind: 'query', read: this.read, contact, askedAs: 'holder', areDotsEnough: false };
   }
 
   /** Fixes the result. Later replies only serve read repair. */
@@ -261,11 +261,11 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     return { epoch, partition, key, dots: keyDots, container };
   }
 
-  private sendAndHedge(query: Query | undefined): Effects {
+  private sendAndHedge(query: ReplicaQuery | undefined): Effects {
     return query === undefined ? NO_EFFECTS : [this.send(query), this.hedge(query)];
   }
 
-  private send(query: Query): Effect<ReadMessage, never> {
+  private send(query: ReplicaQuery): Effect<ReadMessage, never> {
     if (query.askedAs === 'holder') this.fetchesInFlight++;
     else this.queriesInFlight++;
     if (query.askedAs === 'hedge') this.hedged++;

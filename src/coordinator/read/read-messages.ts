@@ -21,16 +21,17 @@ export interface PlannedRead extends KeyAddress {
   readonly requirements: readonly QuorumRequirement<Member>[];
 }
 
-export type ReadMessage = Query | WriteBackMessage | RepairMessage;
+export type ReadMessage = ReplicaQuery | WriteBackMessage | RepairMessage;
 
 /** Reads an owner's replica, or a fallback's hints. */
-export interface Query {
+export interface ReplicaQuery {
   readonly kind: 'query';
   readonly read: PlannedRead;
   readonly contact: Contact;
-  /** `holder`: the node is asked again, for the versions that its digest has omitted. */
+  /** `holder`: the node is asked again, for the versions of which it has sent only the dots. */
   readonly askedAs: Exclude<AskedAs, 'fallback'> | 'holder';
-  readonly isDigestEnough: boolean;
+  /** The node may leave out large values, because another one is asked for them. */
+  readonly areDotsEnough: boolean;
 }
 
 export interface WriteBackMessage {
@@ -50,7 +51,7 @@ export type ReadReply = Found | { readonly kind: 'no-hint' } | { readonly kind: 
 
 export interface Found {
   readonly kind: 'found';
-  /** Filled, and durable at the node (rule reply-after-flush). A digest has no versions. */
+  /** Filled, and durable at the node (rule reply-after-flush). Versions may be omitted if dots were enough. */
   readonly container: Container;
   readonly hidden: HiddenWrites;
 }

@@ -3,7 +3,7 @@ import type { Member } from '../../core/cluster/cluster-state.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { type QuorumOutcome, ReplyTally } from '../../core/quorum/reply-tally.ts';
 import { type Contact, describeShortfall, isOwner, quorumDetails } from '../routing/request-plan.ts';
-import type { PlannedRead, Query } from './read-messages.ts';
+import type { PlannedRead, ReplicaQuery } from './read-messages.ts';
 
 /** Chooses the nodes that a read queries, in the order of its plan, and counts their replies. */
 export class ReadQuorum {
@@ -24,13 +24,13 @@ export class ReadQuorum {
    * The query for the next node, which counts as queried from now on. Undefined if none is left, and for `owner` also
    * if enough were queried. Of the owners that are queried from the start, only the first sends large values.
    */
-  next(askedAs: 'owner' | 'hedge' | 'replacement'): Query | undefined {
-    const contact = this.nextContact(askedAs !== 'owner');
+  next(askedAs: 'owner' | 'hedge' | 'replacement'): ReplicaQuery | undefined {
+    const contact = this.nextContact(askedAs);
     if (contact === undefined) return undefined;
-    const isDigestEnough = askedAs === 'owner' && isOwner(contact) && this.hasQueriedOwner;
+    const areDotsEnough = askedAs === 'owner' && isOwner(contact) && this.hasQueriedOwner;
     this.hasQueriedOwner ||= isOwner(contact);
     this.tally.markQueried(contact.node);
-    return { kind: 'query', read: this.read, contact, askedAs, isDigestEnough };
+    return { kind: 'query', read: this.read, contact, askedAs, areDotsEnough };
   }
 
   /** A node that has failed gets a fallback, if one is left. */
@@ -61,8 +61,8 @@ export class ReadQuorum {
     return new StoreError(code, message, { ...details, retryable: true });
   }
 
-  /** The first node that a requirement needs, owners for `pr` first; else a spare one. */
-  private nextContact(orSpare: boolean): Contact | undefined {
+  /** The first node that a requirement needs, owners for `pr` first; else a spare one for a hedge or replacement. */
+  private nextContact(askedAs: ReplicaQuery['askedAs']): Contact | undefined {
     let next: Contact | undefined;
     let spare: Contact | undefined;
     for (const contact of this.contacts) {
@@ -71,6 +71,6 @@ export class ReadQuorum {
       if (benefit === 'slot') next ??= contact;
       else if (benefit === 'spare') spare ??= contact;
     }
-    return next ?? (orSpare ? spare : undefined);
+    return next ?? (askedAs === 'owner' ? undefined : spare);
   }
 }

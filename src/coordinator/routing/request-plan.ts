@@ -145,16 +145,17 @@ export class RequestPlan {
       return [...local, ...without(contacts, local)];
     };
     const distanceOf = ({ node }: Contact): number => (node.zone === zone ? -1 : deps.distances.of(node.id));
-    // Of equally near peers, reads go to the next by member number, whatever the partition. So the requests of one tick
-    // share their frames and flushes in all later steps. Forwarded writes of a key still meet at its first owner.
-    const turnOf = ({ node }: Contact): number => node.number + (node.number < number ? view.state.lastNumber : 0);
-    const inTurn = steady.toSorted((a, b) => turnOf(a) - turnOf(b));
+    // Of equally near peers, reads go to the next by member number, whatever the partition. So all requests of one
+    // event-loop tick ask the same peer, and share frames and flushes. `coordinators` keeps the partition's order, so
+    // that all nodes forward the writes of a key to the same owner.
+    const offsetOf = ({ node }: Contact): number => node.number + (node.number < number ? view.state.lastNumber : 0);
+    const byNumber = steady.toSorted((a, b) => offsetOf(a) - offsetOf(b));
     const nearestFirst = (contacts: readonly Contact[]): readonly Contact[] =>
       prefersLocal ? inOrder(contacts.toSorted((a, b) => distanceOf(a) - distanceOf(b))) : steady;
-    const rankOf = ({ node, status }: Contact): number =>
+    const slownessOf = ({ node, status }: Contact): number =>
       status === 'up' ? deps.detector.ranking.slownessOf(node.id, nowMs) : 2;
-    const unsteady = without(eligible, steady).toSorted((a, b) => rankOf(a) - rankOf(b));
-    const eligibleInOrder = [...nearestFirst(inTurn), ...unsteady];
+    const unsteady = without(eligible, steady).toSorted((a, b) => slownessOf(a) - slownessOf(b));
+    const eligibleInOrder = [...nearestFirst(byNumber), ...unsteady];
     const fallbacks = inOrder(this.assignFallbacks(all.filter(({ status }) => status !== 'up')));
     this.contacts = [...eligibleInOrder, ...fallbacks, ...without(reachable, eligible)];
     this.local = this.contacts.find(({ node }) => node.id === deps.self);
@@ -178,7 +179,7 @@ export class RequestPlan {
     return requirements;
   }
 
-  /** If so, this plan is valid for any request. `partition` may be another one with the same owners. */
+  /** Whether all owners are steady, so that a cached plan is valid. `partition` may be any with the same owners. */
   isAllHealthy(write: PlannedWrite | undefined, partition = this.partition): boolean {
     const nowMs = this.deps.clock.monotonicMs();
     for (const owner of this.owners)
@@ -253,7 +254,7 @@ export class RequestPlan {
     const { self, detector } = this.deps;
     if (this.statusOf(owner, write, nowMs) !== 'up') return false;
     if (owner.id === self) return true;
-    // Only reads probe a slow node, since some writes cannot be hedged.
+    // A growing share of reads tries whether a slow node has recovered. Writes do not, since some cannot be hedged.
     const isSlow =
       write === undefined ? detector.ranking.avoids(owner.id, nowMs) : detector.ranking.isSlow(owner.id, nowMs);
     return !isSlow && !detector.isFlapping(owner.id, nowMs);

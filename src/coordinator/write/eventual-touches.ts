@@ -10,12 +10,12 @@ import { olderMember } from '../../core/cluster/member-status.ts';
 import type { SiblingView, WriteRequest, WriteResult } from '../api.ts';
 import { requireView } from '../coordinator-deps.ts';
 import { readEventual } from '../read/eventual-reads.ts';
-import { type EventualDeps, runWrite, taskOf } from './eventual-writes.ts';
-import { changed } from './fixed-write.ts';
+import { checkedTask, type EventualDeps, runWrite } from './eventual-writes.ts';
+import { withFields } from './read-before-write.ts';
 
 /**
- * The value may go between the read and the write. Only another read can tell that for certain (rule
- * reply-after-flush).
+ * The value may be replaced or deleted between the read and the write. The owner that finds so may not have flushed
+ * that change yet (rule reply-after-flush), so the touch reads again instead of passing the error on.
  */
 const ATTEMPTS_MAX = 3;
 
@@ -43,7 +43,10 @@ export async function touchEventual(deps: EventualDeps, request: WriteRequest): 
 
 const FIRST_WITH_PROOFS = 18;
 
-/** Legacy: a node of 0.6.0 drops a value that expires just after the mark without asking for it. Errors: conflict. */
+/**
+ * Legacy: a node of 0.6.0 drops an expired value without asking whether its bucket has been marked as touched. So it
+ * could lose the touch of a value that expires just after the mark. Errors: conflict.
+ */
 function checkLegacyOwners(deps: EventualDeps, bucket: string, values: readonly SiblingView[]): void {
   const { state } = requireView(deps);
   if (olderMember(state, FIRST_WITH_PROOFS) === undefined) return;
@@ -80,9 +83,9 @@ async function touchAll(
   request: WriteRequest,
   values: readonly SiblingView[],
 ): Promise<WriteResult> {
-  const task = taskOf(deps, request, 0);
+  const task = checkedTask(deps, request, 0);
   const latest = Math.max(...values.map(({ touchedAt = NO_TIMESTAMP }) => touchedAt)) as Timestamp;
-  const write = changed(task.write, {
+  const write = withFields(task.write, {
     context: dotSetOf(values.map(({ dot }) => dot)),
     timestamp: deps.summaries.timestampAfter(task.write.key, latest),
   });

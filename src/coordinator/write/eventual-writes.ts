@@ -10,7 +10,6 @@ import { type OpenedContext, openContext, sealContext } from '../../core/kinds/c
 import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
 import { LWW_FOREVER } from '../../core/kinds/kind.ts';
 import type { Receipt } from '../../core/kinds/receipt.ts';
-import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { PROOF_DELAY_MS } from '../../replica/expiry/lww-proof.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
@@ -20,15 +19,14 @@ import { localZone, requireView, ttlMsOf } from '../coordinator-deps.ts';
 import { drive } from '../driver/driver.ts';
 import type { WriteExplanation } from '../explanation.ts';
 import type { ReadDeps } from '../read/eventual-reads.ts';
-import { requirementsOf, requireQuorum } from '../routing/request-plan.ts';
+import { requireQuorum } from '../routing/request-plan.ts';
 import { visibleSiblings } from '../visible-siblings.ts';
 import { explainWrite } from './explain-write.ts';
-import { rankOf } from './fixed-write.ts';
+import { rankOf } from './read-before-write.ts';
 import type { StoreDeps } from './store-here.ts';
 import type { TouchedBuckets } from './touched-buckets.ts';
-import type { WriteChannels } from './write-channels.ts';
 import { WriteMachine, type WriteTask } from './write-machine.ts';
-import type { AppliedWrite } from './write-messages.ts';
+import type { AppliedWrite, WriteChannels } from './write-messages.ts';
 
 export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly versions: Pick<NewVersions, 'digest'>;
@@ -47,7 +45,7 @@ export interface WriteCounts {
 
 export function writeEventual(deps: EventualDeps, request: WriteRequest, batchSize: number): Promise<WriteResult> {
   try {
-    const task = taskOf(deps, request, batchSize);
+    const task = checkedTask(deps, request, batchSize);
     return (task.isLww ? runLwwWrite : runWrite)(deps, request, task, batchSize);
   } catch (error) {
     return Promise.reject(error);
@@ -95,7 +93,7 @@ export function runWrite(
       timeoutMs: request.timeoutMs,
       batchSize,
       request,
-      explain: (exchanges, outcome) => explainWrite(...explanationHead(task), exchanges, outcome),
+      explain: (exchanges, outcome) => explainWrite(task, exchanges, outcome),
       done(applied, explanation) {
         deps.counts.unchecked += Number(machine.isUnchecked);
         deps.counts.hedged += machine.hedges;
@@ -107,7 +105,7 @@ export function runWrite(
 }
 
 /** Errors: not-ready, wrong-type, not-supported, bad-parameter, bad-context. */
-export function taskOf(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
+export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
   const view = requireView(deps);
   const { bucket, change, returnValue, timeoutMs } = request;
   if (change.kind === 'update') {
@@ -182,10 +180,4 @@ function receiptsAfter(
   if (idempotencyKey === undefined || change.kind === 'operate') return receipts;
   const others = receipts.filter((one) => one.idempotencyKey !== idempotencyKey);
   return [{ idempotencyKey, tag: versions.digest(write), dot, timestamp }, ...others];
-}
-
-function explanationHead({ write, view, zone }: WriteTask) {
-  const requirements = requirementsOf({ total: write.w, owners: write.pw }, view.readersOf(write.partition), zone);
-  const owners = view.allOwnersOf(write.partition).map(({ id }) => id);
-  return [{ epoch: view.epoch, required: requiredBy(requirements) }, owners] as const;
 }

@@ -1,6 +1,7 @@
 import { StoreError } from '../../contracts/errors.ts';
 import { formatDot } from '../../core/causality/dot.ts';
-import type { Epoch, NodeId } from '../../core/ids.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import type { Exchange } from '../driver/driver.ts';
 import {
   type AskedCoordinator,
@@ -9,17 +10,21 @@ import {
   type WriteExplanation,
   type WrittenReplica,
 } from '../explanation.ts';
+import { requirementsOf } from '../routing/request-plan.ts';
+import type { WriteTask } from './write-machine.ts';
 import type { AppliedWrite, WriteMessage, WriteReply } from './write-messages.ts';
 
 type WriteExchange = Exchange<WriteMessage, WriteReply>;
 
-/** `owners` are listed even if nothing is known of them. */
+/** Explains a write by its messages. All owners are listed, even if nothing is known of them. */
 export function explainWrite(
-  head: { readonly epoch: Epoch; readonly required: number },
-  owners: readonly NodeId[],
+  { write, view, zone }: WriteTask,
   exchanges: readonly WriteExchange[],
   outcome: AppliedWrite | StoreError,
 ): WriteExplanation {
+  const requirements = requirementsOf({ total: write.w, owners: write.pw }, view.readersOf(write.partition), zone);
+  const head = { epoch: view.epoch, required: requiredBy(requirements) };
+  const owners = view.allOwnersOf(write.partition).map(({ id }) => id);
   const read = exchanges.filter(({ message }) => message.kind === 'summary').map(askedForSummary);
   const stores = exchanges.filter(({ message }) => message.kind === 'store');
   const lastMs = Math.max(...exchanges.map(({ sentMs, outcome }) => outcome?.ms ?? sentMs));

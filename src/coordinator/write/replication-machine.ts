@@ -1,5 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import { appended } from '../../core/appended.ts';
+import type { Container } from '../../core/causality/container.ts';
 import { addDots, dotSetOf } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
@@ -69,14 +70,14 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     if (kind !== 'replicate' && kind !== 'hint' && kind !== 'flush') return NO_EFFECTS;
     const contact = this.contactOf(event.from);
     if (event.kind === 'reply' && event.reply.kind === 'behind')
-      return [{ kind: 'send', to: event.from, message: { kind: 'replicate', request: this.request(false) } }];
+      return [{ kind: 'send', to: event.from, message: { kind: 'replicate', request: this.request() } }];
     const effects = event.kind === 'reply' ? this.onAck(contact, event.ms) : this.onFailure(contact, event.reason);
     return kind !== 'flush' && --this.inFlight === 0 ? [...effects, ...this.keepHints()] : effects;
   }
 
   private start(): WriteEffects {
     const { local, written } = this;
-    const message = { kind: 'replicate', request: this.request(true) } as const;
+    const message = { kind: 'replicate', request: this.request(written.delta) } as const;
     const sends: WriteEffects[number][] = [];
     for (const contact of this.contacts) {
       if (contact === local) continue;
@@ -136,27 +137,16 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
   }
 
   private hintTo({ node, owner }: Contact): WriteEffects[number] {
-    return {
-      kind: 'send',
-      to: node.id,
-      message: { kind: 'hint', request: { ...this.request(false), target: owner.number } },
-    };
+    const request = { ...this.request(), target: owner.number };
+    return { kind: 'send', to: node.id, message: { kind: 'hint', request } };
   }
 
   /** Has the epoch of this node's view, which may differ from that of the forwarding node (rule staged-handover). */
-  private request(mayBeDelta: boolean): ReplicateRequest {
-    const { view, write } = this.task;
+  private request(delta?: Container): ReplicateRequest {
+    const { partition, key } = this.task.write;
     const { sentDots: dots, filled } = this.written;
-    const delta = mayBeDelta ? this.written.delta : undefined;
     const deltaClock = delta && filled.context;
-    return {
-      epoch: view.epoch,
-      partition: write.partition,
-      key: write.key,
-      dots,
-      container: delta ?? filled,
-      deltaClock,
-    };
+    return { epoch: this.task.view.epoch, partition, key, dots, container: delta ?? filled, deltaClock };
   }
 
   private contactOf(node: NodeId): Contact {
@@ -165,7 +155,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     return contact;
   }
 
-  /** How many readers must acknowledge. During a change of owners, as many on the other side must too. */
+  /** The number that responses report. While the owners change, both the old and the new ones must reach it. */
   private get required(): number {
     const { write, zone } = this.task;
     return requiredBy(this.plan.requirementsOf({ total: write.w, owners: write.pw }, zone));

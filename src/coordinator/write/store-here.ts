@@ -32,7 +32,7 @@ import {
   type RequestPlan,
   requirementsOf,
 } from '../routing/request-plan.ts';
-import { mayLackReceipts, purposeOf } from './fixed-write.ts';
+import { mayLackReceipts, purposeOf } from './read-before-write.ts';
 import { type StoreMessage, TOO_LATE, type WriteReply } from './write-messages.ts';
 
 export interface StoreDeps extends CoordinatorDeps {
@@ -42,11 +42,12 @@ export interface StoreDeps extends CoordinatorDeps {
 
 /**
  * An LWW tombstone is dropped once no older write can arrive, so none may be stored this long after its timestamp.
- * Together with the skew of two clocks, it is the time after which `repair/anti-entropy/causal-stability.ts` counts on that.
+ * `repair/anti-entropy/causal-stability.ts` relies on that: it waits for this time, plus the skew of two clocks.
  */
 const LWW_AGE_MS_MAX = 1000;
 
 /**
+ * Stores the write, or objects to a tentative one with this node's summary of the key.
  * Errors: Rejection if another node may coordinate the write; StoreError if none can. Nothing was stored.
  *
  * If its disk is overloaded, this node fails the write instead of delegating it: it would get it back as replication.
@@ -67,7 +68,7 @@ export function storeHere(deps: StoreDeps, message: StoreMessage): Extract<Write
     const { epoch } = view;
     const { partition, key } = write;
     deps.replicas.ownership.check({ epoch, partition }, isOwner(local) ? 'owner' : 'fallback');
-    if (mode !== 'tentative' || write.change.kind === 'touch' || !mustObject(deps, message, local))
+    if (mode !== 'tentative' || write.change.kind === 'touch' || !needsSummary(deps, message, local))
       return { kind: 'stored', written: store(deps, message, local), plan, tally };
     const purpose = purposeOf(write.change);
     const summary = deps.summaries.of({ epoch, partition, key, purpose, name: undefined, ofHints: !isOwner(local) });
@@ -91,17 +92,15 @@ function requireActor({ permissions, peerClocks }: StoreDeps, { view, write }: S
   const actor = local !== undefined && isOwner(local) ? permissions.actorOf(write.partition) : permissions.actor;
   if (actor === undefined) throw new Rejection('not-ready', permissions.notReadyReason(write.partition));
   if (!peerClocks.isAhead || lwwUntil(view.state, write.key) !== LWW_FOREVER) return actor;
-  throw new Rejection(
-    'clock-skew',
-    `the clock of this node is ${Math.round(peerClocks.skewMs)} ms ahead of most others`,
-  );
+  const skewMs = Math.round(peerClocks.skewMs);
+  throw new Rejection('clock-skew', `the clock of this node is ${skewMs} ms ahead of most others`);
 }
 
 /**
  * Whether a write that has read nothing would lose to an LWW write that came before it, or would drop receipts: those
  * of the writes that its client has seen, and that this owner has missed.
  */
-function mustObject(deps: StoreDeps, message: StoreMessage, local: Contact): boolean {
+function needsSummary(deps: StoreDeps, message: StoreMessage, local: Contact): boolean {
   const { view, write } = message;
   const { timestamp, receipts = [] } = write;
   if (isStale(deps, message)) return true;
@@ -125,13 +124,9 @@ function isStale({ peerClocks }: StoreDeps, { view, write }: StoreMessage): bool
  * Rejection if it adds data and this node is full too (another owner may have more of the key); those of
  * `Replicas.coordinate`.
  */
-function planWrite(
-  deps: CoordinatorDeps,
-  view: MembershipView,
-  write: WriteToStore,
-  plan = deps.plans.plan(view, write.partition, write.sloppy, write),
-): RequestPlan {
+function planWrite(deps: CoordinatorDeps, view: MembershipView, write: WriteToStore): RequestPlan {
   const { permissions, replicas, store, plans } = deps;
+  const plan = plans.plan(view, write.partition, write.sloppy, write);
   if (!plan.skipped.some(({ status }) => status === 'full')) return plan;
   const actor = permissions.actorOf(write.partition);
   if (plan.local === undefined || !isOwner(plan.local) || actor === undefined) return plan;

@@ -10,14 +10,13 @@ import { writeHintRequest } from '../../replica/hints/hint-messages.ts';
 import { writeSummaryRequest } from '../../replica/messages/key-summaries.ts';
 import { readLackingWrites, writeReplicateRequest } from '../../replica/messages/replicate.ts';
 import { Rejection } from '../../rpc/transport/rejection.ts';
-import type { Channel, Channels, LocalChannel } from '../driver/channel.ts';
-import { readStoreReply, writeStoreRequest } from './store-codec.ts';
+import type { Channel, LocalChannel } from '../driver/channel.ts';
 import { type StoreDeps, storeHere } from './store-here.ts';
-import type { WriteMessage, WriteReply } from './write-messages.ts';
+import { readStoreReply, writeStoreRequest } from './store-message.ts';
+import type { WriteChannels, WriteMessage, WriteReply } from './write-messages.ts';
 
 type ChannelOf<Kind> = Channel<Extract<WriteMessage, { kind: Kind }>, WriteReply>;
 type LocalChannelOf<Kind> = LocalChannel<Extract<WriteMessage, { kind: Kind }>, WriteReply>;
-export type WriteChannels = Channels<WriteMessage, WriteReply>;
 
 const ACK: WriteReply = { kind: 'ack' };
 const BEHIND: WriteReply = { kind: 'behind' };
@@ -54,7 +53,7 @@ const summaryChannel = ({ summaries, batched }: StoreDeps): ChannelOf<'summary'>
 const storeChannel = (deps: StoreDeps): ChannelOf<'store'> => ({
   hedge: new HedgeDelay(WRITES),
   local(message, timeoutMs, listener) {
-    // After a pause of the process, replies may be handled before timers (rule no-late-writes).
+    // After a pause of the process, a reply may lead here before the deadline's timer has run (rule no-late-writes).
     if (timeoutMs < 1) throw new Rejection('not-ready', 'the write timed out before it began');
     if (deps.calls.isStopped) throw new Rejection('not-ready', 'this node is stopping');
     listener.done(storeHere(deps, message));
@@ -75,7 +74,7 @@ const replicateChannel = (deps: StoreDeps): ChannelOf<'replicate'> => ({
       done(outcome);
     });
   },
-  // An owner that got a delta names the writes that it lacks.
+  // An owner that got a delta names the writes that it lacks. If one may be of this key, it needs the whole value.
   decode: (body, { request }) =>
     body.remaining > 0 && deps.replicas.mayTouchKey(request, readLackingWrites(body)) ? BEHIND : ACK,
 });
@@ -107,7 +106,7 @@ const keepChannel = ({ hints, currentView }: StoreDeps): LocalChannelOf<'keep'> 
   },
 });
 
-/** Continues after the quorum is met, to include the slow nodes. */
+/** Acknowledgements that come after the quorum count too, or the predictions of quorums would omit the slow nodes. */
 function recordLatency({ clock, latencies }: StoreDeps, node: NodeId, sinceMs: number): void {
   const nowMs = clock.monotonicMs();
   latencies.record('writes', node, nowMs - sinceMs, nowMs);

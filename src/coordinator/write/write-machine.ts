@@ -10,19 +10,19 @@ import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
-import { Coordinators } from './coordinators.ts';
 import {
   asSeenBy,
-  changed,
-  fixedBy,
   isRetryDestructive,
   mayBeRetry,
   mayLackReceipts,
   needsRead,
   purposeOf,
-} from './fixed-write.ts';
+  SummaryRead,
+  withFields,
+  withSummary,
+} from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
-import { SummaryRead } from './summary-read.ts';
+import { StoreAttempts } from './store-attempts.ts';
 import {
   type AppliedWrite,
   type StoreMessage,
@@ -61,28 +61,33 @@ const MAJORITY = { total: 'quorum', owners: 0 } as const;
 const LOCAL_MAJORITY = { total: 'local_quorum', owners: 0 } as const;
 
 /**
- * A PUT, DELETE or CRDT operation at the node that has received it. It waits for one particular node only if it cannot
- * be hedged: see `isRepeatable` and `isHedged`.
+ * A PUT, DELETE or CRDT operation at the node that has received it. Its states, and the modes in which it stores:
  *
- * - `reading`: a write that replaces values which its client has not read gets them from a majority's summaries, as in
- *   ABD (rule read-before-write). That fixes its context and timestamp. A summary with its receipt shows that it is a
- *   retry (rule idempotent-retries).
- * - `confirming`: a keyed write reads once more, for its receipt alone. Its first attempt may have reached a majority
- *   between two replies, and the later reply may show a write that has followed that attempt.
+ * ```
+ * blind write     reading -> (confirming) -> storing final     -> replicating if this node stores it, else ended
+ * with a context                             storing tentative -> the same, unless an owner objects
+ * a retry         reading -> (confirming) -> storing repeat    -> the same, at a node that has the first attempt
+ * ```
+ *
+ * - `reading`: a write that replaces values which its client has not read takes its context and timestamp from a
+ *   majority's summaries, as in ABD (rule read-before-write). A summary with its receipt shows that it is a retry.
+ * - `confirming`: a write with an `Idempotency-Key` reads once more, for its receipt alone (rule idempotent-retries).
+ *   Its first attempt may have reached a majority between two replies, and the later reply may show a write that has
+ *   followed that attempt. Stored again, the retry would replace that write.
  * - `storing`: an owner stores the write itself. Another node forwards it, and after the hedge delay to the next owner
  *   too: all copies have one context, timestamp and name, so they count as one write (rule hedge-same-write).
  * - `replicating`: this node has stored it, and {@link ReplicationMachine} does the rest.
  */
 export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWrite> {
   private state: State = { name: 'storing', mode: 'tentative' };
-  /** As far as it is fixed. */
+  /** The client's write, with the context, timestamp and name that it has been given since. */
   write: WriteToStore;
-  private readonly coordinators = new Coordinators();
-  /** The write needs a second read, unless this node stores it: that looks for the receipt again, too. */
-  private isUnconfirmed = false;
+  private readonly attempts = new StoreAttempts();
+  /** The write must pass `confirming` before it is forwarded: see {@link WriteMachine.onMajority}. */
+  private needsConfirmation = false;
   /** An LWW write took so long to travel that its timestamp was too old. One owner stamps it on arrival instead. */
-  private isTimedByOwner = false;
-  /** The write went on without the summaries of a majority. */
+  private isStampedByOwner = false;
+  /** For metrics only: the write went on without the summaries of a majority. */
   isUnchecked = false;
   hedges = 0;
 
@@ -131,17 +136,17 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   private onFailure(failure: Failed<WriteMessage>): WriteEffects {
-    const { state, coordinators } = this;
+    const { state, attempts } = this;
     if (failure.message.kind !== 'store') {
       const read = this.readOf(failure.message);
       read?.failed(failure.from, failure.reason);
       return read === undefined ? NO_EFFECTS : this.continueRead(read);
     }
-    coordinators.failed(failure.from, failure);
-    if (failure.reason === TOO_LATE && this.write.idempotencyKey === undefined && !coordinators.mayHaveStored) {
-      this.isTimedByOwner = true;
-      this.write = changed(this.write, { timestamp: undefined });
-      coordinators.forget(failure.from);
+    attempts.failed(failure.from, failure);
+    if (failure.reason === TOO_LATE && this.write.idempotencyKey === undefined && !attempts.mayHaveStored) {
+      this.isStampedByOwner = true;
+      this.write = withFields(this.write, { timestamp: undefined });
+      attempts.forget(failure.from);
       return this.store('final');
     }
     return state.name === 'storing' ? this.store(state.mode) : NO_EFFECTS;
@@ -154,63 +159,87 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     const [majority] = plan.requirementsOf(write.w === 'local_quorum' ? LOCAL_MAJORITY : MAJORITY, zone);
     invariant(majority !== undefined, 'a majority is one requirement');
     const { quorum } = this;
-    const isImpatient = requiredBy(quorum) === 1 && !mayBeRetry(write, isLww);
+    // A client with `w=1` has chosen latency. Only a possible retry waits longer, because it could undo later writes.
+    const isMajorityOptional = requiredBy(quorum) === 1 && !mayBeRetry(write, isLww);
     const read = new SummaryRead(
-      { majority, quorum, isImpatient, acceptsPartial: !isRetryDestructive(write, isLww) },
+      { majority, quorum, isMajorityOptional, acceptsPartial: !isRetryDestructive(write, isLww) },
       { epoch, partition, key, purpose: purposeOf(change), name: idempotencyKey, ofHints: false },
     );
     this.state = { name, read };
-    return this.continueRead(read, true, plan);
+    return this.continueAndHedge(read, plan);
   }
 
   private hedgeRead(read: SummaryRead): WriteEffects {
     read.hedge();
-    return this.continueRead(read, true);
+    return this.continueAndHedge(read, this.readPlan);
   }
 
-  private continueRead(read: SummaryRead, setsTimer = false, plan = this.readPlan): WriteEffects {
-    const outcome = read.outcome(plan);
-    if (outcome === 'failed') return this.fail();
-    if (outcome !== 'pending') return this.onRead(read, outcome === 'majority');
-    const sends = read.next(plan);
-    return setsTimer ? [...sends, read.timer] : sends;
+  private continueAndHedge(read: SummaryRead, plan: RequestPlan): WriteEffects {
+    const before = this.state;
+    const effects = this.continueRead(read, plan);
+    return this.state === before ? [...effects, read.timer] : effects;
   }
 
-  private onRead(read: SummaryRead, isMajority: boolean): WriteEffects {
+  private continueRead(read: SummaryRead, plan = this.readPlan): WriteEffects {
+    switch (read.outcome(plan)) {
+      case 'pending':
+        return read.next(plan);
+      case 'majority':
+        return this.state.name === 'confirming' ? this.store('final') : this.onMajority(read);
+      case 'minority':
+        return this.onMinority(read);
+      case 'failed':
+        return this.fail();
+    }
+  }
+
+  /**
+   * A possible retry must be confirmed: every node but the last to reply must be asked for the receipt again. If that
+   * leaves only this node, storing the write here does so, and a second read is needed only if it is forwarded.
+   */
+  private onMajority(read: SummaryRead): WriteEffects {
     const { write, view, zone, isLww } = this.task;
     const { summary, spec } = read;
-    const { summaries } = this.queries;
-    invariant(summary !== undefined, 'a read ends with a reply');
-    this.isUnconfirmed = false;
-    if (this.state.name === 'confirming' && isMajority) return this.store('final');
-    this.isUnchecked = !isMajority;
-    const checkedIn = spec.majority.of.length === view.readersOf(write.partition).length ? ALL_ZONES : zone;
-    // The wait for a majority may have taken long.
-    const found = isMajority
-      ? summary
-      : { ...summary, timestamp: summaries.timestampAfter(write.key, summary.timestamp) };
-    const fixed = fixedBy(write, found, isMajority ? checkedIn : undefined, isLww);
-    // A copy that was forwarded before the read keeps its place.
-    this.write = this.coordinators.mayHaveStored ? changed(this.write, { receipts: fixed.receipts }) : fixed;
-    this.isUnconfirmed = mayBeRetry(write, isLww) && isMajority && spec.majority.total > 1;
-    return this.isUnconfirmed && read.remoteReplies(this.queries.self) > 1
-      ? this.read('confirming')
-      : this.store('final');
+    this.adopt(summary, spec.majority.of.length === view.readersOf(write.partition).length ? ALL_ZONES : zone);
+    this.needsConfirmation = mayBeRetry(write, isLww) && spec.majority.total > 1;
+    return this.needsConfirmation && read.remoteReplies(this.queries.self) > 1 ? this.confirm() : this.store('final');
+  }
+
+  private confirm(): WriteEffects {
+    this.needsConfirmation = false;
+    return this.read('confirming');
+  }
+
+  /** The write gets a new timestamp, because the replies may have aged while it waited in vain for a majority. */
+  private onMinority({ summary }: SummaryRead): WriteEffects {
+    const timestamp = this.queries.summaries.timestampAfter(this.write.key, summary.timestamp);
+    this.adopt({ ...summary, timestamp }, undefined);
+    this.isUnchecked = true;
+    return this.store('final');
+  }
+
+  /**
+   * A tentative copy that was forwarded before the read may have been stored. All copies must have the same context and
+   * timestamp (rule hedge-same-write), so the write then takes only the receipts.
+   */
+  private adopt(summary: KeySummary, majorityZone: string | undefined): void {
+    const write = withSummary(this.task.write, summary, majorityZone, this.task.isLww);
+    this.write = this.attempts.mayHaveStored ? withFields(this.write, { receipts: write.receipts }) : write;
   }
 
   /** An owner has found that a write which has read nothing would lose receipts, or lose to an earlier LWW write. */
   private onObjection(from: NodeId, summary: KeySummary): WriteEffects {
-    const { state, coordinators } = this;
-    coordinators.forget(from);
+    const { state, attempts } = this;
+    attempts.forget(from);
     if (state.name !== 'storing') return NO_EFFECTS;
     if (state.mode !== 'tentative') return this.store(state.mode);
     if (mayLackReceipts(this.write)) return this.read('reading');
-    if (!coordinators.mayHaveStored) this.write = changed(this.write, { timestamp: summary.timestamp });
+    if (!attempts.mayHaveStored) this.write = withFields(this.write, { timestamp: summary.timestamp });
     return this.store('final');
   }
 
   private hedgeStore(mode: StoreMessage['mode']): WriteEffects {
-    const to = this.isHedged && this.coordinators.silent.length > 0 ? this.nextCoordinator() : undefined;
+    const to = this.isHedged && this.attempts.silent.length > 0 ? this.nextCoordinator() : undefined;
     if (to === undefined) return NO_EFFECTS;
     this.hedges++;
     return this.store(mode, to);
@@ -219,31 +248,34 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private store(mode: StoreMessage['mode'], to = this.nextCoordinator()): WriteEffects {
     const { view, zone, isBatched } = this.task;
     this.state = { name: 'storing', mode };
-    if (to === undefined) return this.coordinators.silent.length > 0 ? NO_EFFECTS : this.fail();
+    if (to === undefined) return this.attempts.silent.length > 0 ? NO_EFFECTS : this.fail();
     const isForwarded = to !== this.queries.self;
-    if (isForwarded && this.isUnconfirmed && mode === 'final') return this.read('confirming');
+    if (isForwarded && this.needsConfirmation && mode === 'final') return this.confirm();
     if (isForwarded) this.write = this.forwarded();
-    this.coordinators.asked(to);
+    this.attempts.asked(to);
     const message: StoreMessage = { kind: 'store', write: this.write, mode, view, zone, isBatched };
     const send = { kind: 'send', to, message } as const;
-    // The receipts of a duplicate increment stay long after their expiry, so hiccups must not cause one.
+    // An increment that two owners store leaves receipts that stay long after their expiry.
     const isCostly = this.write.change.kind === 'operate' && this.write.change.operation.type === 'counter';
     return isForwarded ? [send, { kind: 'hedge', message, earlier: this.hedges, isCostly }] : [send];
   }
 
   private nextCoordinator(): NodeId | undefined {
-    const { coordinators, write } = this;
-    if (coordinators.decision !== undefined || (!this.isRepeatable && coordinators.mayHaveStored)) return undefined;
-    return coordinators.next(this.writePlan, this.task.view.readersOf(write.partition));
+    const { attempts, write } = this;
+    if (attempts.decision !== undefined || (!this.isRepeatable && attempts.mayHaveStored)) return undefined;
+    return attempts.next(this.writePlan, this.task.view.readersOf(write.partition));
   }
 
-  /** Gives all copies one timestamp, and a put a name. Copies of a delete or an LWW put are harmless without one. */
+  /**
+   * Gives all copies one timestamp. A put also gets a name, by which owners recognise its copies, or each would become
+   * a sibling. Copies of a delete or of an LWW put leave no more than one does, so they need none.
+   */
   private forwarded(): WriteToStore {
     const { write, queries } = this;
     const { isLww, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
-    if (write.change.kind === 'operate' || this.isTimedByOwner) return write;
+    if (write.change.kind === 'operate' || this.isStampedByOwner) return write;
     const needsName = write.idempotencyKey === undefined && write.change.kind === 'put' && !isLww;
-    return changed(write, {
+    return withFields(write, {
       timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt),
       idempotencyKey: needsName ? forwardedName(queries.unique(), timeoutMs) : write.idempotencyKey,
     });
@@ -255,7 +287,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    */
   private get isRepeatable(): boolean {
     const { change, idempotencyKey } = this.write;
-    if (change.kind !== 'operate') return !this.isTimedByOwner;
+    if (change.kind !== 'operate') return !this.isStampedByOwner;
     const { type, steps } = change.operation;
     return idempotencyKey !== undefined && (type === 'counter' || steps.every(({ kind }) => kind === 'remove'));
   }
@@ -268,13 +300,13 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   private fail(): WriteEffects {
-    const { state, coordinators } = this;
+    const { state, attempts } = this;
     const { epoch } = this.task.view;
     const details: ErrorDetails = { required: requiredBy(this.quorum), acked: [], retryable: true, epoch };
     this.state = ENDED;
-    if (!('read' in state) || coordinators.mayHaveStored) {
+    if (!('read' in state) || attempts.mayHaveStored) {
       const isRepeat = state.name === 'storing' && state.mode === 'repeat';
-      return [{ kind: 'fail', error: coordinators.error(this.writePlan, isRepeat, details) }];
+      return [{ kind: 'fail', error: attempts.error(this.writePlan, isRepeat, details) }];
     }
     const plan = this.readPlan;
     const problem = state.read.outcome(plan) === 'failed' ? 'are reachable' : 'have responded in time';

@@ -17,6 +17,7 @@ import type { LocalWrite } from '../../replica/replicas.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { HintRequest, ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { QuorumReport } from '../api.ts';
+import type { Channels } from '../driver/channel.ts';
 import type { Effect, RequestEvent } from '../driver/machine.ts';
 import type { RequestPlan } from '../routing/request-plan.ts';
 
@@ -48,7 +49,9 @@ export interface StoreMessage {
   readonly kind: 'store';
   readonly write: WriteToStore;
   /**
-   * - `tentative`: nothing was read for the write. An owner replies with its summary instead if that was too little.
+   * - `final`: the write is stored as it is.
+   * - `tentative`: nothing was read for the write. If it would drop receipts, or lose to an earlier LWW write, the
+   *   owner objects: it stores nothing, and replies with its summary.
    * - `repeat`: the write was applied before. Only a node that has its receipt goes on, and stores nothing new.
    */
   readonly mode: (typeof STORE_MODES)[number];
@@ -94,3 +97,4 @@ export interface AppliedWrite {
 
 export type WriteEvent = RequestEvent<WriteMessage, WriteReply>;
 export type WriteEffects = readonly Effect<WriteMessage, AppliedWrite>[];
+export type WriteChannels = Channels<WriteMessage, WriteReply>;

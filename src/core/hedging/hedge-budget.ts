@@ -1,6 +1,6 @@
 /** Enough for the requests that are in flight, or begin, before a node that has just become slow is avoided. */
 export const BURST = 200;
-/** What each other message earns. */
+/** The part of a hedge that each ordinary message earns. */
 export const SHARE = 0.025;
 
 /**

@@ -39,7 +39,7 @@ const FRESH_MS = 2000;
 const DOUBLING_MS = 30_000;
 /** Peers are compared at most this often. */
 const COMPARE_MS = 5;
-/** Multiples of it, modulo 1, are spread evenly over any stretch of time. */
+/** Picks a share of the reads without random numbers: its multiples, modulo 1, are spread evenly over any period. */
 const GOLDEN_RATIO = 0.618_034;
 const NEVER = Number.NEGATIVE_INFINITY;
 
@@ -70,7 +70,7 @@ class Peer {
   slowSinceMs = 0;
   sign: SlowSign = 'returned';
   latenessMs = 0;
-  /** Whether its penalty counts. */
+  /** Whether its penalty is twice that of the median other peer. Only then is it avoided. */
   standsOut = false;
 
   get avoidedUntilMs(): number {

@@ -54,7 +54,7 @@ export class StoreModel implements LatencyModel {
     this.partitions = ownerships.map((owners) => this.measured(owners)).filter(({ writers }) => writers.length > 0);
   }
 
-  /** Otherwise nothing can be drawn. */
+  /** Call {@link StoreModel.draw} only if this is true. */
   get hasEnoughSamples(): boolean {
     return this.partitions.length > 0;
   }

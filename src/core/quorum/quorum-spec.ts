@@ -1,4 +1,9 @@
 /**
+ * What a request's r, w, pr and pw demand (Dynamo 4.5). {@link requirementsOn} turns them into numbers for the owners
+ * of one partition, and `./reply-tally.ts` counts the replies against these.
+ */
+
+/**
  * Consistency level: how many replicas must reply. `quorum` is a majority of the owners; `local_quorum` of those in the
  * zone of the receiving node, or of all if it has none; `each_quorum` of those in every zone.
  */
@@ -99,6 +104,7 @@ function countOf(level: QuorumLevel, n: number): number {
   return isByZone(level) ? majorityOf(n) : (resolveLevel(level, n) ?? n);
 }
 
+/** How many replies the requirements need together. */
 export function requiredBy(requirements: readonly QuorumRequirement<unknown>[]): number {
   let sum = 0;
   for (const { total } of requirements) sum += total;

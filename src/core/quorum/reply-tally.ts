@@ -130,6 +130,7 @@ export class ReplyTally<N> {
     return this.outcome;
   }
 
+  /** Decides the quorum, by laws 1 and 2. */
   private evaluate(): QuorumOutcome {
     this.owners = 0;
     this.fallbacks = 0;

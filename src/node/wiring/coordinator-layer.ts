@@ -1,13 +1,13 @@
 import { type ClusterDeps, type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
 import { Hedges } from '../../coordinator/driver/hedges.ts';
 import { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
+import { readChannels } from '../../coordinator/read/read-channels.ts';
 import { NodeDistances } from '../../coordinator/routing/node-distances.ts';
 import { RequestLatencies } from '../../coordinator/routing/request-latencies.ts';
 import { RequestPlans } from '../../coordinator/routing/request-plan.ts';
 import { SlowLog } from '../../coordinator/slow-log.ts';
 import type { EventualDeps } from '../../coordinator/write/eventual-writes.ts';
-import { STORE } from '../../coordinator/write/store-codec.ts';
-import { storeHandler } from '../../coordinator/write/store-handler.ts';
+import { STORE, storeHandler } from '../../coordinator/write/store-message.ts';
 import { TouchedBuckets } from '../../coordinator/write/touched-buckets.ts';
 import { writeChannels } from '../../coordinator/write/write-channels.ts';
 import { HedgeDelay } from '../../core/hedging/hedge-delay.ts';
@@ -36,7 +36,7 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
   const storing = { ...deps, fallback, summaries };
   const eventual: EventualDeps = {
     ...storing,
-    readRepairs,
+    readChannels: readChannels(deps, readRepairs),
     versions,
     writeChannels: writeChannels(storing),
     unique: idempotencyKeyGenerator(() => random.bytes(6)),

@@ -212,7 +212,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'an operation without an Idempotency-Key is forwarded to a second owner',
     rule: 'hedge-same-write',
     file: 'coordinator/write/write-machine.js',
-    find: '(!this.isRepeatable && coordinators.mayHaveStored)',
+    find: '(!this.isRepeatable && attempts.mayHaveStored)',
     replace: 'false',
     checkers: ['data types'],
     seedsMax: 20,
@@ -297,7 +297,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a forwarded write is begun however long it was under way',
     rule: 'no-late-writes',
-    file: 'coordinator/write/store-codec.js',
+    file: 'coordinator/write/store-message.js',
     find: 'hasDeadline: true',
     replace: 'hasDeadline: false',
     checkers: ['deadlines'],

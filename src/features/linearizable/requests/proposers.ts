@@ -3,8 +3,8 @@
 import { StoreError } from '../../../contracts/errors.ts';
 import type { OutcomeListener } from '../../../coordinator/api.ts';
 import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
-import { coordinatorHandler } from '../../../coordinator/coordinator-handler.ts';
 import type { Channel, LocalListener } from '../../../coordinator/driver/channel.ts';
+import { coordinatorHandler } from '../../../coordinator/forwarded-messages.ts';
 import { requireKnownQuorum } from '../../../coordinator/routing/request-plan.ts';
 import type { ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import { HedgeDelay, WRITES } from '../../../core/hedging/hedge-delay.ts';

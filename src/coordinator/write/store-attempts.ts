@@ -1,10 +1,8 @@
 import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
-import type { Failed } from '../driver/machine.ts';
+import type { Failure } from '../driver/machine.ts';
 import { failureReason, isOwner, type RequestPlan } from '../routing/request-plan.ts';
-
-type Failure = Pick<Failed<unknown>, 'reason' | 'code' | 'mayHaveBegun' | 'error'>;
 
 interface Attempt {
   readonly node: NodeId;
@@ -16,7 +14,7 @@ interface Attempt {
  * The nodes that were asked to coordinate one write, and what the client may be told if none succeeds (rule
  * honest-outcomes).
  */
-export class Coordinators {
+export class StoreAttempts {
   private attempts: Attempt[] = [];
 
   /** Owners with a full disk come last: only they can tell whether the write would add data there. */
@@ -53,7 +51,7 @@ export class Coordinators {
     return this.attempts.find(({ failure }) => failure?.error !== undefined)?.failure?.error;
   }
 
-  /** `wasApplied`: an earlier attempt of the client was. `details` has what all errors of the write report. */
+  /** `wasApplied`: this is a retry, and its receipt was found. `details`: what all errors of the write report. */
   error(plan: RequestPlan, wasApplied: boolean, details: ErrorDetails): StoreError {
     const { decision, mayHaveStored, silent } = this;
     const mayBeApplied = mayHaveStored || (wasApplied && decision?.code !== 'idempotency-mismatch');
@@ -77,15 +75,13 @@ export class Coordinators {
         reason: status === 'up' || status === 'stalled' ? 'no grant' : failureReason(status),
       })),
     ];
-    const passing = this.attempts.find(({ failure }) => PASSING.some((code) => code === failure?.code))?.failure;
+    const temporary = this.attempts.find(({ failure }) =>
+      TEMPORARY_CODES.some((code) => code === failure?.code),
+    )?.failure;
     const full = untried.some(({ status }) => status === 'full') ? FULL : undefined;
-    const { code = 'quorum-impossible', reason = 'no node can coordinate the write' } = passing ?? full ?? {};
-    return new StoreError(code, `${reason}; nothing was stored`, {
-      ...details,
-      failed,
-      pending: [],
-      outcome: 'not_applied',
-    });
+    const { code = 'quorum-impossible', reason = 'no node can coordinate the write' } = temporary ?? full ?? {};
+    const all = { ...details, failed, pending: [], outcome: 'not_applied' } as const;
+    return new StoreError(code, `${reason}; nothing was stored`, all);
   }
 
   private failures(): NonNullable<ErrorDetails['failed']> {
@@ -100,5 +96,5 @@ export class Coordinators {
   }
 }
 
-const PASSING = ['overloaded', 'disk-full', 'clock-skew'] as const;
+const TEMPORARY_CODES = ['overloaded', 'disk-full', 'clock-skew'] as const;
 const FULL = { code: 'disk-full', reason: failureReason('full') } as const;

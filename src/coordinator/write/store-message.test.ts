@@ -8,7 +8,7 @@ import { dotSetOf } from '../../core/causality/dot-set.ts';
 import { logIndex, memberNumber, nodeId } from '../../core/ids.ts';
 import { MembershipView } from '../../membership/membership-view.ts';
 import { writeForwardedError } from '../forwarded-messages.ts';
-import { readStoreReply, writeApplied } from './store-codec.ts';
+import { readStoreReply, writeApplied } from './store-message.ts';
 import type { AppliedWrite } from './write-messages.ts';
 
 const view = new MembershipView(new History(createCommand()).present);
