@@ -44,7 +44,7 @@ export async function restoreFolders(
   for (const id of cluster.ids) if (cluster.isRunning(id)) await cluster.crash(id);
   for (const id of cluster.ids) cluster.wipe(id);
   const hashes = await loadHashes();
-  const plan = restoredCluster(backups, systemRandom(), partitions);
+  const plan = restoredCluster(backups, systemRandom(), { partitions });
   const restored = backups.map((backup) => {
     const { node } = backup.identity;
     return { ...backup, source: new BackupTable(backup.state, hashes.checksum32), target: cluster.disk(node).state };

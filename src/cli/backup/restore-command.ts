@@ -130,8 +130,8 @@ async function restoreCluster(
   track: TrackProgress,
   { partitions, withoutTokens }: Pick<RestoreOptions, 'partitions' | 'withoutTokens'>,
 ): Promise<void> {
-  const plan = restoredCluster(backups, systemRandom(), partitions, withoutTokens);
-  const { founder, members, missing, outdated, changes, access } = plan;
+  const plan = restoredCluster(backups, systemRandom(), { partitions, withoutTokens });
+  const { founder, members, missing, outdated, changes, state } = plan;
   const folders = backups.map(({ identity }) => join(parent, identity.node));
   const total = Math.max(...backups.map(({ metadata }) => metadata.objects));
   const step = track(`${parent}: objects restored`, total);
@@ -154,7 +154,7 @@ async function restoreCluster(
   await print(`${lines.join('\n')}
 This is a new cluster: nodes and context tokens of the old one are refused. Start ${founder}${next}.${how}
 Clients must not retry writes that they sent to the old cluster: a retry can count as a new write.
-${restoredTokensNotice(access, 'restore')}`);
+${restoredTokensNotice(state.access, 'restore')}`);
 }
 
 function describe({ identity, metadata }: OpenBackup, folder: string): string {

@@ -18,7 +18,7 @@ export interface HeadTotals {
   /** The size of the value, as clients would count it. */
   readonly contentBytes: number;
   readonly pages: number;
-  /** The first part of the name of each page. A copy of the value has another one, and else the same bytes. */
+  /** The first part of the name of each page. A copy of the value gets a new one, and keeps the bytes of all pages. */
   readonly generation: string;
 }
 
@@ -34,7 +34,7 @@ export const readTotals = (reader: ByteStringReader): HeadTotals => ({
   generation: reader.text(),
 });
 
-/** The lengths of a key and of its value. */
+/** What a leaf needs for the lengths of a short key and of its value. */
 const ENTRY_BYTES = 2;
 
 /**

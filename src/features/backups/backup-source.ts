@@ -145,7 +145,7 @@ export class BackupSource {
 
   private *steps(incomplete: IncompleteValues, copiedIn: { hints: Epoch; partitions: Epoch[] }): Generator<Step, void> {
     yield* this.hints(copiedIn.hints);
-    for (let index = 0; index < this.view.state.ownership.length; index++)
+    for (let index = 0; index < this.requireView().state.ownership.length; index++)
       copiedIn.partitions.push(yield* this.partition(partition(index), incomplete));
   }
 
@@ -157,10 +157,10 @@ export class BackupSource {
     for (const { target, count } of hints.totals()) {
       let left = count;
       for (const key of hints.keysFor(target)) {
-        // Newer ones are behind these, and may arrive faster than they can be sent.
+        // The rest were added after the backup began, and may arrive faster than they can be sent.
         if (left-- === 0) break;
         // This hint belongs to a new bucket, but a restore would take it for one of the deleted bucket.
-        if (bucketsDeletedSince(this.view.state, since).has(bucketOf(key))) continue;
+        if (bucketsDeletedSince(this.requireView().state, since).has(bucketOf(key))) continue;
         const name = hintKey(target, key);
         const value = store.meta(name);
         changes.push({ key: name, value });
@@ -196,7 +196,7 @@ export class BackupSource {
           isPassed = found.length === 0;
         }
         for (const { key, object } of records) audit.onCopied(key, object);
-        // The audit must outpace the writes, which the records of this step reflect.
+        // The audit ends only if it outpaces the writes, so it reads twice what they made this step copy.
         if (isPassed) audit.advance(records.reduce((sum, { object }) => sum + 2 * costOf(object), STEP_BYTES));
         if (isPassed && changed.size === 0 && audit.isFinished) {
           const causalClock = store.causalClock(partitionId);
@@ -239,7 +239,7 @@ export class BackupSource {
     const { store, clock, appliedIndex } = this.deps;
     const identity = storedIdentity(store);
     if (identity === undefined) throw new StoreError('not-ready', 'this data folder is new');
-    const { state } = this.view;
+    const { state } = this.requireView();
     const gaps = [...this.gaps(identity.node), ...incomplete.gaps];
     const metadata = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, copiedIn, gaps };
     return [
@@ -252,7 +252,7 @@ export class BackupSource {
 
   private gaps(self: NodeId): readonly string[] {
     const { catchUp, hints } = this.deps;
-    const owned = this.view.partitionsOf(self);
+    const owned = this.requireView().partitionsOf(self);
     const open = owned.filter((partitionId) => catchUp.isPending(partitionId)).length;
     const gaps: string[] = [];
     if (open > 0) gaps.push(`${open} of ${owned.length} partitions were catching up: other owners may have more`);
@@ -260,12 +260,15 @@ export class BackupSource {
     return gaps;
   }
 
-  /** Without an incarnation, the folder may be an old copy whose view is behind its data. Then it proves no deletion. */
+  /**
+   * A restore drops buckets that were deleted after this epoch. Without an incarnation, the folder may be an old copy
+   * whose view is behind its data. It then claims the last possible epoch, so that a restore drops nothing by mistake.
+   */
   private get epoch(): Epoch {
-    return this.deps.permissions.actor === undefined ? LAST_EPOCH : this.view.epoch;
+    return this.deps.permissions.actor === undefined ? LAST_EPOCH : this.requireView().epoch;
   }
 
-  private get view(): MembershipView {
+  private requireView(): MembershipView {
     const view = this.deps.currentView();
     if (view === undefined) throw new StoreError('not-ready', 'the cluster state is not known yet');
     return view;
@@ -274,8 +277,9 @@ export class BackupSource {
   /** Rejects a restored or damaged folder until it is examined: its clocks may claim writes that it lacks. */
   private requireExamined(): void {
     const { store, catchUp, permissions } = this.deps;
+    this.requireView();
     const isDoubtful = catchUp.isUnexamined || store.vanished.length > 0;
-    if (this.view !== undefined && isDoubtful && permissions.actor === undefined)
+    if (isDoubtful && permissions.actor === undefined)
       throw new StoreError('not-ready', 'this data folder was restored or damaged, and has not been examined yet');
   }
 }

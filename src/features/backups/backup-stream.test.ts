@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { p1 } from '../../../test/support/storage.ts';
+import { BACKUP } from '../../membership/joining/data-folder.ts';
 import { loadHashes } from '../../system/hash.ts';
 import { endOf, FrameWriter, framesIn } from './backup-stream.ts';
 
@@ -9,7 +10,7 @@ const clock = { kind: 'new-clock', partition: p1, causalClock: [] } as const;
 /** A stream of three frames. */
 function stream(): readonly Uint8Array[] {
   const writer = new FrameWriter(checksum32);
-  return [writer.frame([clock, clock]), writer.frame([clock]), writer.end([{ key: 'mark', value: undefined }])];
+  return [writer.frame([clock, clock]), writer.frame([clock]), writer.end([{ key: BACKUP, value: undefined }])];
 }
 
 /** The frames read from a stream that arrives in chunks of this length. */
@@ -26,15 +27,14 @@ describe('the stream of a backup', () => {
   it.each([1, 3, 50, 1000])('is read whole from pieces of %i bytes', async (pieceBytes) => {
     const frames = await read(Buffer.concat(stream()), pieceBytes);
     expect(frames.map((records) => records.length)).toEqual([2, 1, 1]);
-    expect(frames.map((records) => endOf(records, 'mark')?.kind)).toEqual([undefined, undefined, 'whole']);
+    expect(frames.map((records) => endOf(records)?.[0]?.key)).toEqual([undefined, undefined, BACKUP]);
   });
 
   it('tells why a node has broken off', () => {
     const frame = new FrameWriter(checksum32).failure('the disk is gone');
-    return expect(read(frame, 10).then(([records = []]) => endOf(records, 'mark'))).resolves.toEqual({
-      kind: 'failed',
-      reason: 'the disk is gone',
-    });
+    return expect(read(frame, 10).then(([records = []]) => endOf(records))).rejects.toThrow(
+      'broken off the backup: the disk is gone',
+    );
   });
 
   it('notices a frame that is damaged, missing or cut short', async () => {

@@ -8,6 +8,7 @@
  * Of several records of one key the last one wins. The last frame says how the backup ended ({@link endOf}); a stream
  * without it was truncated.
  */
+
 import { pack, unpack } from 'msgpackr';
 import { z } from 'zod';
 import { FatalError } from '../../contracts/errors.ts';
@@ -16,6 +17,7 @@ import { DecodeError } from '../../core/bytes.ts';
 import type { CopyEpochs } from '../../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { epoch } from '../../core/ids.ts';
+import { BACKUP } from '../../membership/joining/data-folder.ts';
 import { decodeState, encodeState } from '../../membership/raft-group/command-codec.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { GroupBuffer, groupAt, type LogRecord, recordsOf } from '../../storage/log/log-format.ts';
@@ -79,17 +81,16 @@ export async function* framesIn(
   if (length > 0) throw new DecodeError(`record ${next} is cut short`);
 }
 
-export type BackupEnd =
-  | { readonly kind: 'whole'; readonly changes: readonly MetaChange[] }
-  | { readonly kind: 'failed'; readonly reason: string };
-
-/** How the stream ended, if this is its last frame. `mark`: the key of the record that ends a complete backup. */
-export function endOf([record]: readonly LogRecord[], mark: string): BackupEnd | undefined {
+/** The records that end a complete backup, if this is its last frame. Errors: FatalError, if the node has failed. */
+export function endOf([record]: readonly LogRecord[]): readonly MetaChange[] | undefined {
   if (record?.kind !== 'meta') return undefined;
   const failure = record.changes.find(({ key }) => key === FAILED)?.value;
-  if (failure !== undefined) return { kind: 'failed', reason: Buffer.from(failure).toString() };
-  return record.changes.some(({ key }) => key === mark) ? { kind: 'whole', changes: record.changes } : undefined;
+  if (failure !== undefined) throw brokenOff(Buffer.from(failure).toString());
+  return record.changes.some(({ key }) => key === BACKUP) ? record.changes : undefined;
 }
+
+export const brokenOff = (reason: string): FatalError =>
+  new FatalError(`the node has broken off the backup: ${reason}`);
 
 export interface BackupMetadata {
   /** When the backup was complete, by the node's clock. */
@@ -106,7 +107,7 @@ export interface BackupMetadata {
 /** Totals that are known once all records have been read back. */
 export interface BackupTotals {
   readonly objects: number;
-  /** The highest incarnation of all actors in clocks, objects and hints. */
+  /** The highest incarnation of all actors in clocks, objects and hints. Backups store it under this name. */
   readonly highestGrant: number;
 }
 

@@ -59,13 +59,13 @@ export class BackupTable {
       else if (record.kind === 'new-clock') this.put(clockKey(record.partition), clockValue(record.causalClock));
       else throw new DecodeError('a record that no backup has');
     }
-    await this.flushFull();
+    if (this.isFull) await this.flush();
   }
 
   /** Adds entries, except those that belong to the source folder alone, such as the position in its log. */
   async takeEntries(entries: readonly BackupEntry[]): Promise<void> {
     for (const { key, value } of entries) this.takeEntry(key, value);
-    await this.flushFull();
+    if (this.isFull) await this.flush();
   }
 
   /** Like {@link BackupTable.takeEntries}, but without waiting: the caller must check {@link BackupTable.isFull}. */
@@ -124,10 +124,6 @@ export class BackupTable {
     this.batch.push({ ...this.table.entry(key, value), isLast });
     this.batchBytes += key.length + (value?.length ?? 0);
   }
-
-  private async flushFull(): Promise<void> {
-    if (this.isFull) await this.flush();
-  }
 }
 
 /**
@@ -144,12 +140,7 @@ export class BackupVerifier implements BackupTotals {
    * because other nodes have all of it. Such leftovers must not be restored. Errors: FatalError.
    */
   take({ key, value }: BackupEntry): boolean {
-    try {
-      return this.verify(key, value);
-    } catch (error) {
-      if (error instanceof DecodeError) throw damagedBackup(error.message);
-      throw error;
-    }
+    return readable(() => this.verify(key, value));
   }
 
   clockOf(partition: Partition): DotSet {
@@ -161,7 +152,7 @@ export class BackupVerifier implements BackupTotals {
     if (parsed.kind === 'clock') {
       const causalClock = readClock(value);
       this.clocks.set(parsed.partition, causalClock);
-      this.note(causalClock);
+      this.noteIncarnations(causalClock);
     } else if (parsed.kind === 'object') {
       const causalClock = this.clockOf(parsed.partition);
       if (causalClock.length === 0) return false;
@@ -169,17 +160,15 @@ export class BackupVerifier implements BackupTotals {
       const { siblings, context } = decodeContainer(value);
       if (!siblings.every(({ dot }) => hasDot(causalClock, dot)))
         throw damagedBackup(`the clock of partition ${parsed.partition} lacks a write that is there`);
-      this.note(context);
+      this.noteIncarnations(context);
     } else if (parsed.kind === 'meta' && parsed.key.startsWith(HINTS)) {
       const { dots, container } = decodeHint(value).writes;
-      this.note(dots);
-      this.note(container.context);
-      this.note(container.siblings.map(({ dot }) => dot));
+      this.noteIncarnations([...dots, ...container.context, ...container.siblings.map(({ dot }) => dot)]);
     }
     return true;
   }
 
-  private note(dots: readonly Pick<Dot, 'actor'>[]): void {
+  private noteIncarnations(dots: readonly Pick<Dot, 'actor'>[]): void {
     for (const { actor } of dots) this.highestGrant = Math.max(this.highestGrant, actorIncarnation(actor));
   }
 }
@@ -188,11 +177,9 @@ function readable<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
-    if (error instanceof StoreError) throw damagedBackup(error.message);
+    if (error instanceof StoreError || error instanceof DecodeError) throw damagedBackup(error.message);
     throw error;
   }
 }
 
-export function damagedBackup(what: string): FatalError {
-  return new FatalError(`the backup is damaged: ${what}`);
-}
+export const damagedBackup = (what: string): FatalError => new FatalError(`the backup is damaged: ${what}`);

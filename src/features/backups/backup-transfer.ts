@@ -6,9 +6,9 @@ import { CatchUp } from '../../membership/joining/catch-up.ts';
 import { BACKUP, storedIdentity } from '../../membership/joining/data-folder.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
 import {
-  type BackupEnd,
   type BackupMetadata,
   type BackupTotals,
+  brokenOff,
   decodeMetadata,
   encodeMetadata,
   endOf,
@@ -29,10 +29,10 @@ export async function receiveBackup(
 ): Promise<BackupMetadata & BackupTotals> {
   const table = new BackupTable(state, checksum32);
   const marks = await received(chunks, table, checksum32, steps.received);
-  const check = await readThrough(table, steps.readBack);
-  const { objects, highestGrant: highestIncarnation } = check;
+  await table.flush();
+  const { objects, highestGrant } = await readThrough(table, steps.readBack);
   const sent = marks.find(({ key }) => key === BACKUP)?.value ?? new Uint8Array(0);
-  const metadata = { ...decodeMetadata(sent), objects, highestGrant: highestIncarnation };
+  const metadata = { ...decodeMetadata(sent), objects, highestGrant };
   table.putMeta([...marks, { key: BACKUP, value: encodeMetadata(metadata) }]);
   await table.flush();
   return metadata;
@@ -45,12 +45,11 @@ async function received(
   checksum32: Checksum32,
   step: Step,
 ): Promise<readonly MetaChange[]> {
-  let end: BackupEnd | undefined;
   let objects = 0;
   try {
     for await (const records of framesIn(chunks, checksum32)) {
-      end = endOf(records, BACKUP);
-      if (end !== undefined) break;
+      const end = endOf(records);
+      if (end !== undefined) return end;
       await table.take(records);
       for (const { kind } of records) objects += Number(kind === 'object');
       await step(objects);
@@ -59,9 +58,7 @@ async function received(
     if (!(error instanceof DecodeError)) throw error;
     throw new FatalError(`the copy has arrived damaged: ${error.message}`, 1, { cause: error });
   }
-  await table.flush();
-  if (end?.kind === 'whole') return end.changes;
-  throw new FatalError(`the node has broken off the backup: ${end?.reason ?? 'the connection was closed'}`);
+  throw brokenOff('the connection was closed');
 }
 
 /** Undefined if the copy is not a backup. Errors: FatalError (2), for one that this release cannot read. */
@@ -70,7 +67,7 @@ export function foundBackup(table: BackupTable): FoundBackup | undefined {
   const identity = storedIdentity(table);
   if (mark === undefined || identity === undefined || RESTORED.equals(mark)) return undefined;
   const metadata = decodeMetadata(mark);
-  // `restore --new-cluster` gives its folders another cluster than that of the backup, whose mark they keep.
+  // A folder from `restore --new-cluster` keeps the mark of its backup. Its new cluster id shows that it is not one.
   const { clusterId = metadata.state.clusterId } = identity;
   return clusterId === metadata.state.clusterId ? { identity, metadata } : undefined;
 }

@@ -31,8 +31,6 @@ export interface RestoredFolder extends FoundBackup {
   readonly target: StateTable;
 }
 
-type RestorePlan = Pick<RestoredCluster, 'changes' | 'owns' | 'partitions' | 'splitFactor' | 'state'>;
-
 export interface RestoreHashes {
   readonly checksum32: Checksum32;
   readonly hash64: (text: string) => bigint;
@@ -53,7 +51,7 @@ const KEYS_PER_STEP = 500;
  */
 export async function mergeBackups(
   folders: readonly RestoredFolder[],
-  plan: RestorePlan,
+  plan: RestoredCluster,
   { checksum32, hash64 }: RestoreHashes,
   step: Step,
 ): Promise<void> {
@@ -71,7 +69,7 @@ export async function mergeBackups(
     if (parsed.kind === 'meta') {
       for (const [i, input] of inputs.entries()) input.put(key, input.restoredRecord(parsed.key, values[i]));
     } else if (parsed.kind === 'clock') {
-      const causalClock = inputs.map((input) => input.clockOf(parsed.partition)).reduce(union);
+      const causalClock = inputs.map((input) => input.check.clockOf(parsed.partition)).reduce(union);
       clocks.set(parsed.partition, causalClock);
       putAll(parsed.partition, key, clockValue(causalClock));
     } else if (parsed.kind === 'object') {
@@ -139,21 +137,24 @@ function joined(copies: readonly Copy[]): Container {
     .reduce(merge, EMPTY_CONTAINER);
 }
 
+function* eachEntryOf(table: BackupTable): Generator<BackupEntry, undefined> {
+  for (const entries of table.entries()) yield* entries;
+}
+
+/** One backup in the merge: a cursor over its entries, and the table to which it is restored. */
 class MergeInput {
   readonly check = new BackupVerifier();
   /** The next entry of the backup; undefined at its end. */
   next: BackupEntry | undefined;
   readonly target: BackupTable;
-  private readonly steps: Iterator<readonly BackupEntry[], void>;
-  private read: readonly BackupEntry[] = [];
-  private position = 0;
+  private readonly entries: Iterator<BackupEntry, undefined>;
   /** The buckets that were deleted after the hints were copied, and after each partition was. */
   private readonly deletedInHints: ReadonlySet<string>;
   private readonly deletedInPartitions: readonly ReadonlySet<string>[];
 
   constructor(
     private readonly folder: RestoredFolder,
-    private readonly plan: RestorePlan,
+    private readonly plan: RestoredCluster,
     private readonly split: SplitPartitions,
     checksum32: Checksum32,
   ) {
@@ -161,30 +162,26 @@ class MergeInput {
     this.deletedInHints = bucketsDeletedSince(plan.state, hints);
     this.deletedInPartitions = partitions.map((since) => bucketsDeletedSince(plan.state, since));
     this.target = new BackupTable(folder.target, checksum32);
-    this.steps = folder.source.entries();
-    this.advance();
+    this.entries = eachEntryOf(folder.source);
+    this.next = this.entries.next().value;
   }
 
   /** Consumes the value of the key, which must not come after the next one. Undefined if there is no valid one. */
   take(key: Uint8Array): Uint8Array | undefined {
     const { next } = this;
     if (next === undefined || Buffer.compare(next.key, key) !== 0) return undefined;
-    this.advance();
+    this.next = this.entries.next().value;
     return this.check.take(next) ? next.value : undefined;
-  }
-
-  clockOf(partition: Partition): DotSet {
-    return this.check.clockOf(partition);
   }
 
   /** Undefined if the backup has no replica of the partition, or one with an earlier bucket of that name. */
   copyOf(partition: Partition, key: ObjectKey, value: Uint8Array | undefined): Copy | undefined {
-    const causalClock = this.clockOf(partition);
+    const causalClock = this.check.clockOf(partition);
     const isDeleted = this.deletedInPartitions[partition]?.has(bucketOf(ownerKeyOf(key)));
     return causalClock.length === 0 || isDeleted ? undefined : { value, causalClock };
   }
 
-  /** A hint of a deleted bucket loses its values. Without its dots, the owners' clocks would keep gaps. */
+  /** A hint of a deleted bucket loses its values, but keeps its dots, or the owners' clocks would keep gaps. */
   restoredRecord(name: string, value: Uint8Array | undefined): Uint8Array | undefined {
     if (value === undefined || !name.startsWith(HINTS)) return value;
     if (!this.deletedInHints.has(bucketOf(parseHintKey(name).key))) return value;
@@ -195,7 +192,7 @@ class MergeInput {
 
   /** Whether the folder gets the partition. The node may own one that its backup lacks. */
   holds(partition: Partition): boolean {
-    return this.clockOf(partition).length > 0 || this.plan.owns(this.folder.identity.node, partition);
+    return this.check.clockOf(partition).length > 0 || this.plan.owns(this.folder.identity.node, partition);
   }
 
   put(key: Uint8Array, value: Uint8Array | undefined): void {
@@ -207,13 +204,5 @@ class MergeInput {
     requireComplete(this.check, this.folder);
     this.target.putMeta(this.plan.changes.get(this.folder.identity.node) ?? []);
     await this.target.flush();
-  }
-
-  private advance(): void {
-    if (this.position === this.read.length) {
-      this.read = this.steps.next().value ?? [];
-      this.position = 0;
-    }
-    this.next = this.read[this.position++];
   }
 }

@@ -108,6 +108,7 @@ export class PageAudit {
   }
 }
 
+/** A page that has changed must be checked again, and so must all pages above it. */
 function forget(complete: CompletePages, name: string): void {
   const parents = complete.get(name) ?? [];
   complete.delete(name);

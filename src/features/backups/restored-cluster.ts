@@ -1,6 +1,5 @@
 import { FatalError } from '../../contracts/errors.ts';
 import type { MetaChange, Random } from '../../contracts/ports.ts';
-import type { ClusterAccess } from '../../core/cluster/access.ts';
 import { withoutAnnouncement } from '../../core/cluster/announcement.ts';
 import { mayHideDeletedKeys } from '../../core/cluster/bucket-deletion.ts';
 import type { Addresses, ClusterState } from '../../core/cluster/cluster-state.ts';
@@ -32,6 +31,7 @@ export interface RestoredCluster {
   /** Its node bootstraps the metadata group. The others join it, as restored folders do. */
   readonly founder: NodeId;
   readonly members: readonly NodeId[];
+  /** The number of partitions of which no backup has all data. */
   readonly missing: number;
   /** The nodes whose backups may bring keys of deleted buckets back. */
   readonly outdated: readonly NodeId[];
@@ -43,7 +43,6 @@ export interface RestoredCluster {
   readonly splitFactor: number;
   /** Whether the node owns this partition of the backups, or is about to. */
   readonly owns: (node: NodeId, partition: Partition) => boolean;
-  readonly access: ClusterAccess;
 }
 
 const SECRET_BYTES = 32;
@@ -74,8 +73,7 @@ const NOWHERE: Addresses = { host: '', http: 0, rpc: 0 };
 export function restoredCluster(
   backups: readonly FoundBackup[],
   random: Random,
-  partitions?: number,
-  withoutTokens = false,
+  { partitions, withoutTokens }: { partitions?: number | undefined; withoutTokens?: boolean | undefined } = {},
 ): RestoredCluster {
   const latest = latestOf(backups);
   const { node } = latest.identity;
@@ -108,7 +106,7 @@ export function restoredCluster(
   };
   const { state, at } = recoveredState(before, node, clusterId, recovery);
   const founders = foundersRecord(state.members);
-  // Each folder gets data of all backups.
+  // Each folder gets data of all backups, so it needs the latest of their formats.
   const format = backups.map(({ identity }) => formatOf(identity)).reduce((a, b) => (b.format > a.format ? b : a));
   const changes = new Map(
     backups.map(({ identity }) => [
@@ -123,27 +121,15 @@ export function restoredCluster(
     CatchUp.ofRestoredCluster(),
     { key: BACKUP, value: undefined },
   ]);
-  const missing = latest.metadata.state.ownership.filter(
-    (_, index) => !backups.some((backup) => hasAllData(backup, index)),
-  ).length;
+  const lost = latest.metadata.state.ownership.filter((_, index) => !backups.some((one) => hasAllData(one, index)));
+  const missing = lost.length * splitFactor;
   const view = new MembershipView(state);
   const owns = (id: NodeId, partition: Partition): boolean => view.owns(id, partitionAt(partition * splitFactor));
   const members = state.members.map(({ id }) => id);
   const outdated = backups
     .filter(({ metadata }) => mayHideDeletedKeys(state, metadata.copiedIn))
     .map(({ identity }) => identity.node);
-  return {
-    founder: node,
-    members,
-    outdated,
-    state,
-    missing: missing * splitFactor,
-    changes,
-    ...size,
-    splitFactor,
-    owns,
-    access,
-  };
+  return { founder: node, members, outdated, state, missing, changes, ...size, splitFactor, owns };
 }
 
 /** Whether the node served reads. A next or former owner may have had only a part of the partition. */

@@ -66,7 +66,7 @@ describe('a copy of a store that is written to', () => {
     const copy = new BackupTable(state, checksum32);
     const receive = async () => {
       for await (const records of framesIn(cluster.node('n1').backups.begin().frames, checksum32)) {
-        if (endOf(records, 'backup') !== undefined) break;
+        if (endOf(records) !== undefined) break;
         for (const record of records)
           if (record.kind === 'new-clock') moments.set(record.partition, objectRecord(record.partition));
         await copy.take(records);

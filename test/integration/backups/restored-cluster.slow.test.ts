@@ -198,8 +198,8 @@ describe('a cluster that is restored from backups', () => {
     await cluster.until(() => stateOf('n3')?.access.tokens.length === 1, 'n3 to know the token');
     const backup = await backupOf(cluster, 'n3');
     await cluster.settle(membershipOf('n1').changeAccess({ kind: 'remove', name: 'web' }, 5000));
-    expect(restoredCluster([backup], systemRandom()).access.tokens).toEqual([token]);
-    expect(restoredCluster([backup], systemRandom(), undefined, true).access.tokens).toEqual([]);
+    expect(restoredCluster([backup], systemRandom()).state.access.tokens).toEqual([token]);
+    expect(restoredCluster([backup], systemRandom(), { withoutTokens: true }).state.access.tokens).toEqual([]);
     await restoreAll([backup]);
     expect(cluster.node('n1').api.tokens()).toEqual([token]);
   });

@@ -157,6 +157,8 @@ describe('a cluster that is restored with more partitions', () => {
   it('never gets fewer, or a number that is no power of two', async () => {
     const taken = [await backupOf(cluster, 'n1')];
     for (const wanted of [1, 3, 2 ** 17])
-      expect(() => restoredCluster(taken, systemRandom(), wanted)).toThrow(/had 2 partitions: expected a power of two/);
+      expect(() => restoredCluster(taken, systemRandom(), { partitions: wanted })).toThrow(
+        /had 2 partitions: expected a power of two/,
+      );
   });
 });

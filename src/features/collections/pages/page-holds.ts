@@ -5,15 +5,16 @@ import { defineMethod } from '../../../rpc/method.ts';
 import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
 import { referencesOfHead } from '../tree/page-format.ts';
 
+/** A notice without reply: a key, and the head whose pages are being read. */
 export const HOLD_PAGES = defineMethod('holdPages', 43);
 
 const RENEW_MS = 1000;
 const HOLD_MS = 5000;
-/** A client that reads slowly must not fill the disks. */
+/** Held pages cannot be swept, so without this limit a client that reads slowly could fill the disks. */
 const READ_MS_MAX = 15 * 60_000;
 
 export interface Hold {
-  /** Of the version that is being read. Undefined holds all versions: release 0.6.0 names only the key. */
+  /** The head that is being read. Undefined holds all versions: release 0.6.0 names only the key. */
   readonly head: Uint8Array | undefined;
   untilMs: number;
 }
@@ -48,7 +49,7 @@ export class PageHolds {
     this.renew(key, body.remaining === 0 ? undefined : new Uint8Array(body.rest()));
   }
 
-  /** Those in force. A hold stays the same object while it is renewed. */
+  /** The key's unexpired holds. A hold stays the same object while it is renewed. */
   of(key: ObjectKey): readonly Hold[] {
     return [...this.pruned(key).values()];
   }

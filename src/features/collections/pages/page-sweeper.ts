@@ -17,16 +17,16 @@ import { lacksSpace } from './owner-states.ts';
 import type { Hold } from './page-holds.ts';
 import { PageReader } from './page-reader.ts';
 import { pageIn } from './page-store.ts';
-import { type SweepBacklog, type SweepCandidate, summaryIn } from './sweep-backlog.ts';
+import { type SweepBacklog, type SweepCandidate, totalsIn } from './sweep-backlog.ts';
 
 const TICK_MS = 1000;
 /** A sweep reads all pages of its key. So it waits until this share may be garbage, unless the disk is full. */
 const GARBAGE_SHARE = 1 / 4;
 /** How long a read may use a version that was replaced, unless it holds the pages. */
 const GRACE_MS = 5000;
-/** The tick and the grace period while clients wait for the space: each sweep lets them use the reserve once more. */
-const HURRIED_MS = 250;
-/** How long the other owners leave a key to its proposer. One whose disk is full waits only the grace period. */
+/** Replaces tick and grace period on a full disk, where removals are rejected until a sweep frees the reserve. */
+const FULL_DISK_MS = 250;
+/** A key's usual proposer sweeps it. The others step in after this time, or after the grace period on a full disk. */
 const TAKEOVER_MS = 30_000;
 const ROUND_MS = 2000;
 const DELETE_MS = 5000;
@@ -34,39 +34,40 @@ const SCAN_PAGES = 64;
 const SCAN_BYTES = 256 * 1024;
 const DELETED_AT_ONCE = 128;
 /** Limits the names that wait for their deletion, and the keys that wait for a sweep. */
-const DOOMED_MAX = 200_000;
+const GARBAGE_PAGES_MAX = 200_000;
 const SCHEDULED_MAX = 50_000;
 
 interface Scheduled {
   readonly candidate: SweepCandidate;
   readonly dueMs: number;
   readonly undecided?: Undecided;
-  /** The last sweep did not finish, so the estimate says nothing. */
+  /** Sweep regardless of the estimate: the last sweep has reset that, but has left garbage behind. */
   readonly isForced?: true;
 }
 
 /** The pages that a sweep did not reach, but that a proposal may still refer to. */
 interface Undecided {
   readonly bytes: number;
-  /** Of their births. */
+  /** The highest of their births. */
   readonly latest: Ballot;
 }
 
 /**
- * An equal ballot is not enough: a read between two writes of one round returns a version with the round's ballot,
- * which does not reach the pages of the second write.
+ * Whether no future version can be the first to refer to a page with this birth. An equal ballot is not enough: a read
+ * between two writes of one round returns a version with the round's ballot, which lacks the pages of the second write.
  */
 const isDecided = (birth: Ballot, chosen: Ballot): boolean => compareBallots(birth, chosen) < 0;
 
-interface Doomed {
+/** Pages that will be deleted after the grace period. */
+interface Garbage {
   readonly candidate: SweepCandidate;
   readonly names: readonly string[];
   /** When the version was read that does not reach them. */
   readonly readMs: number;
 }
 
-/** A key whose last sweep has left pages to readers. */
-interface Spared {
+/** A key whose last sweep has kept pages for readers. It is swept again when one of their holds ends. */
+interface HeldKey {
   readonly candidate: SweepCandidate;
   readonly holds: readonly Hold[];
 }
@@ -80,9 +81,9 @@ interface Spared {
  */
 export class PageSweeper {
   private readonly scheduled = new Map<string, Scheduled>();
-  private readonly doomed = new Map<string, Doomed>();
-  private readonly spared = new Map<string, Spared>();
-  private doomedCount = 0;
+  private readonly garbage = new Map<string, Garbage>();
+  private readonly heldKeys = new Map<string, HeldKey>();
+  private garbagePages = 0;
   private readonly task: PeriodicTask;
   private isAwake = false;
 
@@ -99,7 +100,7 @@ export class PageSweeper {
   }
 
   private wake(): void {
-    if (!this.isAwake) this.task.runAfter(this.isFull ? HURRIED_MS : TICK_MS);
+    if (!this.isAwake) this.task.runAfter(this.isFull ? FULL_DISK_MS : TICK_MS);
     this.isAwake = true;
   }
 
@@ -107,16 +108,16 @@ export class PageSweeper {
     if (this.isFull) this.backlog.resumeDeferred();
     this.scheduleGrown();
     this.scheduleReleased();
-    for (const doomed of [...this.doomed.values()]) await this.attempt(doomed.candidate, () => this.delete(doomed));
+    for (const garbage of [...this.garbage.values()]) await this.attempt(garbage.candidate, () => this.delete(garbage));
     for (const scheduled of [...this.scheduled.values()]) {
       const { candidate, dueMs } = scheduled;
-      if (dueMs > this.nowMs || this.doomed.has(candidate.key) || this.doomedCount > DOOMED_MAX) continue;
+      if (dueMs > this.nowMs || this.garbage.has(candidate.key) || this.garbagePages > GARBAGE_PAGES_MAX) continue;
       this.scheduled.delete(candidate.key);
       await this.attempt(candidate, () => this.sweep(scheduled));
     }
     this.scheduleGrown();
     this.isAwake = false;
-    if (this.scheduled.size + this.doomed.size + this.spared.size > 0 || this.backlog.hasDeferred) this.wake();
+    if (this.scheduled.size + this.garbage.size + this.heldKeys.size > 0 || this.backlog.hasDeferred) this.wake();
   }
 
   private scheduleGrown(): void {
@@ -133,15 +134,15 @@ export class PageSweeper {
   }
 
   private scheduleReleased(): void {
-    for (const { candidate, holds } of this.spared.values()) {
+    for (const { candidate, holds } of this.heldKeys.values()) {
       const current = new Set(this.holdsOf(candidate));
       if (holds.every((hold) => current.has(hold))) continue;
-      this.spared.delete(candidate.key);
+      this.heldKeys.delete(candidate.key);
       this.scheduled.set(candidate.key, { candidate, dueMs: this.nowMs, isForced: true });
     }
   }
 
-  /** A reader must not keep clients from freeing space. */
+  /** Holds are ignored on full disks: a slow reader must not keep other clients from freeing space. */
   private holdsOf({ partition, key }: SweepCandidate): readonly Hold[] {
     return lacksSpace(this.deps, partition, 'growing') ? [] : this.deps.pageHolds.of(key);
   }
@@ -165,8 +166,8 @@ export class PageSweeper {
     const isOpen = undecided !== undefined && !isDecided(undecided.latest, ballotOf(accepted));
     // On an idle key, only a new ballot can rule out the proposal that such pages were written for.
     const needsBallot = isOpen && this.msUntil(undecided.latest) === 0;
-    const keptBytes = Math.max(summaryIn(accepted)?.bytes ?? 0, undecided?.bytes ?? 0);
-    if (isForced || needsBallot || candidate.garbage > (this.isFull ? 0 : GARBAGE_SHARE * keptBytes))
+    const keptBytes = Math.max(totalsIn(accepted)?.bytes ?? 0, undecided?.bytes ?? 0);
+    if (isForced || needsBallot || candidate.garbageBytes > (this.isFull ? 0 : GARBAGE_SHARE * keptBytes))
       await this.markAndSweep(candidate, needsBallot);
     else if (isOpen) this.sweepAgain(candidate, undecided);
     else if (undecided !== undefined) this.backlog.add(partition, key, undecided.bytes);
@@ -184,12 +185,12 @@ export class PageSweeper {
     await this.markHeld(candidate, reached);
     const { names, bytes, undecided } = await this.unreached(candidate, reached, ballotOf(chosen));
     if (names.length > 0) {
-      this.doomed.set(key, { candidate, names, readMs });
-      this.doomedCount += names.length;
-      // Their deletion lowers the estimate, and must not cancel the garbage that arises until then.
+      this.garbage.set(key, { candidate, names, readMs });
+      this.garbagePages += names.length;
+      // Their deletion will subtract these bytes from the estimate, which would otherwise hide newer garbage.
       this.backlog.add(partition, key, bytes);
     }
-    if (names.length >= DOOMED_MAX) this.scheduled.set(key, { candidate, dueMs: readMs, isForced: true });
+    if (names.length >= GARBAGE_PAGES_MAX) this.scheduled.set(key, { candidate, dueMs: readMs, isForced: true });
     else if (undecided.bytes > 0) this.sweepAgain(candidate, undecided);
   }
 
@@ -238,23 +239,23 @@ export class PageSweeper {
   private async markHeld(candidate: SweepCandidate, reached: Set<string>): Promise<void> {
     const holds = this.holdsOf(candidate);
     if (holds.length === 0) return;
-    const earlier = this.spared.get(candidate.key)?.holds ?? [];
-    this.spared.set(candidate.key, { candidate, holds: [...new Set([...earlier, ...holds])] });
+    const earlier = this.heldKeys.get(candidate.key)?.holds ?? [];
+    this.heldKeys.set(candidate.key, { candidate, holds: [...new Set([...earlier, ...holds])] });
     for (const { head } of holds) await this.mark(candidate, head, reached).catch(rethrowIfBug);
   }
 
-  /** The garbage, and the other pages that are not reached. */
+  /** Scans the key's pages, and divides those that are not reached into garbage and undecided ones. */
   private async unreached(candidate: SweepCandidate, reached: ReadonlySet<string>, chosen: Ballot) {
     const { partition, key } = candidate;
     const names: string[] = [];
     let bytes = 0;
     let undecided: Undecided = { bytes: 0, latest: NO_BALLOT };
-    for (let after = pageKeyOf(key, ''); names.length < DOOMED_MAX; ) {
+    for (let after = pageKeyOf(key, ''); names.length < GARBAGE_PAGES_MAX; ) {
       this.requireRunning();
       const found = this.pagesAfter(candidate, after, SCAN_PAGES);
       for (const { key: pageKey, object } of found) {
         const name = pageNameIn(pageKey);
-        // A longer key may have the same prefix.
+        // A key may contain NUL, so the pages of a longer key can have the same prefix.
         if (reached.has(name) || pageKey !== pageKeyOf(key, name) || object === undefined) continue;
         const stored = decodeStored(partition, object);
         const [birth, size] = [pageIn(stored)?.birth, versionBytes(stored.siblings)];
@@ -277,17 +278,18 @@ export class PageSweeper {
     return this.deps.store.scan(partition, after, limit, SCAN_BYTES).filter((one) => one.key.startsWith(prefix));
   }
 
-  private async delete({ candidate, names: doomed, readMs }: Doomed): Promise<void> {
+  private async delete({ candidate, names: garbage, readMs }: Garbage): Promise<void> {
     const { pageStore, acceptorCalls } = this.deps;
     const { partition, key } = candidate;
-    const dueMs = readMs + (lacksSpace(this.deps, partition, 'growing') ? HURRIED_MS : GRACE_MS);
+    const dueMs = readMs + (lacksSpace(this.deps, partition, 'growing') ? FULL_DISK_MS : GRACE_MS);
+    // A reader at a node of release 0.6.0 does not say which version it holds, so all pages must stay.
     if (dueMs > this.nowMs || this.holdsOf(candidate).some(({ head }) => head === undefined)) return;
-    this.doomed.delete(key);
-    this.doomedCount -= doomed.length;
+    this.garbage.delete(key);
+    this.garbagePages -= garbage.length;
     // A reader's first notice may have come during the grace period.
     const held = new Set<string>();
     await this.markHeld(candidate, held);
-    const names = doomed.filter((name) => !held.has(name));
+    const names = garbage.filter((name) => !held.has(name));
     while (names.length > 0) {
       this.requireRunning();
       const view = requireView(this.deps);

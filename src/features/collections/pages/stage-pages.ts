@@ -22,7 +22,7 @@ import { inMessages, readPages, writePages } from './page-lists.ts';
 
 export const STAGE_PAGES = defineMethod('stagePages', 41, { hasEpoch: true });
 
-export interface PageWriterDeps extends PageDeps {
+export interface StagingDeps extends PageDeps {
   readonly acceptorCalls: AcceptorCalls;
 }
 
@@ -46,7 +46,7 @@ const LEASE_BYTES_PER_MS = 500;
  * Errors: those of {@link storePages}, deadline-exceeded.
  */
 export async function stagePages(
-  deps: PageWriterDeps,
+  deps: StagingDeps,
   partition: Partition,
   key: ObjectKey,
   { batches, bytes }: StagedPages,
@@ -74,7 +74,7 @@ export async function stagePages(
  * A hedge can make two owners store the same pages. That costs space, but is safe: both copies of a page have the same
  * bytes and birth, so readers and sweeps may use either. One that is stored after a sweep is garbage for the next.
  */
-async function stageAtAnyOwner(deps: PageWriterDeps, request: StageRequest, timeoutMs: number): Promise<void> {
+async function stageAtAnyOwner(deps: StagingDeps, request: StageRequest, timeoutMs: number): Promise<void> {
   const { self, detector, clock, permissions } = deps;
   const { partition, key, pages, birth } = request;
   const view = requireView(deps);
@@ -101,7 +101,7 @@ async function stageAtAnyOwner(deps: PageWriterDeps, request: StageRequest, time
 }
 
 function stageHere(
-  deps: PageWriterDeps,
+  deps: StagingDeps,
   { partition, key, pages, birth }: StageRequest,
   timeoutMs: number,
 ): Promise<void> {
@@ -111,7 +111,7 @@ function stageHere(
   return storePages(deps, address, electorate, { pages, birth: ballotAt(birth), claim: 'growing' }, timeoutMs);
 }
 
-export function stagePagesHandler(deps: PageWriterDeps): RequestHandler {
+export function stagePagesHandler(deps: StagingDeps): RequestHandler {
   return async (body, request) => {
     const staged = { ...readAddress(body), birth: body.varint() as Timestamp, pages: readPages(body) };
     await stageHere(deps, staged, request.workMs(deps.clock.monotonicMs()));

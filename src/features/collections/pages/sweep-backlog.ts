@@ -7,14 +7,14 @@ import { pagedHeadIn } from '../../../core/kinds/version.ts';
 import { liveBytesOfHead, totalsOfHead } from '../../../core/pages/head.ts';
 import { isPageKey, ownerKeyOf } from '../../../core/pages/page-keys.ts';
 
-/** Further keys are found again when their partition is scanned. */
+/** Beyond this, the oldest key is forgotten. It is found again when its partition is scanned. */
 const KEYS_MAX = 50_000;
 
 export interface SweepCandidate {
   readonly partition: Partition;
   readonly key: ObjectKey;
   /** An estimate of the bytes in its unreachable pages, which errs upwards. */
-  garbage: number;
+  garbageBytes: number;
 }
 
 /** Notes which paged keys may have pages that nothing refers to any more, as this node's replicas change. */
@@ -29,14 +29,14 @@ export class SweepBacklog {
   changed(partition: Partition, key: ObjectKey, before: Container, after: Container): void {
     if (isPageKey(key))
       return this.add(partition, ownerKeyOf(key), versionBytes(after.siblings) - versionBytes(before.siblings));
-    const had = summaryIn(before.siblings[0]);
+    const had = totalsIn(before.siblings[0]);
     if (had === undefined) return;
-    const has = summaryIn(after.siblings[0]);
+    const has = totalsIn(after.siblings[0]);
     const dropped = has?.generation === had.generation ? had.bytes - has.bytes : had.bytes;
     if (dropped > 0) this.add(partition, key, dropped);
   }
 
-  /** What was known of the garbage ended with the last process, so each page counts. */
+  /** Estimates do not survive a restart, so each page that a scan finds counts as possible garbage. */
   onScanned(partition: Partition, key: ObjectKey, { siblings }: Container): void {
     if (isPageKey(key)) this.add(partition, ownerKeyOf(key), versionBytes(siblings));
   }
@@ -72,17 +72,18 @@ export class SweepBacklog {
   add(partition: Partition, key: ObjectKey, bytes: number): void {
     let candidate = this.candidates.get(key);
     if (bytes <= 0) {
-      // Another owner may delete pages that were never counted here. So a key without a head is always swept.
-      if (candidate !== undefined) candidate.garbage = Math.max(1, candidate.garbage + bytes);
+      // Another owner may delete pages that were never counted here, so the estimate could reach 0 too early.
+      // At 1 or more, it still causes a sweep of a key whose value was deleted.
+      if (candidate !== undefined) candidate.garbageBytes = Math.max(1, candidate.garbageBytes + bytes);
       return;
     }
     if (candidate === undefined) {
       const [oldest] = this.candidates.size < KEYS_MAX ? [] : this.candidates.values();
       if (oldest !== undefined) this.forget(oldest);
-      candidate = { partition, key, garbage: 0 };
+      candidate = { partition, key, garbageBytes: 0 };
       this.candidates.set(key, candidate);
     }
-    candidate.garbage += bytes;
+    candidate.garbageBytes += bytes;
     const wasEmpty = this.grown.size === 0;
     this.grown.add(candidate);
     if (wasEmpty) this.onGrown();
@@ -90,7 +91,7 @@ export class SweepBacklog {
 }
 
 /** Undefined unless the version is paged, and its head is readable. */
-export function summaryIn(
+export function totalsIn(
   version: Sibling | undefined,
 ): { readonly generation: string; readonly bytes: number } | undefined {
   const head = version !== undefined && isLinearizable(version.version) ? pagedHeadIn(version.version) : undefined;

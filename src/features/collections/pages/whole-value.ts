@@ -8,7 +8,7 @@ import { valueIn } from '../types/stored-value.ts';
 import { type Collection, sizeOf } from '../types/value.ts';
 import type { PageAccess } from './page-access.ts';
 
-/** Any collection that was stored in one piece under the default limit can still be read in one. */
+/** The default limit of values. Even if the limit is lowered, collections up to this size can be read in one piece. */
 const WHOLE_BYTES_MIN = 1024 * 1024;
 const PART_MEMBERS = 1000;
 const NO_BYTES = new Uint8Array(0);

@@ -13,7 +13,7 @@ import { type NodeSource, Tree } from './tree.ts';
 import { type Edit, isLeaf, type Leaf, NO_EDITS, type Subtree, type TreeNode } from './tree-node.ts';
 
 export interface Head extends Omit<HeadTotals, 'pages'> {
-  /** What the value has beside its trees. */
+  /** Data that belongs to no tree. A hash with expiring fields keeps its key's own expiry here. */
   readonly note: string;
   readonly trees: readonly Tree[];
 }
@@ -23,7 +23,7 @@ const BRANCH = 1;
 
 const pageName = (generation: string, id: string): string => `${generation}.${id}`;
 
-/** Each update of a round continues with the head that the last one has encoded. */
+/** The roots of encoded heads. The next update of a Paxos round reads the head just written, and need not decode it. */
 const ROOTS = new WeakMap<Uint8Array, readonly Subtree[]>();
 
 /** Returns the head's bytes, and a page for each node that is not stored yet. */
@@ -81,7 +81,7 @@ export const nameInGeneration = (name: string, generation: string): string =>
 
 export interface PageReference {
   readonly name: string;
-  /** If not, it refers to further pages. */
+  /** A leaf refers to no further pages, so a walk that only collects names need not read it. */
   readonly isLeaf: boolean;
 }
 

@@ -3,9 +3,9 @@ import { type Branch, entryBytes, isLeaf, type Leaf, type Subtree, subtreeOf, ty
 
 const LEAF_BYTES = 4096;
 const CHILDREN_MAX = 16;
-/** The edits that one branch holds for its children. More of them make writes cheaper, and reads by rank dearer. */
+/** The edits that one branch holds for its children. More make writes faster, and reads by position slower. */
 const BUFFER_BYTES = 8192;
-/** So many edits for one child move at once. The changes of a list all go to its ends, and gain nothing by waiting. */
+/** A child's edits move down at this size, even if the buffer has room: a list's edits all go to its two ends. */
 const CHILD_EDIT_BYTES = 1536;
 /** What an edit takes beside its key and value. */
 const EDIT_BYTES = 4;
@@ -24,7 +24,7 @@ export function editBytes({ edits }: Subtree): number {
 }
 
 /** Whether the edits must move down to free space, however small they are: a short edit can remove a large entry. */
-export function holdsSpace({ edits, bytes }: Subtree): boolean {
+export function wastesSpace({ edits, bytes }: Subtree): boolean {
   let removed = 0;
   for (const { key, value, replacedBytes = 0, isUrgent } of edits) {
     if (isUrgent) return true;
@@ -47,7 +47,7 @@ function balanced(node: TreeNode, open: Open): Branch {
   return isLeaf(node) ? splitLeaf(node) : splitBranch(withoutSmallChildren(flushed(node, open), open));
 }
 
-/** Drops empty children. Rewrites those that hold space, and those with most edits until the rest fit into the buffer. */
+/** Drops empty children. Rewrites those that waste space, and those with most edits until the rest fit into the buffer. */
 function flushed(branch: Branch, open: Open): Branch {
   const sizes = branch.children.map((child, index) => ({ index, bytes: child.count === 0 ? 0 : editBytes(child) }));
   let total = sizes.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -61,10 +61,10 @@ function flushed(branch: Branch, open: Open): Branch {
   branch.children.forEach((child, index) => {
     const start = branch.starts[index] as string;
     if (child.count === 0) return;
-    if (due.has(index) || holdsSpace(child)) result.addAll(start, balanced(open(child), open));
+    if (due.has(index) || wastesSpace(child)) result.addAll(start, balanced(open(child), open));
     else result.add(start, child);
   });
-  return result.build();
+  return result;
 }
 
 function withoutSmallChildren(branch: Branch, open: Open): Branch {
@@ -78,7 +78,7 @@ function withoutSmallChildren(branch: Branch, open: Open): Branch {
     if (isJoined) result.addAll(start, balanced(joined(open(left), starts[++at] as string, open(right)), open));
     else result.add(start, left);
   }
-  return result.build();
+  return result;
 }
 
 /** Only nodes that are being rewritten are judged: the others would have to be read. */
@@ -109,7 +109,7 @@ function splitLeaf(leaf: Leaf): Branch {
     const start = from === 0 ? '' : shortestAbove(keys[from - 1] as string, keys[from] as string);
     result.add(start, subtreeOf({ keys: keys.slice(from, to), values: values.slice(from, to) }));
   }
-  return result.build();
+  return result;
 }
 
 /** The shortest prefix of `key` that is above `lower`. */
@@ -127,12 +127,12 @@ function splitBranch({ starts, children }: Branch): Branch {
     const node = { starts: starts.slice(from, to).with(0, ''), children: children.slice(from, to) };
     result.add(starts[from as number] as string, subtreeOf(node));
   }
-  return result.build();
+  return result;
 }
 
-class BranchBuilder {
-  private readonly starts: string[] = [];
-  private readonly children: Subtree[] = [];
+class BranchBuilder implements Branch {
+  readonly starts: string[] = [];
+  readonly children: Subtree[] = [];
 
   add(start: string, child: Subtree): void {
     this.starts.push(start);
@@ -141,9 +141,5 @@ class BranchBuilder {
 
   addAll(start: string, { starts, children }: Branch): void {
     for (const [index, child] of children.entries()) this.add(index === 0 ? start : (starts[index] as string), child);
-  }
-
-  build(): Branch {
-    return { starts: this.starts, children: this.children };
   }
 }

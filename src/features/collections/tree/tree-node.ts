@@ -25,7 +25,7 @@ export interface Subtree {
   /** Ascending by key. */
   readonly edits: readonly Edit[];
   readonly count: number;
-  /** Of all keys and values. */
+  /** The total size of all keys and values. */
   readonly bytes: number;
   /** The number of its pages, once it is stored. A leaf has one. */
   readonly pages: number;
@@ -37,7 +37,7 @@ export interface Edit {
   readonly value: string | undefined;
   /** The size of the entry that it replaces, if there is one. So totals are known without reading the node. */
   readonly replacedBytes: number | undefined;
-  /** It moves down to its leaf at once, so this is never stored. */
+  /** The edit moves down to its leaf within the same change, to free space. So this flag is never stored. */
   readonly isUrgent?: boolean;
 }
 
@@ -112,7 +112,7 @@ function editedLeaf(leaf: Leaf, edits: readonly Edit[]): Leaf {
   return { keys, values };
 }
 
-/** Visits the entries that the leaf has after the edits, with ranks from `from` up to, but without, `to`. */
+/** Visits the entries that the leaf has after the edits, with positions from `from` up to, but without, `to`. */
 export function visitEdited(
   { keys, values }: Leaf,
   edits: readonly Edit[],
@@ -120,18 +120,18 @@ export function visitEdited(
   to: number,
   visit: (key: string, value: string) => void,
 ): void {
-  let [at, rank] = [0, 0];
-  for (let index = 0; index <= edits.length && rank < to; index++) {
+  let [at, position] = [0, 0];
+  for (let index = 0; index <= edits.length && position < to; index++) {
     const edit = edits[index];
     const end = edit === undefined ? keys.length : keyIndexOf(keys, edit.key, at);
-    const last = Math.min(end, at + to - rank);
-    for (let kept = at + Math.max(0, from - rank); kept < last; kept++)
+    const last = Math.min(end, at + to - position);
+    for (let kept = at + Math.max(0, from - position); kept < last; kept++)
       visit(keys[kept] as string, values[kept] as string);
-    rank += end - at;
+    position += end - at;
     at = edit?.replacedBytes === undefined ? end : end + 1;
     if (edit?.value === undefined) continue;
-    if (rank >= from && rank < to) visit(edit.key, edit.value);
-    rank++;
+    if (position >= from && position < to) visit(edit.key, edit.value);
+    position++;
   }
 }
 

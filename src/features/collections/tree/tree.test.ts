@@ -84,7 +84,7 @@ describe('a stored tree', () => {
       const from = below(all.length);
       expect(stored.tree.slice(0, all.length).join() === all.join()).toBe(true);
       expect(stored.tree.slice(from, from + 5)).toEqual(all.slice(from, from + 5));
-      expect(stored.tree.rankOf(probe)).toBe(all.filter(([key]) => key < probe).length);
+      expect(stored.tree.positionOf(probe)).toBe(all.filter(([key]) => key < probe).length);
       expect(stored.tree.bytes).toBe(all.reduce((bytes, [key, value]) => bytes + key.length + value.length, 0));
       expect(totalsOfHead(stored.head).pages).toBe(stored.levels().flat().length);
       height = Math.max(height, stored.levels().length);
@@ -92,12 +92,12 @@ describe('a stored tree', () => {
     expect(height).toBeGreaterThanOrEqual(3);
   });
 
-  it('reads one page of each level for a key or a rank', () => {
+  it('reads one page of each level for a key or a position', () => {
     const stored = filled(100_000);
     const height = stored.levels().length;
     for (const read of [
       () => stored.tree.get(keyOf(5)),
-      () => stored.tree.rankOf('005'),
+      () => stored.tree.positionOf('005'),
       () => stored.tree.slice(70_000, 70_001),
     ]) {
       stored.reads = 0;

@@ -1,12 +1,12 @@
 /**
- * An immutable sorted map of byte strings, with access by key and by rank.
+ * An immutable sorted map of byte strings, with access by key and by position.
  *
  * It is a copy-on-write B+ tree whose references carry edits that have not reached their node yet (a Bε-tree: Brodal
  * and Fagerberg, SODA 2003). A change only adds an edit to the root's reference. Edits move down in groups, so the
  * rewrite of a page is shared by many changes.
  */
 import { mapWithPages, NO_PAGES } from '../../../core/pages/page.ts';
-import { balancedRoot, editBytes, holdsSpace } from './tree-balance.ts';
+import { balancedRoot, editBytes, wastesSpace } from './tree-balance.ts';
 import {
   type Branch,
   childIndexOf,
@@ -32,7 +32,7 @@ export type TreeEntry = readonly [key: string, value: string];
 export interface NodeSource {
   /** Errors: MissingPages. */
   load(id: string): TreeNode;
-  /** As that of a `PageSource`. */
+  /** Whether the disks are so full that a removal must not make the tree's pages grow. */
   isShortOfSpace(): boolean;
 }
 
@@ -45,7 +45,7 @@ const byKey = (one: Edit, other: Edit): number => (one.key < other.key ? -1 : 1)
 export class Tree {
   static readonly EMPTY = new Tree(subtreeOf({ keys: [], values: [] }), NOTHING_STORED);
 
-  /** A command looks up each of its members several times: for its reply, and for each change. */
+  /** Caches lookups. A command looks up each member several times: for its reply, and for each change. */
   private found: Map<string, string | undefined> | undefined;
 
   /** `keys` must be ascending. */
@@ -62,7 +62,7 @@ export class Tree {
     return this.root.count;
   }
 
-  /** Of all keys and values. */
+  /** The total size of all keys and values. */
   get bytes(): number {
     return this.root.bytes;
   }
@@ -91,17 +91,17 @@ export class Tree {
   }
 
   /** The number of keys below this one. */
-  rankOf(key: string): number {
-    let rank = 0;
+  positionOf(key: string): number {
+    let position = 0;
     for (let node = this.open(this.root); ; ) {
-      if (isLeaf(node)) return rank + keyIndexOf(node.keys, key);
+      if (isLeaf(node)) return position + keyIndexOf(node.keys, key);
       const index = childIndexOf(node, key);
-      for (let at = 0; at < index; at++) rank += (node.children[at] as Subtree).count;
+      for (let at = 0; at < index; at++) position += (node.children[at] as Subtree).count;
       node = this.open(node.children[index] as Subtree);
     }
   }
 
-  /** The entries with ranks from `from` up to, but without, `to`. */
+  /** The entries with positions from `from` up to, but without, `to`. */
   slice(from: number, to: number): TreeEntry[] {
     const found: TreeEntry[] = [];
     this.collect(this.root, from, to, found);
@@ -126,7 +126,7 @@ export class Tree {
     const isUrgent = where === 'anywhere' && edits.some(isRemoval) && this.source.isShortOfSpace();
     const root = withEdits(this.root, isUrgent ? edits.map((edit) => ({ ...edit, isUrgent })) : edits);
     if (root.count === 0) return Tree.EMPTY;
-    const isDue = editBytes(root) > ROOT_EDIT_BYTES || holdsSpace(root);
+    const isDue = editBytes(root) > ROOT_EDIT_BYTES || wastesSpace(root);
     return isDue ? this.withRoot(this.open(root)) : new Tree(root, this.source);
   }
 
@@ -143,8 +143,10 @@ export class Tree {
     const kept = overlapping(node.children, from, to);
     return {
       starts: kept.map(({ index }) => node.starts[index] as string),
-      children: kept.map(({ child, rank }) =>
-        from <= rank && rank + child.count <= to ? child : subtreeOf(this.trimmedNode(child, from - rank, to - rank)),
+      children: kept.map(({ child, position }) =>
+        from <= position && position + child.count <= to
+          ? child
+          : subtreeOf(this.trimmedNode(child, from - position, to - position)),
       ),
     };
   }
@@ -154,8 +156,8 @@ export class Tree {
     const node = this.nodeOf(subtree);
     if (isLeaf(node)) visitEdited(node, subtree.edits, from, to, (key, value) => found.push([key, value]));
     else
-      mapWithPages(overlapping((edited(node, subtree.edits) as Branch).children, from, to), ({ child, rank }) =>
-        this.collect(child, from - rank, to - rank, found),
+      mapWithPages(overlapping((edited(node, subtree.edits) as Branch).children, from, to), ({ child, position }) =>
+        this.collect(child, from - position, to - position, found),
       );
   }
 
@@ -173,13 +175,13 @@ export class Tree {
   }
 }
 
-/** The children that have entries within the ranks, each with the rank of its first entry. */
+/** The children that have entries within the positions, each with the position of its first entry. */
 function overlapping(children: readonly Subtree[], from: number, to: number) {
-  const found: { readonly child: Subtree; readonly index: number; readonly rank: number }[] = [];
-  for (let index = 0, rank = 0; index < children.length && rank < to; index++) {
+  const found: { readonly child: Subtree; readonly index: number; readonly position: number }[] = [];
+  for (let index = 0, position = 0; index < children.length && position < to; index++) {
     const child = children[index] as Subtree;
-    if (child.count > 0 && rank + child.count > from) found.push({ child, index, rank });
-    rank += child.count;
+    if (child.count > 0 && position + child.count > from) found.push({ child, index, position });
+    position += child.count;
   }
   return found;
 }

@@ -49,7 +49,7 @@ export class Dictionary<V = string> {
     return this.content instanceof Tree;
   }
 
-  /** Of all names and encoded values. */
+  /** The total size of all names and encoded values. */
   get bytes(): number {
     const { content, codec } = this;
     if (content instanceof Tree) return content.bytes - HASH_BYTES * content.size;
@@ -87,11 +87,11 @@ export class Dictionary<V = string> {
     const { content } = this;
     if (!(content instanceof Tree)) return [0, this.slice()];
     if (cursor >= 2 ** 32) return [0, []];
-    const from = content.rankOf(uint32Key(cursor));
+    const from = content.positionOf(uint32Key(cursor));
     const [last] = content.slice(from + count - 1, from + count);
-    // Names with the same hash must stay together.
+    // The cursor is a hash, so it cannot point between two names with the same hash.
     const next = last === undefined ? 2 ** 32 : uint32At(last[0], 0) + 1;
-    const to = next === 2 ** 32 ? content.size : content.rankOf(uint32Key(next));
+    const to = next === 2 ** 32 ? content.size : content.positionOf(uint32Key(next));
     return [to === content.size ? 0 : next, this.slice(from, to)];
   }
 

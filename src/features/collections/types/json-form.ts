@@ -1,5 +1,7 @@
 /** The stored form of strings and small collections, which HTTP clients can read as well. */
+
 import { bufferOf } from '../../../core/bytes.ts';
+import { textOf } from '../../../core/pages/byte-strings.ts';
 import { Dictionary, type Named } from './dictionary.ts';
 import { List } from './list.ts';
 import { SortedSet } from './sorted-set.ts';
@@ -31,13 +33,10 @@ type JsonPart = () => string;
 /** The JSON in parts of up to `step` members, so that a large one need not be computed at once. */
 export function jsonParts(value: Collection, step: number): readonly JsonPart[] {
   switch (value.type) {
-    case 'hash':
-      return [
-        () => '{',
-        ...listParts(value.fields, step, jsonMember(jsonText)),
-        ...expiryParts(value, step),
-        () => '}',
-      ];
+    case 'hash': {
+      const fields = listParts(value.fields, step, jsonMember(jsonText));
+      return [() => '{', ...fields, ...expiryParts(value, step), () => '}'];
+    }
     case 'zset':
       return [() => '{', ...listParts(value.scores.byMember, step, jsonMember(jsonScore)), () => '}'];
     case 'set':
@@ -66,7 +65,7 @@ function jsonMember<T>(jsonValue: (value: T) => string): (member: Named<T>) => s
 
 const jsonScore = (score: number): string => (Number.isFinite(score) ? String(score) : `"${score}"`);
 
-/** The member of a stored hash with the expiry of its fields. Unlike theirs, its value is an object. */
+/** The JSON member that holds the expiry times of a hash's fields. Its value is an object, and theirs are strings. */
 const EXPIRIES = '\0expires';
 
 function expiryParts({ expiries, keyExpiresMs }: Hash, step: number): readonly JsonPart[] {
@@ -79,13 +78,8 @@ function expiryParts({ expiries, keyExpiresMs }: Hash, step: number): readonly J
 /** Decodes a stored value. One that HTTP clients have mislabelled as a hash, set or list counts as a string. */
 export function valueInPlain(stored: StoredValue): Value {
   const type = typeOfPlain(stored.contentType);
-  const { value } = stored;
-  return (
-    (type === 'string' ? undefined : collectionIn(type, value)) ?? {
-      type: 'string',
-      text: bufferOf(value).toString('latin1'),
-    }
-  );
+  const collection = type === 'string' ? undefined : collectionIn(type, stored.value);
+  return collection ?? { type: 'string', text: textOf(stored.value) };
 }
 
 function collectionIn(type: Exclude<ValueType, 'string'>, value: Uint8Array): Value | undefined {
@@ -138,19 +132,12 @@ function hashIn(json: object, entries: readonly (readonly [string, unknown])[]):
   if (!hasExpiries) return { type: 'hash', fields };
   const { fields: given, key } = stored as { readonly fields?: unknown; readonly key?: unknown };
   const expiries = Object.entries(given ?? {}).map(([name, end]) => [textIn(name), end] as const);
-  const isExpiry = (end: unknown): end is number => typeof end === 'number';
-  if (
-    expiries.length === 0 ||
-    !expiries.every((entry): entry is [string, number] => fields.has(entry[0]) && isExpiry(entry[1]))
-  )
-    return undefined;
+  const isValid = (entry: Named<unknown>): entry is Named<number> =>
+    fields.has(entry[0]) && typeof entry[1] === 'number';
+  if (expiries.length === 0 || !expiries.every(isValid)) return undefined;
+  const hash = { type: 'hash', fields, expiries: SortedSet.of(expiries) } as const;
   const keyExpiresMs = key === null ? NEVER : key;
-  return {
-    type: 'hash',
-    fields,
-    expiries: SortedSet.of(expiries),
-    ...(isExpiry(keyExpiresMs) ? { keyExpiresMs } : {}),
-  };
+  return typeof keyExpiresMs === 'number' ? { ...hash, keyExpiresMs } : hash;
 }
 
 function scoreIn(value: unknown): number {

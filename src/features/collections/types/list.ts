@@ -8,7 +8,7 @@ const FIRST_LABELS = Array.from({ length: SMALL_MEMBERS_MAX }, (_, index) => num
 
 /** Up to this many items are removed one by one, which mostly rewrites no page. */
 const REMOVED_SINGLY_MAX = 128;
-/** A search reads ever more at once, up to about this much: a page fault makes it start over. */
+/** A search doubles its reads up to this size. It restarts after each page fault, so it must have few of those. */
 const BATCH_BYTES = 8 * 1024 * 1024;
 
 /**
@@ -29,7 +29,7 @@ export class List {
     return this.tree.size;
   }
 
-  /** Of all items. */
+  /** The total size of all items. */
   get bytes(): number {
     return this.tree.bytes - NUMBER_KEY_BYTES * this.size;
   }

@@ -35,12 +35,12 @@ export class SortedSet {
 
   /** The number of entries before this one, which need not exist. */
   rankOf(score: number, member: string): number {
-    return this.byScore.rankOf(numberKey(score) + member);
+    return this.byScore.positionOf(numberKey(score) + member);
   }
 
   /** The number of entries with at most this score. */
   countThrough(score: number): number {
-    return this.byScore.rankOf(keyAfterNumber(score));
+    return this.byScore.positionOf(keyAfterNumber(score));
   }
 
   slice(from = 0, to = this.size): Ranked[] {

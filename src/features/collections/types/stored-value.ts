@@ -12,7 +12,7 @@ import { SortedSet } from './sorted-set.ts';
 import { type Collection, contentBytesOfValue, type StoredValue, sizeOf, type Value, type ValueType } from './value.ts';
 
 const SMALL_BYTES_MAX = 16 * 1024;
-/** A paged collection stays so until it is this many times below both limits. */
+/** A paged collection stays paged until it is this many times below both limits, so its form does not flap. */
 const HYSTERESIS = 4;
 
 export function isLarge(value: Collection, wasPaged: boolean): boolean {
@@ -21,7 +21,7 @@ export function isLarge(value: Collection, wasPaged: boolean): boolean {
 }
 
 export interface PagedValue extends StoredValue {
-  /** The new ones. They must be durable on a majority before the head is proposed (rule pages-before-head). */
+  /** The new pages. They must be durable on a majority before the head is proposed (rule pages-before-head). */
   readonly pages: readonly Page[];
 }
 

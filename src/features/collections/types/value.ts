@@ -6,7 +6,7 @@ import type { SortedSet } from './sorted-set.ts';
 
 export type Value = { readonly type: 'string'; readonly text: string } | Collection;
 
-/** One without members does not exist. */
+/** As in Redis, a collection is never stored empty: its key is deleted with its last member. */
 export type Collection =
   | Hash
   | { readonly type: 'set'; readonly members: Dictionary }
