@@ -15,6 +15,7 @@ import { writePiece } from '../redis/keys/write-piece.ts';
 import { RedisServer } from '../redis/server.ts';
 import { DEFAULT_RPC_LIMITS } from '../rpc/limits.ts';
 import { TcpTransport } from '../rpc/transport/tcp-transport.ts';
+import { Pacer } from '../scheduling/pacer.ts';
 import { MachineProcess } from '../serving/machine-process.ts';
 import { openStoreFolder, withFolderErrors } from '../storage/store-folder.ts';
 import { assetUrl } from '../system/asset-url.ts';
@@ -56,7 +57,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   if (config.secret !== undefined && isExposed(config.secret)) logger.warn({ file: config.secret }, EXPOSED_SECRET);
   const limits = configuredLimits(config, openFilesMax());
   const { hash64, checksum32 } = await loadHashes();
-  const ports = { clock: systemClock, random: systemRandom(), logger };
+  const ports = { clock: systemClock, pacer: new Pacer(systemClock), random: systemRandom(), logger };
   const store = await openStoreFolder({
     folder: own.data,
     ...ports,

@@ -1,5 +1,5 @@
 import { StoreError } from '../contracts/errors.ts';
-import { type Clock, type Logger, type Store, type StoredObject, sleep } from '../contracts/ports.ts';
+import type { Logger, Sequence, Store, StoredObject } from '../contracts/ports.ts';
 import { encodeContainer, fill } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
@@ -12,6 +12,7 @@ import { MembershipView } from '../membership/membership-view.ts';
 import { keyPrefixesOf } from '../replica/deleted-buckets.ts';
 import type { HintStore } from '../replica/hints/hint-store.ts';
 import { decodeStored } from '../replica/partition/damaged-records.ts';
+import type { Pacer } from '../scheduling/pacer.ts';
 import { discardStray } from './previous-incarnations.ts';
 
 export interface FolderDeps {
@@ -19,15 +20,18 @@ export interface FolderDeps {
   readonly store: Store;
   readonly hints: HintStore;
   readonly catchUp: CatchUp;
-  readonly clock: Clock;
+  readonly pacer: Pacer;
   readonly logger: Logger;
   readonly isStopped: () => boolean;
 }
 
 const KEYS_PER_STEP = 100;
 const STEP_BYTES = 1 << 20;
-/** The pause between two steps, which is left to heartbeats and messages of the metadata group. */
-const PAUSE_MS = 2;
+/** The node serves no requests yet, but heartbeats and messages of the metadata group need the pauses. */
+const PACE = { pauseMs: 2 };
+
+/** Yields nothing at the end of each step, or a sequence that must be flushed before the work continues. */
+type Steps<Result = void> = Generator<Sequence | undefined, Result>;
 
 /**
  * Prepares a data folder that was restored from a copy, or that has lost objects, to catch up with the other owners.
@@ -38,39 +42,48 @@ const PAUSE_MS = 2;
  * marked as examined last.
  */
 export async function examineFolder(deps: FolderDeps, state: ClusterState): Promise<void> {
-  const view = new MembershipView(state);
-  if (deps.catchUp.isUnexamined) {
-    if (!(await dropFormerPartitions(deps, view))) return;
-    for (const _ of dropDeletedBuckets(deps, state)) if (!(await yieldStep(deps))) return;
-    await dropStrayWrites(deps, view);
+  const { store, pacer, isStopped } = deps;
+  const job = pacer.job(PACE);
+  for (const sequence of examine(deps, new MembershipView(state))) {
+    if (sequence !== undefined) {
+      await store.durable(sequence, 'flush');
+      job.beginStep();
+    } else {
+      do await job.rest();
+      while (store.isBehind && !isStopped());
+    }
+    if (isStopped()) return;
   }
-  await forgetVanished(deps, view);
+}
+
+function* examine(deps: FolderDeps, view: MembershipView): Steps {
+  if (deps.catchUp.isUnexamined) {
+    yield* dropFormerPartitions(deps, view);
+    yield* dropDeletedBuckets(deps, view.state);
+    yield* dropStrayWrites(deps, view);
+  }
+  yield* forgetVanished(deps, view);
 }
 
 /**
  * Empties the partitions that the node has handed over since the copy was made: their current owners have all of the
- * data. If the node becomes an owner again, it must not start with writes that the cluster has retired meanwhile. False
- * if the node stops.
+ * data. If the node becomes an owner again, it must not start with writes that the cluster has retired meanwhile.
  */
-async function dropFormerPartitions(deps: FolderDeps, view: MembershipView): Promise<boolean> {
+function* dropFormerPartitions(deps: FolderDeps, view: MembershipView): Steps {
   const { self, logger } = deps;
   for (const index of view.state.ownership.keys()) {
     const partition = partitionAt(index);
     if (view.holds(self, partition) || isEmpty(deps, partition)) continue;
     logger.info({ partition }, 'this older data folder has a partition that other nodes own by now: it is dropped');
-    if (!(await clearPartition(deps, partition))) return false;
+    yield* clearPartition(deps, partition);
   }
-  return true;
 }
 
 /**
- * Drops what a backup has of buckets that were deleted since (rule bucket-stays-deleted), and yields after each step.
+ * Drops what a backup has of buckets that were deleted since (rule bucket-stays-deleted).
  * Catching up is not enough: it removes only the writes that another owner has seen.
  */
-function* dropDeletedBuckets(
-  { store, hints, catchUp, logger }: FolderDeps,
-  state: ClusterState,
-): Generator<void, void> {
+function* dropDeletedBuckets({ store, hints, catchUp, logger }: FolderDeps, state: ClusterState): Steps {
   const { copiedIn } = catchUp;
   if (copiedIn === undefined) return;
   if (mayHideDeletedKeys(state, copiedIn))
@@ -88,7 +101,7 @@ function* dropDeletedBuckets(
     }
 }
 
-function* dropKeys(store: Store, partition: Partition, prefix: ObjectKey): Generator<void, void> {
+function* dropKeys(store: Store, partition: Partition, prefix: ObjectKey): Steps {
   for (let after = prefix; ; yield) {
     const limit = after === prefix ? 1 : KEYS_PER_STEP;
     const found = store.scan(partition, after, limit, STEP_BYTES).filter(({ key }) => key.startsWith(prefix));
@@ -109,7 +122,7 @@ function* dropKeys(store: Store, partition: Partition, prefix: ObjectKey): Gener
  * write were removed, those would look deleted too, and every owner would delete them. The clock does not show which
  * they are, so the whole partition is fetched again (rule catch-up-after-loss).
  */
-async function dropStrayWrites(deps: FolderDeps, view: MembershipView): Promise<void> {
+function* dropStrayWrites(deps: FolderDeps, view: MembershipView): Steps {
   const { self, store, hints, catchUp, logger } = deps;
   const retirements: readonly Retirement[] = [...view.state.retirements.values()];
   for (const partition of view.partitionsOf(self)) {
@@ -119,22 +132,21 @@ async function dropStrayWrites(deps: FolderDeps, view: MembershipView): Promise<
       'this older data folder has writes of the partition that are lost to the cluster: it is emptied, and fetched from the other owners',
     );
     if (!catchUp.isPending(partition)) catchUp.markLost(partition);
-    if (!(await clearPartition(deps, partition))) return;
+    yield* clearPartition(deps, partition);
   }
   // Hints are read by other nodes as well.
-  for (const _ of discardStray(hints, retirements)) if (!(await yieldStep(deps))) return;
-  await store.durable(catchUp.markExamined(), 'flush');
+  yield* discardStray(hints, retirements);
+  yield catchUp.markExamined();
 }
 
-/** Removes all objects, and the clock last. False if the node stops. */
-async function clearPartition(deps: FolderDeps, partition: Partition): Promise<boolean> {
+/** Removes all objects, and the clock last. */
+function* clearPartition(deps: FolderDeps, partition: Partition): Steps {
   const { store } = deps;
   for (let found = firstKeys(store, partition); found.length > 0; found = firstKeys(store, partition)) {
     for (const { key } of found) store.apply(partition, key, undefined, []);
-    if (!(await yieldStep(deps))) return false;
+    yield;
   }
   store.replaceClock(partition, EMPTY_DOTS);
-  return true;
 }
 
 const isEmpty = ({ store }: FolderDeps, partition: Partition): boolean =>
@@ -156,18 +168,17 @@ const firstKeys = (store: Store, partition: Partition): readonly StoredObject[] 
  *
  * A partition without another owner keeps its clock: no node could complete it again, and the vanished keys are lost.
  */
-async function forgetVanished(deps: FolderDeps, view: MembershipView): Promise<void> {
+function* forgetVanished(deps: FolderDeps, view: MembershipView): Steps {
   const { self, store } = deps;
   for (const partition of store.vanished) {
     const isShared = view.readersOf(partition).some(({ id }) => id !== self);
-    const causalClock = isShared ? await storeContexts(deps, partition) : store.causalClock(partition);
-    if (causalClock === undefined) return;
-    await store.durable(store.replaceClock(partition, causalClock), 'flush');
+    const causalClock = isShared ? yield* storeContexts(deps, partition) : store.causalClock(partition);
+    yield store.replaceClock(partition, causalClock);
   }
 }
 
-/** Stores a context with each key, and returns the dots of all siblings. Undefined if the node stops. */
-async function storeContexts(deps: FolderDeps, partition: Partition): Promise<DotSet | undefined> {
+/** Stores a context with each key, and returns the dots of all siblings. */
+function* storeContexts(deps: FolderDeps, partition: Partition): Steps<DotSet> {
   const { store } = deps;
   const causalClock = store.causalClock(partition);
   const dots: Dot[] = [];
@@ -176,7 +187,7 @@ async function storeContexts(deps: FolderDeps, partition: Partition): Promise<Do
     if (found.length === 0) return dotSetOf(dots);
     for (const one of found) dots.push(...storeContext(store, partition, one, causalClock));
     after = found.at(-1)?.key;
-    if (!(await yieldStep(deps))) return undefined;
+    yield;
   }
 }
 
@@ -195,11 +206,4 @@ function storeContext(
     if (error instanceof StoreError) return [];
     throw error;
   }
-}
-
-/** Waits for the next step, and for a disk that is behind. False if the node stops. */
-async function yieldStep({ store, clock, isStopped }: FolderDeps): Promise<boolean> {
-  do await sleep(clock, PAUSE_MS);
-  while (store.isBehind && !isStopped());
-  return !isStopped();
 }

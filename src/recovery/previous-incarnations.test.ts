@@ -164,7 +164,7 @@ describe('hints', () => {
   });
 
   it('go when all their writes are retired, and only then', () => {
-    const work = new RetiredHints({ hints, clock: disk.clock, logger: disk.logger });
+    const work = new RetiredHints({ ...disk, hints });
     const discard = (set: DotSet) => work.discard(new Map([[first, retirement(3, set)]]));
     discard(dots('1.3.1'));
     expect(hints.count).toBe(3);

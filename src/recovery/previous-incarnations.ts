@@ -29,6 +29,7 @@ import { type LogIndex, logIndex, type MemberNumber, memberNumber, type NodeId, 
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { HintStore, StoredHint } from '../replica/hints/hint-store.ts';
 import type { ReplicateRequest } from '../replica/writes/replicated-write.ts';
+import type { PacedJob, Pacer } from '../scheduling/pacer.ts';
 
 const PROMISES = 'ended/';
 const VERSION = 1;
@@ -158,6 +159,7 @@ function readPromise(source: ByteReader): Retirement {
 export interface RetiredHintsDeps {
   readonly hints: HintStore;
   readonly clock: Clock;
+  readonly pacer: Pacer;
   readonly logger: Logger;
 }
 
@@ -166,15 +168,18 @@ type RetiredMembers = ReadonlyMap<MemberNumber, Retirement>;
 /** Limits of one step: as much as anti-entropy sends in a few messages. */
 const STEP_HINTS = 200;
 const STEP_BYTES = 1 << 20;
-const PAUSE_MS = 5;
+const PACE = { pauseMs: 5 };
 
 /** After each retirement, removes the hints whose writes all owners have. In the background: there may be many. */
 export class RetiredHints {
   private discardedFor: RetiredMembers | undefined;
   private work: Iterator<undefined, void> | undefined;
   private isStopped = false;
+  private readonly job: PacedJob;
 
-  constructor(private readonly deps: RetiredHintsDeps) {}
+  constructor(private readonly deps: RetiredHintsDeps) {
+    this.job = deps.pacer.job(PACE);
+  }
 
   /** Does nothing without retirements, or if it has been called with the same ones. */
   discard(retirements: RetiredMembers): void {
@@ -191,9 +196,10 @@ export class RetiredHints {
 
   private step(): void {
     if (this.isStopped) return;
+    this.job.beginStep();
     try {
       if (this.work?.next().done === false) {
-        this.deps.clock.after(PAUSE_MS, () => this.step());
+        this.deps.clock.after(this.job.endStep(), () => this.step());
         return;
       }
     } catch (error) {

@@ -43,7 +43,7 @@ beforeEach(async () => {
     },
   });
   hints = new HintStore(store, disk.clock, 1 << 30, disk.logger);
-  work = new RetiredHints({ hints, clock: disk.clock, logger: disk.logger });
+  work = new RetiredHints({ ...disk, hints });
 });
 
 describe('hints of retired writes', () => {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { FatalError, messageOf, StoreError } from '../contracts/errors.ts';
+import { Pacer } from '../scheduling/pacer.ts';
 import type { LogDevice, StateTable } from './devices.ts';
 import { diskSpaceOf, isNoSpace, makeFolder, syncFolder } from './disk.ts';
 import type { StorageEngine } from './engine.ts';
@@ -65,6 +66,8 @@ export async function openStoreFolder(options: StoreFolderOptions): Promise<Stor
 export interface StoreFolderOptions
   extends Omit<StoreOptions, 'log' | 'state' | 'compaction' | 'release' | 'disk' | 'failed'> {
   readonly folder: string;
+  /** Paces compactions together with the node's other background jobs. Default: a new one. */
+  readonly pacer?: Pacer;
   /** Default: the size of a checkpoint. If it has changed, the next start replaces the segments. */
   readonly segmentBytes?: number;
   /** How many bytes stay free on the disk. Default, and for 0: a share of it. */
@@ -77,14 +80,14 @@ function withCompaction(
   table: LmdbStateTable,
   folder: string,
   limits: ReturnType<typeof limitsFor>,
-  { clock, logger }: StoreFolderOptions,
+  { clock, logger, pacer = new Pacer(clock) }: StoreFolderOptions,
 ): Pick<StoreOptions, 'state' | 'compaction'> {
   const files = new StateFiles(folder, table, limits.batchEntries);
   const state = new CompactingTable(table, () => files.createCopy(), limits);
   const diskFreeBytes = async (): Promise<number> => (await diskSpaceOf(folder)).free;
   // Checkpoints free some pages and soon use them again.
   const gainBytesMin = 2 * limits.checkpointBytes;
-  return { state, compaction: new Compactor({ table: state, clock, logger, diskFreeBytes, gainBytesMin }) };
+  return { state, compaction: new Compactor({ table: state, clock, pacer, logger, diskFreeBytes, gainBytesMin }) };
 }
 
 /**

@@ -4,6 +4,7 @@ import type { StoreError } from '../../src/contracts/errors.ts';
 import type { Logger } from '../../src/contracts/ports.ts';
 import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, type Partition, partition } from '../../src/core/ids.ts';
+import { Pacer } from '../../src/scheduling/pacer.ts';
 import type { StorageEngine } from '../../src/storage/engine.ts';
 import { openStore } from '../../src/storage/open-store.ts';
 import type { DiskOptions, StoreLimits } from '../../src/storage/store-options.ts';
@@ -86,6 +87,7 @@ export interface TestStore {
   readonly log: MemoryLogDevice;
   readonly state: MemoryStateTable;
   readonly clock: ManualClock;
+  readonly pacer: Pacer;
   readonly logger: TestLogger;
   readonly failures: StoreError[];
 }
@@ -109,7 +111,7 @@ export async function openTestStore(options: TestStoreOptions = {}): Promise<Tes
   const failed = (error: StoreError): void => void failures.push(error);
   const disk = options.disk === undefined ? {} : { disk: options.disk };
   const store = await openStore({ log, state, clock, logger, checksum32, failed, limits, probesDisk, ...disk });
-  return { store, log, state, clock, logger, failures };
+  return { store, log, state, clock, pacer: new Pacer(clock), logger, failures };
 }
 
 /** The maximum delay of a checkpoint with the default settings. */

@@ -15,6 +15,7 @@ import { keyPrefixesOf } from '../../replica/deleted-buckets.ts';
 import type { HintStore } from '../../replica/hints/hint-store.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { Replicas } from '../../replica/replicas.ts';
+import type { PacedJob, Pacer } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import type { KeyHistories } from '../linearizable/acceptor/key-histories.ts';
 import type { PromiseStore } from '../linearizable/acceptor/promise-store.ts';
@@ -28,6 +29,7 @@ export interface BucketPurgeDeps {
   readonly histories: KeyHistories;
   readonly permissions: Pick<Permissions, 'actor'>;
   readonly clock: Clock;
+  readonly pacer: Pacer;
   readonly logger: Logger;
   readonly currentView: () => MembershipView | undefined;
   /** Tells the metadata group that this node holds nothing of the bucket. Errors: no-leader, conflict. */
@@ -37,8 +39,7 @@ export interface BucketPurgeDeps {
 /** The work of one step. */
 const KEYS_PER_STEP = 50;
 const BYTES_PER_STEP = 1024 * 1024;
-/** Requests take precedence: the pause after a step is twice as long as the step, and at least this long. */
-const PAUSE_MS = 1;
+const PACE = { pauseMs: 1, share: 1 / 3 };
 const RETRY_MS = 100;
 
 /** Yields the share of a step that it has just used. Returns whether nothing is left. Errors: storage-failed. */
@@ -59,10 +60,12 @@ interface Pass {
  */
 export class BucketPurge {
   private readonly task: PeriodicTask;
+  private readonly job: PacedJob;
   /** By the epoch in which the deletion began. */
   private readonly passes = new Map<Epoch, Pass>();
 
   constructor(private readonly deps: BucketPurgeDeps) {
+    this.job = deps.pacer.job(PACE);
     this.task = new PeriodicTask(deps.clock, () => this.run());
   }
 
@@ -94,10 +97,10 @@ export class BucketPurge {
     if (permissions.actor === undefined) return this.task.runAfter(RETRY_MS);
     const passes = due.map((deletion) => ({ deletion, pass: this.passOf(deletion) }));
     const { deletion, pass } = passes.reduce((a, b) => (b.pass.dueMs < a.pass.dueMs ? b : a));
-    const startMs = clock.monotonicMs();
-    const waitMs = Math.min(pass.dueMs - startMs, RETRY_MS);
+    this.job.beginStep();
+    const waitMs = Math.min(pass.dueMs - clock.monotonicMs(), RETRY_MS);
     if (waitMs <= 0 && !store.isBehind) this.step(deletion, pass);
-    this.task.runAfter(Math.max(waitMs, PAUSE_MS, 2 * (clock.monotonicMs() - startMs)));
+    this.task.runAfter(this.job.endStep(waitMs));
   }
 
   private passOf({ since, bucket }: RunningDeletion): Pass {

@@ -2,6 +2,7 @@ import type { ClusterConfig } from '../../config/cluster-config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { Membership } from '../../membership/membership.ts';
 import { PROTOCOL_VERSION } from '../../rpc/protocol.ts';
+import { Pacer } from '../../scheduling/pacer.ts';
 import type { NodePorts } from './node-ports.ts';
 
 /** What every layer is built from. `common` has the dependencies that most components share. */
@@ -38,6 +39,19 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
   const { permissions, detector, catchUp, peerClocks } = membership;
   const currentView = () => membership.view;
   const confirmView = () => membership.refresh(CONFIRM_MS);
-  const common = { self, clock, random, store, logger, currentView, confirmView, permissions, detector, catchUp };
+  const pacer = ports.pacer ?? new Pacer(clock);
+  const common = {
+    pacer,
+    self,
+    clock,
+    random,
+    store,
+    logger,
+    currentView,
+    confirmView,
+    permissions,
+    detector,
+    catchUp,
+  };
   return { config, ports, membership, common, nowMs: () => peerClocks.nowMs() };
 }

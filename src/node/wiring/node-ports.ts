@@ -2,10 +2,13 @@ import type { Clock, Logger, PeerSecurity, ProcessPort, Random, Store, Transport
 import type { TokenMac } from '../../core/kinds/context-token.ts';
 import type { MetadataLogLimits } from '../../membership/raft-group/raft-storage.ts';
 import type { SyncLimits } from '../../repair/anti-entropy/sync-messages.ts';
+import type { Pacer } from '../../scheduling/pacer.ts';
 
 /** The ports of a node: its only dependencies on the outside world. */
 export interface NodePorts {
   readonly clock: Clock;
+  /** The pacer that the store's compactions use too. Default: a new one. */
+  readonly pacer?: Pacer;
   readonly random: Random;
   readonly transport: Transport;
   /** Default: this node has no secret. */

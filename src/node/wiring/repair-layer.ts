@@ -51,6 +51,7 @@ export function createRepairLayer(
   const { peerClocks } = membership;
   const stability = new CausalStability({ ...common, nowMs, hints, replicas });
   const expiry = new Expiry({
+    pacer: common.pacer,
     replicas,
     clock,
     hints,

@@ -25,7 +25,7 @@ const SLOW_MS = 300;
 /** Keys per partition and round that are checked for a context which the clock now covers; and keys per step. */
 const STRIPPED_PER_ROUND = 500;
 const STRIPPED_PER_STEP = 50;
-const STRIP_PAUSE_MS = 2;
+const STRIP_PACE = { pauseMs: 2 };
 
 /**
  * Anti-entropy: synchronizes this node with the other owners, by a sync with each of them every few seconds
@@ -220,11 +220,12 @@ export class AntiEntropy {
    * runs in steps, and waits until the pull is complete: before that, the clock has gaps.
    */
   private async strip(partition: Partition): Promise<void> {
-    const { replicas, clock } = this.options;
+    const { replicas, pacer } = this.options;
     if (replicas.of(partition).pull !== undefined) return;
+    const job = pacer.job(STRIP_PACE);
     for (let keys = 0; keys < STRIPPED_PER_ROUND && !this.task.isStopped; keys += STRIPPED_PER_STEP) {
       if (replicas.of(partition).strip(STRIPPED_PER_STEP) < STRIPPED_PER_STEP) return;
-      await sleep(clock, STRIP_PAUSE_MS);
+      await job.rest();
     }
   }
 }

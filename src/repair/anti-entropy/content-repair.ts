@@ -22,7 +22,7 @@ import type { PartitionReplica } from '../../replica/partition/partition-replica
 import type { Mismatch } from '../../replica/partition/peer-replica.ts';
 import type { Replicas } from '../../replica/replicas.ts';
 import type { ContentScan } from './content-scan.ts';
-import { type PullDeps, PullThrottle, pauseAfter, requestCompare, STEPS_MAX } from './partition-pull.ts';
+import { type PullDeps, PullThrottle, requestCompare, STEPS_MAX } from './partition-pull.ts';
 import type { CompareReply } from './sync-messages.ts';
 
 export interface ContentChecksOptions {
@@ -229,15 +229,17 @@ export class ContentRepair {
   /** Returns false if interrupted. `first`: the peer's first page, with the clock that both had then. */
   private async repairAll(first: CompareReply, changed: ReadonlySet<ObjectKey>): Promise<boolean> {
     let page: CompareReply | undefined = first;
+    const job = this.deps.pacer.job();
     for (let step = 0; step < STEPS_MAX; step++) {
       if (page === undefined || page.runId !== first.runId || changed.size > CHANGED_MAX) return false;
       // This node has dropped its replica meanwhile, as a former owner.
       if (this.deps.replicas.of(this.partition) !== this.replica) return false;
+      job.beginStep();
       this.repairPage(page, first, changed);
       if (page.isLast) return true;
       const last = page.keys.at(-1)?.key;
       if (last === undefined) return false;
-      await pauseAfter(this.deps, this.throttle, page.keys);
+      await job.rest(this.throttle.pauseAfter(page.keys, this.deps.calls));
       page = await this.requestPage(last);
     }
     return false;

@@ -1,4 +1,4 @@
-import { type Clock, type Logger, type Recount, type Store, type StoredObject, sleep } from '../../contracts/ports.ts';
+import type { Clock, Logger, Recount, Store, StoredObject } from '../../contracts/ports.ts';
 import { backoffMs } from '../../core/backoff.ts';
 import { tryDecode } from '../../core/bytes.ts';
 import { decodeContainer } from '../../core/causality/container.ts';
@@ -9,11 +9,13 @@ import type { Permissions } from '../../membership/permissions.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { Replicas } from '../../replica/replicas.ts';
+import type { Pacer } from '../../scheduling/pacer.ts';
 
 export interface ContentScanOptions {
   readonly store: Store;
   readonly replicas: Replicas;
   readonly clock: Clock;
+  readonly pacer: Pacer;
   readonly logger: Logger;
   readonly keys: number;
   readonly permissions: Pick<Permissions, 'actor'>;
@@ -21,8 +23,7 @@ export interface ContentScanOptions {
 }
 
 const STEP_BYTES = 1 << 20;
-/** The pause between two steps, so that requests take precedence. */
-const PAUSE_MS = 2;
+const PACE = { pauseMs: 2 };
 /** The scan then yields to syncs with other owners, and continues in the next round. */
 const TIME_SLICE_MS = 1000;
 /** Scrubbing: at this interval the next partition is read again, to detect what has vanished from the disk. */
@@ -146,6 +147,7 @@ export class ContentScan {
   private async scanUntil(pass: Pass, endMs: number): Promise<boolean> {
     const { store, clock, keys, replicas } = this.options;
     const { partition } = pass;
+    const job = this.options.pacer.job(PACE);
     for (;;) {
       if (this.latest.get(partition) !== pass) return true;
       const found = store.scan(partition, pass.lastKey, keys, STEP_BYTES);
@@ -154,7 +156,7 @@ export class ContentScan {
       for (const { key, object } of found) pass.recount?.add(key, object);
       for (const one of found) this.purgeIfObsolete(partition, one);
       pass.lastKey = found.at(-1)?.key;
-      await sleep(clock, PAUSE_MS);
+      await job.rest();
       if (this.isStopped) {
         replicas.of(partition).content.abortScan();
         return true;

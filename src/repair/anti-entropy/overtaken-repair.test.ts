@@ -64,7 +64,7 @@ async function finished(work: Promise<void>): Promise<void> {
 
 beforeEach(async () => {
   disk = await openTestStore();
-  const { store, clock } = disk;
+  const { store, clock, pacer } = disk;
   const logger = memoryLogger();
   const currentView = () => view;
   replicas = new Replicas({
@@ -85,11 +85,12 @@ beforeEach(async () => {
     replicas,
     clock,
     logger,
+    pacer,
     keys: 10,
     currentView: () => undefined,
     permissions: { actor: undefined },
   });
-  const deps = { replicas, store, calls, clock, logger, contents, scan, currentView };
+  const deps = { replicas, store, calls, clock, pacer, logger, contents, scan, currentView };
   repairFrom = (peer) => new ContentRepair(deps, view, peer, at);
 });
 

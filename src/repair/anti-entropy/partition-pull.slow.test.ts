@@ -104,6 +104,7 @@ async function begin(): Promise<void> {
     replicas,
     store,
     calls: mine,
+    pacer: disk.pacer,
     clock: disk.clock,
     logger: memoryLogger(),
     currentView: () => view,
@@ -398,7 +399,9 @@ it('a pull that ends after its copy was dropped leaves the next one of the parti
 
 describe('the pace of a pull', () => {
   const pauses = (throttle: PullThrottle, count: number, foreground: number): readonly number[] =>
-    Array.from({ length: count }, () => throttle.pauseAfter(0, foreground));
+    Array.from({ length: count }, () =>
+      throttle.pauseAfter([{ bytes: 0 }], { serving: foreground, stats: () => ({ pending: 0 }) }),
+    );
 
   it('is quick while nothing else is under way', () => {
     expect(pauses(new PullThrottle(), 4, 0)).toEqual([2, 1, 1, 1]);
@@ -411,6 +414,8 @@ describe('the pace of a pull', () => {
   });
 
   it('never exceeds 16 MiB a second', () => {
-    expect(new PullThrottle().pauseAfter(1 << 20, 0)).toBe(62.5);
+    expect(new PullThrottle().pauseAfter([{ bytes: 1 << 20 }], { serving: 0, stats: () => ({ pending: 0 }) })).toBe(
+      62.5,
+    );
   });
 });

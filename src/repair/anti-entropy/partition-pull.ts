@@ -1,5 +1,5 @@
 import { StoreError } from '../../contracts/errors.ts';
-import { type Clock, type Logger, type Store, type StoredObject, sleep } from '../../contracts/ports.ts';
+import type { Clock, Logger, Store, StoredObject } from '../../contracts/ports.ts';
 import { type ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
@@ -13,6 +13,7 @@ import type { FullComparison, PartitionReplica, Pull } from '../../replica/parti
 import type { Replicas } from '../../replica/replicas.ts';
 import type { Calls } from '../../rpc/calls.ts';
 import type { Method } from '../../rpc/method.ts';
+import type { PacedJob, Pacer } from '../../scheduling/pacer.ts';
 import {
   COMPARE,
   type CompareReply,
@@ -34,6 +35,7 @@ export interface PullDeps {
   readonly store: Store;
   readonly calls: Calls;
   readonly clock: Clock;
+  readonly pacer: Pacer;
   readonly logger: Logger;
   readonly currentView: () => MembershipView | undefined;
 }
@@ -61,6 +63,7 @@ export const STEPS_MAX = 1_000_000;
 /** Fetches what another owner has and this one lacks: by the missing dots, or by comparing all keys. */
 export class PartitionPull implements Pull {
   private readonly throttle = new PullThrottle();
+  private readonly job: PacedJob;
   /** If so, further requests to the peer are useless for now. A rejection, in contrast, concerns one partition. */
   hasTimedOut = false;
   receivedBytes = 0;
@@ -75,6 +78,7 @@ export class PartitionPull implements Pull {
     private readonly partition: Partition,
     private readonly counts: PullCounts,
   ) {
+    this.job = deps.pacer.job();
     this.begunMs = deps.clock.monotonicMs();
     this.replica = deps.replicas.of(partition);
   }
@@ -109,6 +113,7 @@ export class PartitionPull implements Pull {
       if (reply === undefined) return;
       if (reply.kind === 'unknown') return this.compare();
       if (reply.keys.length === 0) return;
+      this.job.beginStep();
       const damage = this.mergeKeys(reply.keys, reply.causalClock);
       // On a full disk the rest would be sent again with each reply.
       if (damage !== undefined && (damage.keys === reply.keys.length || damage.error.code === 'disk-full'))
@@ -152,6 +157,7 @@ export class PartitionPull implements Pull {
     for (let step = 0; step < STEPS_MAX; step++) {
       if (page === undefined || page.runId !== first.runId) return false;
       if (!page.isLast && page.keys.length === 0) return false;
+      this.job.beginStep();
       const progress = this.mergePage(page, comparison);
       if (progress === 'merged' && page.isLast) return true;
       await this.pause(progress === 'partial' ? [] : page.keys);
@@ -255,7 +261,7 @@ export class PartitionPull implements Pull {
 
   /** Also waits until the disk has caught up: a pull must not cause writes to be rejected. */
   private async pause(keys: readonly Pick<ReceivedKey, 'bytes'>[]): Promise<void> {
-    do await pauseAfter(this.deps, this.throttle, keys);
+    do await this.job.rest(this.throttle.pauseAfter(keys, this.deps.calls));
     while (this.deps.store.isBehind && !this.deps.calls.isStopped);
   }
 }
@@ -297,19 +303,14 @@ const BYTES_PER_S_MAX = 16 << 20;
 export class PullThrottle {
   private pauseMs = 4;
 
-  /** `foreground`: calls and requests in flight. Returns milliseconds. */
-  pauseAfter(bytes: number, foreground: number): number {
+  /** The minimum pause after these keys were merged, in milliseconds. */
+  pauseAfter(
+    keys: readonly Pick<ReceivedKey, 'bytes'>[],
+    calls: { serving: number; stats(): { pending: number } },
+  ): number {
+    const bytes = keys.reduce((sum, one) => sum + one.bytes, 0);
+    const foreground = calls.stats().pending + calls.serving;
     this.pauseMs = foreground > 0 ? Math.min(PAUSE_MS_MAX, 2 * this.pauseMs) : Math.max(PAUSE_MS_MIN, this.pauseMs / 2);
     return Math.max(this.pauseMs, (1000 * bytes) / BYTES_PER_S_MAX);
   }
-}
-
-export function pauseAfter(
-  { calls, clock }: Pick<PullDeps, 'calls' | 'clock'>,
-  throttle: PullThrottle,
-  keys: readonly Pick<ReceivedKey, 'bytes'>[],
-): Promise<void> {
-  const bytes = keys.reduce((sum, one) => sum + one.bytes, 0);
-  const pauseMs = throttle.pauseAfter(bytes, calls.stats().pending + calls.serving);
-  return sleep(clock, pauseMs);
 }

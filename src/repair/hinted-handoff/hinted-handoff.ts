@@ -14,6 +14,7 @@ import { predateBucket } from '../../replica/deleted-buckets.ts';
 import type { HintStore } from '../../replica/hints/hint-store.ts';
 import { type ReplicateDeps, replicate } from '../../replica/messages/replicate.ts';
 import type { Calls } from '../../rpc/calls.ts';
+import type { PacedJob, Pacer } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import { readSyncReply, SYNC, writeSyncRequest } from '../anti-entropy/sync-messages.ts';
 
@@ -26,6 +27,7 @@ export interface DeliverDeps extends ReplicateDeps {
 
 export interface HintedHandoffDeps extends DeliverDeps {
   readonly clock: Clock;
+  readonly pacer: Pacer;
   readonly random: Random;
   readonly logger: Logger;
   readonly detector: FailureDetector;
@@ -38,7 +40,7 @@ const IDLE_POLL_MS = 1000;
 const START_SPREAD_MS = 500;
 const BACKOFF = { firstMs: 100, maxMs: 5000, jitter: [0.5, 1] } as const;
 const KNOWN_PER_STEP = 32;
-const NEXT_STEP_MS = 5;
+const PACE = { pauseMs: 5 };
 /** The maximum number of hints in flight, to all targets together. */
 const IN_FLIGHT_MAX = 16;
 
@@ -61,12 +63,14 @@ export class HintedHandoff {
   private readonly ownerClocks: OwnerClocks;
   private readonly targets = new Map<MemberNumber, Target>();
   private readonly task: PeriodicTask;
+  private readonly job: PacedJob;
   private inFlight = 0;
   private inFlightMax = 1;
   failures = 0;
 
   constructor(private readonly deps: HintedHandoffDeps) {
     this.ownerClocks = new OwnerClocks(deps.calls, deps.clock);
+    this.job = deps.pacer.job(PACE);
     this.task = new PeriodicTask(deps.clock, () => this.poll());
   }
 
@@ -124,6 +128,7 @@ export class HintedHandoff {
     const { calls, hints } = this.deps;
     this.inFlightMax = nextInFlightMax(this.inFlightMax, calls.stats().pending - this.inFlight + calls.serving);
     if (this.inFlight >= this.inFlightMax) return;
+    this.job.beginStep();
     let known = 0;
     for (const key of hints.deliveryOrder(number)) {
       if (target.busy.has(key)) continue;
@@ -153,7 +158,7 @@ export class HintedHandoff {
   private pumpSoon(number: MemberNumber, target: Target): void {
     if (target.isPumpDue) return;
     target.isPumpDue = true;
-    this.deps.clock.after(NEXT_STEP_MS, () => {
+    this.deps.clock.after(this.job.endStep(), () => {
       target.isPumpDue = false;
       this.pump(number, target);
     });

@@ -12,6 +12,7 @@ import { MembershipView } from '../../membership/membership-view.ts';
 import { GRACE_MS } from '../../replica/ownership.ts';
 import { siblingHash } from '../../replica/partition/content-hash.ts';
 import { Replicas } from '../../replica/replicas.ts';
+import { Pacer } from '../../scheduling/pacer.ts';
 import { loadHashes } from '../../system/hash.ts';
 import { OwnershipSteps, type PartitionSteps } from './ownership-steps.ts';
 
@@ -69,6 +70,7 @@ beforeEach(async () => {
     ...{ self, replicas, clock, logger, store: disk.store, hints: { isEmpty: true }, currentView: () => view },
     drain: (isDraining) => void drained.push(isDraining),
     drainNoticeMs: 1000,
+    pacer: new Pacer(clock),
     propose: async (done) => void proposed.push(done),
   });
 });

@@ -1,5 +1,5 @@
 import { StoreError } from '../../contracts/errors.ts';
-import { type Clock, type Logger, type Store, sleep } from '../../contracts/ports.ts';
+import type { Clock, Logger, Store } from '../../contracts/ports.ts';
 import { isSubset } from '../../core/causality/dot-set.ts';
 import type { Member, PartitionOwners } from '../../core/cluster/cluster-state.ts';
 import { isNeeded, isOwnershipStable } from '../../core/cluster/ownership-change.ts';
@@ -7,6 +7,7 @@ import type { Epoch, NodeId, Partition } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { HintStore } from '../../replica/hints/hint-store.ts';
 import type { Replicas } from '../../replica/replicas.ts';
+import type { Pacer } from '../../scheduling/pacer.ts';
 
 export type PartitionSteps = readonly (readonly [Partition, Epoch])[];
 
@@ -16,6 +17,7 @@ export interface OwnershipStepsDeps {
   readonly replicas: Replicas;
   readonly hints: Pick<HintStore, 'isEmpty'>;
   readonly clock: Clock;
+  readonly pacer: Pacer;
   readonly logger: Logger;
   readonly currentView: () => MembershipView | undefined;
   /** Drains this node: it still serves while clients and other nodes switch to others. False cancels that. */
@@ -25,9 +27,9 @@ export interface OwnershipStepsDeps {
   readonly propose: (partitions: PartitionSteps, hasLeft: boolean) => Promise<void>;
 }
 
-/** Keys removed in one step of a drop, and the pause after it, so that requests take precedence. */
+/** Keys removed in one step of a drop. */
 const KEYS_PER_STEP = 100;
-const PAUSE_MS = 2;
+const PACE = { pauseMs: 2 };
 const TIME_SLICE_MS = 1000;
 
 /**
@@ -148,12 +150,13 @@ export class OwnershipSteps {
       replicas.beginDrop(partition);
     }
     const replica = replicas.of(partition);
+    const job = this.deps.pacer.job(PACE);
     for (;;) {
       // Continues after the last removed key: until the next checkpoint, a scan would skip every removed key again.
       const found = store.scan(partition, replica.droppedThrough, KEYS_PER_STEP);
       if (found.length === 0) return true;
       for (const { key } of found) replica.discard(key);
-      do await sleep(clock, PAUSE_MS);
+      do await job.rest();
       while (store.isBehind && !this.isStopped);
       if (this.isStopped || clock.monotonicMs() >= endMs) return false;
     }

@@ -7,9 +7,12 @@ import { EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { ObjectKey } from '../../core/ids.ts';
 import { encodeVersion, NO_CONTENT } from '../../core/kinds/version.ts';
+import { Pacer } from '../../scheduling/pacer.ts';
 import type { Dropped } from '../partition/partition-replica.ts';
 import { Expiry } from './expiry.ts';
 import { ExpiryIndex } from './expiry-index.ts';
+
+const paced = (clock: Pacer['clock']) => ({ clock, pacer: new Pacer(clock) });
 
 const IDLE_NODE = {
   hasTouches: () => true,
@@ -32,6 +35,7 @@ it('looks ever more rarely at what has to stay, as deletes do while an owner is 
         },
       }),
     },
+    pacer: new Pacer(clock),
     ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => false, lwwUntil: () => NO_TIMESTAMP },
     ...IDLE_NODE,
   });
@@ -57,6 +61,7 @@ it('looks once at a key that is due many times, as a set is whose members were a
         },
       }),
     },
+    pacer: new Pacer(clock),
     ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
     ...IDLE_NODE,
   });
@@ -84,7 +89,7 @@ async function looksAtBacklog(blockedSinceMs: number | undefined): Promise<numbe
         },
       }),
     },
-    clock: { after: (ms, run) => clock.after(ms, run), monotonicMs: () => clock.monotonicMs() + 0.2 * looks },
+    ...paced({ after: (ms, run) => clock.after(ms, run), monotonicMs: () => clock.monotonicMs() + 0.2 * looks }),
     ...{ nowMs: () => 1000, isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
     ...IDLE_NODE,
   });
@@ -125,7 +130,7 @@ it('drops values on time during an outage, while tombstones pile up, and those s
   const nowMs = (): number => clock.monotonicMs() + looks;
   const expiry = new Expiry({
     replicas: { expiryIndex, of: () => ({ dropExpired }) },
-    clock: { after: (ms, run) => clock.after(ms, run), monotonicMs: nowMs },
+    ...paced({ after: (ms, run) => clock.after(ms, run), monotonicMs: nowMs }),
     nowMs,
     isStable: () => !isOutage,
     lwwUntil: () => NO_TIMESTAMP,

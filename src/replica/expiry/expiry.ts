@@ -5,6 +5,7 @@ import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { type IsStable, LWW_FOREVER } from '../../core/kinds/kind.ts';
 import { withoutExpired } from '../../core/kinds/reduction.ts';
 import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
+import type { PacedJob, Pacer } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import type { HintStore } from '../hints/hint-store.ts';
 import { rethrowIfBug } from '../partition/damaged-records.ts';
@@ -24,6 +25,7 @@ export interface ExpiryDeps {
   /** Updates the view, from which those two come, by a read of the metadata that a majority confirms. */
   readonly confirmView: (done: (isConfirmed: boolean) => void) => void;
   readonly receiptLimits: Pick<ReceiptLimits, 'enforce'>;
+  readonly pacer: Pacer;
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
   /** The wall clock that most nodes agree on. Undefined while this node's disagrees: then nothing expires here. */
   readonly nowMs: () => number | undefined;
@@ -79,6 +81,7 @@ const pauseFor = (wastedMs: number): number => Math.min(PAUSE_MS_MAX, PAUSE_PER_
 export class Expiry {
   private readonly expiryIndex: ExpiryIndex;
   private readonly task: PeriodicTask;
+  private readonly job: PacedJob;
   /** The number of keys from which something was dropped, since the start. */
   dropped = 0;
   /** The time that this batch has spent on keys of which nothing could be dropped. */
@@ -90,6 +93,7 @@ export class Expiry {
 
   constructor(private readonly deps: ExpiryDeps) {
     this.expiryIndex = deps.replicas.expiryIndex;
+    this.job = deps.pacer.job();
     this.task = new PeriodicTask(deps.clock, () => this.runBatch());
   }
 
@@ -108,9 +112,10 @@ export class Expiry {
 
   private runBatch(): void {
     const keys = Math.ceil((this.deps.clock.monotonicMs() - this.scheduledAtMs) * KEYS_PER_MS);
+    this.job.beginStep();
     this.wastedMs = 0;
     const nextMs = this.tryPoll(Math.min(BATCH_KEYS_MAX, keys)) ? NEXT_BATCH_MS : POLL_MS;
-    this.schedulePoll(Math.max(nextMs, pauseFor(this.wastedMs)));
+    this.schedulePoll(this.job.endStep(Math.max(nextMs, pauseFor(this.wastedMs))));
   }
 
   private tryPoll(keysMax: number): boolean {

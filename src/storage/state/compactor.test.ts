@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { MemoryStateFiles } from '../../../test/support/memory-state-files.ts';
 import { TestLogger, turn } from '../../../test/support/storage.ts';
+import { Pacer } from '../../scheduling/pacer.ts';
 import { CompactingTable } from './compacting-table.ts';
 import { Compactor } from './compactor.ts';
 
@@ -13,7 +14,14 @@ async function shrunkTo(kept: number, gainBytesMin = ENTRY_BYTES) {
   const files = new MemoryStateFiles();
   const table = new CompactingTable(files.named, files.createCopy, { batchEntries: 1, batchBytes: 1000 });
   const [clock, logger, disk] = [new ManualClock(), new TestLogger(), { free: 1e6 }];
-  const compactor = new Compactor({ table, clock, logger, gainBytesMin, diskFreeBytes: async () => disk.free });
+  const compactor = new Compactor({
+    table,
+    clock,
+    pacer: new Pacer(clock),
+    logger,
+    gainBytesMin,
+    diskFreeBytes: async () => disk.free,
+  });
   const keep = (count: number): Promise<void> =>
     table.write(
       Array.from({ length: 100 }, (_, i) => ({

@@ -1,11 +1,13 @@
 import { FatalError, messageOf } from '../../contracts/errors.ts';
 import type { Clock, Compaction, Logger } from '../../contracts/ports.ts';
 import { backoffMs } from '../../core/backoff.ts';
+import type { Pacer } from '../../scheduling/pacer.ts';
 import type { CompactingTable, CompactionPace } from './compacting-table.ts';
 
 export interface CompactorDeps {
   readonly table: CompactingTable;
   readonly clock: Clock;
+  readonly pacer: Pacer;
   readonly logger: Logger;
   readonly diskFreeBytes: () => Promise<number>;
   /** Fewer free bytes in the file are not worth a compaction. */
@@ -19,10 +21,8 @@ const SHRINKING = 0.99;
 /** The copy leaves as much disk space as it takes, up to this. */
 const MARGIN_BYTES_MAX = 512 << 20;
 const SLICE_MS = 2;
-/** A rest is this many times as long as the work before it, including the wait for the disk ... */
-const RESTS_FOR_WORK = 3;
-/** ... up to this. */
-const REST_MS_MAX = 1000;
+/** The wait for the disk counts as part of a step, so this also limits the compaction's share of the disk. */
+const PACE = { share: 1 / 4 };
 
 /**
  * Decides when the state file is compacted, and how fast. It is due when more than half of it is free, so a compaction
@@ -112,22 +112,21 @@ export class Compactor implements Compaction {
   }
 
   private pace(): CompactionPace {
-    const { clock } = this.deps;
-    let sliceFromMs = clock.monotonicMs();
-    const workedMs = (): number => clock.monotonicMs() - sliceFromMs;
+    const job = this.deps.pacer.job(PACE);
     return {
-      shouldYield: () => workedMs() >= SLICE_MS,
+      shouldYield: () => job.stepMs >= SLICE_MS,
       rest: async () => {
-        await this.rest(Math.min(REST_MS_MAX, RESTS_FOR_WORK * workedMs()));
-        sliceFromMs = clock.monotonicMs();
+        await this.rest(job.endStep());
+        job.beginStep();
       },
       check: async (copiedBytes) => {
         await this.check(copiedBytes);
-        sliceFromMs = clock.monotonicMs();
+        job.beginStep();
       },
     };
   }
 
+  /** Ends early when the store closes. */
   private rest(ms: number): Promise<void> {
     return new Promise((resolve) => {
       if (this.isStopped) return resolve();
