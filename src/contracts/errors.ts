@@ -43,6 +43,22 @@ export const ERROR_CODES = [
 
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
+/**
+ * Causes that nodes act on, and that an error code does not tell apart. Clients never see them.
+ *
+ * - `stale-timestamp`: an LWW write took so long to reach its owner that its timestamp is too old to be stored.
+ */
+export const SUBCODES = ['stale-timestamp'] as const;
+
+export type Subcode = (typeof SUBCODES)[number];
+
+/** What one node tells another of an error. Nodes compare only the codes: `message` is for people. */
+export interface PeerError {
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly subcode?: Subcode | undefined;
+}
+
 /** The outcome of a write that was not acknowledged: certainly not applied, or unknown. It is never rolled back. */
 export type WriteOutcome = 'not_applied' | 'unknown';
 

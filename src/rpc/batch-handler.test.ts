@@ -5,6 +5,7 @@ import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { epoch, nodeId } from '../core/ids.ts';
 import { batchHandler, readReply } from './batch-handler.ts';
 import { awaitingEpoch, IncomingRequest, type RequestHandler } from './incoming.ts';
+import { PROTOCOL_VERSION } from './protocol.ts';
 
 let told: string[];
 beforeEach(() => {
@@ -27,11 +28,14 @@ async function serve(handler: RequestHandler, ...requests: readonly (readonly [e
           told.push(reply instanceof ByteReader ? Buffer.from(reply.rest()).toString() : reply.code);
         }
       },
-      sendFailure: (_, code) => told.push(`all ${code}`),
+      sendFailure: (_, { code }) => told.push(`all ${code}`),
     },
     ...([nodeId('n2'), 1, 1, 1, 1000] as const),
   );
-  await batchHandler(handler, memoryLogger())(new ByteReader(message.copy()), batch);
+  await batchHandler(handler, memoryLogger(), { protocolOf: () => PROTOCOL_VERSION })(
+    new ByteReader(message.copy()),
+    batch,
+  );
 }
 
 const textIn = (body: ByteReader): string => {

@@ -3,13 +3,15 @@
  * for a reply, 0 means that the request was rejected, otherwise it is the length plus 1.
  */
 
-import { type ErrorCode, StoreError } from '../contracts/errors.ts';
-import type { Logger } from '../contracts/ports.ts';
+import type { PeerError } from '../contracts/errors.ts';
+import type { Logger, Transport } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
-import { readFailure, writeReason } from './envelope.ts';
+import { readError, writeError } from './envelope.ts';
 import { IncomingRequest, type ReplySender, type RequestHandler, runHandler } from './incoming.ts';
+import { forProtocol } from './legacy-subcodes.ts';
 
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
+const TOO_LARGE: PeerError = { code: 'internal', message: 'the answers of one message are too large' };
 const REJECTED = 0;
 const REPLIED = 1;
 
@@ -17,14 +19,18 @@ const REPLIED = 1;
  * Serves each request of a batch separately. One message has all replies, once the last is ready and all that they
  * stored is durable: the writes of one event-loop tick share a flush.
  */
-export function batchHandler(handler: RequestHandler, logger: Logger): RequestHandler {
+export function batchHandler(
+  handler: RequestHandler,
+  logger: Logger,
+  peers: Pick<Transport, 'protocolOf'>,
+): RequestHandler {
   return (message, batch) =>
     new Promise((resolve, reject) => {
       const requests = requestsOf(message);
-      const replies = new Array<Uint8Array | StoreError>(requests.length);
+      const replies = new Array<Uint8Array | PeerError>(requests.length);
       const flushes = new Set<Promise<void>>();
       let open = requests.length;
-      const onReply = (index: number, reply: Uint8Array | StoreError): void => {
+      const onReply = (index: number, reply: Uint8Array | PeerError): void => {
         replies[index] = reply;
         if (--open > 0) return;
         const send = (): void => resolve(batch.reply(writeReplies(out.reset(), replies).view()));
@@ -34,7 +40,7 @@ export function batchHandler(handler: RequestHandler, logger: Logger): RequestHa
       const sender: ReplySender = {
         // Most replies are empty, and an empty copy takes 180 bytes.
         sendReply: ({ id }, body) => onReply(id, body.length === 0 ? body : new Uint8Array(body)),
-        sendFailure: ({ id }, code, text) => onReply(id, new StoreError(code, text)),
+        sendFailure: ({ id, from }, error) => onReply(id, forProtocol(error, peers.protocolOf(from))),
       };
       const { from, nonce, method, deadlineMs } = batch;
       for (const [index, body] of requests.entries()) {
@@ -56,13 +62,12 @@ export function requestsOf(message: ByteReader): readonly ByteReader[] {
 }
 
 /** Writes a batch's replies in order. Those that do not fit become errors that leave the outcome unknown. */
-export function writeReplies(out: ByteWriter, replies: readonly (Uint8Array | StoreError)[]): ByteWriter {
+export function writeReplies(out: ByteWriter, replies: readonly (Uint8Array | PeerError)[]): ByteWriter {
   for (const one of replies) {
-    const isTooMuch = !(one instanceof StoreError) && out.length > 0 && out.length + one.length > REPLY_BYTES_MAX;
-    const reply = isTooMuch ? new StoreError('internal', 'the answers of one message are too large') : one;
-    if (reply instanceof StoreError)
-      out.varint(REJECTED).bytes(writeReason(reason.reset(), reply.code, reply.message).view());
-    else out.varint(REPLIED + reply.length).raw(reply);
+    const isTooMuch = one instanceof Uint8Array && out.length > 0 && out.length + one.length > REPLY_BYTES_MAX;
+    const reply = isTooMuch ? TOO_LARGE : one;
+    if (reply instanceof Uint8Array) out.varint(REPLIED + reply.length).raw(reply);
+    else out.varint(REJECTED).bytes(writeError(reason.reset(), reply).view());
   }
   return out;
 }
@@ -71,8 +76,8 @@ const reason = new ByteWriter();
 const NOTHING = new ByteReader(new Uint8Array(0));
 
 /** Reads the next reply of a batch: its body, or why the request was rejected. Errors: DecodeError. */
-export function readReply(replies: ByteReader): ByteReader | { readonly code: ErrorCode; readonly message: string } {
+export function readReply(replies: ByteReader): ByteReader | PeerError {
   const length = replies.varint();
-  if (length === REJECTED) return readFailure(new ByteReader(replies.bytes()));
+  if (length === REJECTED) return readError(new ByteReader(replies.bytes()));
   return length === REPLIED ? NOTHING : new ByteReader(replies.raw(length - REPLIED));
 }

@@ -391,6 +391,7 @@ class TestWire implements Transport {
 
   setClusterIdentity(): void {}
   setPeers(): void {}
+  protocolOf(): undefined {}
 
   async identify(): Promise<undefined> {}
 

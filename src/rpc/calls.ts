@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../contracts/errors.ts';
+import type { PeerError } from '../contracts/errors.ts';
 import type { Clock, Logger, PeerRejection, Random, SendOutcome, Transport } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
@@ -6,15 +6,7 @@ import type { PeerRanking } from '../core/hedging/peer-ranking.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { batchHandler } from './batch-handler.ts';
-import {
-  ENVELOPE,
-  readFailure,
-  writeDeadline,
-  writeFailure,
-  writeNotice,
-  writeReply,
-  writeRequest,
-} from './envelope.ts';
+import { ENVELOPE, readError, writeDeadline, writeFailure, writeNotice, writeReply, writeRequest } from './envelope.ts';
 import {
   awaitingEpoch,
   IncomingRequest,
@@ -24,6 +16,7 @@ import {
   runHandler,
   type ViewDeps,
 } from './incoming.ts';
+import { forProtocol } from './legacy-subcodes.ts';
 import type { Method } from './method.ts';
 import { PeerTimes } from './peer-times.ts';
 import { PendingCalls } from './pending-calls.ts';
@@ -36,7 +29,7 @@ import { FRAME_HEADER_BYTES } from './transport/frame.ts';
  */
 export type CallOutcome =
   | { readonly kind: 'reply'; readonly body: ByteReader }
-  | { readonly kind: 'refused'; readonly code: ErrorCode; readonly message: string }
+  | ({ readonly kind: 'refused' } & PeerError)
   | CallFailed;
 
 export interface CallFailed {
@@ -133,10 +126,10 @@ export class Calls implements ReplySender {
 
   /** Registers the handler of a method's requests. It also serves each request of a batch. */
   serve(method: Method, handler: RequestHandler): void {
-    const { views, logger } = this.options;
+    const { views, logger, transport } = this.options;
     const whole = method.hasEpoch && views !== undefined ? awaitingEpoch(views, handler) : handler;
     this.requests.set(this.register(method), whole);
-    if (method.batch !== undefined) this.serve(method.batch, batchHandler(whole, logger));
+    if (method.batch !== undefined) this.serve(method.batch, batchHandler(whole, logger, transport));
   }
 
   /** Registers the handler of a method's notices. */
@@ -208,9 +201,10 @@ export class Calls implements ReplySender {
   }
 
   /** @internal */
-  sendFailure(request: IncomingRequest, code: ErrorCode, text: string): void {
+  sendFailure(request: IncomingRequest, error: PeerError): void {
     if (this.isTooLate(request)) return;
-    const message = writeFailure(this.withTimestamp(this.writer), request.nonce, request.id, code, text);
+    const sent = forProtocol(error, this.options.transport.protocolOf(request.from));
+    const message = writeFailure(this.withTimestamp(this.writer), request.nonce, request.id, sent);
     this.transmit(request.from, request.method, message);
   }
 
@@ -308,7 +302,7 @@ export class Calls implements ReplySender {
     const deadlineMs = Math.min(this.options.clock.monotonicMs() + remainingMs, dueMs);
     const request = new IncomingRequest(this, from, nonce, id, method, deadlineMs);
     const handler = this.requests.get(method);
-    if (handler === undefined) return request.fail('not-supported', `method ${method} is unknown`);
+    if (handler === undefined) return request.fail({ code: 'not-supported', message: `method ${method} is unknown` });
     const hasDeadline = this.methods.get(method)?.hasDeadline;
     if (!runHandler(handler, request, reader, this.options.logger, hasDeadline ? this.servedWithDeadline : this.served))
       return;
@@ -329,7 +323,7 @@ export class Calls implements ReplySender {
     const nonce = reader.u32();
     const id = reader.varint();
     const outcome: CallOutcome =
-      kind === ENVELOPE.reply ? { kind: 'reply', body: reader } : { kind: 'refused', ...readFailure(reader) };
+      kind === ENVELOPE.reply ? { kind: 'reply', body: reader } : { kind: 'refused', ...readError(reader) };
     const done = nonce === this.nonce ? this.pending.take(from, id) : undefined;
     if (done === undefined) this.strayReplies++;
     else done(outcome);

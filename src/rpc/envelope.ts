@@ -5,7 +5,7 @@
  * notice   [hlc][0][method][body]
  * request  [hlc][1][u32 nonce][id][method][remainingMs][body]
  * reply    [hlc][2][u32 nonce][id][body]
- * failure  [hlc][3][u32 nonce][id][code][message]
+ * failure  [hlc][3][u32 nonce][id][code][message], and [subcode] if it has one
  * due      [hlc][4][deadlineMs], then a notice or request without its hlc
  * ```
  * `hlc` is the sender's hybrid logical clock timestamp.
@@ -14,13 +14,13 @@
  * not take effect late.
  */
 
-import { ERROR_CODES, type ErrorCode } from '../contracts/errors.ts';
+import { ERROR_CODES, type PeerError, SUBCODES } from '../contracts/errors.ts';
 import type { ByteReader, ByteWriter } from '../core/bytes.ts';
+import { subcodeOfSentence } from './legacy-subcodes.ts';
 
 export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4 } as const;
 
 const MESSAGE_CHARS_MAX = 256;
-const KNOWN_CODES: ReadonlySet<string> = new Set(ERROR_CODES);
 
 export function writeDeadline(writer: ByteWriter, deadlineMs: number): ByteWriter {
   return writer.u8(ENVELOPE.due).varint(deadlineMs);
@@ -45,28 +45,22 @@ export function writeReply(writer: ByteWriter, nonce: number, id: number, body: 
   return writer.u8(ENVELOPE.reply).u32(nonce).varint(id).raw(body);
 }
 
-export function writeFailure(
-  writer: ByteWriter,
-  nonce: number,
-  id: number,
-  code: ErrorCode,
-  message: string,
-): ByteWriter {
-  return writeReason(writer.u8(ENVELOPE.failure).u32(nonce).varint(id), code, message);
+export function writeFailure(writer: ByteWriter, nonce: number, id: number, error: PeerError): ByteWriter {
+  return writeError(writer.u8(ENVELOPE.failure).u32(nonce).varint(id), error);
 }
 
-export function writeReason(writer: ByteWriter, code: ErrorCode, message: string): ByteWriter {
-  return writer.string(code).string(message.slice(0, MESSAGE_CHARS_MAX));
+export function writeError(writer: ByteWriter, { code, message, subcode }: PeerError): ByteWriter {
+  writer.string(code).string(message.slice(0, MESSAGE_CHARS_MAX));
+  return subcode === undefined ? writer : writer.string(subcode);
 }
 
-/** Reads what {@link writeReason} wrote. An unknown code of a later version counts as `internal`. */
-export function readFailure(reader: ByteReader): { readonly code: ErrorCode; readonly message: string } {
-  const code = reader.string();
+/** Of a later version, an unknown code counts as `internal`, and an unknown subcode as none. */
+export function readError(reader: ByteReader): PeerError {
+  const code = among(ERROR_CODES, reader.string()) ?? 'internal';
   const message = reader.string();
+  const subcode = reader.remaining > 0 ? among(SUBCODES, reader.string()) : subcodeOfSentence(message);
   reader.end();
-  return { code: isErrorCode(code) ? code : 'internal', message };
+  return { code, message, subcode };
 }
 
-function isErrorCode(code: string): code is ErrorCode {
-  return KNOWN_CODES.has(code);
-}
+const among = <Code>(known: readonly Code[], text: string): Code | undefined => known.find((code) => code === text);

@@ -1,4 +1,4 @@
-import { type ErrorCode, FatalError, messageOf, StoreError } from '../contracts/errors.ts';
+import { FatalError, messageOf, type PeerError, StoreError } from '../contracts/errors.ts';
 import type { Logger } from '../contracts/ports.ts';
 import { ByteReader, DecodeError } from '../core/bytes.ts';
 import { type Epoch, epoch as epochOf, type NodeId } from '../core/ids.ts';
@@ -11,7 +11,7 @@ export type NoticeHandler = (from: NodeId, body: ByteReader) => void;
 
 export interface ReplySender {
   sendReply(request: IncomingRequest, body: Uint8Array): void;
-  sendFailure(request: IncomingRequest, code: ErrorCode, text: string): void;
+  sendFailure(request: IncomingRequest, error: PeerError): void;
 }
 
 /** A tenth of a request's time is reserved for the reply's way back, but no more than this. */
@@ -54,10 +54,10 @@ export class IncomingRequest {
     this.reply(body);
   }
 
-  /** `text` is truncated to 256 characters. */
-  fail(code: ErrorCode, text: string): void {
+  /** The message is truncated to 256 characters. */
+  fail(error: PeerError): void {
     this.markReplied();
-    this.sender.sendFailure(this, code, text);
+    this.sender.sendFailure(this, error);
   }
 
   private markReplied(): void {
@@ -98,8 +98,8 @@ function handlerFailed(error: unknown, request: IncomingRequest, logger: Logger)
   if (error instanceof StoreError) logger.debug({ from, method, code: error.code, reason: text }, 'request refused');
   else logger.error({ from, method, error }, 'a request handler failed');
   if (hasReplied) return;
-  if (error instanceof StoreError) request.fail(error.code, text);
-  else request.fail('internal', error instanceof DecodeError ? `malformed request: ${text}` : text);
+  if (error instanceof StoreError) request.fail(error);
+  else request.fail({ code: 'internal', message: error instanceof DecodeError ? `malformed request: ${text}` : text });
 }
 
 export interface ViewDeps {

@@ -9,6 +9,7 @@ import {
 import { type ClusterIdentity, relationOf } from '../../src/core/cluster/cluster-identity.ts';
 import type { NodeId } from '../../src/core/ids.ts';
 import { invariant } from '../../src/core/invariant.ts';
+import { PROTOCOL_VERSION } from '../../src/rpc/protocol.ts';
 import {
   checkHello,
   checkReply,
@@ -138,6 +139,10 @@ export class MemoryTransport implements Transport {
         resolve(target === undefined || this.network.isCut(this, target) ? undefined : target.node);
       });
     });
+  }
+
+  protocolOf(peer: NodeId): number | undefined {
+    return this.links.has(peer) ? PROTOCOL_VERSION : undefined;
   }
 
   send(to: NodeId, message: Uint8Array): SendOutcome {

@@ -122,6 +122,10 @@ describe('the events of a request', () => {
       { kind: 'refused', code: 'overloaded', message: 'timeout' },
       { code: 'overloaded', mayHaveBegun: false },
     ],
+    [
+      { kind: 'refused', code: 'not-ready', message: 'timeout', subcode: 'stale-timestamp' },
+      { cause: 'stale-timestamp', mayHaveBegun: false },
+    ],
     [reply(), { reason: MALFORMED, mayHaveBegun: true }],
   ])('say why a call has failed: %j', (outcome, failure) => {
     run({ start: () => [send(a)] });
@@ -132,10 +136,12 @@ describe('the events of a request', () => {
   it("tell this node's rejection from its decision", () => {
     const decision = new StoreError('sibling-limit', 'too many');
     channel.local = (message, _, listener) =>
-      message === 1 ? raise(new Rejection('not-ready', 'not yet')) : listener.failed(decision);
+      message === 1
+        ? raise(new Rejection('not-ready', 'not yet', {}, { subcode: 'stale-timestamp' }))
+        : listener.failed(decision);
     run({ start: () => [send(self, 1), send(self, 2)] });
     expect(events.slice(1)).toMatchObject([
-      { reason: 'not yet', code: 'not-ready', mayHaveBegun: false, error: undefined },
+      { reason: 'not yet', code: 'not-ready', cause: 'stale-timestamp', mayHaveBegun: false, error: undefined },
       { code: 'sibling-limit', mayHaveBegun: true, error: decision },
     ]);
   });

@@ -104,7 +104,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
     try {
       for (let next = 0, event: typeof first | undefined = first; event !== undefined; event = this.queued[next++]) {
         // A call gets all the time that its request has left. If the call has timed out, so has the request.
-        if (isTimeout(event) && this.state === 'running') this.step(DEADLINE);
+        if (event.kind === 'failure' && event.cause === 'timeout' && this.state === 'running') this.step(DEADLINE);
         if (this.state !== 'aborted') this.step(event);
       }
     } catch (error) {
@@ -291,10 +291,6 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
 const CANCELLED: Failure = { reason: 'cancelled', code: undefined, mayHaveBegun: false, error: undefined };
 const UNDECODABLE: Failure = { reason: MALFORMED, code: undefined, mayHaveBegun: true, error: undefined };
 
-function isTimeout(event: RequestEvent<unknown, unknown>): boolean {
-  return event.kind === 'failure' && event.code === undefined && event.reason === 'timeout';
-}
-
 /** Turns what a channel reports of one message into its outcome. */
 class OpenExchange<Message, Reply> implements Exchange<Message, Reply>, LocalListener<Reply> {
   outcome: Exchange<Message, Reply>['outcome'];
@@ -319,8 +315,11 @@ class OpenExchange<Message, Reply> implements Exchange<Message, Reply>, LocalLis
 
   onOutcome(channel: Channel<Message, Reply>, outcome: CallOutcome): void {
     if (outcome.kind !== 'reply') {
-      const [reason, code] = outcome.kind === 'refused' ? [outcome.message, outcome.code] : [outcome.reason];
-      return this.driver.failed(this, { reason, code, mayHaveBegun: mayHaveBegun(outcome), error: undefined });
+      const [reason, cause, code] =
+        outcome.kind === 'refused'
+          ? [outcome.message, outcome.subcode, outcome.code]
+          : [outcome.reason, outcome.reason];
+      return this.driver.failed(this, { reason, code, cause, mayHaveBegun: mayHaveBegun(outcome), error: undefined });
     }
     let reply: Reply;
     try {
@@ -341,6 +340,7 @@ class OpenExchange<Message, Reply> implements Exchange<Message, Reply>, LocalLis
     this.driver.failed(this, {
       reason: error.message,
       code: error.code,
+      cause: error instanceof Rejection ? error.subcode : undefined,
       mayHaveBegun: error.details.outcome !== 'not_applied',
       error: error instanceof Rejection ? undefined : error,
     });

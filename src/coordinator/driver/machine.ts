@@ -3,8 +3,9 @@
  * order of events to it. `./driver.ts` carries out the effects, and turns what happens into events.
  */
 
-import type { ErrorCode, StoreError } from '../../contracts/errors.ts';
+import type { ErrorCode, StoreError, Subcode } from '../../contracts/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
+import type { CallFailed } from '../../rpc/calls.ts';
 
 export interface Machine<Message, Reply, Result> {
   /** Returns the effects of the event, in the order in which they must happen. */
@@ -40,10 +41,12 @@ export interface Failed<Message> extends Failure {
 }
 
 export interface Failure {
-  /** As clients see it. */
+  /** A text for clients. A machine decides by `code` and `cause`, never by this. */
   readonly reason: string;
   /** Undefined if the node did not respond. */
   readonly code: ErrorCode | undefined;
+  /** The subcode of the node's rejection, or why the call got no response. */
+  readonly cause?: Subcode | CallFailed['reason'] | undefined;
   /** False proves that the message had no effect, and never will. */
   readonly mayHaveBegun: boolean;
   /** Set if the node has decided the request with this error, instead of leaving it to another one. */

@@ -33,7 +33,7 @@ import {
   requirementsOf,
 } from '../routing/request-plan.ts';
 import { mayLackReceipts, purposeOf } from './read-before-write.ts';
-import { type StoreMessage, TOO_LATE, type WriteReply } from './write-messages.ts';
+import type { StoreMessage, WriteReply } from './write-messages.ts';
 
 export interface StoreDeps extends CoordinatorDeps {
   readonly fallback: Fallback;
@@ -82,7 +82,8 @@ function store(deps: StoreDeps, message: StoreMessage, local: Contact): LocalWri
   if (mode === 'repeat' || isStale(deps, message)) {
     const repeated = (isOwner(local) ? replicas : fallback).repeat(write);
     if (repeated !== undefined) return repeated;
-    throw new Rejection('not-ready', mode === 'repeat' ? 'this node lacks the first attempt' : TOO_LATE);
+    if (mode === 'repeat') throw new Rejection('not-ready', 'this node lacks the first attempt');
+    throw new Rejection('not-ready', 'the write came too late', {}, { subcode: 'stale-timestamp' });
   }
   const actor = requireActor(deps, message, local);
   return isOwner(local) ? replicas.coordinate(write, actor) : fallback.coordinate(write, local.owner.number, actor);

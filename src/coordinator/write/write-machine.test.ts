@@ -189,6 +189,15 @@ describe('at a node that is no owner', () => {
     expect(put.error?.details).toMatchObject({ outcome: 'unknown', pending: ['n1'] });
   });
 
+  it('an LWW put whose timestamp is too old leaves it to one owner, whatever the words of the rejection', () => {
+    const put = new Put('n4', {}, true);
+    put.on('start');
+    const rejected = { code: 'not-ready', reason: 'any words', mayHaveBegun: false } as const;
+    expect(put.fails('n1', rejected)).toEqual(['tentative n2']);
+    expect([put.fails('n2', { ...rejected, cause: 'stale-timestamp' }), put.on('timer')]).toEqual([['final n2'], []]);
+    expect(put.stored.map(({ timestamp }) => timestamp)).toEqual([OWN_TIMESTAMP, OWN_TIMESTAMP, undefined]);
+  });
+
   it("an LWW put takes an objecting owner's timestamp, unless a copy with its own may be stored", () => {
     const [alone, hedged] = [new Put('n4', {}, true), new Put('n4', {}, true)];
     expect([alone.on('start'), alone.summary('n1', 70)]).toEqual([['tentative n1'], ['final n1']]);

@@ -23,14 +23,13 @@ import {
 } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { StoreAttempts } from './store-attempts.ts';
-import {
-  type AppliedWrite,
-  type StoreMessage,
-  TOO_LATE,
-  type WriteEffects,
-  type WriteEvent,
-  type WriteMessage,
-  type WriteReply,
+import type {
+  AppliedWrite,
+  StoreMessage,
+  WriteEffects,
+  WriteEvent,
+  WriteMessage,
+  WriteReply,
 } from './write-messages.ts';
 
 /** What the machine may ask of its node. */
@@ -143,7 +142,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
       return read === undefined ? NO_EFFECTS : this.continueRead(read);
     }
     attempts.failed(failure.from, failure);
-    if (failure.reason === TOO_LATE && this.write.idempotencyKey === undefined && !attempts.mayHaveStored) {
+    if (failure.cause === 'stale-timestamp' && this.write.idempotencyKey === undefined && !attempts.mayHaveStored) {
       this.isStampedByOwner = true;
       this.write = withFields(this.write, { timestamp: undefined });
       attempts.forget(failure.from);

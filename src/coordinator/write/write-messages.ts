@@ -62,9 +62,6 @@ export interface StoreMessage {
   readonly isBatched: boolean;
 }
 
-/** Why an owner rejects an LWW write whose timestamp is too old. */
-export const TOO_LATE = 'the write came too late';
-
 export type WriteReply =
   | { readonly kind: 'summary'; readonly summary: KeySummary }
   | StoredHere

@@ -38,6 +38,12 @@ export interface TransportContext extends Encryption {
   isGuest(node: NodeId): boolean;
 }
 
+/** Why a connection has ended. `code` is that of the socket's error, or `cluster-found`. */
+interface Loss {
+  readonly reason: string;
+  readonly code?: string | undefined;
+}
+
 /**
  * The outgoing connection to one peer, on which this node sends everything. Reconnects until it is closed, and pauses
  * only after it has tried all addresses.
@@ -61,16 +67,16 @@ export class Outbound {
   private isEncrypting = false;
   /** Defined while messages can be sent. */
   private writer: SocketWriter | undefined;
-  private remote: RemoteIdentity | undefined;
+  remote: RemoteIdentity | undefined;
   /** The handshake timeout, or the pause before the next attempt. */
   private timer: Timer | undefined;
   private failures = 0;
   private waitedMs = 0;
   private upSinceMs = 0;
   private isClosed = false;
-  private reason: string | undefined;
+  private loss: Loss | undefined;
   /** Why the addresses that were tried since the last pause have failed. */
-  private reasons: readonly string[] = [];
+  private losses: readonly Loss[] = [];
   private reported: string | undefined;
 
   constructor(
@@ -111,9 +117,9 @@ export class Outbound {
     this.dialKey = this.dialKeys[this.keyIndex];
     this.isKeyRejected = false;
     this.dialed = address;
-    this.reason = undefined;
+    this.loss = undefined;
     if (address === undefined) {
-      this.reason = 'no address is known';
+      this.loss = { reason: 'no address is known' };
       return this.lost();
     }
     const purpose = this.context.isGuest(this.peer) ? 'guest' : 'peer';
@@ -135,7 +141,7 @@ export class Outbound {
       if (!reader.push(chunk)) this.abandon('the answer is not a handshake');
     });
     socket.on('end', () => this.abandon('closed by the peer'));
-    socket.on('error', (error) => this.abandon(error.message));
+    socket.on('error', ({ message, code }: NodeJS.ErrnoException) => this.abandon(message, code));
     socket.on('close', () => this.lost());
   }
 
@@ -177,7 +183,8 @@ export class Outbound {
 
   /** Call it when this node's cluster identity has changed, and the peer may belong to another cluster. */
   onClusterIdentity(own: ClusterIdentity): void {
-    if (this.remote !== undefined && !mayStayConnected(own, this.remote.clusterIdentity)) this.abandon(CLUSTER_FOUND);
+    if (this.remote !== undefined && !mayStayConnected(own, this.remote.clusterIdentity))
+      this.abandon('this node has found its cluster, and introduces itself anew', 'cluster-found');
   }
 
   /** Closes the connection immediately; unsent messages are lost. */
@@ -215,7 +222,7 @@ export class Outbound {
     this.writer = new SocketWriter(socket, this.context.limits.queueBytesMax);
     this.upSinceMs = this.context.clock.monotonicMs();
     this.reported = undefined;
-    this.reasons = [];
+    this.losses = [];
     const runId = Buffer.from(remote.runId).toString('hex');
     const fields = { peer: this.peer, ...this.dialed, version: remote.version, incarnation: runId };
     const encrypted = this.context.keys.length === 0 ? {} : { encrypted: this.dialKey !== undefined };
@@ -224,13 +231,13 @@ export class Outbound {
   }
 
   /** The first reason counts: further ones on the same socket are its consequences. */
-  private abandon(reason: string): void {
-    this.reason ??= reason;
+  private abandon(reason: string, code?: string): void {
+    this.loss ??= { reason, code };
     this.socket?.destroy();
   }
 
   private lost(): void {
-    const { clock, receiver } = this.context;
+    const { clock, receiver, logger, self } = this.context;
     const wasUp = this.writer !== undefined;
     // A connection shorter than the pause before it counts as a failure, so that reconnect loops back off.
     if (wasUp && clock.monotonicMs() - this.upSinceMs >= this.waitedMs) this.failures = 0;
@@ -247,25 +254,21 @@ export class Outbound {
       this.localPath = undefined;
       return this.connect();
     }
-    this.reasons = [...this.reasons, this.reason ?? 'closed'];
+    this.losses = [...this.losses, this.loss ?? { reason: 'closed' }];
     if (!wasUp) this.addresses.failed(this.dialed);
-    if (!wasUp && !this.isClosed && this.reasons.length < this.addresses.all.length) return this.dial();
-    const reason = [...new Set(this.reasons)].join('; ');
-    this.reasons = [];
+    if (!wasUp && !this.isClosed && this.losses.length < this.addresses.all.length) return this.dial();
+    const { losses } = this;
+    const reason = [...new Set(losses.map((loss) => loss.reason))].join('; ');
+    this.losses = [];
     if (!this.isClosed) this.timer = clock.after(this.backOffMs(), () => this.dial());
     if (!wasUp && (this.isClosed || reason === this.reported)) return;
     this.reported = reason;
-    this.logLoss(wasUp, reason);
-    receiver?.disconnected(this.peer, reason);
-  }
-
-  private logLoss(wasUp: boolean, reason: string): void {
-    const { logger, self } = this.context;
     // Not worth a warning: the peer has not started yet, or all nodes reconnect because their cluster was created.
-    const isFounding = reason === CLUSTER_FOUND || self.clusterIdentity.clusterId === undefined;
-    const isExpected = wasUp ? isFounding : reason.split('; ').every((one) => one.includes('ECONNREFUSED'));
+    const isFounding = losses[0]?.code === 'cluster-found' || self.clusterIdentity.clusterId === undefined;
+    const isExpected = wasUp ? isFounding : losses.every(({ code }) => code === 'ECONNREFUSED');
     const fields = { peer: this.peer, ...this.dialed, reason };
     logger[isExpected ? 'info' : 'warn'](fields, wasUp ? 'disconnected' : 'cannot connect');
+    receiver?.disconnected(this.peer, reason);
   }
 
   /** Exponential backoff with jitter, so that peers do not reconnect all together. */
@@ -276,4 +279,3 @@ export class Outbound {
 }
 
 const BACKOFF = { firstMs: 50, maxMs: 2000, jitter: [0.5, 1] } as const;
-const CLUSTER_FOUND = 'this node has found its cluster, and introduces itself anew';

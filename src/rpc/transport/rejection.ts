@@ -1,4 +1,4 @@
-import { type ErrorCode, type ErrorDetails, StoreError } from '../../contracts/errors.ts';
+import { type ErrorCode, type ErrorDetails, StoreError, type Subcode } from '../../contracts/errors.ts';
 import type { CallOutcome } from '../calls.ts';
 
 /**
@@ -26,22 +26,29 @@ export function isRejection(code: ErrorCode): code is RejectionCode {
  * of these codes proves that nothing was stored.
  */
 export class Rejection extends StoreError {
-  constructor(code: RejectionCode, message: string, details: ErrorDetails = {}, options?: ErrorOptions) {
-    super(code, message, { ...details, outcome: 'not_applied' }, options);
+  readonly subcode: Subcode | undefined;
+
+  constructor(
+    code: RejectionCode,
+    message: string,
+    details?: ErrorDetails,
+    more?: ErrorOptions & { subcode?: Subcode },
+  ) {
+    super(code, message, { ...details, outcome: 'not_applied' }, more);
+    this.subcode = more?.subcode;
   }
 }
 
 /** The error of a step that has failed as a whole. It is a rejection if another node may succeed. */
 export function notApplied(error: StoreError): StoreError {
+  if (error instanceof Rejection) return error;
   const { code, message, details } = error;
   if (isRejection(code)) return new Rejection(code, message, details, { cause: error });
   return new StoreError(code, message, { ...details, outcome: 'not_applied' }, { cause: error });
 }
 
-export type NoReply = Exclude<CallOutcome, { kind: 'reply' }>;
-
 /** Whether the node may have begun the request: false if it rejected it, or was never sent it. */
-export function mayHaveBegun(outcome: NoReply): boolean {
+export function mayHaveBegun(outcome: Exclude<CallOutcome, { kind: 'reply' }>): boolean {
   if (outcome.kind === 'refused') return !isRejection(outcome.code);
   return outcome.reason === 'timeout' || outcome.reason === 'disconnected' || outcome.reason === 'stopped';
 }

@@ -8,6 +8,7 @@ import {
 import { type ClusterIdentity, relationOf } from '../../../src/core/cluster/cluster-identity.ts';
 import type { NodeId } from '../../../src/core/ids.ts';
 import { KEEP_ALIVE_MS } from '../../../src/rpc/limits.ts';
+import { PROTOCOL_VERSION } from '../../../src/rpc/protocol.ts';
 import {
   checkDuplicate,
   type Identity,
@@ -307,6 +308,10 @@ export class SimulatedTransport implements Transport {
         this.life.run(() => resolve(answers ? target.node : undefined));
       });
     });
+  }
+
+  protocolOf(peer: NodeId): number | undefined {
+    return this.links.has(peer) ? PROTOCOL_VERSION : undefined;
   }
 
   send(to: NodeId, message: Uint8Array): SendOutcome {
