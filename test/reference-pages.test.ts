@@ -19,7 +19,7 @@ it('docs/reference/metrics.md has every metric with its help text', async () => 
     limit: 0,
     bodyBytes: 0,
     withoutToken: 0,
-    countError: { requests: 0, late: 0, bodies: 0 },
+    rejected: { requests: 0, late: 0, bodies: 0 },
   }));
   new RedisMetrics(registry, () => 0);
   registerPubSubMetrics(registry, { count: 0, delivered: 0 }, { dropped: 0 });

@@ -89,7 +89,7 @@ export class HttpContext implements Service {
       limit: this.concurrency.limit,
       bodyBytes: this.budget.heldBytes,
       withoutToken: this.guard?.withoutToken ?? 0,
-      countError: { requests: this.rejectedRequests, late: this.concurrency.rejected, bodies: this.budget.rejected },
+      rejected: { requests: this.rejectedRequests, late: this.concurrency.rejected, bodies: this.budget.rejected },
     }));
   }
 

@@ -90,8 +90,7 @@ export function configuredLimits(config: ClusterConfig, openFilesMax: number): H
   }
   const wanted = Math.max(CONNECTIONS_FLOOR, CONNECTIONS_PER_REQUEST * requests);
   const connections = Math.min(wanted, openFilesMax - kept);
-  const timeouts = { requestTimeoutMs, progressMs, idleMs };
-  return { ...DEFAULT_HTTP_LIMITS, ...timeouts, valueBytes, requests, bodyBytes, connections };
+  return { requestTimeoutMs, progressMs, idleMs, valueBytes, requests, bodyBytes, connections };
 }
 
 /** An idle node has 30 descriptors open. */

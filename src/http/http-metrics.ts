@@ -19,7 +19,7 @@ export interface HttpLoad {
   readonly limit: number;
   readonly bodyBytes: number;
   readonly withoutToken: number;
-  readonly countError: Readonly<Record<'requests' | 'late' | 'bodies', number>>;
+  readonly rejected: Readonly<Record<'requests' | 'late' | 'bodies', number>>;
 }
 
 export class HttpMetrics {
@@ -34,66 +34,53 @@ export class HttpMetrics {
   }));
 
   constructor(registry: Registry, now: () => HttpLoad) {
-    liveCounter(
-      registry,
-      'quorate_http_requests_total',
+    const gauge = (name: string, help: string, figure: Exclude<keyof HttpLoad, 'rejected'>): void =>
+      liveGauge(registry, `quorate_http_${name}`, help, () => now()[figure]);
+    const counters = (name: string, help: string, labels: string[], read: Parameters<typeof liveCounter>[4]): void =>
+      liveCounter(registry, `quorate_http_${name}_total`, help, labels, read);
+    const counter = (name: string, help: string, read: () => number) => counters(name, help, [], () => [[{}, read()]]);
+
+    counters(
+      'requests',
       'Requests by method and status of the response. Status 0: the client disconnected first.',
       ['method', 'status'],
       () => this.countsByStatus(),
     );
-    liveCounter(
-      registry,
-      'quorate_http_errors_total',
-      'Errors by code. A read that finds no value (404) is not one.',
-      ['code'],
-      () => Array.from(this.errors, ([code, count]) => [{ code }, count]),
+    counters('errors', 'Errors by code. A read that finds no value (404) is not one.', ['code'], () =>
+      Array.from(this.errors, ([code, count]) => [{ code }, count]),
     );
-    liveCounter(
-      registry,
-      'quorate_http_connections_refused_total',
+    counter(
+      'connections_refused',
       'Connections refused because the node had reached its limit.',
-      [],
-      () => [[{}, this.rejectedConnections]],
+      () => this.rejectedConnections,
     );
-    liveCounter(
-      registry,
-      'quorate_http_clients_cut_off_total',
+    counter(
+      'clients_cut_off',
       'Clients disconnected because limits.bodyBytes was full and they read no responses, or had pipelined too many requests.',
-      [],
-      () => [[{}, this.clientsCutOff]],
+      () => this.clientsCutOff,
     );
-    liveCounter(
-      registry,
-      'quorate_http_requests_refused_total',
+    counters(
+      'requests_refused',
       'Requests refused with 429, by reason: requests and bodies for the limits of these names, late for an overload.',
       ['reason'],
-      () => Object.entries(now().countError).map(([reason, count]) => [{ reason }, count]),
+      () => Object.entries(now().rejected).map(([reason, count]) => [{ reason }, count]),
     );
-    liveCounter(
-      registry,
-      'quorate_http_requests_without_token_total',
+    counter(
+      'requests_without_token',
       'Requests without a token, served only because `quorate close` has not secured the cluster yet.',
-      [],
-      () => [[{}, now().withoutToken]],
+      () => now().withoutToken,
     );
     new RequestSeconds(registry, this.latencies);
-    liveGauge(
-      registry,
-      'quorate_http_requests_in_flight',
-      'Requests being served at the moment.',
-      () => now().inFlight,
-    );
-    liveGauge(
-      registry,
-      'quorate_http_requests_limit',
+    gauge('requests_in_flight', 'Requests being served at the moment.', 'inFlight');
+    gauge(
+      'requests_limit',
       'Most requests that are served concurrently: limits.requests, or fewer during an overload.',
-      () => now().limit,
+      'limit',
     );
-    liveGauge(
-      registry,
-      'quorate_http_body_bytes',
+    gauge(
+      'body_bytes',
       'Bytes in memory of request bodies, and of responses that clients have yet to read.',
-      () => now().bodyBytes,
+      'bodyBytes',
     );
   }
 

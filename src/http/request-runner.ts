@@ -9,7 +9,13 @@ import type { HttpContext } from './http-context.ts';
 import { FEED_HEAD_BYTES_MAX, HEAD_BYTES_MAX } from './http-limits.ts';
 import { ClientGone } from './request/request-body.ts';
 import type { RequestContext } from './request/request-context.ts';
-import { isKnownHeader, type RequestHeaders, readHeaders, traceparentOf } from './request/request-headers.ts';
+import {
+  badHeader,
+  isKnownHeader,
+  type RequestHeaders,
+  readHeaders,
+  traceparentOf,
+} from './request/request-headers.ts';
 import {
   BATCH_PREFIX,
   COLLECTIONS_PREFIX,
@@ -91,24 +97,17 @@ async function serveWhenAdmitted(
 function checkHead(http: HttpContext, ctx: RequestContext): void {
   const { incoming, method } = ctx;
   const bytesMax = ctx.path.startsWith(FEED_PREFIX) ? FEED_HEAD_BYTES_MAX : HEAD_BYTES_MAX;
-  ctx.headers = readHeaders(
-    incoming.rawHeaders,
-    method.length + (incoming.url ?? '').length + LINE_EXTRA_BYTES,
-    bytesMax,
-  );
+  const lineBytes = method.length + (incoming.url ?? '').length + LINE_EXTRA_BYTES;
+  ctx.headers = readHeaders(incoming.rawHeaders, lineBytes, bytesMax);
   // RFC 9110 allows omitting `100 Continue` if there is no body, but Java's clients then hang or throw.
   if (!ctx.hasBody) ctx.sendContinue();
   const { host, contentRange, transferEncoding } = ctx.headers;
   // A proxy may disagree on where such a request ends (RFC 9112 6.1).
   if (transferEncoding !== undefined && !(ctx.isHttp11 && transferEncoding.toLowerCase() === 'chunked'))
     ctx.outgoing.shouldKeepAlive = false;
-  if (host === undefined && ctx.isHttp11) {
-    throw new StoreError('bad-header', 'Host is missing', { field: 'Host' });
-  }
+  if (host === undefined && ctx.isHttp11) throw badHeader('Host', 'Host is missing');
   ctx.allowedOrigin = http.originPolicy.check(ctx, http.isSecured);
-  if (contentRange !== undefined) {
-    throw new StoreError('bad-header', 'partial bodies are not supported', { field: 'Content-Range' });
-  }
+  if (contentRange !== undefined) throw badHeader('Content-Range', 'partial bodies are not supported');
   if (transferEncoding !== undefined && transferEncoding !== 'chunked') rejectCodings(transferEncoding);
 }
 
@@ -213,7 +212,7 @@ export function outcomeOf(status: number): RequestOutcome {
 function rejectCodings(transferEncoding: string): void {
   const codings = transferEncoding.toLowerCase().split(/\s*,\s*/);
   const field = 'Transfer-Encoding';
-  if (codings.at(-1) !== 'chunked') throw new StoreError('bad-header', `${field} must end with chunked`, { field });
+  if (codings.at(-1) !== 'chunked') throw badHeader(field, `${field} must end with chunked`);
   if (codings.length > 1) throw new StoreError('unsupported-transfer-coding', 'only chunked is supported', { field });
 }
 

@@ -150,7 +150,7 @@ export class HttpServer {
     }, withinMs);
     if (noticeMs > 0) await new Promise((resolve) => setTimeout(resolve, Math.min(noticeMs, withinMs)));
     const closeIdle = (): void => {
-      this.forEachConnection((connection) => connection.close());
+      for (const connection of this.connections.values()) connection.close();
       this.tlsPort?.closeIdle();
       this.other?.closeIdle();
     };
@@ -206,10 +206,6 @@ export class HttpServer {
     );
   }
 
-  private forEachConnection(act: (connection: Connection) => void): void {
-    for (const connection of this.connections.values()) act(connection);
-  }
-
   private startPolling(): void {
     const { progressMs, idleMs } = this.http.options.limits;
     const everyMs = Math.min(POLL_MS, progressMs / POLLS_MIN, idleMs / POLLS_MIN);
@@ -222,10 +218,10 @@ export class HttpServer {
     const haveChanged = rights !== this.rights;
     this.rights = rights;
     this.mayBeStalled = true;
-    this.forEachConnection((connection) => {
+    for (const connection of this.connections.values()) {
       connection.tick(everyMs);
       if (haveChanged) connection.checkPermission();
-    });
+    }
     budget.enforceLimit();
   }
 

@@ -30,10 +30,8 @@ export function adminHandler(http: HttpContext, app: Pick<Hono<Environment>, 'fe
     // The library rejects a target or host that no URL can have. Routes read both as they were sent, not the URL.
     incoming.url = 'http://localhost/';
     return new Promise((resolve, reject) => {
-      getRequestListener(serve, { ...LISTENER_OPTIONS, errorHandler: reject })(incoming, outgoing).then(
-        resolve,
-        reject,
-      );
+      const listener = getRequestListener(serve, { ...LISTENER_OPTIONS, errorHandler: reject });
+      listener(incoming, outgoing).then(resolve, reject);
     });
   };
 }

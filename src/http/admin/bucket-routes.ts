@@ -8,7 +8,7 @@ import { isBucket } from '../../serving/names.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { checkBucket } from '../request/request-target.ts';
 import { allow } from './admission.ts';
-import { type Environment, timeLeft } from './environment.ts';
+import { agreed, type Environment, timeLeft } from './environment.ts';
 import { quorumLevel } from './field-schemas.ts';
 import { accept, CHANGE_QUERY, parameter } from './validation.ts';
 
@@ -48,11 +48,9 @@ export const bucketRoutes = new Hono<Environment>()
     const { api, options } = c.env.http;
     return c.json(await api.keys.usageOf(c.req.valid('param').bucket, options.limits.requestTimeoutMs));
   })
-  .put('/:bucket', allow('admin'), bucketName, accept({ query: CHANGE_QUERY, body: propertiesSchema }), async (c) => {
-    const { bucket } = c.req.valid('param');
-    await c.env.http.api.putBucket(bucket, c.req.valid('json'), timeLeft(c, c.req.valid('query').timeout));
-    return c.body(null, 204);
-  })
+  .put('/:bucket', allow('admin'), bucketName, accept({ query: CHANGE_QUERY, body: propertiesSchema }), (c) =>
+    agreed(c, (api, leftMs) => api.putBucket(c.req.valid('param').bucket, c.req.valid('json'), leftMs)),
+  )
   .delete('/:bucket', allow('admin'), bucketName, accept({ query: CHANGE_QUERY }), async (c) => {
     const { bucket } = c.req.valid('param');
     const waitsFor = await c.env.http.api.deleteBucket(bucket, timeLeft(c, c.req.valid('query').timeout));

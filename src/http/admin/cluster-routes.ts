@@ -1,4 +1,5 @@
 /** Views and changes of the whole cluster. */
+
 import { type Context, Hono } from 'hono';
 import { z } from 'zod';
 import type { ClusterView } from '../../admin/api.ts';
@@ -10,7 +11,7 @@ import { badParameter } from '../request/query-parameters.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { decodeBucket, decodeKey } from '../request/request-target.ts';
 import { allow } from './admission.ts';
-import { type Environment, timeLeft } from './environment.ts';
+import { agreed, type Environment } from './environment.ts';
 import { NAME, quorumLevel, wholeNumber } from './field-schemas.ts';
 import { rightsView } from './token-routes.ts';
 import { accept, CHANGE_QUERY, parameter } from './validation.ts';
@@ -72,33 +73,27 @@ export const clusterRoutes = new Hono<Environment>()
   .get('/quorums', allow('admin'), accept({ query: AIM_QUERY }), async (c) =>
     c.json(await c.env.http.api.quorums(aimOf(c.req.valid('query')))),
   )
-  .put('/settings', allow('admin'), accept({ query: CHANGE_QUERY, body: settingsSchema }), async (c) => {
-    await c.env.http.api.putSettings(c.req.valid('json'), timeLeft(c, c.req.valid('query').timeout));
-    return c.body(null, 204);
-  })
+  .put('/settings', allow('admin'), accept({ query: CHANGE_QUERY, body: settingsSchema }), (c) =>
+    agreed(c, (api, leftMs) => api.putSettings(c.req.valid('json'), leftMs)),
+  )
   .get('/plan', allow('admin'), accept(), async (c) => c.json(await c.env.http.api.changes.plan()))
-  .post('/plan', allow('admin'), accept({ query: CHANGE_QUERY, body: STAGED_CHANGE }), async (c) => {
-    await c.env.http.api.changes.stage(c.req.valid('json'), timeLeft(c, c.req.valid('query').timeout));
-    return c.body(null, 204);
-  })
-  .delete('/plan', allow('admin'), accept({ query: CHANGE_QUERY }), async (c) => {
-    await c.env.http.api.changes.discard(timeLeft(c, c.req.valid('query').timeout));
-    return c.body(null, 204);
-  })
-  .post('/discard', allow('admin'), accept({ query: CHANGE_QUERY, body: STAGED_CHANGE }), async (c) => {
-    await c.env.http.api.changes.discard(timeLeft(c, c.req.valid('query').timeout), c.req.valid('json'));
-    return c.body(null, 204);
-  })
-  .post('/apply', allow('admin'), accept({ query: CHANGE_QUERY, body: PLANNED }), async (c) => {
+  .post('/plan', allow('admin'), accept({ query: CHANGE_QUERY, body: STAGED_CHANGE }), (c) =>
+    agreed(c, (api, leftMs) => api.changes.stage(c.req.valid('json'), leftMs)),
+  )
+  .delete('/plan', allow('admin'), accept({ query: CHANGE_QUERY }), (c) =>
+    agreed(c, (api, leftMs) => api.changes.discard(leftMs)),
+  )
+  .post('/discard', allow('admin'), accept({ query: CHANGE_QUERY, body: STAGED_CHANGE }), (c) =>
+    agreed(c, (api, leftMs) => api.changes.discard(leftMs, c.req.valid('json'))),
+  )
+  .post('/apply', allow('admin'), accept({ query: CHANGE_QUERY, body: PLANNED }), (c) => {
     const { epoch, acceptQuorumLoss } = c.req.valid('json');
-    await c.env.http.api.changes.apply(epoch, timeLeft(c, c.req.valid('query').timeout), acceptQuorumLoss);
-    return c.body(null, 204);
+    return agreed(c, (api, leftMs) => api.changes.apply(epoch, leftMs, acceptQuorumLoss));
   })
   .get('/transfers', allow('admin'), accept(), async (c) => c.json(await c.env.http.api.changes.transfers()))
-  .post('/close', allow('access'), accept({ query: CHANGE_QUERY }), async (c) => {
-    await c.env.http.api.secureCluster(timeLeft(c, c.req.valid('query').timeout));
-    return c.body(null, 204);
-  });
+  .post('/close', allow('access'), accept({ query: CHANGE_QUERY }), (c) =>
+    agreed(c, (api, leftMs) => api.secureCluster(leftMs)),
+  );
 
 function clusterView({ env: { http, exchange, machine, clientAddress }, req }: Context<Environment>): ClusterView {
   const cluster = http.api.cluster();

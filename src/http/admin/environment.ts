@@ -40,3 +40,12 @@ export type AdminContext = Pick<Context<Environment>, 'env'>;
 export function timeLeft({ env: { http, exchange } }: AdminContext, timeoutMs?: number): number {
   return http.timeLeft(exchange, timeoutMs ?? http.options.limits.requestTimeoutMs);
 }
+
+/** Makes a change of the cluster state within the request's timeout, and responds with 204. */
+export async function agreed(
+  c: AdminContext & { req: { valid(target: 'query'): { timeout?: number | undefined } } },
+  change: (api: HttpContext['api'], leftMs: number) => Promise<void>,
+): Promise<Response> {
+  await change(c.env.http.api, timeLeft(c, c.req.valid('query').timeout));
+  return new Response(null, { status: 204 });
+}

@@ -15,7 +15,7 @@ import { newToken } from '../../serving/guard.ts';
 import { isBucket } from '../../serving/names.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { allow } from './admission.ts';
-import { type Environment, timeLeft } from './environment.ts';
+import { agreed, type Environment, timeLeft } from './environment.ts';
 import { NAME } from './field-schemas.ts';
 import { accept, CHANGE_QUERY } from './validation.ts';
 
@@ -56,10 +56,9 @@ export const tokenRoutes = new Hono<Environment>()
     await api.addToken(added, timeLeft(c, c.req.valid('query').timeout));
     return c.json({ ...tokenView(added), token } satisfies NewToken, 201);
   })
-  .delete('/:name', allow('access'), accept({ query: CHANGE_QUERY }), async (c) => {
-    await c.env.http.api.removeToken(c.req.param('name'), timeLeft(c, c.req.valid('query').timeout));
-    return c.body(null, 204);
-  });
+  .delete('/:name', allow('access'), accept({ query: CHANGE_QUERY }), (c) =>
+    agreed(c, (api, leftMs) => api.removeToken(c.req.param('name'), leftMs)),
+  );
 
 /** Leaves out the digest. */
 function tokenView({ name, id, rules }: AccessToken): TokenView {

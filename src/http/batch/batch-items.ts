@@ -9,11 +9,18 @@ import { headerBytes } from '../../encoding/header-text.ts';
 import { decodeBase64 } from '../../encoding/json-value.ts';
 import { checkKey } from '../../serving/names.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
-import { checkWriteHeaders, putOf } from '../data/kv-routes.ts';
+import { putOf } from '../data/kv-routes.ts';
 import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
 import { expiryFrom } from '../request/query-parameters.ts';
-import { addMeta, META_PREFIX, noHeaders, type RequestHeaders } from '../request/request-headers.ts';
+import {
+  addMeta,
+  badHeader,
+  checkWriteHeaders,
+  META_PREFIX,
+  noHeaders,
+  type RequestHeaders,
+} from '../request/request-headers.ts';
 import { PROBLEMS } from '../response/response.ts';
 
 /** One read or write, with the headers of the equivalent single request: the same functions validate both. */
@@ -151,7 +158,7 @@ function headerOf(field: string, header: string, text: string): string {
     validateHeaderName(header);
     validateHeaderValue(header, value);
   } catch (error) {
-    throw new StoreError('bad-header', messageOf(error), { field });
+    throw badHeader(field, messageOf(error));
   }
   return value.trim();
 }

@@ -7,8 +7,8 @@ import { readMessagePack } from '../request/message-pack.ts';
 import { batchParameters } from '../request/query-parameters.ts';
 import { collectBody, parseJson } from '../request/request-body.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
+import { badHeader, rejectContentEncoding } from '../request/request-headers.ts';
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
-import { rejectConditionalWrite } from '../request/write-condition.ts';
 import type { Handler, Route } from '../request-runner.ts';
 import { JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
 import { sendBytes } from '../response/response.ts';
@@ -44,12 +44,8 @@ export function batchRoute(http: HttpContext): Route {
     const parameters = batchParameters(ctx.query);
     checkQuorums(http, bucket, parameters);
     rejectItemHeaders(ctx.headers);
-    rejectConditionalWrite(ctx.headers);
-    const { contentType = '', contentEncoding } = ctx.headers;
-    if (contentEncoding !== undefined) {
-      throw new StoreError('unsupported-encoding', 'encoded bodies are not supported', { field: 'Content-Encoding' });
-    }
-    const type = contentType.replace(/\s*;.*/s, '').toLowerCase();
+    rejectContentEncoding(ctx.headers, 'bodies');
+    const type = (ctx.headers.contentType ?? '').replace(/\s*;.*/s, '').toLowerCase();
     const runner = new BatchRunner(http, ctx, bucket, parameters);
     if (type === LINES_TYPE) return streamLines(runner);
     const format = [JSON_FORMAT, MESSAGE_PACK].find((known) => known.type === type);
@@ -63,7 +59,7 @@ export function batchRoute(http: HttpContext): Route {
 /** Ignoring these headers would break retry detection or overwrite values. */
 function rejectItemHeaders({ causalContext, idempotencyKey, meta }: RequestHeaders): void {
   const reject = (field: string, itemField: string): never => {
-    throw new StoreError('bad-header', `in a batch each item has its own ${field}, as \`${itemField}\``, { field });
+    throw badHeader(field, `in a batch each item has its own ${field}, as \`${itemField}\``);
   };
   if (causalContext !== undefined) reject('Causal-Context', 'context');
   if (idempotencyKey !== undefined) reject('Idempotency-Key', 'idempotencyKey');

@@ -1,21 +1,20 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import { bufferOf } from '../../core/bytes.ts';
-import { formatDot } from '../../core/causality/dot.ts';
 import type { Condition } from '../../core/condition.ts';
 import type { Work } from '../../core/semaphore.ts';
 import { shortLived } from '../../core/short-lived.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
 import { PreconditionFailed } from '../../features/linearizable/requests/requests.ts';
-import { ageOf, permissionOf } from '../data/kv-routes.ts';
+import { permissionOf } from '../data/kv-routes.ts';
 import type { HttpContext } from '../http-context.ts';
 import { type batchParameters, TIMEOUT_MS_MAX } from '../request/query-parameters.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
+import { ageOf, type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
 import { writeCondition } from '../request/write-condition.ts';
 import { asStoreError, outcomeOf } from '../request-runner.ts';
-import { etagOf, versionFields } from '../response/representations.ts';
+import { etagOf, siblingFields, versionFields } from '../response/representations.ts';
 import { PROBLEMS } from '../response/response.ts';
 import { type BatchItem, checkOversized, lineError } from './batch-items.ts';
 
@@ -236,9 +235,5 @@ function itemResponse(outcome: ItemOutcome, valueFields: (value: Uint8Array) => 
   if (explain !== undefined) return { status: 200, ...context, explain };
   if (first === undefined) return { status: 204, ...context };
   if (siblings.length === 1) return { status: 200, ...context, ...versionFields(first, valueFields) };
-  const one = (sibling: SiblingView): object => ({
-    dot: formatDot(sibling.dot),
-    ...versionFields(sibling, valueFields),
-  });
-  return { status: 300, ...context, siblings: siblings.map(one) };
+  return { status: 300, ...context, siblings: siblings.map((sibling) => siblingFields(sibling, valueFields)) };
 }

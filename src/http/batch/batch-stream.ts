@@ -41,12 +41,12 @@ class LineStream {
   private slotBytes = 0;
   /** The length of the lines that were read last and contain a change. */
   private writtenBytes = 0;
+  /** Whether the lines that were read last wait for the disk to catch up, so that no more may be read. */
   private isThrottled = false;
-  private isPaused = false;
-  private isInputDone = false;
-  private isDone = false;
-  private isFlushDue = false;
-  private isDraining = false;
+  /** The request's body. It ends first: the lines that were read still get their responses. */
+  private input: 'reading' | 'paused' | 'ended' = 'reading';
+  /** The response. `blocked`: the client has yet to read what was written, and a flush follows when it has. */
+  private output: 'idle' | 'flush-due' | 'blocked' | 'ended' = 'idle';
 
   constructor(
     private readonly runner: BatchRunner,
@@ -80,7 +80,7 @@ class LineStream {
   /** Takes what has arrived, unless reading pauses, and then the end or the failure of the input. */
   private readonly readAvailable = (): void => {
     const { incoming, bodyFailure } = this.runner.ctx;
-    while (!this.isPaused && !this.isInputDone) {
+    while (this.input === 'reading') {
       const chunk: Buffer | null = incoming.read();
       if (chunk !== null) this.read(chunk);
       else if (bodyFailure !== undefined) this.fail(bodyFailure);
@@ -116,7 +116,8 @@ class LineStream {
 
   private throttleWrites(): void {
     if (this.writtenBytes === 0) return;
-    const delay = this.runner.http.writeThrottle.take(this.writtenBytes, { isAbandoned: () => this.isInputDone });
+    const isAbandoned = (): boolean => this.input === 'ended';
+    const delay = this.runner.http.writeThrottle.take(this.writtenBytes, { isAbandoned });
     this.writtenBytes = 0;
     const { incoming } = this.runner.ctx;
     this.isThrottled = delay !== undefined && (!incoming.complete || incoming.readableLength > 0);
@@ -127,21 +128,19 @@ class LineStream {
   }
 
   private fail(error: StoreError): void {
-    if (this.isInputDone) return;
+    if (this.input === 'ended') return;
     this.add(0).outcome = { kind: 'failed', error };
     this.endReading();
   }
 
   private readonly onDisconnect = (): void => {
-    if (this.isInputDone) return;
-    this.isInputDone = true;
-    this.end(new ClientGone());
+    if (this.input !== 'ended') this.end(new ClientGone());
   };
 
   private endReading(): void {
     const { ctx } = this.runner;
-    if (this.isInputDone) return;
-    this.isInputDone = true;
+    if (this.input === 'ended') return;
+    this.input = 'ended';
     ctx.failBody = undefined;
     ctx.incoming.off('readable', this.readAvailable).resume();
     this.flushSoon();
@@ -177,7 +176,7 @@ class LineStream {
   private chargeBudget(slot: Slot, outcome: ItemOutcome): ItemOutcome {
     const { http, ctx } = this.runner;
     const bytes = valueBytesOf(outcome);
-    if (bytes === 0 || this.isDone) return outcome;
+    if (bytes === 0 || this.output === 'ended') return outcome;
     try {
       http.budget.take(ctx, bytes);
     } catch (error) {
@@ -191,18 +190,16 @@ class LineStream {
 
   /** Flushes once for all operations that complete in this event-loop tick. */
   private flushSoon(): void {
-    if (this.isFlushDue || this.isDraining) return;
-    this.isFlushDue = true;
-    setImmediate(() => {
-      this.isFlushDue = false;
-      this.flush();
-    });
+    if (this.output !== 'idle') return;
+    this.output = 'flush-due';
+    setImmediate(() => this.flush());
   }
 
   private flush(): void {
     const { http, ctx } = this.runner;
     const { outgoing, socket } = ctx;
-    if (this.isDone) return;
+    if (this.output === 'ended') return;
+    this.output = 'idle';
     if (socket.destroyed) return this.end(new ClientGone());
     const rejection = http.guard?.rejection(ctx);
     let text = '';
@@ -217,14 +214,10 @@ class LineStream {
     const isTaken = text === '' || outgoing.write(text);
     http.budget.hold(ctx, this.slotBytes + this.splitter.bufferedBytes + (isTaken ? 0 : text.length));
     if (!isTaken) {
-      this.isDraining = true;
-      void drained(socket, http.options.clock).then(() => {
-        this.isDraining = false;
-        this.flush();
-      });
-    }
-    if (!this.isDraining && this.slots[0]?.outcome !== undefined) this.flushSoon();
-    if (this.isInputDone && this.slots.length === 0 && !this.isDraining) {
+      this.output = 'blocked';
+      void drained(socket, http.options.clock).then(() => this.flush());
+    } else if (this.slots[0]?.outcome !== undefined) this.flushSoon();
+    else if (this.input === 'ended' && this.slots.length === 0) {
       outgoing.end();
       this.end();
     }
@@ -233,20 +226,19 @@ class LineStream {
 
   /** Pauses or resumes reading. While it is paused, the client's connection may be idle. */
   private applyBackpressure(): void {
-    if (this.isInputDone) return;
+    if (this.input === 'ended') return;
     const { ctx } = this.runner;
     const isFull = this.slots.length >= BATCH_ITEMS_MAX || this.slotBytes > BATCH_BYTES_MAX;
-    const mustWait = this.isDraining || this.isThrottled || isFull;
-    if (mustWait === this.isPaused) return;
-    this.isPaused = mustWait;
-    ctx.failBody = mustWait ? undefined : this.failInput;
+    const input = this.output === 'blocked' || this.isThrottled || isFull ? 'paused' : 'reading';
+    if (input === this.input) return;
+    this.input = input;
+    ctx.failBody = input === 'paused' ? undefined : this.failInput;
     this.readAvailable();
   }
 
   private end(error?: ClientGone): void {
-    if (this.isDone) return;
-    this.isDone = true;
-    this.isInputDone = true;
+    this.input = 'ended';
+    this.output = 'ended';
     this.runner.ctx.failBody = undefined;
     this.runner.ctx.abortStream = undefined;
     this.runner.ctx.onDisconnect = undefined;

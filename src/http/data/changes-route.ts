@@ -18,6 +18,7 @@ import { ResponseChunk, type ResponseStream, sendStream } from '../response/resp
 const FEEDS_MAX = 1000;
 /** The cursor of 65,536 partitions takes at most 4 MiB. */
 const CURSOR_BYTES_MAX = 8 * 1024 * 1024;
+export const CURSOR_BODY = z.strictObject({ since: z.string() });
 const RETRY_MS = 500;
 /** Heartbeat interval. A client considers a node dead that is silent for much longer. */
 const HEARTBEAT_MS = 5000;
@@ -34,28 +35,14 @@ export function changesRoutes(http: HttpContext): { readonly GET: Route; readonl
     bucket: decodeBucket(path.slice(FEED_PREFIX.length)),
     prefix: parametersOf(query).prefix ?? '',
   });
-  const follow = (ctx: RequestContext, since: string | undefined): Promise<void> => {
-    const { prefix, values, since: given = 'now' } = parametersOf(ctx.query);
+  const serve = async (ctx: RequestContext): Promise<void> => {
+    if (ctx.method !== 'POST') rejectBody(ctx);
+    const body = ctx.method === 'POST' ? await readJson(http, ctx, CURSOR_BODY, CURSOR_BYTES_MAX) : undefined;
+    const { prefix, values, since = 'now' } = parametersOf(ctx.query);
     const bucket = decodeBucket(ctx.path.slice(FEED_PREFIX.length));
-    const last = ctx.headers.lastEventId;
-    return serveFeed(http, ctx, { bucket, prefix, values, since: since ?? last ?? given });
+    await serveFeed(http, ctx, { bucket, prefix, values, since: body?.since ?? ctx.headers.lastEventId ?? since });
   };
-  return {
-    GET: {
-      permission,
-      serve: async (ctx) => {
-        rejectBody(ctx);
-        await follow(ctx, undefined);
-      },
-    },
-    POST: {
-      permission,
-      serve: async (ctx) => {
-        const { since } = await readJson(http, ctx, z.strictObject({ since: z.string() }), CURSOR_BYTES_MAX);
-        await follow(ctx, since);
-      },
-    },
-  };
+  return { GET: { permission, serve }, POST: { permission, serve } };
 }
 
 function parametersOf(query: string | undefined): Omit<FeedQuery, 'bucket' | 'since'> & { since: string | undefined } {

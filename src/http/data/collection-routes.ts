@@ -13,6 +13,7 @@ import { batchBytesMax } from '../http-limits.ts';
 import { badParameter, writeParameters } from '../request/query-parameters.ts';
 import { badBody, collectBody, parseJson, tooManyValues } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
+import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, COLLECTIONS_PREFIX } from '../request/request-target.ts';
 import { writeCondition } from '../request/write-condition.ts';
 import { methodNotAllowed, type Route, type Router } from '../request-runner.ts';
@@ -20,7 +21,7 @@ import { isoDate, LINES_TYPE } from '../response/representations.ts';
 import { problemText, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
 import { fencingHeaders, respondToWrite } from './kv-response.ts';
-import { checkWriteHeaders, permissionOf, putOf, readRequest, writeRequest } from './kv-routes.ts';
+import { permissionOf, putOf, readRequest, writeRequest } from './kv-routes.ts';
 
 /** The most members in one piece. A larger piece would block the key's coordinator for too long. */
 const PIECE_MEMBERS_MAX = 10_000;
@@ -109,8 +110,7 @@ async function write(http: HttpContext, ctx: RequestContext): Promise<void> {
   const parameters = writeParameters(ctx.query, 'POST');
   if (parameters.returnValue) throw badParameter('returnvalue', 'is unknown here');
   checkWriteHeaders(headers);
-  if (headers.meta !== undefined)
-    throw new StoreError('bad-header', 'a piece has no metadata', { field: `Quorate-Meta-${headers.meta[0]?.[0]}` });
+  rejectMeta(headers, 'piece');
   if (typeOfPlain(headers.contentType ?? '') === 'string') {
     const detail = `expected one of ${Object.values(CONTENT_TYPES).join(', ')}`;
     throw new StoreError('unsupported-media-type', detail, { field: 'Content-Type' });
@@ -120,7 +120,7 @@ async function write(http: HttpContext, ctx: RequestContext): Promise<void> {
   const put = putOf(headers, await collectBody(http, ctx, batchBytesMax(http.options.limits)));
   const piece = pieceIn(put);
   const request = writeRequest(http, ctx, address, parameters, put, condition);
-  respondToWrite(http, ctx, await writePiece(http, { ...request, piece, replaces: ctx.method === 'PUT' }), undefined);
+  respondToWrite(http, ctx, await writePiece(http, { ...request, piece, replaces: ctx.method === 'PUT' }));
 }
 
 /** Errors: `bad-body`, `value-too-large`. */

@@ -8,11 +8,12 @@ import { operationBytesMax } from '../http-limits.ts';
 import { badParameter, writeParameters } from '../request/query-parameters.ts';
 import { badBody, readJson } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
+import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, TYPES_PREFIX } from '../request/request-target.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
 import { methodNotAllowed, type Route, type Router } from '../request-runner.ts';
 import { respondToRead, respondToWrite } from './kv-response.ts';
-import { checkWriteHeaders, permissionOf, readRequest, writeRequest } from './kv-routes.ts';
+import { permissionOf, readRequest, writeRequest } from './kv-routes.ts';
 
 /** The routes of CRDTs (counters, sets and maps): every path below `/v1/types/`. */
 export function crdtRoutes(http: HttpContext): Router {
@@ -49,18 +50,13 @@ async function change(http: HttpContext, ctx: RequestContext, type: CrdtType, at
   const parameters = writeParameters(ctx.query, 'POST');
   checkWriteHeaders(headers);
   rejectConditionalWrite(headers);
-  if (headers.meta !== undefined)
-    throw new StoreError('bad-header', `a ${type} has no metadata`, { field: `Quorate-Meta-${headers.meta[0]?.[0]}` });
+  rejectMeta(headers, type);
   const sent = await readJson(http, ctx, z.unknown(), operationBytesMax(http.options.limits));
   const change = { kind: 'operate', operation: { type, steps: CRDT_RULES[type].read(sent, badBody) } } as const;
   const result = await http.api.keys.write(writeRequest(http, ctx, { bucket, key }, parameters, change, undefined));
   const { siblings } = result;
-  respondToWrite(
-    http,
-    ctx,
-    siblings === undefined ? result : { ...result, siblings: ofType(siblings, type) },
-    undefined,
-  );
+  const returned = siblings === undefined ? result : { ...result, siblings: ofType(siblings, type) };
+  respondToWrite(http, ctx, returned);
 }
 
 /** The one value of this type. Errors: wrong-type, if the key has only others. */

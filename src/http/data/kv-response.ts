@@ -56,12 +56,7 @@ export function respondToRead(http: HttpContext, ctx: RequestContext, result: Ge
  * Responds to a write: 204, 201 for a new key, the explanation, or the value as a GET would return it. The write was
  * applied, so nothing here may fail. A client that has lost its permission meanwhile sees no other values.
  */
-export function respondToWrite(
-  http: HttpContext,
-  ctx: RequestContext,
-  result: WriteResult,
-  location: string | undefined,
-): void {
+export function respondToWrite(http: HttpContext, ctx: RequestContext, result: WriteResult, location?: string): void {
   const headers = http.newHeaders();
   const { quorum } = result;
   const isVisible = result.siblings !== undefined && http.guard?.rejection(ctx) === undefined;

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { StoreError } from '../../contracts/errors.ts';
 import type { Clock, Random } from '../../contracts/ports.ts';
 import type { GetRequest, WriteRequest } from '../../coordinator/api.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
@@ -7,11 +6,10 @@ import type { Condition } from '../../core/condition.ts';
 import { DELETE, type KeyChange, type Put, TOUCH } from '../../core/key-change.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
 import type { HttpContext } from '../http-context.ts';
-import { CONTENT_TYPE_BYTES_MAX, CONTEXT_CHARS_MAX, IDEMPOTENCY_KEY_BYTES_MAX } from '../http-limits.ts';
 import { readParameters, TIMEOUT_MS_MAX, touchParameters, writeParameters } from '../request/query-parameters.ts';
 import { collectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
+import { ageOf, badHeader, checkWriteHeaders, type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
 import { decodeBucket, KV_PREFIX, kvAddress, kvPath, namesKey, type ObjectAddress } from '../request/request-target.ts';
 import { rejectConditionalRead, writeCondition } from '../request/write-condition.ts';
 import { methodNotAllowed, type Route, type Router, rejectBody } from '../request-runner.ts';
@@ -34,7 +32,7 @@ export function kvRoutes(http: HttpContext): Router {
   };
   const remove: Route = { permission: put.permission, serve: (ctx) => change(http, ctx, 'DELETE') };
   const patch: Route = { permission: put.permission, serve: (ctx) => touch(http, ctx) };
-  const keys: Route = { permission: listPermission, serve: (ctx) => list(http, ctx) };
+  const keys: Route = { permission: listPermission, serve: (ctx) => serveList(http, ctx) };
   const post: Route = {
     permission: ({ path }) => ({ kind: 'write', bucket: bucketIn(path), prefix: '' }),
     serve: (ctx) => create(http, ctx),
@@ -70,11 +68,6 @@ export function readRequest(http: HttpContext, ctx: RequestContext, { bucket, ke
   return { bucket, key, timeoutMs, r, pr, sloppy, dot, explain, traceparent };
 }
 
-function list(http: HttpContext, ctx: RequestContext): Promise<void> {
-  rejectConditionalRead(ctx.headers);
-  return serveList(http, ctx);
-}
-
 async function change(http: HttpContext, ctx: RequestContext, method: 'PUT' | 'DELETE'): Promise<void> {
   const address = kvAddress(ctx.path);
   const parameters = writeParameters(ctx.query, method);
@@ -84,7 +77,7 @@ async function change(http: HttpContext, ctx: RequestContext, method: 'PUT' | 'D
   const change =
     method === 'PUT' ? putOf(ctx.headers, await collectValue(http, ctx, address.bucket, address.key)) : DELETE;
   const request = writeRequest(http, ctx, address, parameters, change, condition);
-  respondToWrite(http, ctx, await http.api.keys.write(request), undefined);
+  respondToWrite(http, ctx, await http.api.keys.write(request));
 }
 
 /** Changes only the expiry of the key's values. */
@@ -94,15 +87,12 @@ async function touch(http: HttpContext, ctx: RequestContext): Promise<void> {
   checkWriteHeaders(ctx.headers);
   rejectBody(ctx);
   const { causalContext, ifNoneMatch, meta } = ctx.headers;
-  const [field] =
-    Object.entries({ 'Causal-Context': causalContext, 'If-None-Match': ifNoneMatch, 'Quorate-Meta-*': meta }).find(
-      ([, value]) => value !== undefined,
-    ) ?? [];
-  if (field !== undefined)
-    throw new StoreError('bad-header', `${field}: expected none, since PATCH changes only the expiry`, { field });
+  const unwanted = { 'Causal-Context': causalContext, 'If-None-Match': ifNoneMatch, 'Quorate-Meta-*': meta };
+  for (const [field, value] of Object.entries(unwanted))
+    if (value !== undefined) throw badHeader(field, `${field}: expected none, since PATCH changes only the expiry`);
   const condition = writeCondition(http, address.bucket, ctx.headers);
   const request = writeRequest(http, ctx, address, parameters, TOUCH, condition);
-  respondToWrite(http, ctx, await http.api.keys.write({ ...request, r: parameters.r }), undefined);
+  respondToWrite(http, ctx, await http.api.keys.write({ ...request, r: parameters.r }));
 }
 
 async function create(http: HttpContext, ctx: RequestContext): Promise<void> {
@@ -113,10 +103,8 @@ async function create(http: HttpContext, ctx: RequestContext): Promise<void> {
   const change = putOf(ctx.headers, await collectValue(http, ctx, bucket));
   const { idempotencyKey } = ctx.headers;
   const { clock, random } = http.options;
-  const address = {
-    bucket,
-    key: idempotencyKey === undefined ? serverKey(clock, random) : idempotentKey(idempotencyKey),
-  };
+  const key = idempotencyKey === undefined ? serverKey(clock, random) : idempotentKey(idempotencyKey);
+  const address = { bucket, key };
   const request = writeRequest(http, ctx, address, parameters, change, condition);
   respondToWrite(http, ctx, await http.api.keys.write(request), kvPath(address));
 }
@@ -191,30 +179,4 @@ export function putOf({ contentType = '', meta = NO_META }: RequestHeaders, valu
 export function defaultTimeoutMs(http: HttpContext, valueBytes: number): number {
   const valueMs = (valueBytes / MIB) * 1000;
   return Math.min(TIMEOUT_MS_MAX, http.options.limits.requestTimeoutMs + Math.floor(valueMs));
-}
-
-/** How long ago the write was first sent, in ms. Errors: `bad-header`. */
-export function ageOf({ idempotencyAge }: RequestHeaders): number | undefined {
-  if (idempotencyAge === undefined) return undefined;
-  if (/^\d{1,10}$/.test(idempotencyAge)) return Number(idempotencyAge);
-  throw new StoreError('bad-header', 'Idempotency-Age is a number of milliseconds', { field: 'Idempotency-Age' });
-}
-
-export function checkWriteHeaders(headers: RequestHeaders): void {
-  if (headers.contentEncoding !== undefined) {
-    throw new StoreError('unsupported-encoding', 'encoded values are not supported', { field: 'Content-Encoding' });
-  }
-  const { causalContext = '-', contentType = '', idempotencyKey = '-' } = headers;
-  if (idempotencyKey === '' || idempotencyKey.length > IDEMPOTENCY_KEY_BYTES_MAX) {
-    const detail = `Idempotency-Key has 1 to ${IDEMPOTENCY_KEY_BYTES_MAX} bytes`;
-    throw new StoreError('bad-header', detail, { field: 'Idempotency-Key' });
-  }
-  if (causalContext.length > CONTEXT_CHARS_MAX || !/^[A-Za-z0-9_-]+$/.test(causalContext)) {
-    throw new StoreError('bad-context', 'the context is too long or not valid base64url', { field: 'Causal-Context' });
-  }
-  if (contentType.length > CONTENT_TYPE_BYTES_MAX) {
-    throw new StoreError('bad-header', `Content-Type is over ${CONTENT_TYPE_BYTES_MAX} bytes`, {
-      field: 'Content-Type',
-    });
-  }
 }

@@ -5,6 +5,7 @@ import type { HttpContext } from '../http-context.ts';
 import { LIST_LIMIT_MAX, listParameters } from '../request/query-parameters.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { decodeBucket, KV_PREFIX } from '../request/request-target.ts';
+import { rejectConditionalRead } from '../request/write-condition.ts';
 import { rejectBody } from '../request-runner.ts';
 import { JSON_TYPE, LINES_TYPE, listedEtag, preferredType, siblingJson } from '../response/representations.ts';
 import { sendBytes, sendEmpty, sendHead } from '../response/response.ts';
@@ -19,6 +20,7 @@ export function listPermission({ path, query }: RequestContext): Permission {
 }
 
 export async function serveList(http: HttpContext, ctx: RequestContext): Promise<void> {
+  rejectConditionalRead(ctx.headers);
   const bucket = decodeBucket(ctx.path.slice(KV_PREFIX.length));
   const { limit, timeoutMs = http.options.limits.requestTimeoutMs, ...query } = listParameters(ctx.query);
   rejectBody(ctx);

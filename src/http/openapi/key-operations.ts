@@ -1,6 +1,8 @@
 /** The operations of the routes that bypass Hono: keys, types, collections, batches and change feeds. */
+
 import { z } from 'zod';
 import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
+import { CURSOR_BODY } from '../data/changes-route.ts';
 import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from '../request/request-target.ts';
 import { DEFAULT_CONTENT_TYPE, EVENTS_TYPE, JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
 import { PROBLEM_TYPE } from '../response/response.ts';
@@ -92,14 +94,14 @@ const withLocation = (response: OperationResponse): OperationResponse => ({
 });
 
 const KEY_QUERY = { ...READ_QUERY, dot: z.string().describe('Return only the value with this `dot`.') };
-const KEY_PATH = `${KV_PREFIX}{bucket}/{key}`;
+const ofKey = { path: `${KV_PREFIX}{bucket}/{key}`, tag: 'keys' } as const;
+const ofBucket = { path: `${KV_PREFIX}{bucket}`, tag: 'keys' } as const;
 
 const KEYS: readonly Operation[] = [
   {
+    ...ofKey,
     method: 'GET',
-    path: KEY_PATH,
     id: 'getKey',
-    tag: 'keys',
     summary: 'Read a key',
     right: 'read',
     query: KEY_QUERY,
@@ -107,10 +109,9 @@ const KEYS: readonly Operation[] = [
     responses: { 200: value, ...SIBLING_RESPONSES, ...MISSES },
   },
   {
+    ...ofKey,
     method: 'PUT',
-    path: KEY_PATH,
     id: 'putKey',
-    tag: 'keys',
     summary: 'Write a key',
     description: METADATA,
     right: 'write',
@@ -120,10 +121,9 @@ const KEYS: readonly Operation[] = [
     responses: { 204: written, 200: returned, ...SIBLING_RESPONSES, 412: conditionFailed },
   },
   {
+    ...ofKey,
     method: 'PATCH',
-    path: KEY_PATH,
     id: 'touchKey',
-    tag: 'keys',
     summary: 'Change when a value expires, without sending it again',
     description:
       "Without `ttl` and `expires`, the bucket's `ttl` applies. Only linearizable buckets take `Idempotency-Key`.",
@@ -133,10 +133,9 @@ const KEYS: readonly Operation[] = [
     responses: { 204: written, 412: conditionFailed },
   },
   {
+    ...ofKey,
     method: 'DELETE',
-    path: KEY_PATH,
     id: 'deleteKey',
-    tag: 'keys',
     summary: 'Delete a key, whether it exists or not',
     right: 'write',
     query: DELETE_QUERY,
@@ -144,10 +143,9 @@ const KEYS: readonly Operation[] = [
     responses: { 204: written, 200: explained, 412: conditionFailed },
   },
   {
+    ...ofBucket,
     method: 'POST',
-    path: `${KV_PREFIX}{bucket}`,
     id: 'createKey',
-    tag: 'keys',
     summary: 'Write to a new key that the server chooses',
     description: METADATA,
     right: 'write',
@@ -157,10 +155,9 @@ const KEYS: readonly Operation[] = [
     responses: { 201: withLocation(written), 200: withLocation(returned) },
   },
   {
+    ...ofBucket,
     method: 'GET',
-    path: `${KV_PREFIX}{bucket}`,
     id: 'listKeys',
-    tag: 'keys',
     summary: 'List the keys of a bucket, in order',
     right: 'read',
     query: LIST_QUERY,
@@ -272,7 +269,7 @@ const CHANGES: readonly Operation[] = [
     method: 'POST',
     id: 'resumeChanges',
     summary: 'Follow the changes of a bucket from a cursor that is too long for a URL',
-    body: { [JSON_TYPE]: z.strictObject({ since: z.string() }) },
+    body: { [JSON_TYPE]: CURSOR_BODY },
   },
 ];
 

@@ -1,4 +1,4 @@
-import type { z } from 'zod';
+import { z } from 'zod';
 
 /**
  * Names a schema in the description, and makes the compiler check that it describes the type `T`: both must have the
@@ -8,6 +8,14 @@ import type { z } from 'zod';
 export function schemaOf<T>() {
   return <Schema extends z.ZodType>(id: string, schema: Schema & Check<AsJson<T>, AsJson<z.output<Schema>>>): Schema =>
     schema.meta({ id });
+}
+
+/** {@link schemaOf} for an object with these fields. */
+export function objectOf<T>() {
+  return <Shape extends z.ZodRawShape>(
+    id: string,
+    shape: Shape & Check<AsJson<T>, AsJson<z.output<z.ZodObject<Shape>>>>,
+  ) => z.object<Shape>(shape).meta({ id });
 }
 
 type Check<A, B> = IsSame<A, B> extends true ? unknown : { readonly differsIn: Differences<A, B> };

@@ -1,4 +1,5 @@
 /** The responses of the admin routes. The comments of their types, and so the client reference, explain the fields. */
+
 import { z } from 'zod';
 import type {
   BucketsView,
@@ -30,7 +31,7 @@ import type { StagedChange } from '../../core/cluster/cluster-state.ts';
 import { LEVEL_WORDS, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { STAGED_CHANGE } from '../admin/cluster-routes.ts';
 import { EXPLANATION } from './explanation-schemas.ts';
-import { schemaOf } from './schema-of.ts';
+import { objectOf, schemaOf } from './schema-of.ts';
 
 const text = z.string();
 const texts = z.array(text);
@@ -60,263 +61,229 @@ export const EFFECTIVE_PROPERTIES = schemaOf<EffectiveProperties>()(
 );
 const BUCKET_PROPERTIES = schemaOf<BucketProperties>()('BucketProperties', properties.partial());
 
-export const BUCKETS = schemaOf<BucketsView>()(
-  'BucketsView',
-  z.object({
-    buckets: z.array(z.object({ bucket: text, properties: BUCKET_PROPERTIES })),
-    others: texts,
-    complete: z.boolean(),
-    deleting: texts.optional(),
-    usage: z.array(schemaOf<BucketUsage>()('BucketUsage', usage)).optional(),
-    missingPartitions: int.optional(),
-    next: text.optional(),
-  }),
-);
+export const BUCKETS = objectOf<BucketsView>()('BucketsView', {
+  buckets: z.array(z.object({ bucket: text, properties: BUCKET_PROPERTIES })),
+  others: texts,
+  complete: z.boolean(),
+  deleting: texts.optional(),
+  usage: z.array(schemaOf<BucketUsage>()('BucketUsage', usage)).optional(),
+  missingPartitions: int.optional(),
+  next: text.optional(),
+});
 
 const rights = z.object({ read: texts, write: texts, metrics: z.boolean(), admin: z.boolean() });
 const token = rights.extend({ name: text, id: text });
 
-export const TOKENS = schemaOf<TokensView>()(
-  'TokensView',
-  z.object({ tokens: z.array(schemaOf<TokenView>()('TokenView', token)) }),
-);
+export const TOKENS = objectOf<TokensView>()('TokensView', {
+  tokens: z.array(schemaOf<TokenView>()('TokenView', token)),
+});
 export const NEW_TOKEN = schemaOf<NewToken>()('NewToken', token.extend({ token: text }));
 
 const STAGED_CHANGES = z.array(schemaOf<StagedChange>()('StagedChange', STAGED_CHANGE));
 
 const CLIENT_ADDRESS = z.object({ host: text, http: int });
 
-const MEMBER = schemaOf<ClusterView['members'][number]>()(
-  'Member',
-  z.object({
-    id: text,
-    number: int.nullable(),
-    zone: text,
-    machine: text.optional(),
-    weight: number,
-    host: text,
-    http: int,
-    rpc: int,
-    announced: CLIENT_ADDRESS.optional(),
-    internal: CLIENT_ADDRESS.optional(),
-    state: z.enum(['active', 'joining', 'leaving', 'down', 'waiting']),
-    seenAs: z.enum(['up', 'suspect', 'down']),
-    trouble: z.enum(['paused', 'busy', 'slow-disk', 'slow-network', 'receives-nothing', 'sends-nothing']).optional(),
-  }),
-);
+const MEMBER = objectOf<ClusterView['members'][number]>()('Member', {
+  id: text,
+  number: int.nullable(),
+  zone: text,
+  machine: text.optional(),
+  weight: number,
+  host: text,
+  http: int,
+  rpc: int,
+  announced: CLIENT_ADDRESS.optional(),
+  internal: CLIENT_ADDRESS.optional(),
+  state: z.enum(['active', 'joining', 'leaving', 'down', 'waiting']),
+  seenAs: z.enum(['up', 'suspect', 'down']),
+  trouble: z.enum(['paused', 'busy', 'slow-disk', 'slow-network', 'receives-nothing', 'sends-nothing']).optional(),
+});
 
-export const CLUSTER = schemaOf<ClusterView>()(
-  'ClusterView',
-  z.object({
-    creation: text.optional(),
-    cluster: text,
-    epoch: int,
-    leader: text.nullable(),
-    n: int,
-    partitions: int,
-    settings: z.object({ r: QUORUM_LEVEL, w: QUORUM_LEVEL, durability: z.enum(['flush', 'os']) }),
-    localQuorums: z.literal(true).optional(),
-    members: z.array(MEMBER),
-    staged: STAGED_CHANGES,
-    sharedMachines: z.object({ partitions: int, withoutQuorum: int, hasMixedZones: z.boolean() }).optional(),
-    access: z.object({ closed: z.boolean(), waitsFor: texts }).optional(),
-    processes: texts.optional(),
-    rights: schemaOf<TokenRights>()('TokenRights', rights).optional(),
-    problems: texts,
-  }),
-);
+export const CLUSTER = objectOf<ClusterView>()('ClusterView', {
+  creation: text.optional(),
+  cluster: text,
+  epoch: int,
+  leader: text.nullable(),
+  n: int,
+  partitions: int,
+  settings: z.object({ r: QUORUM_LEVEL, w: QUORUM_LEVEL, durability: z.enum(['flush', 'os']) }),
+  localQuorums: z.literal(true).optional(),
+  members: z.array(MEMBER),
+  staged: STAGED_CHANGES,
+  sharedMachines: z.object({ partitions: int, withoutQuorum: int, hasMixedZones: z.boolean() }).optional(),
+  access: z.object({ closed: z.boolean(), waitsFor: texts }).optional(),
+  processes: texts.optional(),
+  rights: schemaOf<TokenRights>()('TokenRights', rights).optional(),
+  problems: texts,
+});
 
-export const HEALTH = schemaOf<HealthView>()(
-  'HealthView',
-  z.object({
-    node: text,
-    epoch: int,
-    status: z.enum(['ok', 'degraded', 'failing']),
-    summary: text,
-    problems: z.array(z.object({ problem: text, effect: text, action: text })),
-  }),
-);
+export const HEALTH = objectOf<HealthView>()('HealthView', {
+  node: text,
+  epoch: int,
+  status: z.enum(['ok', 'degraded', 'failing']),
+  summary: text,
+  problems: z.array(z.object({ problem: text, effect: text, action: text })),
+});
 
-const NODE_STATE = schemaOf<NodeState>()(
-  'NodeState',
-  z.object({
-    node: text,
-    requestsPerS: number,
-    cpu: number.nullable(),
-    memoryBytes: number.nullable(),
-    objects: int,
-    dataBytes: number,
-    diskFreeBytes: number.nullable(),
-    diskBytes: number.nullable(),
-    hints: int,
-    divergentPartitions: int,
-    catchingUp: int,
-    uptimeS: number,
-    version: text,
-    secrets: texts.optional(),
-  }),
-);
+const NODE_STATE = objectOf<NodeState>()('NodeState', {
+  node: text,
+  requestsPerS: number,
+  cpu: number.nullable(),
+  memoryBytes: number.nullable(),
+  objects: int,
+  dataBytes: number,
+  diskFreeBytes: number.nullable(),
+  diskBytes: number.nullable(),
+  hints: int,
+  divergentPartitions: int,
+  catchingUp: int,
+  uptimeS: number,
+  version: text,
+  secrets: texts.optional(),
+});
 
-export const NODES = schemaOf<NodesView>()(
-  'NodesView',
-  z.object({ nodes: z.array(z.union([NODE_STATE, z.object({ node: text, failed: text })])) }),
-);
+export const NODES = objectOf<NodesView>()('NodesView', {
+  nodes: z.array(z.union([NODE_STATE, z.object({ node: text, failed: text })])),
+});
 
-export const RING = schemaOf<RingView>()(
-  'RingView',
-  z.object({ epoch: int, partitions: z.array(z.object({ partition: int, owners: texts, next: texts.nullable() })) }),
-);
+export const RING = objectOf<RingView>()('RingView', {
+  epoch: int,
+  partitions: z.array(z.object({ partition: int, owners: texts, next: texts.nullable() })),
+});
 
-export const KEY_PLACEMENT = schemaOf<KeyPlacement>()(
-  'KeyPlacement',
-  z.object({ epoch: int, partition: int, owners: texts, preferenceList: texts }),
-);
+export const KEY_PLACEMENT = objectOf<KeyPlacement>()('KeyPlacement', {
+  epoch: int,
+  partition: int,
+  owners: texts,
+  preferenceList: texts,
+});
 
 const beforeAndAfter = <Schema extends z.ZodType>(schema: Schema) => z.object({ before: schema, after: schema });
 const HOLDING = schemaOf<Holding>()('Holding', z.object({ partitions: int, share: number }));
 
-const PLAN_WARNING = schemaOf<PlanWarning>()(
-  'PlanWarning',
-  z.object({
-    code: z.enum([
-      'impossible',
-      'quorum-above-n',
-      'quorums-apart',
-      'dead-is-up',
-      'leaving-is-down',
-      'joining-is-down',
-      'owner-is-down',
-      'quorum-loss',
-      'already-changing',
-      'size-unknown',
-      'disk-space',
-    ]),
-    detail: text,
-    prevents: z.boolean(),
-    bucket: text.optional(),
-  }),
-);
+const PLAN_WARNING = objectOf<PlanWarning>()('PlanWarning', {
+  code: z.enum([
+    'impossible',
+    'quorum-above-n',
+    'quorums-apart',
+    'dead-is-up',
+    'leaving-is-down',
+    'joining-is-down',
+    'owner-is-down',
+    'quorum-loss',
+    'already-changing',
+    'size-unknown',
+    'disk-space',
+  ]),
+  detail: text,
+  prevents: z.boolean(),
+  bucket: text.optional(),
+});
 
-export const PLAN = schemaOf<PlanView>()(
-  'PlanView',
-  z.object({
-    epoch: int,
-    changes: STAGED_CHANGES,
-    moves: z.array(z.object({ partition: int, from: texts, to: texts, bytes: number.nullable() })),
-    bytes: number,
-    space: z.record(text, z.object({ neededBytes: number, availableBytes: number.nullable() })).optional(),
-    balance: z.record(text, beforeAndAfter(HOLDING)),
-    zones: z.record(text, beforeAndAfter(HOLDING)),
-    spread: beforeAndAfter(int),
-    machines: beforeAndAfter(int).optional(),
-    warnings: z.array(PLAN_WARNING),
-  }),
-);
+export const PLAN = objectOf<PlanView>()('PlanView', {
+  epoch: int,
+  changes: STAGED_CHANGES,
+  moves: z.array(z.object({ partition: int, from: texts, to: texts, bytes: number.nullable() })),
+  bytes: number,
+  space: z.record(text, z.object({ neededBytes: number, availableBytes: number.nullable() })).optional(),
+  balance: z.record(text, beforeAndAfter(HOLDING)),
+  zones: z.record(text, beforeAndAfter(HOLDING)),
+  spread: beforeAndAfter(int),
+  machines: beforeAndAfter(int).optional(),
+  warnings: z.array(PLAN_WARNING),
+});
 
-export const TRANSFERS = schemaOf<TransfersView>()(
-  'TransfersView',
-  z.object({
-    transfers: z.array(
-      z.object({
-        partition: int,
-        from: text.nullable(),
-        to: text.nullable(),
-        bytes: number.nullable(),
-        doneBytes: number,
-        bytesPerSecond: number,
-        waitsFor: text.nullable(),
-      }),
-    ),
-  }),
-);
+export const TRANSFERS = objectOf<TransfersView>()('TransfersView', {
+  transfers: z.array(
+    z.object({
+      partition: int,
+      from: text.nullable(),
+      to: text.nullable(),
+      bytes: number.nullable(),
+      doneBytes: number,
+      bytesPerSecond: number,
+      waitsFor: text.nullable(),
+    }),
+  ),
+});
 
 const PERCENTILES = schemaOf<Percentiles>()('Percentiles', z.object({ p50Ms: number, p99Ms: number }));
 
-const QUORUM_ROW = schemaOf<QuorumRow>()(
-  'QuorumRow',
-  z.object({
-    r: int,
-    w: int,
-    read: PERCENTILES,
-    write: PERCENTILES,
-    survives: z.object({ reads: int, writes: int }),
-    stale: z.array(z.object({ afterMs: number, probability: number, writtenBack: number })),
-  }),
-);
+const QUORUM_ROW = objectOf<QuorumRow>()('QuorumRow', {
+  r: int,
+  w: int,
+  read: PERCENTILES,
+  write: PERCENTILES,
+  survives: z.object({ reads: int, writes: int }),
+  stale: z.array(z.object({ afterMs: number, probability: number, writtenBack: number })),
+});
 
-export const QUORUMS = schemaOf<QuorumsView>()(
-  'QuorumsView',
-  z.object({
-    node: text,
-    n: int,
-    model: z.literal('store'),
-    samples: int,
-    runs: int,
-    rows: z.array(QUORUM_ROW),
-    waitsFor: texts,
-    aim: z
-      .object({ stale: number, afterMs: number, readsMs: number, writesMs: number, survives: int })
-      .partial()
-      .optional(),
-    best: z.object({ r: int, w: int }).nullable().optional(),
-  }),
-);
+export const QUORUMS = objectOf<QuorumsView>()('QuorumsView', {
+  node: text,
+  n: int,
+  model: z.literal('store'),
+  samples: int,
+  runs: int,
+  rows: z.array(QUORUM_ROW),
+  waitsFor: texts,
+  aim: z
+    .object({ stale: number, afterMs: number, readsMs: number, writesMs: number, survives: int })
+    .partial()
+    .optional(),
+  best: z.object({ r: int, w: int }).nullable().optional(),
+});
 
 const latencies = z.array(number.nullable());
-const REQUEST_STEPS = schemaOf<RequestSteps>()(
-  'RequestSteps',
-  z.object({ count: z.array(int), errors: z.array(int), p50Ms: latencies, p99Ms: latencies }),
-);
+const REQUEST_STEPS = objectOf<RequestSteps>()('RequestSteps', {
+  count: z.array(int),
+  errors: z.array(int),
+  p50Ms: latencies,
+  p99Ms: latencies,
+});
 
-export const REQUESTS = schemaOf<RequestsView>()(
-  'RequestsView',
-  z.object({
-    node: text,
-    from: time,
-    stepS: number,
-    reads: REQUEST_STEPS,
-    writes: REQUEST_STEPS,
-    slow: z.array(
-      z.object({
-        at: time,
-        kind: z.enum(['read', 'write']),
-        bucket: text,
-        key: text,
-        ms: number,
-        outcome: text,
-        explain: EXPLANATION.optional(),
-      }),
-    ),
-  }),
-);
+export const REQUESTS = objectOf<RequestsView>()('RequestsView', {
+  node: text,
+  from: time,
+  stepS: number,
+  reads: REQUEST_STEPS,
+  writes: REQUEST_STEPS,
+  slow: z.array(
+    z.object({
+      at: time,
+      kind: z.enum(['read', 'write']),
+      bucket: text,
+      key: text,
+      ms: number,
+      outcome: text,
+      explain: EXPLANATION.optional(),
+    }),
+  ),
+});
 
-export const SYNC = schemaOf<SyncView>()(
-  'SyncView',
-  z.object({
-    node: text,
-    oldestMs: number.nullable(),
-    unheard: int,
-    partitions: z.array(z.object({ partition: int, peer: text, missingHere: int, missingThere: int, forMs: number })),
-  }),
-);
+export const SYNC = objectOf<SyncView>()('SyncView', {
+  node: text,
+  oldestMs: number.nullable(),
+  unheard: int,
+  partitions: z.array(z.object({ partition: int, peer: text, missingHere: int, missingThere: int, forMs: number })),
+});
 
-export const HINTS = schemaOf<HintsView>()(
-  'HintsView',
-  z.object({
-    bytes: int,
-    bytesMax: int,
-    refused: int,
-    damaged: int,
-    targets: z.array(z.object({ target: text, count: int, bytes: int, oldestMs: number })),
-  }),
-);
+export const HINTS = objectOf<HintsView>()('HintsView', {
+  bytes: int,
+  bytesMax: int,
+  refused: int,
+  damaged: int,
+  targets: z.array(z.object({ target: text, count: int, bytes: int, oldestMs: number })),
+});
 
-export const CATCH_UP = schemaOf<CatchUpView>()(
-  'CatchUpView',
-  z.object({ node: text, partitions: z.array(z.object({ partition: int, waitsFor: texts })), excepted: texts }),
-);
+export const CATCH_UP = objectOf<CatchUpView>()('CatchUpView', {
+  node: text,
+  partitions: z.array(z.object({ partition: int, waitsFor: texts })),
+  excepted: texts,
+});
 
-export const DRAIN = schemaOf<DrainView>()(
-  'DrainView',
-  z.object({ node: text, draining: z.boolean(), waitsFor: texts, withoutQuorum: int.optional() }),
-);
+export const DRAIN = objectOf<DrainView>()('DrainView', {
+  node: text,
+  draining: z.boolean(),
+  waitsFor: texts,
+  withoutQuorum: int.optional(),
+});

@@ -77,25 +77,25 @@ class Reader {
     }
   }
 
+  /** Moves past this many bytes, and returns where they begin. */
+  private skip(length: number): number {
+    this.at += length;
+    if (this.at > this.body.length) throw malformed('it is truncated');
+    return this.at - length;
+  }
+
   private length(size: number): number {
-    const end = this.at + size;
-    if (end > this.body.length) throw malformed('it is truncated');
     let number = 0;
-    while (this.at < end) number = number * 256 + (this.body[this.at++] ?? 0);
+    for (let at = this.skip(size); at < this.at; at++) number = number * 256 + (this.body[at] ?? 0);
     return number;
   }
 
   private bytes(length: number): Buffer {
-    const start = this.at;
-    this.at += length;
-    if (this.at > this.body.length) throw malformed('it is truncated');
-    return this.body.subarray(start, this.at);
+    return this.body.subarray(this.skip(length), this.at);
   }
 
   private text(length: number): string {
-    const start = this.at;
-    this.at += length;
-    if (this.at > this.body.length) throw malformed('it is truncated');
+    const start = this.skip(length);
     const text = this.body.toString('utf8', start, this.at);
     if (text.includes('\ufffd') && !isUtf8(this.body.subarray(start, this.at))) throw malformed('text is not UTF-8');
     return text;

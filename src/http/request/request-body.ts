@@ -6,6 +6,7 @@ import type { HttpContext } from '../http-context.ts';
 import { JSON_BYTES_MAX } from '../http-limits.ts';
 import type { RequestContext } from './request-context.ts';
 import type { RequestHeaders } from './request-headers.ts';
+import { rejectContentEncoding } from './request-headers.ts';
 
 /** The client disconnected before its request was complete. */
 export class ClientGone extends Error {
@@ -117,13 +118,9 @@ export async function readJson<T>(
 
 /** Errors: `unsupported-media-type`, `unsupported-encoding`. */
 export function checkJsonHeaders(headers: Pick<RequestHeaders, 'contentType' | 'contentEncoding'>): void {
-  const { contentType = '', contentEncoding } = headers;
-  if (!/^application\/json\s*(?:;|$)/i.test(contentType)) {
+  if (!/^application\/json\s*(?:;|$)/i.test(headers.contentType ?? ''))
     throw new StoreError('unsupported-media-type', 'the body must be application/json', { field: 'Content-Type' });
-  }
-  if (contentEncoding !== undefined) {
-    throw new StoreError('unsupported-encoding', 'encoded bodies are not supported', { field: 'Content-Encoding' });
-  }
+  rejectContentEncoding(headers, 'bodies');
 }
 
 /** Errors: `bad-body` naming the field. */
@@ -182,9 +179,5 @@ const OBJECT = 0x7b;
 const TO_END = 2;
 
 export function badBody(path: string, reason: string): StoreError {
-  return new StoreError(
-    'bad-body',
-    path === '' ? `the body: ${reason}` : `${path}: ${reason}`,
-    path === '' ? {} : { field: path },
-  );
+  return new StoreError('bad-body', `${path || 'the body'}: ${reason}`, path === '' ? {} : { field: path });
 }

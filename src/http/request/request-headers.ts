@@ -1,5 +1,12 @@
 import { StoreError } from '../../contracts/errors.ts';
-import { FEED_HEAD_BYTES_MAX, HEAD_BYTES_MAX, META_BYTES_MAX } from '../http-limits.ts';
+import {
+  CONTENT_TYPE_BYTES_MAX,
+  CONTEXT_CHARS_MAX,
+  FEED_HEAD_BYTES_MAX,
+  HEAD_BYTES_MAX,
+  IDEMPOTENCY_KEY_BYTES_MAX,
+  META_BYTES_MAX,
+} from '../http-limits.ts';
 
 const FIELD_OF = {
   Host: 'host',
@@ -104,7 +111,7 @@ export function readHeaders(raw: readonly string[], requestLineBytes: number, by
       // Two values of `traceparent` make an invalid one, which is ignored.
       headers[field] += `,${value}`;
     } else {
-      throw new StoreError('bad-header', `${name} is given twice`, { field: name });
+      throw badHeader(name, `${name} is given twice`);
     }
   }
   if (bytes > bytesMax) throw headTooLarge();
@@ -121,16 +128,41 @@ export function headTooLarge(): StoreError {
 export function addMeta(headers: RequestHeaders, name: string, value: string): void {
   if (!name.startsWith(META_PREFIX)) return;
   const own = name.slice(META_PREFIX.length);
-  if (own === '') throw new StoreError('bad-header', 'Quorate-Meta- needs a name after it', { field: name });
+  if (own === '') throw badHeader(name, 'Quorate-Meta- needs a name after it');
   headers.meta ??= [];
-  if (headers.meta.some(([other]) => other === own)) {
-    throw new StoreError('bad-header', `${name} is given twice`, { field: name });
-  }
+  if (headers.meta.some(([other]) => other === own)) throw badHeader(name, `${name} is given twice`);
   headers.meta.push([own, value]);
   const bytes = headers.meta.reduce((sum, [known, text]) => sum + known.length + text.length, 0);
-  if (bytes > META_BYTES_MAX) {
-    throw new StoreError('bad-header', `Quorate-Meta-* is over ${META_BYTES_MAX} bytes together`, { field: name });
-  }
+  if (bytes > META_BYTES_MAX) throw badHeader(name, `Quorate-Meta-* is over ${META_BYTES_MAX} bytes together`);
+}
+
+export const badHeader = (field: string, detail: string): StoreError => new StoreError('bad-header', detail, { field });
+
+export function checkWriteHeaders(headers: RequestHeaders): void {
+  rejectContentEncoding(headers, 'values');
+  const { causalContext = '-', contentType = '', idempotencyKey = '-' } = headers;
+  if (idempotencyKey === '' || idempotencyKey.length > IDEMPOTENCY_KEY_BYTES_MAX)
+    throw badHeader('Idempotency-Key', `Idempotency-Key has 1 to ${IDEMPOTENCY_KEY_BYTES_MAX} bytes`);
+  if (causalContext.length > CONTEXT_CHARS_MAX || !/^[A-Za-z0-9_-]+$/.test(causalContext))
+    throw new StoreError('bad-context', 'the context is too long or not valid base64url', { field: 'Causal-Context' });
+  if (contentType.length > CONTENT_TYPE_BYTES_MAX)
+    throw badHeader('Content-Type', `Content-Type is over ${CONTENT_TYPE_BYTES_MAX} bytes`);
+}
+
+export function rejectContentEncoding(headers: Pick<RequestHeaders, 'contentEncoding'>, what: string): void {
+  if (headers.contentEncoding !== undefined)
+    throw new StoreError('unsupported-encoding', `encoded ${what} are not supported`, { field: 'Content-Encoding' });
+}
+
+export function rejectMeta({ meta }: RequestHeaders, what: string): void {
+  if (meta !== undefined) throw badHeader(`Quorate-Meta-${meta[0]?.[0]}`, `a ${what} has no metadata`);
+}
+
+/** How long ago the write was first sent, in ms. Errors: `bad-header`. */
+export function ageOf({ idempotencyAge }: RequestHeaders): number | undefined {
+  if (idempotencyAge === undefined) return undefined;
+  if (/^\d{1,10}$/.test(idempotencyAge)) return Number(idempotencyAge);
+  throw badHeader('Idempotency-Age', 'Idempotency-Age is a number of milliseconds');
 }
 
 /** Version, trace, parent and flags. Versions after `00` may have further fields. */

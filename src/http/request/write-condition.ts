@@ -4,6 +4,7 @@ import type { Condition } from '../../core/condition.ts';
 import type { HttpContext } from '../http-context.ts';
 import { etagsIn, originalEtag } from '../response/representations.ts';
 import type { RequestHeaders } from './request-headers.ts';
+import { badHeader } from './request-headers.ts';
 
 /**
  * The precondition of a write (compare-and-set), from its headers (RFC 9110 13.1). Linearizable buckets support
@@ -14,11 +15,11 @@ export function writeCondition(http: HttpContext, bucket: string, headers: Reque
   if (ifMatch === undefined && ifNoneMatch === undefined && ifUnmodifiedSince === undefined) return undefined;
   if (ifUnmodifiedSince !== undefined || http.api.bucket(bucket).conflict !== 'refuse') rejectConditionalWrite(headers);
   if (ifMatch !== undefined && ifNoneMatch !== undefined)
-    throw new StoreError('bad-header', 'expected If-Match or If-None-Match, not both', { field: 'If-None-Match' });
+    throw badHeader('If-None-Match', 'expected If-Match or If-None-Match, not both');
   if (ifMatch !== undefined)
     return ifMatch.trim() === '*' ? { kind: 'present' } : { kind: 'written-by', dots: dotsIn(ifMatch, http.creation) };
   if (ifNoneMatch?.trim() === '*') return { kind: 'absent' };
-  throw new StoreError('bad-header', 'If-None-Match on a write: expected *', { field: 'If-None-Match' });
+  throw badHeader('If-None-Match', 'If-None-Match on a write: expected *');
 }
 
 type Conditions = Pick<RequestHeaders, 'ifMatch' | 'ifNoneMatch' | 'ifUnmodifiedSince'>;
@@ -54,9 +55,6 @@ function dotsIn(ifMatch: string, creation: string): readonly Dot[] {
   const dots = named.flatMap(({ dot, isStrong }) => (isStrong ? dot : []));
   const [first] = named;
   if (first === undefined || dots.length > 0) return dots;
-  throw new StoreError(
-    'bad-header',
-    `a proxy that compresses responses has changed this ETag: send ${first.given}, or disable compression of values in the proxy`,
-    { field: 'If-Match' },
-  );
+  const advice = `send ${first.given}, or disable compression of values in the proxy`;
+  throw badHeader('If-Match', `a proxy that compresses responses has changed this ETag: ${advice}`);
 }

@@ -18,8 +18,10 @@ export function siblingsJson(siblings: readonly SiblingView[]): Buffer {
   return Buffer.from(JSON.stringify({ siblings: siblings.map(siblingJson) }));
 }
 
-export function siblingJson(sibling: SiblingView): object {
-  return { dot: formatDot(sibling.dot), ...versionFields(sibling, jsonValue) };
+export const siblingJson = (sibling: SiblingView): object => siblingFields(sibling, jsonValue);
+
+export function siblingFields(sibling: SiblingView, valueFields: (value: Uint8Array) => object): object {
+  return { dot: formatDot(sibling.dot), ...versionFields(sibling, valueFields) };
 }
 
 export function versionFields(

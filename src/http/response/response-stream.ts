@@ -123,8 +123,7 @@ class StreamSender {
     const { ctx, http } = this;
     const { outgoing, socket } = ctx;
     for (let at = 0; at < bytes.length; at += SLICE_BYTES) {
-      const rejection = http.guard?.rejection(ctx);
-      if (rejection !== undefined) throw rejection;
+      http.recheckPermission(ctx);
       if (socket.destroyed) throw new ClientGone();
       this.isWithinChunk = true;
       if (!outgoing.write(bytes.subarray(at, at + SLICE_BYTES))) await drained(socket, http.options.clock);

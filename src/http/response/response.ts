@@ -161,18 +161,7 @@ export type ProblemFacts = Pick<StoreError, 'code' | 'message' | 'details'>;
 /** The problem document (RFC 9457). `instance` is the request's path, undefined if it could not be read. */
 export function problemText(error: ProblemFacts, instance: string | undefined): string {
   const kind = PROBLEMS[error.code];
-  const {
-    required,
-    acked,
-    failed,
-    pending,
-    outcome,
-    retryable,
-    epoch,
-    field,
-    present: current,
-    explain,
-  } = error.details;
+  const { required, acked, failed, pending, outcome, retryable, epoch, field, present, explain } = error.details;
   return JSON.stringify({
     type: 'about:blank',
     title: kind.title,
@@ -188,7 +177,7 @@ export function problemText(error: ProblemFacts, instance: string | undefined): 
     outcome,
     retryable: retryable ?? kind.retryable,
     epoch,
-    present: current,
+    present,
     explain,
   });
 }
