@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { rootCertificates } from 'node:tls';
 import type { ClusterView } from '../admin/api.ts';
 import type { ClientOptions } from '../client/call-options.ts';
+import { QuorateClient } from '../client/quorate-client.ts';
 import type { ClusterConfig } from '../config/cluster-config.ts';
 import { changesAccess, ID_VARIABLE, namesNodes } from '../config/environment.ts';
 import { FatalError } from '../contracts/errors.ts';
@@ -62,10 +63,8 @@ export async function clusterAddress({ url: given, config: file, node: id }: Add
 }
 
 async function nodeNamed(id: string, file: string | undefined) {
-  const [{ localConfig }, { clientUrl, machineUrl }] = await Promise.all([
-    import('./cluster-file.ts'),
-    import('../config/cluster-config.ts'),
-  ]);
+  const { localConfig } = await import('./cluster-file.ts');
+  const { clientUrl, machineUrl } = await import('../config/cluster-config.ts');
   const { config } = localConfig(file);
   const node = config.nodes.find((known) => known.id === id);
   // The id of an entry stands for all of its processes.
@@ -78,10 +77,7 @@ async function memberAt(
   { urls, ...access }: Pick<ClusterAddress, 'urls' | 'token' | 'ca'>,
   { id, config }: { readonly id: string; readonly config: ClusterConfig },
 ): Promise<Pick<ClusterAddress, 'urls' | 'node' | 'processes'>> {
-  const [{ QuorateClient }, { clientUrl }] = await Promise.all([
-    import('../client/quorate-client.ts'),
-    import('../config/cluster-config.ts'),
-  ]);
+  const { clientUrl } = await import('../config/cluster-config.ts');
   const { members } = await new QuorateClient(urls, { deadlineMs: TIMEOUT_MS, ...access }).cluster();
   const member = members.find((known) => known.id === id);
   const names = members.map((known) => known.id).join(', ');
@@ -134,12 +130,10 @@ export function secretOf(config: ClusterConfig | undefined): ClusterSecret | und
 
 async function nodesOf(config: ClusterConfig | undefined): Promise<Pick<ClusterAddress, 'urls' | 'node'>> {
   if (config === undefined) return { urls: [`https://${DEFAULT_URL}`], node: `https://${DEFAULT_URL}` };
-  const [{ localNodes: nodesHere }, { machineUrl }] = await Promise.all([
-    import('./local-nodes.ts'),
-    import('../config/cluster-config.ts'),
-  ]);
+  const { localNodes } = await import('./local-nodes.ts');
+  const { machineUrl } = await import('../config/cluster-config.ts');
   const own = config.nodes.filter(({ id, group }) => (group?.id ?? id) === process.env[ID_VARIABLE]);
-  const here = own.length > 0 ? own : await nodesHere(config.nodes);
+  const here = own.length > 0 ? own : await localNodes(config.nodes);
   const urlsOf = (nodes: typeof here): readonly string[] => nodes.map((node) => machineUrl(config, node));
   const [first, ...more] = new Set(urlsOf(here));
   return { urls: [...new Set(urlsOf([...here, ...config.nodes]))], node: more.length === 0 ? first : undefined };

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { FatalError } from '../contracts/errors.ts';
 import type { Step } from '../features/backups/backup-transfer.ts';
-import { SIGNALS } from './process-signals.ts';
+import { onStopSignal } from './process-signals.ts';
 import { progressText, readableCount } from './progress.ts';
 import { LiveLines } from './terminal.ts';
 
@@ -13,8 +13,8 @@ export async function interruptible<T>(work: (signal: AbortSignal, track: TrackP
   const controller = new AbortController();
   const { signal } = controller;
   const stop = (): void => controller.abort(new FatalError('interrupted: what was begun has been removed'));
-  for (const name of SIGNALS) process.on(name, stop);
-  const lines = new LiveLines(true);
+  const stopListening = onStopSignal(stop);
+  const lines = new LiveLines({ isDelayed: true });
   const track: TrackProgress = (what, total) => {
     let beganMs: number | undefined;
     return async (done) => {
@@ -31,7 +31,7 @@ export async function interruptible<T>(work: (signal: AbortSignal, track: TrackP
   try {
     return await work(signal, track);
   } finally {
-    for (const name of SIGNALS) process.off(name, stop);
+    stopListening();
     lines.show([]);
   }
 }

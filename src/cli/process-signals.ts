@@ -24,6 +24,14 @@ export function setSignalDefaults(): void {
   }
 }
 
+/** Listens to all {@link SIGNALS}, until the returned function is called. */
+export function onStopSignal(listener: (signal: NodeJS.Signals) => void): () => void {
+  for (const name of SIGNALS) process.on(name, listener);
+  return () => {
+    for (const name of SIGNALS) process.off(name, listener);
+  };
+}
+
 /**
  * Node resets an ignored SIGHUP before any script runs, so `nohup` has to be detected. GNU's redirects all three
  * streams. BSD's leaves stdin, but the shell records the command in the environment.

@@ -1,5 +1,5 @@
 import { Command, CommanderError, Option } from 'commander';
-import { ClientError } from '../client/client-error.ts';
+import { ClientError, hasCode } from '../client/client-error.ts';
 import { FatalError } from '../contracts/errors.ts';
 import { addApi } from './admin/api-command.ts';
 import { addBucket } from './admin/bucket-command.ts';
@@ -100,19 +100,16 @@ function oneLine(text: string): string {
 
 /** These commands load their modules only when they run, since configuration, storage and others take time to load. */
 function addStart(program: Command, runNode: RunNode, exitWith: ExitWith): void {
+  const logLevel = new Option(
+    '--log-level <level>',
+    'log this level and above; default: info with --node, otherwise warn',
+  );
   program
     .command('start')
     .description('run one node or, without --node, all nodes of the file on this machine')
     .option('--config <file>', 'the cluster file; default: cluster.yaml here, otherwise the packaged one')
     .option('--node <id>', 'the node to run')
-    .addOption(
-      new Option('--log-level <level>', 'log this level and above; default: info with --node, otherwise warn').choices([
-        'debug',
-        'info',
-        'warn',
-        'error',
-      ]),
-    )
+    .addOption(logLevel.choices(['debug', 'info', 'warn', 'error']))
     .action(
       exitWith(async (options: StartOptions) => (await import('./start/start-command.ts')).start(options, runNode)),
     );
@@ -125,12 +122,7 @@ function addStart(program: Command, runNode: RunNode, exitWith: ExitWith): void 
       'instead, describe a node on each of these machines, separated by commas, and create a secret. A repeated machine gets several nodes',
       (names: string) => names.split(','),
     )
-    .addOption(
-      new Option(
-        '--processes <count>',
-        'with --hosts: number of processes on each machine, one for each core to use',
-      ).argParser(count),
-    )
+    .option('--processes <count>', 'with --hosts: number of processes on each machine, one for each core to use', count)
     .action(
       exitWith(async (file: string, options: InitOptions) =>
         (await import('./start/init-command.ts')).init(file, options),
@@ -187,7 +179,7 @@ function failed(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
   if (error instanceof FatalError || error instanceof ClientError) {
     say(error.message);
-    if (error instanceof ClientError && error.code === 'https-required')
+    if (hasCode(error, 'https-required'))
       say('run the command in the folder with the cluster.yaml of this cluster, or name that file with --config');
     return error instanceof FatalError ? error.exitCode : clientExitCode(error);
   }

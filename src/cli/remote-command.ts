@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { ClusterView } from '../admin/api.ts';
 import type { ClientOptions } from '../client/call-options.ts';
-import { ClientError } from '../client/client-error.ts';
+import { undefinedOn } from '../client/client-error.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
 import { memberUrl, nodeUrls } from '../client/routing/node-order.ts';
 import { type AddressOptions, type ClusterAddress, clusterAddress, singleNode } from './cluster-address.ts';
@@ -61,13 +61,8 @@ export async function targetNodes(options: UrlOptions): Promise<readonly TargetN
 
 /** The processes that share the address. None for a single node, or one without the cluster state. */
 async function processesAt(options: UrlOptions): Promise<ClusterView['members']> {
-  try {
-    const { members, processes = [] } = await clientOf(options).cluster();
-    return members.filter(({ id }) => processes.includes(id));
-  } catch (error) {
-    if (error instanceof ClientError && error.code === 'not-ready') return [];
-    throw error;
-  }
+  const { members = [], processes = [] } = (await undefinedOn('not-ready', clientOf(options).cluster())) ?? {};
+  return members.filter(({ id }) => processes.includes(id));
 }
 
 export async function show<View>(

@@ -23,6 +23,8 @@ export function say(line: string): void {
   process.stderr.write(`quorate: ${line}\n`);
 }
 
+export const sayLogLine = (fields: object, message: string): void => say(`${message} ${JSON.stringify(fields)}`);
+
 /** For a process that serves clients: drops the line if there is no reader. */
 export function sayNonBlocking(line: string): void {
   writeNow(`quorate: ${line}\n`);
@@ -37,6 +39,14 @@ export async function confirm(question: string): Promise<boolean> {
   } finally {
     lines.close();
   }
+}
+
+/** Errors: FatalError (2) if there is no terminal to ask. */
+export async function confirmDeletion(what: string): Promise<boolean> {
+  if (!process.stdin.isTTY) throw new FatalError(`this would delete ${what}: --yes does it`, EXIT.usage);
+  const isConfirmed = await confirm(`Delete ${what}?`);
+  if (!isConfirmed) say('nothing was deleted');
+  return isConfirmed;
 }
 
 /** The command that a user of this installation types. npm adds the program to the path only of what it runs itself. */
@@ -68,7 +78,7 @@ export class LiveLines {
   private nextMs: number;
 
   /** `isDelayed`: shows nothing for work that ends soon. */
-  constructor(isDelayed = false) {
+  constructor({ isDelayed = false } = {}) {
     this.nextMs = isDelayed ? performance.now() + this.everyMs : 0;
   }
 

@@ -1,7 +1,7 @@
-import type { DeletionView, EffectiveProperties, StoreApi } from '../admin/api.ts';
+import type { BucketsView, DeletionView, EffectiveProperties } from '../admin/api.ts';
 import type { UsageOfBucket } from '../coordinator/api.ts';
 import { type BucketProperties, canonicalConflict } from '../core/cluster/bucket-properties.ts';
-import { rejectUnknown, type SignalOption } from './call-options.ts';
+import { namesOf, rejectUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
 import { definedFields } from './defined-fields.ts';
 import { documentOf } from './requests/response.ts';
@@ -15,14 +15,7 @@ export type BucketChanges = {
     | undefined;
 };
 
-const PROPERTIES = Object.keys({
-  r: true,
-  w: true,
-  conflict: true,
-  ttl: true,
-  valueBytes: true,
-  quotaBytes: true,
-} satisfies Record<keyof BucketProperties, true>);
+const PROPERTIES = namesOf<BucketProperties>()('r', 'w', 'conflict', 'ttl', 'valueBytes', 'quotaBytes');
 
 /** One bucket as a whole: its properties, its counts, and its deletion. */
 export class Bucket {
@@ -33,21 +26,23 @@ export class Bucket {
 
   /** The effective properties: the bucket's own, otherwise the cluster's. */
   async properties(options: SignalOption = {}): Promise<EffectiveProperties> {
-    const response = await this.calls.read(`/v1/buckets/${this.name}`, options);
-    return documentOf<EffectiveProperties>(response, 'r', 'w', 'conflict', 'valueBytes');
+    return this.calls.view<EffectiveProperties>(`/v1/buckets/${this.name}`, options, [
+      'r',
+      'w',
+      'conflict',
+      'valueBytes',
+    ]);
   }
 
   /** The numbers of keys and bytes, and how exact they are. No key is read for them. */
   async usage(options: SignalOption = {}): Promise<UsageOfBucket> {
-    const response = await this.calls.read(`/v1/buckets/${this.name}/usage`, options);
-    return documentOf<UsageOfBucket>(response, 'keys', 'bytes', 'accuracy');
+    return this.calls.view<UsageOfBucket>(`/v1/buckets/${this.name}/usage`, options, ['keys', 'bytes', 'accuracy']);
   }
 
   /** Changes properties: `{ ttl: '12h', r: null }`. Concurrent changes may undo each other. */
   async configure(changes: BucketChanges, options: SignalOption = {}): Promise<void> {
     rejectUnknown(changes, PROPERTIES, []);
-    const response = await this.calls.read('/v1/buckets', options);
-    const { buckets } = documentOf<{ readonly buckets: ReturnType<StoreApi['buckets']> }>(response, 'buckets');
+    const { buckets } = await this.calls.view<BucketsView>('/v1/buckets', options, ['buckets']);
     const own = buckets.find(({ bucket }) => bucket === this.name)?.properties;
     const named = Object.entries(changes).filter(([, value]) => value !== undefined);
     const properties = definedFields({ ...own, ...Object.fromEntries(named) });

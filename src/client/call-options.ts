@@ -187,108 +187,70 @@ export interface ChangesOptions extends SignalOption {
   readonly values?: boolean | undefined;
 }
 
+/** Lists the fields of a type. It does not compile if one is missing, so a new option cannot be rejected as unknown. */
+export function namesOf<Type>() {
+  return <const Names extends readonly (FieldsOf<Type> & string)[]>(
+    ...names: Names & ([FieldsOf<Type>] extends [Names[number]] ? unknown : never)
+  ): readonly string[] => names;
+}
+
+const RANGE = ['prefix', 'start', 'end'] as const;
+const EVERY_CALL = ['timeoutMs', 'sloppy', 'signal'] as const;
+const OF_READ = ['r', 'pr', 'dot'] as const;
+const OF_WRITE = ['w', 'pw', 'context', 'idempotencyKey', 'contentType', 'meta', 'ttl', 'expires'] as const;
+
 /** Reads and writes share one list, since programs pass the same options to both. */
 const OPTIONS = {
-  client: Object.keys({
-    deadlineMs: true,
-    ringAware: true,
-    batch: true,
-    hedge: true,
-    retryWrites: true,
-    token: true,
-    ca: true,
-  } satisfies Record<keyof ClientOptions, true>),
-  call: Object.keys({
-    r: true,
-    pr: true,
-    dot: true,
-    w: true,
-    pw: true,
-    context: true,
-    idempotencyKey: true,
-    contentType: true,
-    meta: true,
-    ttl: true,
-    expires: true,
-    ifMatch: true,
-    ifAbsent: true,
-    keep: true,
-    timeoutMs: true,
-    sloppy: true,
-    signal: true,
-  } satisfies Record<keyof ReadOptions | keyof PutOptions | keyof UpdateOptions, true>),
-  touch: Object.keys({
-    ttl: true,
-    expires: true,
-    r: true,
-    w: true,
-    pw: true,
-    ifMatch: true,
-    timeoutMs: true,
-    sloppy: true,
-    signal: true,
-  } satisfies Record<keyof TouchOptions, true>),
-  keys: Object.keys({
-    prefix: true,
-    start: true,
-    end: true,
-    reverse: true,
-    r: true,
-    timeoutMs: true,
-    partial: true,
-    signal: true,
-  } satisfies Record<keyof KeysOptions, true>),
-  list: Object.keys({
-    prefix: true,
-    start: true,
-    end: true,
-    reverse: true,
-    r: true,
-    limit: true,
-    cursor: true,
-    values: true,
-    partition: true,
-    timeoutMs: true,
-    signal: true,
-  } satisfies Record<keyof ListOptions, true>),
-  scan: Object.keys({
-    prefix: true,
-    start: true,
-    end: true,
-    r: true,
-    values: true,
-    timeoutMs: true,
-  } satisfies Record<keyof ScanOptions, true>),
-  changes: Object.keys({
-    prefix: true,
-    since: true,
-    values: true,
-    signal: true,
-  } satisfies Record<keyof ChangesOptions, true>),
+  client: namesOf<ClientOptions>()('deadlineMs', 'ringAware', 'batch', 'hedge', 'retryWrites', 'token', 'ca'),
+  call: namesOf<ReadOptions | PutOptions | UpdateOptions>()(
+    ...OF_READ,
+    ...OF_WRITE,
+    'ifMatch',
+    'ifAbsent',
+    'keep',
+    ...EVERY_CALL,
+  ),
+  touch: namesOf<TouchOptions>()('ttl', 'expires', 'r', 'w', 'pw', 'ifMatch', ...EVERY_CALL),
+  keys: namesOf<KeysOptions>()(...RANGE, 'reverse', 'r', 'timeoutMs', 'partial', 'signal'),
+  list: namesOf<ListOptions>()(
+    ...RANGE,
+    'reverse',
+    'r',
+    'limit',
+    'cursor',
+    'values',
+    'partition',
+    'timeoutMs',
+    'signal',
+  ),
+  scan: namesOf<ScanOptions>()(...RANGE, 'r', 'values', 'timeoutMs'),
+  changes: namesOf<ChangesOptions>()('prefix', 'since', 'values', 'signal'),
   signal: ['signal'],
 };
 
 /** A result may be passed as the options of the next call, which uses the fields that it knows. */
-export const RESULT_FIELDS = Object.keys({
-  kind: true,
-  context: true,
-  etag: true,
-  fence: true,
-  facts: true,
-  siblings: true,
-  key: true,
-  dot: true,
-  value: true,
-  contentType: true,
-  meta: true,
-  lastModified: true,
-  expires: true,
-  type: true,
-  operation: true,
-  tooLarge: true,
-} satisfies Record<Exclude<FieldsOf<ReadResult | PostResult | Sibling>, 'text' | 'json'>, true>);
+export const RESULT_FIELDS = namesOf<
+  Record<Exclude<FieldsOf<ReadResult | PostResult | Sibling>, 'text' | 'json'>, true>
+>()(
+  'kind',
+  'context',
+  'etag',
+  'fence',
+  'facts',
+  'siblings',
+  'key',
+  'dot',
+  'value',
+  'contentType',
+  'meta',
+  'lastModified',
+  'expires',
+  'type',
+  'operation',
+  'tooLarge',
+);
 
-export type FieldsOf<Union> = Union extends unknown ? keyof Union : never;
+type FieldsOf<Union> = Union extends unknown ? keyof Union : never;
 
 /** Timers support less than 2^31 ms: a longer one fires immediately. */
 const MS_MAX = 2_000_000_000;

@@ -3,10 +3,10 @@ import { setTimeout } from 'node:timers/promises';
 import { messageOf } from '../contracts/errors.ts';
 import { headerBytes } from '../encoding/header-text.ts';
 import { checkOptions, expiryIn, type PutOptions, type SignalOption, type TouchOptions } from './call-options.ts';
-import { ClientError } from './client-error.ts';
+import { badArgument, ClientError } from './client-error.ts';
 import { isOfLinearizable, sentConditions } from './conditions.ts';
 import { definedEntries } from './defined-fields.ts';
-import { badResponse, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
+import { badResponse, documentOf, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
 import type { Transport, TransportRequest } from './requests/transport.ts';
 import { bytesOf, type EncodedValue } from './stored-value.ts';
 
@@ -22,6 +22,8 @@ export interface KeyTarget {
   readonly prefersFirstOwner?: boolean;
 }
 
+type Method = TransportRequest['method'];
+
 /** Converts the client's calls into requests. Errors: {@link ClientError}, for problem documents too. */
 export class ClientCalls {
   constructor(
@@ -29,22 +31,12 @@ export class ClientCalls {
     private readonly deadlineMs: number,
   ) {}
 
-  async change(
-    method: TransportRequest['method'],
-    path: string,
-    options: SignalOption,
-    document?: object,
-  ): Promise<void> {
+  async change(method: Method, path: string, options: SignalOption, document?: object): Promise<void> {
     const response = await this.request(method, path, options, document);
     if (response.status !== 204) throw badResponse(response, `status ${response.status} instead of 204`);
   }
 
-  async request(
-    method: TransportRequest['method'],
-    path: string,
-    options: SignalOption,
-    document?: object,
-  ): Promise<NodeResponse> {
+  async request(method: Method, path: string, options: SignalOption, document?: object): Promise<NodeResponse> {
     checkOptions(options, 'signal');
     const content =
       document === undefined
@@ -55,11 +47,12 @@ export class ClientCalls {
     return response;
   }
 
-  async read(path: string, options: SignalOption, query: Query = {}): Promise<NodeResponse> {
+  /** Reads a JSON document, which must have the `required` fields. */
+  async view<View>(path: string, options: SignalOption, required: (keyof View & string)[], query: Query = {}) {
     checkOptions(options, 'signal');
     const response = await this.send({ method: 'GET', path, query, signal: options.signal });
     if (response.status !== 200) throw problemOf(response);
-    return response;
+    return documentOf<View>(response, ...required);
   }
 
   /** `returnsValue`: the response is that of a read, with everything that the coordinator holds after the write. */
@@ -77,15 +70,8 @@ export class ClientCalls {
     const use = { bucket, key, prefersFirstOwner: prefersFirstOwner ?? (!context || isOfLinearizable(context)) };
     const headers = writeHeaders({ context, ifMatch, ifAbsent, idempotencyKey, contentType, meta });
     const r = method === 'PATCH' ? options.r : undefined;
-    const ofValue = {
-      r,
-      w,
-      pw,
-      sloppy,
-      ttl: options.ttl,
-      expires: expiryIn(options),
-      returnvalue: returnsValue || undefined,
-    };
+    const returnvalue = returnsValue || undefined;
+    const ofValue = { r, w, pw, sloppy, ttl: options.ttl, expires: expiryIn(options), returnvalue };
     const response = await this.send({
       method,
       path,
@@ -147,8 +133,7 @@ function writeHeaders(options: PutOptions): Readonly<Record<string, string>> {
     new Headers(headers);
     return headers;
   } catch (cause) {
-    const detail = messageOf(cause);
-    throw new ClientError({ code: 'bad-header', title: 'Bad header', detail, outcome: 'not_applied' }, { cause });
+    throw badArgument('bad-header', 'Bad header', messageOf(cause), { cause });
   }
 }
 

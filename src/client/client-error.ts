@@ -60,6 +60,19 @@ export function withOutcome(error: ClientError, outcome: WriteOutcome): ClientEr
   return new ClientError({ ...error.problem, outcome }, 'cause' in error ? { cause: error.cause } : {});
 }
 
-export function badOption(detail: string): ClientError {
-  return new ClientError({ code: 'bad-parameter', title: 'Bad option', detail, outcome: 'not_applied' });
+export const badOption = (detail: string): ClientError => badArgument('bad-parameter', 'Bad option', detail);
+
+/** The error for an argument that the client rejects itself, before anything is sent. */
+export function badArgument(code: string, title: string, detail: string, options?: ErrorOptions): ClientError {
+  return new ClientError({ code, title, detail, outcome: 'not_applied' }, options);
+}
+
+export const hasCode = (error: unknown, code: string): boolean => error instanceof ClientError && error.code === code;
+
+/** The result of the call, or undefined if it fails with this code. */
+export function undefinedOn<Result>(code: string, call: Promise<Result>): Promise<Result | undefined> {
+  return call.catch((error: unknown) => {
+    if (hasCode(error, code)) return undefined;
+    throw error;
+  });
 }

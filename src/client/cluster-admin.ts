@@ -41,18 +41,17 @@ export abstract class ClusterAdmin {
 
   /** Members and settings, as the responding node sees them. */
   async cluster(options: SignalOption = {}): Promise<ClusterView> {
-    return documentOf<ClusterView>(await this.calls.read('/v1/cluster', options), 'cluster', 'epoch', 'members');
+    return this.calls.view<ClusterView>('/v1/cluster', options, ['cluster', 'epoch', 'members']);
   }
 
   /** The health of the cluster, as the responding node sees it, with advice for each problem. */
   async health(options: SignalOption = {}): Promise<HealthView> {
-    const response = await this.calls.read('/v1/cluster/health', options);
-    return documentOf<HealthView>(response, 'status', 'summary', 'problems');
+    return this.calls.view<HealthView>('/v1/cluster/health', options, ['status', 'summary', 'problems']);
   }
 
   /** The status of each member: load, memory, disk, and pending repairs. */
   async nodes(options: SignalOption = {}): Promise<NodesView> {
-    return documentOf<NodesView>(await this.calls.read('/v1/cluster/nodes', options), 'nodes');
+    return this.calls.view<NodesView>('/v1/cluster/nodes', options, ['nodes']);
   }
 
   /**
@@ -60,25 +59,25 @@ export abstract class ClusterAdmin {
    * one URL: each node has its own.
    */
   async requests(options: SignalOption = {}): Promise<RequestsView> {
-    const response = await this.calls.read('/v1/cluster/requests', options);
-    return documentOf<RequestsView>(response, 'node', 'reads', 'writes', 'slow');
+    return this.calls.view<RequestsView>('/v1/cluster/requests', options, ['node', 'reads', 'writes', 'slow']);
   }
 
   /** One page of the buckets, with their properties, keys and bytes. If it has `next`, pass that as `after`. */
   async buckets({ after, ...options }: BucketsOptions = {}): Promise<BucketsView> {
-    const response = await this.calls.read('/v1/buckets', options, after === undefined ? {} : { after });
-    return documentOf<BucketsView>(response, 'buckets', 'others', 'complete');
+    return this.calls.view<BucketsView>('/v1/buckets', options, ['buckets', 'others', 'complete'], { after });
   }
 
   /** The owners of each partition. */
   async ring(options: SignalOption = {}): Promise<RingView> {
-    return documentOf<RingView>(await this.calls.read('/v1/cluster/ring', options), 'epoch', 'partitions');
+    return this.calls.view<RingView>('/v1/cluster/ring', options, ['epoch', 'partitions']);
   }
 
   /** The owners of one key. */
   async placement(bucket: string, key: string, options: SignalOption = {}): Promise<KeyPlacement> {
-    const response = await this.calls.read('/v1/cluster/ring', options, { bucket, key });
-    return documentOf<KeyPlacement>(response, 'partition', 'owners', 'preferenceList');
+    return this.calls.view<KeyPlacement>('/v1/cluster/ring', options, ['partition', 'owners', 'preferenceList'], {
+      bucket,
+      key,
+    });
   }
 
   /**
@@ -86,8 +85,7 @@ export abstract class ClusterAdmin {
    * that meets it.
    */
   async quorums(aim: QuorumAim = {}, options: SignalOption = {}): Promise<QuorumsView> {
-    const response = await this.calls.read('/v1/cluster/quorums', options, aimQuery(aim));
-    return documentOf<QuorumsView>(response, 'node', 'rows', 'waitsFor');
+    return this.calls.view<QuorumsView>('/v1/cluster/quorums', options, ['node', 'rows', 'waitsFor'], aimQuery(aim));
   }
 
   /**
@@ -95,8 +93,7 @@ export abstract class ClusterAdmin {
    * has its own.
    */
   async catchUp(options: SignalOption = {}): Promise<CatchUpView> {
-    const response = await this.calls.read('/v1/cluster/catch-up', options);
-    return documentOf<CatchUpView>(response, 'node', 'partitions', 'excepted');
+    return this.calls.view<CatchUpView>('/v1/cluster/catch-up', options, ['node', 'partitions', 'excepted']);
   }
 
   /** Tells that node not to wait for an owner that is lost for good. */
@@ -133,8 +130,14 @@ export abstract class ClusterAdmin {
 
   /** Previews the effects of the staged changes. */
   async plan(options: SignalOption = {}): Promise<PlanView> {
-    const response = await this.calls.read('/v1/cluster/plan', options);
-    return documentOf<PlanView>(response, 'epoch', 'changes', 'moves', 'balance', 'zones', 'warnings');
+    return this.calls.view<PlanView>('/v1/cluster/plan', options, [
+      'epoch',
+      'changes',
+      'moves',
+      'balance',
+      'zones',
+      'warnings',
+    ]);
   }
 
   /**
@@ -148,7 +151,7 @@ export abstract class ClusterAdmin {
 
   /** The access tokens of clients, without their secret part. */
   async tokens(options: SignalOption = {}): Promise<TokensView> {
-    return documentOf<TokensView>(await this.calls.read('/v1/tokens', options), 'tokens');
+    return this.calls.view<TokensView>('/v1/tokens', options, ['tokens']);
   }
 
   /**
@@ -175,6 +178,6 @@ export abstract class ClusterAdmin {
 
   /** Partitions that are being copied to other members. */
   async transfers(options: SignalOption = {}): Promise<TransfersView> {
-    return documentOf<TransfersView>(await this.calls.read('/v1/cluster/transfers', options), 'transfers');
+    return this.calls.view<TransfersView>('/v1/cluster/transfers', options, ['transfers']);
   }
 }

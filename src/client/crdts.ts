@@ -1,6 +1,6 @@
 import type { CrdtType } from '../core/kinds/version.ts';
 import type { PutOptions, ReadOptions } from './call-options.ts';
-import { badOption, ClientError } from './client-error.ts';
+import { badArgument, badOption, ClientError } from './client-error.ts';
 import { fieldsOf } from './requests/response.ts';
 import type { ReadResult } from './results.ts';
 import { encodeValue } from './stored-value.ts';
@@ -70,7 +70,7 @@ export abstract class CrdtHandle {
 export class Counter extends CrdtHandle {
   /** Adds an integer, which may be negative. Returns the sum, without concurrent increments at other nodes. */
   async increment(by = 1, options: OperationOptions = {}): Promise<number> {
-    return jsonIn<number>(await this.key.operate({ increment: by }, options, true)) ?? 0;
+    return jsonIn<number>(await this.key.operate({ increment: by }, options, /* returnsValue */ true)) ?? 0;
   }
 
   /** 0 if the key has no value. */
@@ -221,8 +221,7 @@ const memberNames = (field: string, members: unknown): readonly string[] =>
 function listOf<Text extends string>(texts: Text | Iterable<Text>): readonly Text[] {
   if (typeof texts === 'string') return [texts];
   if (typeof texts === 'object' && texts !== null && Symbol.iterator in texts) return [...texts];
-  const detail = `expected one text or several, not ${String(texts)}`;
-  throw new ClientError({ code: 'bad-body', title: 'Bad value', detail, outcome: 'not_applied' });
+  throw badArgument('bad-body', 'Bad value', `expected one text or several, not ${String(texts)}`);
 }
 
 function jsonIn<Value>(read: ReadResult): Value | undefined {

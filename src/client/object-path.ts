@@ -1,6 +1,6 @@
 import { isWellFormed } from '../core/bytes.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
-import { ClientError } from './client-error.ts';
+import { badArgument, type ClientError } from './client-error.ts';
 
 /**
  * The request target of a key: `/v1/kv/BUCKET/KEY`, every byte that is not safe percent-encoded, slashes of the key as
@@ -9,22 +9,14 @@ import { ClientError } from './client-error.ts';
  * Segments that a URL parser would rewrite (`.` and `..`) are rejected here, as by the server, since the request would
  * reach another key. Errors: {@link ClientError} `bad-bucket`, `bad-key`.
  */
-export function objectPath(bucket: string, key: string): string {
-  checkBucketAndKey(bucket, key);
-  return `/v1/kv/${bucket}/${encoded(key)}`;
-}
+export const objectPath = (bucket: string, key: string): string => keyPath('/v1/kv', bucket, key);
+export const typePath = (type: CrdtType, bucket: string, key: string) => keyPath(`/v1/types/${type}`, bucket, key);
+export const collectionPath = (bucket: string, key: string): string => keyPath('/v1/collections', bucket, key);
 
-export function typePath(type: CrdtType, bucket: string, key: string): string {
+function keyPath(route: string, bucket: string, key: string): string {
   checkBucketAndKey(bucket, key);
-  return `/v1/types/${type}/${bucket}/${encoded(key)}`;
+  return `${route}/${bucket}/${encodeURIComponent(key).replaceAll('%2F', '/')}`;
 }
-
-export function collectionPath(bucket: string, key: string): string {
-  checkBucketAndKey(bucket, key);
-  return `/v1/collections/${bucket}/${encoded(key)}`;
-}
-
-const encoded = (key: string): string => encodeURIComponent(key).replaceAll('%2F', '/');
 
 export function checkBucketAndKey(bucket: string, key: string): void {
   checkBucket(bucket);
@@ -34,19 +26,9 @@ export function checkBucketAndKey(bucket: string, key: string): void {
   if (/(?:^|\/)\.\.?(?:\/|$)/.test(key)) throw rejection('bad-key', 'a key has no segment "." or ".."');
 }
 
-export function bucketPath(bucket: string): string {
+export function bucketPath(bucket: string, route: 'kv' | 'batch' | 'changes' = 'kv'): string {
   checkBucket(bucket);
-  return `/v1/kv/${bucket}`;
-}
-
-export function batchPath(bucket: string): string {
-  checkBucket(bucket);
-  return `/v1/batch/${bucket}`;
-}
-
-export function changesPath(bucket: string): string {
-  checkBucket(bucket);
-  return `/v1/changes/${bucket}`;
+  return `/v1/${route}/${bucket}`;
 }
 
 function checkBucket(bucket: string): void {
@@ -67,10 +49,5 @@ export function keyOfPath(bucket: string, path: string): string | undefined {
 }
 
 function rejection(code: 'bad-key' | 'bad-bucket', detail: string): ClientError {
-  return new ClientError({
-    code,
-    title: code === 'bad-key' ? 'Bad key' : 'Bad bucket',
-    detail,
-    outcome: 'not_applied',
-  });
+  return badArgument(code, code === 'bad-key' ? 'Bad key' : 'Bad bucket', detail);
 }

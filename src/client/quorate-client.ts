@@ -17,7 +17,7 @@ import {
   type UpdateOptions,
 } from './call-options.ts';
 import { ClientCalls, type KeyTarget, queryString, type SentOptions, type WriteId, writeOnce } from './client-calls.ts';
-import { ClientError } from './client-error.ts';
+import { ClientError, undefinedOn } from './client-error.ts';
 import { ClusterAdmin } from './cluster-admin.ts';
 import { Collection } from './collection.ts';
 import { isConditional, optionsFor } from './conditions.ts';
@@ -46,16 +46,7 @@ import {
   listPage,
 } from './many-keys/listing.ts';
 import { linesInOrder, scan } from './many-keys/scan.ts';
-import {
-  batchPath,
-  bucketPath,
-  changesPath,
-  checkBucketAndKey,
-  collectionPath,
-  keyOfPath,
-  objectPath,
-  typePath,
-} from './object-path.ts';
+import { bucketPath, checkBucketAndKey, collectionPath, keyOfPath, objectPath, typePath } from './object-path.ts';
 import { type Credentials, credentialsOf } from './requests/credentials.ts';
 import { Hedging } from './requests/hedging.ts';
 import { badResponse, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
@@ -116,12 +107,7 @@ export class QuorateClient extends ClusterAdmin {
     this.order = this.router ?? new FixedOrder(nodes, isReady, undefined, new GivenZones(zoneFetcher(credentials)));
     this.transport = new Transport(this.order, credentials, hedge ? new Hedging() : undefined);
     this.calls = new ClientCalls(this.transport, deadlineMs);
-    if (batch)
-      this.batcher = new CallBatcher(
-        (...batch) => this.sendBatch(...batch),
-        deadlineMs,
-        (...target) => this.nodeOf(...target),
-      );
+    if (batch) this.batcher = new CallBatcher(this.sendBatch.bind(this), deadlineMs, this.nodeOf.bind(this));
   }
 
   async get(bucket: string, key: string, options: ReadOptions = {}): Promise<ReadResult> {
@@ -167,12 +153,7 @@ export class QuorateClient extends ClusterAdmin {
     value: StoredValue,
     options: Omit<PutOptions, 'context' | 'ifMatch' | 'ifAbsent'> = {},
   ): Promise<WriteResult | undefined> {
-    try {
-      return await this.put(bucket, key, value, { ...options, ifAbsent: true });
-    } catch (error) {
-      if (error instanceof ClientError && error.code === 'precondition-failed') return undefined;
-      throw error;
-    }
+    return await undefinedOn('precondition-failed', this.put(bucket, key, value, { ...options, ifAbsent: true }));
   }
 
   /** Deletes a key. Succeeds even if it does not exist. */
@@ -229,17 +210,11 @@ export class QuorateClient extends ClusterAdmin {
       read: () => this.get(bucket, key, { ...options, dot: undefined }),
       write: async (value, replaced, name) => {
         const [method, encoded] = value === undefined ? (['DELETE'] as const) : (['PUT', encodeValue(value)] as const);
-        const response = await this.calls.write(
-          method,
-          { ...targetOf(bucket, key), prefersFirstOwner: true },
-          {
-            ...(options.keep ? keptOptions(options, valuesOf(replaced)) : options),
-            context: replaced.context,
-            ...name,
-          },
-          encoded,
-          method === 'PUT',
-        );
+        const target = { ...targetOf(bucket, key), prefersFirstOwner: true };
+        const kept = options.keep ? keptOptions(options, valuesOf(replaced)) : options;
+        const sent = { ...kept, context: replaced.context, ...name };
+        const returnsValue = method === 'PUT';
+        const response = await this.calls.write(method, target, sent, encoded, returnsValue);
         return readResult(response, `${bucket}/${key}`);
       },
       signal: options.signal,
@@ -357,7 +332,7 @@ export class QuorateClient extends ClusterAdmin {
     const isRead = items.every(({ op }) => op === 'get');
     const response = await this.calls.send({
       method: 'POST',
-      path: batchPath(bucket),
+      path: bucketPath(bucket, 'batch'),
       query: { r, pr, w, pw, sloppy, ttl },
       timeoutMs,
       signal,
@@ -461,7 +436,7 @@ export class QuorateClient extends ClusterAdmin {
   changes(bucket: string, options: ChangesOptions = {}): AsyncGenerator<FeedEvent, void> {
     checkOptions(options, 'changes');
     const { since, signal, ...query } = options;
-    const target = `${changesPath(bucket)}${queryString(query)}`;
+    const target = `${bucketPath(bucket, 'changes')}${queryString(query)}`;
     return changeFeed({ bucket, target, since: since ?? 'now', signal }, this.order, this.credentials);
   }
 

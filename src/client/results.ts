@@ -153,13 +153,8 @@ function valueResult(response: NodeResponse, path: string): ValueResult {
 }
 
 function siblingsResult(response: NodeResponse, path: string): SiblingsResult {
-  const { siblings } = fieldsOf(jsonOf(response));
-  const result = {
-    kind: 'siblings',
-    siblings: siblingsOf(siblings, response, path),
-    ...writeResult(response),
-  } as const;
-  return withoutContent(result, path);
+  const siblings = siblingsOf(fieldsOf(jsonOf(response)).siblings, response, path);
+  return withoutContent({ kind: 'siblings', siblings, ...writeResult(response) }, path);
 }
 
 export function siblingsOf(siblings: unknown, response: NodeResponse, path: string): readonly Sibling[] {

@@ -1,7 +1,7 @@
 import { types } from 'node:util';
 import { messageOf } from '../contracts/errors.ts';
 import { isWellFormed } from '../core/bytes.ts';
-import { ClientError } from './client-error.ts';
+import { badArgument, ClientError } from './client-error.ts';
 
 /**
  * Text is stored as UTF-8, a number or boolean as its text, bytes as they are, and the content of `json` as a JSON
@@ -39,8 +39,7 @@ export function encodeValue(value: unknown): EncodedValue {
     if (isScalar || value instanceof URL) return { body: textBytes(String(value)), contentType: TEXT_TYPE };
     return { body: bodyOf(value) };
   } catch (cause) {
-    const detail = messageOf(cause);
-    throw new ClientError({ code: 'bad-body', title: 'Bad value', detail, outcome: 'not_applied' }, { cause });
+    throw badArgument('bad-body', 'Bad value', messageOf(cause), { cause });
   }
 }
 

@@ -2,7 +2,7 @@ import { setTimeout } from 'node:timers/promises';
 import { jitteredBackoffMs } from '../core/backoff.ts';
 import { bufferOf } from '../core/bytes.ts';
 import { type WriteId, writeOnce } from './client-calls.ts';
-import { ClientError, withOutcome } from './client-error.ts';
+import { ClientError, undefinedOn, withOutcome } from './client-error.ts';
 import { isOfLinearizable } from './conditions.ts';
 import type { Content, ReadResult, Sibling, ValueResult } from './results.ts';
 import { encodeValue, type StoredValue } from './stored-value.ts';
@@ -44,8 +44,10 @@ async function runRounds(next: Next, calls: UpdateCalls): Promise<ReadResult> {
     const beganMs = performance.now();
     const value = await next(valuesOf(read));
     if (value === undefined && read.kind === 'missing') return read;
+    const write = (name: WriteId): Promise<ReadResult> => calls.write(value, read, name);
     if (isOfLinearizable(read.context)) {
-      const written = await writeIfUnchanged(read, value, calls);
+      // Compare-and-set: after a concurrent write, the condition fails, and nothing is stored.
+      const written = await undefinedOn('precondition-failed', writeOnce(write));
       if (written !== undefined) return written;
       await pauseAfter(round, performance.now() - beganMs, calls.signal);
       read = await calls.read();
@@ -53,7 +55,7 @@ async function runRounds(next: Next, calls: UpdateCalls): Promise<ReadResult> {
     }
     // Another client has merged what this call wrote before. Writing it again would only disturb others that merge.
     if (round > 0 && isStored(value, read)) return read;
-    const written = await writeOnce((name) => calls.write(value, read, name));
+    const written = await writeOnce(write);
     // This response lacks concurrent writes through another owner. The client that reads last sees both.
     const stored = written.kind === 'siblings' ? written : await calls.read();
     if (stored.kind !== 'siblings' && written.kind === 'value') return written;
@@ -64,20 +66,6 @@ async function runRounds(next: Next, calls: UpdateCalls): Promise<ReadResult> {
   }
   const detail = `others have written to the key during each of ${ROUNDS_MAX} attempts`;
   throw new ClientError({ code: 'conflict', title: 'Not updated alone', detail, retryable: true });
-}
-
-/** Compare-and-set in a linearizable bucket. Undefined after a concurrent write. */
-async function writeIfUnchanged(
-  read: ReadResult,
-  value: NextValue,
-  calls: UpdateCalls,
-): Promise<ReadResult | undefined> {
-  try {
-    return await writeOnce((name) => calls.write(value, read, name));
-  } catch (error) {
-    if (error instanceof ClientError && error.code === 'precondition-failed') return undefined;
-    throw error;
-  }
 }
 
 export function valuesOf(read: ReadResult): readonly (Sibling | ValueResult)[] {

@@ -1,9 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { QuorateClient } from '../../client/quorate-client.ts';
-import { FatalError } from '../../contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import { clientOf, show, type UrlOptions } from '../remote-command.ts';
-import { confirm, LiveLines, say } from '../terminal.ts';
+import { confirmDeletion, LiveLines, say } from '../terminal.ts';
 
 export interface DeleteBucketOptions extends UrlOptions {
   readonly yes?: true;
@@ -19,12 +18,8 @@ export async function deleteBucket(name: string, { url, json, yes }: DeleteBucke
   const client = clientOf({ url });
   const bucket = client.bucket(name);
   const what = `the bucket ${name} with all keys and properties`;
-  if (!yes && !process.stdin.isTTY) throw new FatalError(`this would delete ${what}: --yes does it`, EXIT.usage);
-  if (!yes && !(await confirm(`Delete ${what}?`))) {
-    say('nothing was deleted');
-    return EXIT.error;
-  }
-  const status = new LiveLines(true);
+  if (!yes && !(await confirmDeletion(what))) return EXIT.error;
+  const status = new LiveLines({ isDelayed: true });
   // Never repeats the request: that could delete a new bucket of the same name.
   let { waitsFor } = await bucket.delete();
   try {

@@ -1,8 +1,9 @@
 /** Membership and ownership changes. They are staged, reviewed as a plan, and applied together. */
+
 import { setTimeout } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { PlanView } from '../../admin/api.ts';
-import { ClientError } from '../../client/client-error.ts';
+import { hasCode } from '../../client/client-error.ts';
 import type { ClusterChange } from '../../client/cluster-admin.ts';
 import { changesNamed } from '../../client/named-changes.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
@@ -20,6 +21,8 @@ interface ChangeOptions extends ApplyOptions {
   readonly yes?: true;
   readonly discard?: true;
 }
+
+type ReplaceOptions = ChangeOptions & { readonly dead: string; readonly with: string };
 
 const ACCEPT = ['--accept-quorum-loss', 'apply even if partitions temporarily lose their quorum'] as const;
 
@@ -39,8 +42,8 @@ export function addMembershipCommands(program: Command, exitWith: ExitWith): voi
     .requiredOption('--dead <id>', 'the lost member')
     .requiredOption('--with <id>', 'a waiting node, or another member')
     .action(
-      exitWith(({ dead, with: by, ...options }: ChangeOptions & { readonly dead: string; readonly with: string }) =>
-        stage({ kind: 'replace', dead, with: by }, options),
+      exitWith((options: ReplaceOptions) =>
+        stage({ kind: 'replace', dead: options.dead, with: options.with }, options),
       ),
     );
   changing('weight', "set a member's share of the partitions, relative to the others'")
@@ -56,9 +59,7 @@ export function addMembershipCommands(program: Command, exitWith: ExitWith): voi
   changing('replication', 'change how many owners each partition has')
     .requiredOption('--n <count>', 'owners of each partition', count)
     .action(
-      exitWith(({ n, ...options }: ChangeOptions & { readonly n: number }) =>
-        stage({ kind: 'replication', n }, options),
-      ),
+      exitWith((options: ChangeOptions & { n: number }) => stage({ kind: 'replication', n: options.n }, options)),
     );
   remote(
     program,
@@ -71,7 +72,9 @@ export function addMembershipCommands(program: Command, exitWith: ExitWith): voi
   remote(program, 'apply', 'start what `plan` shows, and return when the cluster has agreed')
     .option('--epoch <epoch>', 'the epoch that `plan` printed: refused if the cluster has changed since', count)
     .option(...ACCEPT)
-    .action(exitWith(apply));
+    .action(
+      exitWith((options: ApplyOptions & { epoch?: number }) => applied(clientOf(options), options, options.epoch)),
+    );
 }
 
 async function stage(change: ClusterChange, options: ChangeOptions): Promise<number> {
@@ -110,7 +113,7 @@ async function stageOnceKnown(client: QuorateClient, change: ClusterChange): Pro
       for (const one of changes) await client.stage(one);
       return changes;
     } catch (error) {
-      const mayBeUnknown = newcomer !== undefined && error instanceof ClientError && error.code === 'bad-body';
+      const mayBeUnknown = newcomer !== undefined && hasCode(error, 'bad-body');
       if (!mayBeUnknown || performance.now() - startMs > INTRODUCTION_MS_MAX) throw error;
       const { members } = await client.cluster();
       if (members.some(({ id }) => id === newcomer)) throw error;
@@ -139,12 +142,9 @@ async function stageAndApply(client: QuorateClient, change: ClusterChange, optio
   try {
     return await applied(client, options);
   } catch (error) {
-    const isWithdrawn = error instanceof ClientError && error.code === 'conflict' && (await withdraw(client, length));
-    say(
-      isWithdrawn
-        ? 'nothing was changed'
-        : `the change is still staged: \`${nextCommand('plan --discard', options)}\` drops it`,
-    );
+    const isWithdrawn = hasCode(error, 'conflict') && (await withdraw(client, length));
+    const discard = nextCommand('plan --discard', options);
+    say(isWithdrawn ? 'nothing was changed' : `the change is still staged: \`${discard}\` drops it`);
     throw error;
   }
 }
@@ -175,10 +175,6 @@ async function plan(options: UrlOptions & { readonly discard?: true }): Promise<
   return code;
 }
 
-async function apply({ epoch, ...options }: ApplyOptions & { readonly epoch?: number }): Promise<number> {
-  return applied(clientOf(options), options, epoch);
-}
-
 async function applied(client: QuorateClient, options: ApplyOptions, epoch?: number): Promise<number> {
   const view = await applyPlan(client, epoch, options.acceptQuorumLoss);
   await showSummary(view, 'applied');
@@ -197,8 +193,7 @@ async function applyPlan(client: QuorateClient, epoch: number | undefined, accep
       await client.apply(epoch ?? view.epoch, accepted);
       return view;
     } catch (error) {
-      const isConflict = error instanceof ClientError && error.code === 'conflict';
-      if (!isConflict || epoch !== undefined || tries === TRIES_MAX) throw error;
+      if (!hasCode(error, 'conflict') || epoch !== undefined || tries === TRIES_MAX) throw error;
       const next = await client.plan();
       const isSame = JSON.stringify(next.changes) === JSON.stringify(view.changes);
       if (next.epoch === view.epoch || !isSame) throw error;

@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import type { AccessView, ClusterView, Transfer } from '../../admin/api.ts';
 import type { HealthView } from '../../admin/health/health.ts';
 import type { NodesView } from '../../admin/node-states.ts';
-import { ClientError } from '../../client/client-error.ts';
+import { ClientError, undefinedOn } from '../../client/client-error.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { memberUrl, nodeUrls } from '../../client/routing/node-order.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
@@ -50,10 +50,7 @@ async function status(options: StatusOptions): Promise<number> {
   const isDone = wait === undefined || (await awaitTransfers(client, wait === true ? Number.POSITIVE_INFINITY : wait));
   if (!isDone) say('--wait timed out: transfers or changes of members are still in progress');
   const health = await healthOf(client);
-  const view = await client.cluster().catch((error: unknown) => {
-    if (error instanceof ClientError && error.code === 'not-ready' && health?.epoch === 0) return undefined;
-    throw error;
-  });
+  const view = await (health?.epoch === 0 ? undefinedOn('not-ready', client.cluster()) : client.cluster());
   // A node without the cluster state can at least report why.
   if (view === undefined) {
     await print(`${options.json ? JSON.stringify(health) : health?.summary}\n`);
@@ -61,12 +58,8 @@ async function status(options: StatusOptions): Promise<number> {
   }
   const [transfers, states] = options.json ? [[], []] : await Promise.all([transfersOf(client), statesOf(client)]);
   await show(view, options.json, () => {
-    const all = describe(
-      view,
-      transfers,
-      [...problemLines(view, health), ...releaseLines(states), ...secretLines(states)],
-      options,
-    );
+    const problems = [...problemLines(view, health), ...releaseLines(states), ...secretLines(states)];
+    const all = describe(view, transfers, problems, options);
     return health === undefined ? all : `${health.summary}\n\n${all}`;
   });
   return isDone ? EXIT.ok : EXIT.error;
@@ -206,10 +199,10 @@ export async function checkHealth(client: QuorateClient, json: true | undefined)
     verdict = (await healthOf(client)) ?? legacyVerdict(await client.cluster());
   } catch (error) {
     if (!(error instanceof ClientError) || !SILENT.has(error.code)) throw error;
-    await print(json ? `${JSON.stringify(error.problem)}\n` : `${error.message}\n`);
+    await show(error.problem, json, () => `${error.message}\n`);
     return EXIT.unreachable;
   }
-  await print(json ? `${JSON.stringify(verdict)}\n` : `${verdict.summary}\n`);
+  await show(verdict, json, ({ summary }) => `${summary}\n`);
   return CODES[verdict.status];
 }
 

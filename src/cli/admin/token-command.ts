@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { TokenRights, TokensView } from '../../admin/api.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { clientOf, remote, show, type UrlOptions } from '../remote-command.ts';
-import { print, say, table } from '../terminal.ts';
+import { say, table } from '../terminal.ts';
 
 interface AddOptions extends UrlOptions, Partial<TokenRights> {}
 
@@ -27,8 +27,7 @@ const another = (text: string, earlier: readonly string[] = []): readonly string
 async function add(name: string, { json, read, write, metrics, admin, ...options }: AddOptions): Promise<number> {
   const added = await clientOf(options).addToken(name, { read, write, metrics, admin });
   if (!json) say('keep the token secret. It is shown only now: if you lose it, remove it and create another');
-  await print(json ? `${JSON.stringify(added)}\n` : `${added.token}\n`);
-  return EXIT.ok;
+  return show(added, json, ({ token }) => `${token}\n`);
 }
 
 async function remove(name: string, options: UrlOptions): Promise<number> {

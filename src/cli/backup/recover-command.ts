@@ -14,7 +14,7 @@ import { systemClock } from '../../system/system-clock.ts';
 import { systemRandom } from '../../system/system-random.ts';
 import { localConfig } from '../cluster-file.ts';
 import { EXIT } from '../exit-codes.ts';
-import { confirm, print, say } from '../terminal.ts';
+import { confirm, print, say, sayLogLine } from '../terminal.ts';
 import { restoredTokensNotice } from './restored-tokens.ts';
 
 export interface RecoverOptions {
@@ -117,12 +117,7 @@ ${identity.node} serves a partition once it has resynced with all its other owne
 
 const names = (members: readonly Member[]): string => members.map(({ id }) => id).join(', ');
 
-const onStderr: Logger = {
-  debug: () => {},
-  info: () => {},
-  warn: (fields, message) => say(`${message} ${JSON.stringify(fields)}`),
-  error: (fields, message) => say(`${message} ${JSON.stringify(fields)}`),
-};
+const onStderr: Logger = { debug: () => {}, info: () => {}, warn: sayLogLine, error: sayLogLine };
 
 function failed(error: Error): never {
   say(error.message);

@@ -3,7 +3,6 @@ import type { Command } from 'commander';
 import type { KeyPlacement, RingView } from '../../admin/api.ts';
 import type { PutOptions, ReadOptions, TouchOptions } from '../../client/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
-import { definedFields } from '../../client/defined-fields.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import type { ReadResult, WriteResult } from '../../client/results.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
@@ -76,17 +75,10 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
         const { prefix, yes, ...call } = options;
         if ((key === undefined) === (prefix === undefined)) return command.error('expected either KEY or --prefix');
         if (key !== undefined) return write(call, (client, requested) => client.delete(bucket, key, requested));
-        const { context, ifMatch, idempotencyKey, timeout, showContext, json } = call;
-        const ofOneKey = {
-          context,
-          'if-match': ifMatch,
-          'idempotency-key': idempotencyKey,
-          timeout,
-          'show-context': showContext,
-          json,
-        };
-        const [first] = Object.keys(definedFields(ofOneKey));
-        if (first !== undefined) return command.error(`--${first} works for one key, not for a prefix`);
+        const ofOneKey = ['context', 'ifMatch', 'idempotencyKey', 'timeout', 'showContext', 'json'] as const;
+        const given = ofOneKey.find((name) => call[name] !== undefined);
+        const flag = command.options.find((option) => option.attributeName() === given)?.long;
+        if (flag !== undefined) return command.error(`${flag} works for one key, not for a prefix`);
         return deletePrefix(bucket, prefix ?? '', options);
       }),
     );

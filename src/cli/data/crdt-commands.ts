@@ -66,7 +66,7 @@ async function change(
   { url, timeout, ...options }: CrdtOptions,
 ): Promise<number> {
   const merged = clientOf({ url }).merged(type, bucket, key);
-  const result = await merged.operate(operation, { ...options, timeoutMs: timeout }, true);
+  const result = await merged.operate(operation, { ...options, timeoutMs: timeout }, /* returnsValue */ true);
   return show(result.kind === 'value' ? result.text() : CRDT_RULES[type].empty);
 }
 

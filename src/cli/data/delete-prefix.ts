@@ -4,7 +4,7 @@ import { FatalError } from '../../contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import { countOf, progressText, readableCount } from '../progress.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';
-import { confirm, forTerminal, LiveLines, ownCommand, print, say } from '../terminal.ts';
+import { confirmDeletion, forTerminal, LiveLines, ownCommand, print, say } from '../terminal.ts';
 import { BULK_TIMEOUT_MS, KeyWriter } from './key-writer.ts';
 
 export interface DeletePrefixOptions extends Pick<DeleteOptions, 'w' | 'pw' | 'sloppy'>, UrlOptions {
@@ -35,13 +35,9 @@ export async function deletePrefix(bucket: string, prefix: string, options: Dele
     const instead = `\`${ownCommand()} bucket ${bucket} --delete --yes\` deletes the bucket with its properties`;
     throw new FatalError(`${yes ? '--yes needs a prefix: ' : ''}this would delete ${which}. ${instead}`, EXIT.usage);
   }
-  if (!yes && !process.stdin.isTTY) throw new FatalError(`this would delete ${which}: --yes does it`, EXIT.usage);
-  if (!yes && !(await confirm(`Delete ${which}?`))) {
-    say('nothing was deleted');
-    return EXIT.error;
-  }
+  if (!yes && !(await confirmDeletion(which))) return EXIT.error;
   const writer = await KeyWriter.of(client, bucket, { w, pw, sloppy });
-  const status = new LiveLines(true);
+  const status = new LiveLines({ isDelayed: true });
   const { isTerminal } = status;
   const beganMs = performance.now();
   try {

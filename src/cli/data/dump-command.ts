@@ -43,7 +43,7 @@ const LINE_END = '}\n';
 async function dumpLines(bucket: string, { url, prefix, output }: DumpOptions, write: Write): Promise<number> {
   const isTerminal = output === undefined && process.stdout.isTTY;
   const client = clientOf({ url }, { ringAware: 'checked' });
-  const status = new LiveLines(true);
+  const status = new LiveLines({ isDelayed: true });
   const beganMs = performance.now();
   let keys = 0;
   let isComplete = true;
@@ -122,12 +122,8 @@ async function dumpTable(bucket: string, { url, prefix }: DumpOptions, write: Wr
       if (left++ < NAMED_MAX) say(`${forTerminal(key)}: ${kindOf(siblings)} cannot be exported to a table`);
       continue;
     }
-    rows.push(
-      rowOf(
-        key,
-        names.map((name) => cellOf(fields[name])),
-      ),
-    );
+    const cells = names.map((name) => cellOf(fields[name]));
+    rows.push(rowOf(key, cells));
     if (rows.length < ROWS_PER_WRITE) continue;
     if (!(await write(rows.join('')))) return EXIT.ok;
     rows = [];

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import type { BatchOptions } from '../../client/call-options.ts';
-import { ClientError } from '../../client/client-error.ts';
+import { ClientError, hasCode } from '../../client/client-error.ts';
 import { isOfLinearizable } from '../../client/conditions.ts';
 import { checkComplete } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
@@ -160,7 +160,7 @@ export class KeyWriter {
 
   private async writeWhole(key: KeyToWrite): Promise<void> {
     this.pieces.forget(key.key);
-    const write = (deletesFirst: boolean): Promise<void> => {
+    const write = ({ deletesFirst }: { readonly deletesFirst: boolean }): Promise<void> => {
       let operation: Writes | undefined;
       return this.withRetries(key.name, async () => {
         const live = withoutExpired(key);
@@ -171,12 +171,12 @@ export class KeyWriter {
       });
     };
     try {
-      await write(false);
+      await write({ deletesFirst: false });
     } catch (error) {
-      const pieces = error instanceof ClientError && error.code === 'value-too-large' ? piecesOfLine(key) : [];
+      const pieces = hasCode(error, 'value-too-large') ? piecesOfLine(key) : [];
       if (pieces.length > 0) return this.writePieces(key, pieces);
       if (!mustDeleteFirst(key, error)) throw error;
-      await write(true);
+      await write({ deletesFirst: true });
     }
     this.done.add(key.key);
   }
@@ -231,7 +231,7 @@ export class KeyWriter {
     try {
       const found = await this.find(earlier);
       if (found.kind !== 'missing') return error;
-      if (merged !== undefined) await allOf((await this.operationOf(key, merged, found, false))());
+      if (merged !== undefined) await allOf((await this.operationOf(key, merged, found))());
       else await allOf(versions.map((version) => this.put(key, version, found.context)));
       return error;
     } catch (cause) {
@@ -286,12 +286,7 @@ export class KeyWriter {
     throw new Error(`only 1 of ${key.versions.length} siblings was stored: ${advice}`);
   }
 
-  private async operationOf(
-    key: string,
-    merged: DumpedCrdt,
-    found: ReadResult,
-    deletesFirst: boolean,
-  ): Promise<Writes> {
+  private async operationOf(key: string, merged: DumpedCrdt, found: ReadResult, deletesFirst = false): Promise<Writes> {
     const context = causalContextOf(found);
     const isRecreated = deletesFirst || found.kind === 'siblings';
     const current = found.kind === 'value' ? jsonOf(found) : undefined;

@@ -4,7 +4,7 @@ import type { ListedEntry } from '../../client/many-keys/listing.ts';
 import type { Sibling } from '../../client/results.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { EXIT } from '../exit-codes.ts';
-import { SIGNALS } from '../process-signals.ts';
+import { onStopSignal } from '../process-signals.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';
 import { forTerminal, print, say } from '../terminal.ts';
 
@@ -16,7 +16,7 @@ const LIST_LIMIT_MAX = 1000;
 
 /** Prints the available keys even if some partitions cannot be read. The exit code indicates that. */
 export async function list(bucket: string, options: ListCommandOptions): Promise<number> {
-  const { url, timeout, limit = Number.POSITIVE_INFINITY, prefix, start, end, reverse, r, values } = options;
+  const { url, timeout: timeoutMs, limit = Number.POSITIVE_INFINITY, ...range } = options;
   const client = clientOf({ url });
   let count = 0;
   let isComplete = true;
@@ -25,17 +25,12 @@ export async function list(bucket: string, options: ListCommandOptions): Promise
   do {
     const left = limit - count;
     const page = await client.list(bucket, {
-      prefix,
-      start,
-      end,
-      reverse,
-      r,
-      values,
+      ...range,
       cursor,
-      timeoutMs: timeout,
-      ...(left < LIST_LIMIT_MAX ? { limit: left } : {}),
+      timeoutMs,
+      ...(left < LIST_LIMIT_MAX && { limit: left }),
     });
-    const lines = values ? page.entries.map(entryDocument) : page.keys;
+    const lines = options.values ? page.entries.map(entryDocument) : page.keys;
     if (!(await print(lines.map((line) => `${forTerminal(line)}\n`).join('')))) break;
     count += lines.length;
     isComplete &&= page.complete;
@@ -73,8 +68,7 @@ export async function changes(bucket: string, options: ChangesCommandOptions): P
   const { url, prefix, since, keysOnly = false } = options;
   const { isTTY } = process.stdout;
   const controller = new AbortController();
-  const stop = (): void => controller.abort();
-  for (const name of SIGNALS) process.on(name, stop);
+  const stopListening = onStopSignal(() => controller.abort());
   let last: FeedEvent['kind'] | undefined;
   try {
     const { signal } = controller;
@@ -86,7 +80,7 @@ export async function changes(bucket: string, options: ChangesCommandOptions): P
       else if (!(isTTY && isHeartbeat) && !(await print(`${forTerminal(lineOf(event, keysOnly))}\n`))) break;
     }
   } finally {
-    for (const name of SIGNALS) process.off(name, stop);
+    stopListening();
   }
   return EXIT.ok;
 }

@@ -47,9 +47,9 @@ export class CsvReader implements TextReader {
 
   async end(): Promise<void> {
     if (this.beginning !== undefined) await this.begin(this.beginning);
-    this.check(NO_TEXT, false);
+    this.check(NO_TEXT, { stream: false });
     do {
-      await this.skipBrokenRows(true);
+      await this.skipBrokenRows({ isEof: true });
       this.parser?.end();
       if (this.parser !== undefined) await finished(this.parser).catch(this.fail);
     } while (this.error !== undefined);
@@ -70,7 +70,7 @@ export class CsvReader implements TextReader {
     this.rest = this.rest.length === 0 ? text : Buffer.concat([this.rest, text]);
     // A malformed row needs the text after it.
     if (this.error === undefined) await this.parse(text, before);
-    await this.skipBrokenRows(false);
+    await this.skipBrokenRows({ isEof: false });
   }
 
   private async parse(text: Buffer, before: number): Promise<void> {
@@ -88,13 +88,13 @@ export class CsvReader implements TextReader {
   };
 
   /** Resumes after each malformed row, once there is enough text to find its end. `isEof`: no more text follows. */
-  private async skipBrokenRows(isEof: boolean): Promise<void> {
+  private async skipBrokenRows({ isEof }: { readonly isEof: boolean }): Promise<void> {
     while (this.error !== undefined) {
       const { error, rest, nextLine } = this;
       if (!(error instanceof CsvError)) throw error;
       const isTooLong = error.code === 'CSV_MAX_RECORD_SIZE';
       const point =
-        this.recoveryPoint(error, USUAL_BYTES, false) ?? this.recoveryPoint(error, rest.length, isEof || isTooLong);
+        this.recoveryPoint(error, USUAL_BYTES) ?? this.recoveryPoint(error, rest.length, isEof || isTooLong);
       if (point === undefined) return;
       const line = nextLine + linesIn(rest.subarray(0, point.quote));
       this.nextLine = nextLine + linesIn(rest.subarray(0, point.next));
@@ -114,7 +114,7 @@ export class CsvReader implements TextReader {
   }
 
   /** Searches only this many bytes of the remaining text. `isEof`: no more text follows them. */
-  private recoveryPoint({ column, bytes }: CsvError, length: number, isEof: boolean): ReturnType<typeof recoveryPoint> {
+  private recoveryPoint({ column, bytes }: CsvError, length: number, isEof = false): ReturnType<typeof recoveryPoint> {
     const separator = Buffer.from(this.separator).toString('latin1');
     const cell = Number(bytes) - this.rowEnd + (column === 0 ? 0 : separator.length);
     return recoveryPoint({ text: this.rest.toString('latin1', 0, length), cell, separator, width: this.width }, isEof);
@@ -152,7 +152,7 @@ export class CsvReader implements TextReader {
   }
 
   /** Errors: FatalError (2) with the line, if the text is not UTF-8. */
-  private check(text: Buffer, stream = true): void {
+  private check(text: Buffer, { stream = true } = {}): void {
     try {
       this.decoder.decode(text, { stream });
     } catch (cause) {

@@ -1,7 +1,6 @@
 import { FatalError } from '../../contracts/errors.ts';
 import { LineSplitter } from '../../core/text/line-splitter.ts';
-import { loadHashes } from '../../system/hash.ts';
-import { KeyCount } from '../data/key-count.ts';
+import type { KeyCount } from '../data/key-count.ts';
 import type { KeyToWrite } from '../data/key-writer.ts';
 import { EXIT } from '../exit-codes.ts';
 import { say } from '../terminal.ts';
@@ -14,29 +13,17 @@ import { TableRows } from './table-rows.ts';
 /** More than any server accepts. */
 const LINE_BYTES_MAX = 256 * 1024 * 1024;
 
-interface Failures {
-  failed(name: string, error: unknown): void;
-}
-
 /** Turns the text of a dump, a table or a list of JSON objects into keys to write. */
 export class KeyReader {
   private count = 0;
 
-  private constructor(
+  /** `key`: the column or field that contains the keys. `seen` counts them, to find duplicates. */
+  constructor(
     private readonly key: string | undefined,
     private readonly take: (key: KeyToWrite) => void,
-    private readonly failures: Failures,
+    private readonly failed: (name: string, error: unknown) => void,
     private readonly seen: KeyCount,
   ) {}
-
-  /** `key`: the column or field that contains the keys. `take` receives the keys, and `failures` the errors. */
-  static async of(
-    { key }: { readonly key?: string },
-    take: (key: KeyToWrite) => void,
-    failures: Failures,
-  ): Promise<KeyReader> {
-    return new KeyReader(key, take, failures, new KeyCount((await loadHashes()).hash64));
-  }
 
   /** The reader throws a {@link FatalError} (2) if it cannot determine where the keys are. */
   begin(beginning: string): TextReader {
@@ -63,7 +50,7 @@ export class KeyReader {
         const bytes = cells.reduce((sum, cell) => sum + cell.length, 0);
         this.add(`line ${line}`, bytes, () => rows.read(cells, line));
       },
-      failed: (line, error) => this.failures.failed(`line ${line}`, error),
+      failed: (line, error) => this.failed(`line ${line}`, error),
     });
     return {
       push: (text) => table.push(text),
@@ -88,7 +75,7 @@ export class KeyReader {
       // If the first one lacks the field, so do all others.
       if (error instanceof NoKeyError && this.count === 0)
         throw new FatalError(`${name}: ${error.message}`, EXIT.usage);
-      this.failures.failed(name, error);
+      this.failed(name, error);
     }
   }
 }

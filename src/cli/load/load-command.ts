@@ -3,6 +3,8 @@ import type { PutOptions } from '../../client/call-options.ts';
 import { bucketPath } from '../../client/object-path.ts';
 import { FatalError, messageOf } from '../../contracts/errors.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
+import { loadHashes } from '../../system/hash.ts';
+import { KeyCount } from '../data/key-count.ts';
 import { type KeyToWrite, KeyWriter } from '../data/key-writer.ts';
 import { EXIT } from '../exit-codes.ts';
 import { countOf, progressText, rateText } from '../progress.ts';
@@ -35,7 +37,7 @@ export async function load(bucket: string, file: string | undefined, options: Lo
   const client = clientOf({ url }, { ringAware: 'checked', batch: true });
   await client.cluster();
   const writer = await KeyWriter.of(client, bucket, { w });
-  const status = new LiveLines(true);
+  const status = new LiveLines({ isDelayed: true });
   try {
     await loadAll(source, writer, options, (text) => status.show([`loading ${bucket}: ${text}`]), status.isTerminal);
   } finally {
@@ -66,7 +68,7 @@ async function loadAll(
     writer.failed(name, error);
     writer.checkErrorLimit();
   };
-  const reader = await KeyReader.of(options, take, { failed });
+  const reader = new KeyReader(options.key, take, failed, new KeyCount((await loadHashes()).hash64));
   const file = new FileDecoder((beginning) => reader.begin(beginning), options.encoding);
   const showProgress = (done: number): void => {
     const seconds = (performance.now() - beganMs) / 1000;

@@ -1,13 +1,9 @@
 import { FatalError } from '../../contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
+import type { TableRow } from './csv-reader.ts';
 import type { DumpedKey } from './dump-line.ts';
 
-type Cells = readonly string[];
-
-interface Row {
-  readonly cells: Cells;
-  readonly line: number;
-}
+type Cells = TableRow['cells'];
 
 /** The header must be within the first rows. */
 const ROWS_ABOVE_MAX = 10;
@@ -17,7 +13,7 @@ const SHORTENED = /^[+-]?\d(?:[.,]\d+)?E\+\d+$/;
 /** Converts rows to JSON objects. Cells remain strings: only the data's owner knows whether `007` is a number. */
 export class TableRows {
   /** The rows before the header has been found. */
-  private above: Row[] = [];
+  private above: TableRow[] = [];
   /** The names of the columns. One without a name, often the row number, is omitted. */
   private columns: Cells = [];
   private keyColumn = -1;
@@ -52,7 +48,7 @@ export class TableRows {
     if (this.keyColumn < 0 && this.above.length > 0) throw this.noHeader();
   }
 
-  private lookForHeader(row: Row): void {
+  private lookForHeader(row: TableRow): void {
     const names = row.cells.map((cell) => cell.trim());
     this.above.push({ ...row, cells: names });
     if (this.key === undefined || !names.includes(this.key)) {
@@ -81,7 +77,7 @@ export class TableRows {
   }
 
   /** The likely header, for an error message: a title is usually the only cell of its row. */
-  private header(): Row {
+  private header(): TableRow {
     const header = this.above.find(({ cells }) => cells.filter((cell) => cell !== '').length > 1) ?? this.above[0];
     if (header === undefined) throw new Error('the table is empty');
     return header;

@@ -9,7 +9,7 @@ import { EXPOSED_SECRET, isExposed, readClusterSecret } from '../../system/clust
 import { certificateInFiles } from '../../system/node-certificate.ts';
 import { systemClock } from '../../system/system-clock.ts';
 import { EXIT } from '../exit-codes.ts';
-import { print, say } from '../terminal.ts';
+import { print, say, sayLogLine } from '../terminal.ts';
 import type { StartOptions } from './start-command.ts';
 import { planStart } from './start-plan.ts';
 
@@ -36,8 +36,7 @@ async function checkCredentials({ secret, tls }: ClusterConfig): Promise<void> {
   readClusterSecret(secret);
   if (isExposed(secret)) say(`${EXPOSED_SECRET} ${secret}`);
   if (typeof tls !== 'object') return;
-  const log = (fields: object, message: string): void => say(`${message} ${JSON.stringify(fields)}`);
-  const logger: Logger = { debug: log, info: log, warn: log, error: log };
+  const logger: Logger = { debug: sayLogLine, info: sayLogLine, warn: sayLogLine, error: sayLogLine };
   await certificateInFiles(tls, { clock: systemClock, logger })();
 }
 

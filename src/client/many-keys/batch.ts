@@ -1,14 +1,7 @@
 import { unpack } from 'msgpackr';
 import type { CrdtType } from '../../core/kinds/version.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
-import {
-  checkConditions,
-  expiryIn,
-  type FieldsOf as NamesOf,
-  type PutOptions,
-  RESULT_FIELDS,
-  rejectUnknown,
-} from '../call-options.ts';
+import { checkConditions, expiryIn, namesOf, type PutOptions, RESULT_FIELDS, rejectUnknown } from '../call-options.ts';
 import { badOption, ClientError } from '../client-error.ts';
 import { contextOf, optionsFor, sentConditions, valueContext } from '../conditions.ts';
 import { definedFields } from '../defined-fields.ts';
@@ -68,21 +61,21 @@ export interface SentItem extends Partial<CrdtOperation>, Pick<VersionOptions, '
 }
 
 /** The fields of all kinds of items: programs may convert one kind into another. */
-const ITEM_FIELDS = Object.keys({
-  op: true,
-  key: true,
-  value: true,
-  type: true,
-  operation: true,
-  ifMatch: true,
-  ifAbsent: true,
-  context: true,
-  idempotencyKey: true,
-  contentType: true,
-  meta: true,
-  ttl: true,
-  expires: true,
-} satisfies Record<NamesOf<BatchItem>, true>);
+const ITEM_FIELDS = namesOf<BatchItem>()(
+  'op',
+  'key',
+  'value',
+  'type',
+  'operation',
+  'ifMatch',
+  'ifAbsent',
+  'context',
+  'idempotencyKey',
+  'contentType',
+  'meta',
+  'ttl',
+  'expires',
+);
 
 const OPS = Object.keys({ get: true, put: true, delete: true, update: true } satisfies Record<BatchItem['op'], true>);
 

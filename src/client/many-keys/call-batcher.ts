@@ -94,17 +94,8 @@ export class CallBatcher {
     const done = new Promise<void>((resolve) => {
       end = resolve;
     });
-    const group = {
-      number: ++this.groups,
-      bucket,
-      node,
-      options: {},
-      calls: [],
-      bytes: 0,
-      after: new Set<Promise<void>>(),
-      done,
-      end,
-    };
+    const number = ++this.groups;
+    const group: Group = { number, bucket, node, options: {}, calls: [], bytes: 0, after: new Set(), done, end };
     // Runs after this event-loop tick and all of its microtasks.
     if (this.open.length === 0) setImmediate(() => this.close());
     this.open.push(group);

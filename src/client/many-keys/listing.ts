@@ -1,6 +1,7 @@
 import type { ListOptions } from '../call-options.ts';
 import { ClientError } from '../client-error.ts';
 import { contextOf } from '../conditions.ts';
+import type { Fields } from '../requests/response.ts';
 import { badResponse, fieldsOf, jsonOf, type NodeResponse } from '../requests/response.ts';
 import { type Sibling, siblingsOf } from '../results.ts';
 
@@ -42,31 +43,26 @@ export function listedLines(response: NodeResponse): ListedLines {
   const { body } = response;
   // The last line has the end of the listing.
   const end = body.lastIndexOf(NEWLINE, -2) + 1;
-  const { cursor, complete, degraded } = fieldsOf(jsonOf({ body: body.subarray(end) }));
-  if (typeof complete !== 'boolean') throw badResponse(response, 'no lines of a listing');
+  const pageEnd = pageEndOf(fieldsOf(jsonOf({ body: body.subarray(end) })));
+  if (pageEnd === undefined) throw badResponse(response, 'no lines of a listing');
   const lines = body.subarray(0, end);
   let count = 0;
   for (let at = lines.indexOf(NEWLINE); at >= 0; at = lines.indexOf(NEWLINE, at + 1)) count++;
-  return {
-    lines,
-    count,
-    ...(typeof cursor === 'string' ? { cursor } : {}),
-    complete,
-    ...(degraded === true && { degraded }),
-  };
+  return { lines, count, ...pageEnd };
 }
 
 export function listPage(response: NodeResponse, bucket: string): ListPage {
-  const { keys, items = [], cursor, complete, degraded } = fieldsOf(jsonOf(response));
-  if (!Array.isArray(items) || typeof complete !== 'boolean') throw badResponse(response, 'no page of a listing');
+  const fields = fieldsOf(jsonOf(response));
+  const { keys, items = [] } = fields;
+  const pageEnd = pageEndOf(fields);
+  if (!Array.isArray(items) || pageEnd === undefined) throw badResponse(response, 'no page of a listing');
   const entries = items.map((item) => entryOf(item, response, bucket));
-  return {
-    keys: Array.isArray(keys) ? keys.map(String) : entries.map(({ key }) => key),
-    entries,
-    ...(typeof cursor === 'string' ? { cursor } : {}),
-    complete,
-    ...(degraded === true && { degraded }),
-  };
+  return { keys: Array.isArray(keys) ? keys.map(String) : entries.map(({ key }) => key), entries, ...pageEnd };
+}
+
+function pageEndOf({ cursor, complete, degraded }: Fields): Omit<ListPage, 'keys' | 'entries'> | undefined {
+  if (typeof complete !== 'boolean') return undefined;
+  return { ...(typeof cursor === 'string' && { cursor }), complete, ...(degraded === true && { degraded }) };
 }
 
 function entryOf(item: unknown, response: NodeResponse, bucket: string): ListedEntry {
@@ -75,7 +71,7 @@ function entryOf(item: unknown, response: NodeResponse, bucket: string): ListedE
     throw badResponse(response, 'an item without key or context');
   return {
     key,
-    context: contextOf(context, etag, true),
+    context: contextOf(context, etag, /* hasValue */ true),
     ...(typeof etag === 'string' && { etag }),
     siblings: siblingsOf(siblings, response, `${bucket}/${key}`),
   };

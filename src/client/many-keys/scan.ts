@@ -1,4 +1,5 @@
 import { bufferOf } from '../../core/bytes.ts';
+import { Semaphore } from '../../core/semaphore.ts';
 import type { ListOptions } from '../call-options.ts';
 import { type ListedLines, NEWLINE } from './listing.ts';
 
@@ -80,12 +81,8 @@ export async function* linesInOrder(
   if (first.cursor === undefined) return;
   const positions = positionsAfter(first.cursor, await partitions());
   const controller = new AbortController();
-  const pages = new Pages(
-    (position) => list({ ...position, signal: controller.signal }),
-    first,
-    heldBytes,
-    positions.length,
-  );
+  const listPage = (position: ScanPosition) => list({ ...position, signal: controller.signal });
+  const pages = new Pages(listPage, first, heldBytes, positions.length);
   const queue: PartitionLines[] = [];
   let chunk: Uint8Array[] = [];
   let bytes = 0;
@@ -97,15 +94,15 @@ export async function* linesInOrder(
   };
   try {
     const all = positions.map((position) => new PartitionLines(pages, position));
-    await Promise.all(all.map((one) => one.fetch(false)));
+    await Promise.all(all.map((one) => one.fetch()));
     for (const one of all) enqueue(queue, one);
     for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
       if (next.hasLine) {
         const line = next.take();
         chunk.push(line);
         bytes += line.length;
-        if (!next.hasLine) await next.fetch(false);
-      } else await next.fetch(true);
+        if (!next.hasLine) await next.fetch();
+      } else await next.fetch({ isNext: true });
       enqueue(queue, next);
       if (bytes >= CHUNK_BYTES) yield takeChunk();
     }
@@ -119,8 +116,7 @@ export async function* linesInOrder(
 class Pages {
   areComplete = true;
   areDegraded = false;
-  private fetching = 0;
-  private readonly waiting: (() => void)[] = [];
+  private readonly permits = new Semaphore(PAGES_MAX);
   private heldBytes = 0;
   private readonly seen: { lines: number; bytes: number };
 
@@ -139,8 +135,7 @@ class Pages {
 
   /** The page counts against the memory limit until it is {@link drop}ped. */
   async fetch(position: ScanPosition): Promise<ListedLines> {
-    if (this.fetching === PAGES_MAX) await new Promise<void>((resolve) => this.waiting.push(resolve));
-    else this.fetching++;
+    await new Promise<void>((start) => this.permits.acquire({ start }));
     try {
       const page = await this.list({ ...position, limit: this.limit });
       this.areComplete &&= page.complete;
@@ -150,9 +145,7 @@ class Pages {
       this.seen.bytes += page.lines.length;
       return page;
     } finally {
-      const next = this.waiting.shift();
-      if (next === undefined) this.fetching--;
-      else next();
+      this.permits.release();
     }
   }
 
@@ -202,7 +195,7 @@ class PartitionLines {
   }
 
   /** Advances to the next page that has lines. `isNext`: it is kept even beyond the memory limit. */
-  async fetch(isNext: boolean): Promise<void> {
+  async fetch({ isNext = false } = {}): Promise<void> {
     this.drop();
     this.key = undefined;
     while (this.position !== undefined && !this.hasLine) {

@@ -99,7 +99,10 @@ export class Attempt implements RequestHandler {
     const needsHandshake = this.hasOthers && !isRead && !probe.isTrusted;
     if (needsHandshake || isRead) this.alarms.waits(isRead ? 'response' : 'handshake');
     if (needsHandshake && !canExpectContinue(this.request)) void this.sendAfterProbe();
-    else this.send(needsHandshake);
+    else {
+      this.expectsContinue = needsHandshake;
+      this.send();
+    }
   }
 
   readonly cancel = shortLived((): void => this.onError(new Error('the node hangs')));
@@ -126,14 +129,13 @@ export class Attempt implements RequestHandler {
     if (this.isOver) return;
     this.alarms.responded();
     if (this.isAbandoned) this.cancel();
-    else this.send(false);
+    else this.send();
   }
 
-  private send(expectsContinue: boolean): void {
+  private send(): void {
     const { node, request } = this;
     const { method, headers, body } = request;
     const target = targetOf(request, this.deadline);
-    this.expectsContinue = expectsContinue;
     try {
       this.sent = new HttpRequest(node.connections, { method, target, headers, body }, node.probe, this);
     } catch (error) {

@@ -69,15 +69,9 @@ function failureOf(failure: unknown): { node: string; reason: string } {
 }
 
 /** For a response that is not from Quorate. Its sender may have forwarded a write, so the outcome is unknown. */
-export function badResponse({ status, isWrite }: NodeResponse, what: string): ClientError {
+export function badResponse({ status, isWrite }: NodeResponse, detail: string): ClientError {
   const outcome = isWrite ? ({ outcome: 'unknown' } as const) : {};
-  return new ClientError({
-    code: 'bad-answer',
-    title: 'Not a response from Quorate',
-    detail: what,
-    status,
-    ...outcome,
-  });
+  return new ClientError({ code: 'bad-answer', title: 'Not a response from Quorate', detail, status, ...outcome });
 }
 
 export function fieldsOf(value: unknown): Fields {

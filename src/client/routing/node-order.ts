@@ -1,6 +1,7 @@
 import type { Clock } from '../../contracts/ports.ts';
+import type { ClientAddress } from '../../core/cluster/cluster-state.ts';
 import { httpUrl } from '../../core/text/http-url.ts';
-import { ClientError } from '../client-error.ts';
+import { badArgument, type ClientError } from '../client-error.ts';
 import { FailedNodes, type ReadyCheck } from './failed-nodes.ts';
 import type { GivenZones } from './zones.ts';
 
@@ -79,16 +80,11 @@ export function nodeUrls(urls: readonly string[], scheme: Scheme = 'http'): read
   return urls.map((url) => nodeUrl(url, scheme));
 }
 
-export function memberUrl(
-  { host, http }: { readonly host: string; readonly http: number },
-  scheme: Scheme = 'http',
-): string {
+export function memberUrl({ host, http }: ClientAddress, scheme: Scheme = 'http'): string {
   return nodeUrl(httpUrl(host, http, scheme), scheme);
 }
 
-function badUrl(detail: string): ClientError {
-  return new ClientError({ code: 'bad-parameter', title: 'Bad URL', detail, outcome: 'not_applied' });
-}
+const badUrl = (detail: string): ClientError => badArgument('bad-parameter', 'Bad URL', detail);
 
 function nodeUrl(text: string, scheme: Scheme): string {
   const full = /^https?:\/\//.test(text) ? text : `${scheme}://${text}`;

@@ -174,7 +174,7 @@ export async function fetchRing(
   isChecked = false,
 ): Promise<RingMap> {
   const { hash64 } = await loadHashes();
-  const transport = new Transport(new FixedOrder(nodes, readyCheck(credentials)), credentials);
+  const transport = transportTo(nodes, credentials);
   const scheme = nodes.some((url) => url.startsWith('https:')) ? 'https' : 'http';
   const cluster = documentOf<ClusterView>(await get(transport, '/v1/cluster'), 'epoch', 'members');
   // The same node responds, unless it has failed meanwhile.
@@ -209,16 +209,15 @@ export async function fetchRing(
 async function isInCluster(url: string, cluster: ClusterView, credentials?: Credentials): Promise<boolean> {
   if (isLegacyNode(cluster)) return false;
   try {
-    const response = await get(
-      new Transport(new FixedOrder([url], readyCheck(credentials)), credentials),
-      '/v1/cluster',
-      CHECK_MS,
-    );
+    const response = await get(transportTo([url], credentials), '/v1/cluster', CHECK_MS);
     return documentOf<ClusterView>(response, 'epoch').creation === cluster.creation;
   } catch {
     return false;
   }
 }
+
+const transportTo = (urls: readonly string[], credentials?: Credentials): Transport =>
+  new Transport(new FixedOrder(urls, readyCheck(credentials)), credentials);
 
 async function get(transport: Transport, target: string, deadlineMs = DEADLINE_MS): Promise<NodeResponse> {
   const response = await transport.send({ method: 'GET', target, headers: {}, deadlineMs });
