@@ -1,86 +1,64 @@
 import { collectDefaultMetrics, type Registry } from 'prom-client';
 import type { Store } from '../contracts/ports.ts';
 import { liveCounter, liveDurations, liveGauge } from '../system/live-metrics.ts';
+import type { LogOutput } from '../system/log-output.ts';
 import { EventLoopDelay } from '../system/process-usage.ts';
 import { systemClock } from '../system/system-clock.ts';
 import type { Node } from './node.ts';
 
 /** Registers a node's metrics, except those of HTTP. They are computed at each scrape, and cost requests nothing. */
-export function registerNodeMetrics(
-  registry: Registry,
-  node: Node,
-  store: Store,
-  log: { readonly lost: number },
-): void {
+export function registerNodeMetrics(registry: Registry, node: Node, store: Store, log: Pick<LogOutput, 'lost'>): void {
+  const metrics = metricsIn(registry);
   registerProcessMetrics(registry, new EventLoopDelay());
-  registerSlownessMetrics(registry, node);
-  const gauge = (name: string, help: string, read: () => number): void =>
-    liveGauge(registry, `quorate_${name}`, help, read);
-  const total = (name: string, what: string, read: () => number): void =>
-    gauge(name, `${what}, since the start.`, read);
-  const duration = (name: string, help: string, readMs: () => number): void =>
-    liveDurations(registry, `quorate_${name}`, help, [], () => [[{}, readMs()]]);
-  const { api, membership, calls, antiEntropy, contents, replicas, readRepairs } = node;
+  metrics.total('log_lines_lost', 'Log lines that could not be written', () => log.lost);
+  membershipMetrics(metrics, node);
+  transferMetrics(metrics, node);
+  rpcMetrics(metrics, node);
+  requestMetrics(metrics, node);
+  hintMetrics(metrics, node);
+  antiEntropyMetrics(metrics, node);
+  recoveryMetrics(metrics, node);
+  storageMetrics(metrics, node, store);
+  slownessMetrics(metrics, node);
+}
 
-  gauge(
+type Metrics = ReturnType<typeof metricsIn>;
+
+/** Functions that each register one kind of metric, under the prefix `quorate_`. */
+function metricsIn(registry: Registry) {
+  const gauge = (name: string, help: string, read: () => number) => liveGauge(registry, `quorate_${name}`, help, read);
+  return {
+    registry,
+    gauge,
+    flag: (name: string, help: string, read: () => boolean | undefined) => gauge(name, help, () => (read() ? 1 : 0)),
+    total: (name: string, what: string, read: () => number) => gauge(name, `${what}, since the start.`, read),
+    duration: (name: string, help: string, readMs: () => number) =>
+      liveDurations(registry, `quorate_${name}`, help, [], () => [[{}, readMs()]]),
+  };
+}
+
+function membershipMetrics({ gauge, flag, total, duration }: Metrics, { api, membership }: Node): void {
+  const raft = (figure: 'term' | 'commit' | 'applied') => () => membership.raftMetrics?.[figure] ?? 0;
+  flag(
     'ready',
     '1 once the node has been able to serve the default quorums; 0 before that, and while it drains.',
-    () => Number(api.notReady() === undefined),
+    () => api.notReady() === undefined,
   );
   gauge(
     'epoch',
     'Version of the cluster state (members, owners, settings) that this node uses.',
     () => membership.view?.epoch ?? 0,
   );
-  gauge('granted', '1 if this node may coordinate writes.', () => Number(membership.permissions.actor !== undefined));
-  gauge(
+  flag('granted', '1 if this node may coordinate writes.', () => membership.permissions.actor !== undefined);
+  flag(
     'provisional_reads',
     '1 while this node answers reads from data that may be old, because it has found no metadata leader since its start.',
-    () => Number(membership.permissions.isProvisional),
+    () => membership.permissions.isProvisional,
   );
-  gauge(
-    'catching_up',
-    'Partitions that this node does not serve yet, because it has lost data and must first ask their other owners.',
-    () => (membership.view === undefined ? 0 : api.catchUp().partitions.length),
-  );
-  gauge(
-    'transfers',
-    'Partitions that this node is fetching, to become an owner of them.',
-    () => node.incoming().length,
-  );
-  gauge('transfer_received_bytes', 'Bytes received so far of the partitions in quorate_transfers.', () =>
-    node.incoming().reduce((sum, { receivedBytes }) => sum + receivedBytes, 0),
-  );
-  gauge(
-    'transfer_missing_bytes',
-    'Bytes still to fetch of the partitions in quorate_transfers, estimated from the sizes of other copies.',
-    () => (membership.view === undefined ? 0 : api.changes.missingBytes()),
-  );
-  gauge(
-    'damaged_keys',
-    'Keys whose record on this node cannot be read, and has yet to be restored from the other owners.',
-    () => replicas.damaged.count,
-  );
-  gauge('incomplete_keys', 'Always 0. Kept for dashboards of release 0.1.0: see quorate_damaged_keys.', () => 0);
-  total('mended_keys', 'Damaged records restored from the other owners', () => node.recovery.restored);
-  gauge(
-    'raft_term',
-    'Raft term of the metadata group, as this node knows it.',
-    () => membership.raftMetrics?.term ?? 0,
-  );
-  gauge(
-    'raft_commit',
-    'Index of the last committed entry of the metadata log, as this node knows it.',
-    () => membership.raftMetrics?.commit ?? 0,
-  );
-  gauge(
-    'raft_applied',
-    'Index of the last entry of the metadata log that this node has applied.',
-    () => membership.raftMetrics?.applied ?? 0,
-  );
-  gauge('raft_leader', '1 if this node leads the metadata group.', () =>
-    Number(membership.raftMetrics?.isLeader ?? false),
-  );
+  gauge('raft_term', 'Raft term of the metadata group, as this node knows it.', raft('term'));
+  gauge('raft_commit', 'Index of the last committed entry of the metadata log, as this node knows it.', raft('commit'));
+  gauge('raft_applied', 'Index of the last entry of the metadata log that this node has applied.', raft('applied'));
+  flag('raft_leader', '1 if this node leads the metadata group.', () => membership.raftMetrics?.isLeader);
   for (const seen of ['up', 'suspect', 'down'] as const) {
     gauge(`members_${seen}`, `Members that this node sees as ${seen}. It sees itself as up.`, () => {
       const members = membership.view === undefined ? [] : api.cluster().members;
@@ -97,22 +75,26 @@ export function registerNodeMetrics(
     'The clock of this node minus that of most nodes. Beyond 0.5 in either direction it is not used.',
     () => membership.peerClocks.skewMs,
   );
-  gauge('disk_stalled', '1 while one write or flush of the log has taken over a second.', () => Number(store.stalled));
+}
+
+function transferMetrics({ gauge }: Metrics, { api, membership, incoming }: Node): void {
   gauge(
-    'disk_free_bytes',
-    'Free bytes on the disk of the data folder.',
-    () => store.stats().diskFreeBytes ?? Number.NaN,
+    'catching_up',
+    'Partitions that this node does not serve yet, because it has lost data and must first ask their other owners.',
+    () => (membership.view === undefined ? 0 : api.catchUp().partitions.length),
   );
-  gauge('disk_full', '1 while writes are refused because the disk is nearly full.', () =>
-    Number(!store.hasSpaceFor(1)),
+  gauge('transfers', 'Partitions that this node is fetching, to become an owner of them.', () => incoming().length);
+  gauge('transfer_received_bytes', 'Bytes received so far of the partitions in quorate_transfers.', () =>
+    incoming().reduce((sum, { receivedBytes }) => sum + receivedBytes, 0),
   );
-  total(
-    'disk_full_refusals',
-    'Writes refused because the disk is nearly full, from clients and from other nodes',
-    () => replicas.capacity.rejected,
+  gauge(
+    'transfer_missing_bytes',
+    'Bytes still to fetch of the partitions in quorate_transfers, estimated from the sizes of other copies.',
+    () => (membership.view === undefined ? 0 : api.changes.missingBytes()),
   );
-  total('quota_rejections', "Writes rejected because of their bucket's quota", () => replicas.quotas.rejected);
-  total('log_lines_lost', 'Log lines that could not be written', () => log.lost);
+}
+
+function rpcMetrics({ registry, gauge, total }: Metrics, { calls }: Node): void {
   gauge('rpc_pending', 'Calls to other nodes that wait for a response.', () => calls.stats().pending);
   total('rpc_timeouts', 'Calls to other nodes that timed out', () => calls.stats().timeouts);
   total('rpc_stray_replies', 'Responses that came after their call had ended', () => calls.stats().strayReplies);
@@ -129,6 +111,49 @@ export function registerNodeMetrics(
     ['method'],
     () => Array.from(calls.methods, ([id, { name }]) => [{ method: name }, calls.sentBytes[id] ?? 0]),
   );
+}
+
+function requestMetrics({ total, duration }: Metrics, { replicas, readRepairs, writes, hedge, hedges }: Node): void {
+  total('quota_rejections', "Writes rejected because of their bucket's quota", () => replicas.quotas.rejected);
+  total('writes_missed', 'Deprecated, and always 0: writes that needed a second write', () => 0);
+  total(
+    'writes_unchecked',
+    'Writes that had to read first, and went on without a majority of the owners',
+    () => writes.unchecked,
+  );
+  total(
+    'writes_hedged',
+    'Times that a write was forwarded to one more owner, because the others were slow',
+    () => writes.hedged,
+  );
+  duration('read_hedge_delay', 'Time that a read waits for its replicas before it asks one more.', () => hedge.delayMs);
+  total('request_messages', 'Messages that requests have sent to other nodes', () => hedges.messages);
+  total('hedges', 'Messages of requests that were hedges', () => hedges.hedged);
+  total('hedges_deferred', 'Times that a hedge had to wait, because the budget was spent', () => hedges.deferred);
+  total('read_repairs', 'Replicas that a read found behind and repaired', () => readRepairs.stats().sent);
+  total('read_repairs_failed', 'Read repairs that were not acknowledged', () => readRepairs.stats().failed);
+  total(
+    'read_repairs_dropped',
+    'Read repairs skipped because too many were in flight',
+    () => readRepairs.stats().dropped,
+  );
+  total('read_write_backs', 'Replicas that a read repaired before it returned', () => readRepairs.stats().writtenBack);
+}
+
+function hintMetrics({ gauge, total }: Metrics, { hints, handoff }: Node): void {
+  gauge('hints', 'Hints kept: writes for unreachable nodes.', () => hints.count);
+  gauge('hint_bytes', 'Bytes of the hints that this node keeps: limits.hintBytes at most.', () => hints.bytes);
+  total('hints_removed', 'Hints delivered', () => hints.removed);
+  total('hints_refused', 'Hints refused for lack of room', () => hints.rejected);
+  gauge(
+    'hints_damaged',
+    'Hints that cannot be read. Each may be the only copy of an acknowledged write.',
+    () => hints.damaged.count,
+  );
+  total('hint_delivery_failures', 'Failed attempts to deliver a hint', () => handoff.failures);
+}
+
+function antiEntropyMetrics({ gauge, total, duration }: Metrics, { api, antiEntropy, contents }: Node): void {
   total(
     'sync_rounds',
     'Rounds of anti-entropy: exchanges of causal clocks with other owners',
@@ -171,6 +196,16 @@ export function registerNodeMetrics(
     'Partitions whose values cannot be compared yet, because this node has yet to read them or to catch up with another owner.',
     () => contents.unknown,
   );
+}
+
+function recoveryMetrics({ gauge, total }: Metrics, { replicas, recovery }: Node): void {
+  gauge(
+    'damaged_keys',
+    'Keys whose record on this node cannot be read, and has yet to be restored from the other owners.',
+    () => replicas.damaged.count,
+  );
+  gauge('incomplete_keys', 'Always 0. Kept for dashboards of release 0.1.0: see quorate_damaged_keys.', () => 0);
+  total('mended_keys', 'Damaged records restored from the other owners', () => recovery.restored);
   gauge(
     'residues',
     'Keys stored with a causal context of their own, until the causal clock of their partition covers it.',
@@ -179,123 +214,84 @@ export function registerNodeMetrics(
   total(
     'retired_actors',
     'Entries of earlier starts that were folded into one in the causal clocks',
-    () => node.recovery.pruned,
+    () => recovery.pruned,
   );
   total(
     'ended_actor_refusals',
     'Messages refused because they brought a late write of an earlier start',
-    () => node.recovery.rejected,
+    () => recovery.rejected,
   );
   gauge(
     'clock_entries',
     'Entries in the causal clocks of all partitions that this node owns.',
-    () => node.recovery.clockEntries,
+    () => recovery.clockEntries,
   );
-  total('writes_missed', 'Deprecated, and always 0: writes that needed a second write', () => 0);
+}
+
+function storageMetrics({ gauge, flag, total }: Metrics, { replicas }: Node, store: Store): void {
+  const stat = (figure: keyof ReturnType<Store['stats']>) => () => store.stats()[figure] ?? Number.NaN;
+  flag('disk_stalled', '1 while one write or flush of the log has taken over a second.', () => store.stalled);
+  gauge('disk_free_bytes', 'Free bytes on the disk of the data folder.', stat('diskFreeBytes'));
+  flag('disk_full', '1 while writes are refused because the disk is nearly full.', () => !store.hasSpaceFor(1));
   total(
-    'writes_unchecked',
-    'Writes that had to read first, and went on without a majority of the owners',
-    () => node.writes.unchecked,
+    'disk_full_refusals',
+    'Writes refused because the disk is nearly full, from clients and from other nodes',
+    () => replicas.capacity.rejected,
   );
-  total(
-    'writes_hedged',
-    'Times that a write was forwarded to one more owner, because the others were slow',
-    () => node.writes.hedged,
-  );
-  duration(
-    'read_hedge_delay',
-    'Time that a read waits for its replicas before it asks one more.',
-    () => node.hedge.delayMs,
-  );
-  total('request_messages', 'Messages that requests have sent to other nodes', () => node.hedges.messages);
-  total('hedges', 'Messages of requests that were hedges', () => node.hedges.hedged);
-  total('hedges_deferred', 'Times that a hedge had to wait, because the budget was spent', () => node.hedges.deferred);
-  total('read_repairs', 'Replicas that a read found behind and repaired', () => readRepairs.stats().sent);
-  total('read_repairs_failed', 'Read repairs that were not acknowledged', () => readRepairs.stats().failed);
-  total(
-    'read_repairs_dropped',
-    'Read repairs skipped because too many were in flight',
-    () => readRepairs.stats().dropped,
-  );
-  total('read_write_backs', 'Replicas that a read repaired before it returned', () => readRepairs.stats().writtenBack);
-  gauge('hints', 'Hints kept: writes for unreachable nodes.', () => node.hints.count);
-  gauge('hint_bytes', 'Bytes of the hints that this node keeps: limits.hintBytes at most.', () => node.hints.bytes);
-  total('hints_removed', 'Hints delivered', () => node.hints.removed);
-  total('hints_refused', 'Hints refused for lack of room', () => node.hints.rejected);
-  gauge(
-    'hints_damaged',
-    'Hints that cannot be read. Each may be the only copy of an acknowledged write.',
-    () => node.hints.damaged.count,
-  );
-  total('hint_delivery_failures', 'Failed attempts to deliver a hint', () => node.handoff.failures);
   gauge(
     'objects',
     'Keys stored on this node, also deleted ones whose causal context is still needed, and pages of large collections.',
-    () => store.stats().objects,
+    stat('objects'),
   );
-  total('store_flushes', 'Flushes of the write-ahead log', () => store.stats().flushes);
-  total('store_log_bytes', 'Bytes appended to the write-ahead log', () => store.stats().logBytes);
+  total('store_flushes', 'Flushes of the write-ahead log', stat('flushes'));
+  total('store_log_bytes', 'Bytes appended to the write-ahead log', stat('logBytes'));
   total(
     'store_checkpoints',
     'Checkpoints: moves of changes from the write-ahead log into the state file',
-    () => store.stats().checkpoints,
+    stat('checkpoints'),
   );
-  total(
-    'store_checkpoint_bytes',
-    'Bytes written into the state file by checkpoints',
-    () => store.stats().checkpointBytes,
-  );
+  total('store_checkpoint_bytes', 'Bytes written into the state file by checkpoints', stat('checkpointBytes'));
   gauge(
     'store_memtable_bytes',
     'Bytes of changes in the write-ahead log that are not in the state file yet.',
-    () => store.stats().memtableBytes,
+    stat('memtableBytes'),
   );
   gauge(
     'store_memtable_entries',
     'Changes in the write-ahead log that are not in the state file yet.',
-    () => store.stats().memtableEntries,
+    stat('memtableEntries'),
   );
-  gauge('store_state_bytes', 'Size of the state file.', () => store.stats().stateBytes);
-  gauge(
-    'store_state_free_bytes',
-    'Free space within the state file, which writes reuse.',
-    () => store.stats().stateFreeBytes,
-  );
-  gauge('store_compacting', '1 while the state file is being compacted.', () =>
-    Number(store.compaction?.isRunning ?? false),
-  );
+  gauge('store_state_bytes', 'Size of the state file.', stat('stateBytes'));
+  gauge('store_state_free_bytes', 'Free space within the state file, which writes reuse.', stat('stateFreeBytes'));
+  flag('store_compacting', '1 while the state file is being compacted.', () => store.compaction?.isRunning);
   total('store_compactions', 'Compactions of the state file', () => store.compaction?.completed ?? 0);
   total('store_compaction_failures', 'Failed compactions of the state file', () => store.compaction?.failures ?? 0);
 }
 
-function registerSlownessMetrics(registry: Registry, { membership, api }: Node): void {
+function slownessMetrics({ registry, gauge, duration }: Metrics, { api, membership }: Node): void {
   const { vitals, detector } = membership;
+  const avoided = () => detector.ranking.slowPeers(systemClock.monotonicMs());
   liveDurations(
     registry,
     'quorate_peer_avoided',
     'For how long requests have avoided a peer. The sign is what was slow, reads or writes, or that it has returned.',
     ['peer', 'sign'],
-    () =>
-      detector.ranking.slowPeers(systemClock.monotonicMs()).map(({ id, sign, forMs }) => [{ peer: id, sign }, forMs]),
+    () => avoided().map(({ id, sign, forMs }) => [{ peer: id, sign }, forMs]),
   );
-  liveGauge(
-    registry,
-    'quorate_peers_avoided',
+  gauge(
+    'peers_avoided',
     'Peers that do not get their full share of requests, because they were slow or have just returned.',
-    () => detector.ranking.slowPeers(systemClock.monotonicMs()).length,
+    () => avoided().length,
   );
-  liveGauge(
-    registry,
-    'quorate_paused_ratio',
+  gauge(
+    'paused_ratio',
     'Share of the last seconds in which this process could not react: it was stopped, had no processor, or was blocked.',
     () => vitals.symptoms.pausedPercent / 100,
   );
-  liveDurations(
-    registry,
-    'quorate_flush',
+  duration(
+    'flush',
     'The longest flush of each second, averaged over five seconds. Pauses of the process do not count.',
-    [],
-    () => [[{}, vitals.symptoms.flushMs]],
+    () => vitals.symptoms.flushMs,
   );
   liveDurations(
     registry,
@@ -304,12 +300,7 @@ function registerSlownessMetrics(registry: Registry, { membership, api }: Node):
     ['peer'],
     () => vitals.links().map(({ peer, roundTripMs }) => [{ peer }, roundTripMs.recent]),
   );
-  liveGauge(
-    registry,
-    'quorate_findings',
-    'Slow nodes and faulty links that the health of the cluster names.',
-    () => api.findings().length,
-  );
+  gauge('findings', 'Slow nodes and faulty links that the health of the cluster names.', () => api.findings().length);
 }
 
 /** Registers prom-client's default metrics, except its event loop delay, which each scrape resets. */
