@@ -38,11 +38,12 @@ import { type HealthView, healthOf } from './health/health.ts';
 import { findingsOf, type HealthContext, problemTexts } from './health/problems.ts';
 import { Readiness } from './health/readiness.ts';
 import { sharedMachines } from './health/shared-machines.ts';
-import { type NodesView, ownState, queryStates, type StateSources } from './node-states.ts';
+import { type NodesView, queryStates, REPORT_STATE, type StateSources, stateHandler } from './node-states.ts';
 import { LocalChanges } from './plans/local-changes.ts';
 import { asStaged } from './plans/plan-view.ts';
 import type { IncomingTransfer } from './plans/transfers.ts';
-import { QuorumPredictions } from './quorum-predictions.ts';
+import { REPORT_TRANSFERS, reportHandler } from './plans/transfers.ts';
+import { latencyHandler, QuorumPredictions, REPORT_LATENCIES } from './quorum-predictions.ts';
 import type { QuorumAim, QuorumsView } from './quorums-view.ts';
 import { RequestHistory } from './request-history.ts';
 import { SeenMembers } from './seen-members.ts';
@@ -67,7 +68,7 @@ export class LocalApi implements StoreApi {
     private readonly deps: CoordinatorDeps,
     private readonly membership: Membership,
     private readonly management: Buckets,
-    incoming: () => readonly IncomingTransfer[],
+    private readonly incoming: () => readonly IncomingTransfer[],
     { feeds, watch, pubsub, scripts }: Pick<StoreApi, 'feeds' | 'watch' | 'pubsub' | 'scripts'>,
     private readonly security?: PeerSecurity,
     program?: ProcessPort,
@@ -84,6 +85,14 @@ export class LocalApi implements StoreApi {
     this.context = { node: deps, membership, members: this.members, requests: this.requests };
     this.readiness = new Readiness(this.context);
     this.changes = new LocalChanges(deps, membership, this.members, incoming);
+  }
+
+  /** Registers the messages with which other members collect this node's part of their views. */
+  serve(): void {
+    const { deps, incoming } = this;
+    deps.calls.serve(REPORT_TRANSFERS, reportHandler({ store: deps.store, incoming }));
+    deps.calls.serve(REPORT_STATE, stateHandler(this.sources));
+    deps.calls.serve(REPORT_LATENCIES, latencyHandler(deps));
   }
 
   sync(): SyncView {
@@ -169,10 +178,6 @@ export class LocalApi implements StoreApi {
 
   nodes(): Promise<NodesView> {
     return queryStates(this.sources, requireView(this.deps).state.members);
-  }
-
-  state(): ReturnType<typeof ownState> {
-    return ownState(this.sources);
   }
 
   slowest(): readonly SlowRequest[] {

@@ -78,11 +78,11 @@ export interface StateSources {
   readonly program: ProcessPort | undefined;
 }
 
-export function stateHandler(own: () => StateFigures): RequestHandler {
-  return (_body, request) => request.reply(pack(own()));
+export function stateHandler(sources: StateSources): RequestHandler {
+  return (_body, request) => request.reply(pack(ownState(sources)));
 }
 
-export function ownState({ node, membership, requestsPerS, startedMs, program }: StateSources): StateFigures {
+function ownState({ node, membership, requestsPerS, startedMs, program }: StateSources): StateFigures {
   const { self, clock, store, hints, currentView } = node;
   const { objects, diskFreeBytes = null, diskBytes = null } = store.stats();
   const { cpu = null, memoryBytes = null } = program?.usage() ?? {};

@@ -175,11 +175,11 @@ const TIMES = z
   .transform((all) => new Map(all));
 const REPORT = z.object({ reads: TIMES, writes: TIMES, hedgeMs: z.number().min(0) });
 
-export function latencyHandler(deps: () => ClusterDeps & RpcDeps): RequestHandler {
+export function latencyHandler(deps: ClusterDeps & RpcDeps): RequestHandler {
   const packed = (all: ReadonlyMap<NodeId, Float64Array>) =>
     Array.from(all, ([id, times]) => [id, Array.from(times, (ms) => Math.round(ms * 1000))]);
   return async (_body, request) => {
-    const { reads, writes, hedgeMs } = await ownReport(deps());
+    const { reads, writes, hedgeMs } = await ownReport(deps);
     request.reply(pack({ reads: packed(reads), writes: packed(writes), hedgeMs }));
   };
 }

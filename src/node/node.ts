@@ -1,8 +1,5 @@
 import { LocalApi } from '../admin/local-api.ts';
-import { REPORT_STATE, stateHandler } from '../admin/node-states.ts';
 import type { IncomingTransfer } from '../admin/plans/transfers.ts';
-import { REPORT_TRANSFERS, reportHandler } from '../admin/plans/transfers.ts';
-import { latencyHandler, REPORT_LATENCIES } from '../admin/quorum-predictions.ts';
 import type { ClusterConfig } from '../config/cluster-config.ts';
 import type { Hedges } from '../coordinator/driver/hedges.ts';
 import type { EventualDeps } from '../coordinator/write/eventual-writes.ts';
@@ -117,19 +114,10 @@ function createApi(
   { incoming }: RepairLayer,
   { linearizable, feeds: { feeds, watch }, buckets, redis }: Features,
 ): LocalApi {
-  const { calls, store } = deps;
   const { valueBytes } = config.limits;
   const keys = new Keys(eventual, linearizable.deps, { ...deps, ownerQueries, valueBytes });
   const parts = { feeds, watch, ...redis };
   const api = new LocalApi(keys, deps, membership, buckets, incoming, parts, ports.security, ports.program);
-  calls.serve(REPORT_TRANSFERS, reportHandler({ store, incoming }));
-  calls.serve(
-    REPORT_STATE,
-    stateHandler(() => api.state()),
-  );
-  calls.serve(
-    REPORT_LATENCIES,
-    latencyHandler(() => deps),
-  );
+  api.serve();
   return api;
 }

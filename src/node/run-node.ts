@@ -9,6 +9,7 @@ import type { Logger } from '../contracts/ports.ts';
 import type { NodeId } from '../core/ids.ts';
 import { readUiFiles } from '../http/browser/ui-files.ts';
 import type { TlsOptions } from '../http/connections/tls-port.ts';
+import type { HttpOptions } from '../http/http-context.ts';
 import { configuredLimits } from '../http/http-limits.ts';
 import { createHttpServer } from '../http/server.ts';
 import { writePiece } from '../redis/keys/write-piece.ts';
@@ -19,7 +20,13 @@ import { Pacer } from '../scheduling/pacer.ts';
 import { MachineProcess } from '../serving/machine-process.ts';
 import { openStoreFolder, withFolderErrors } from '../storage/store-folder.ts';
 import { assetUrl } from '../system/asset-url.ts';
-import { Authorities, EXPOSED_SECRET, isExposed, readClusterSecret } from '../system/cluster-secret.ts';
+import {
+  Authorities,
+  type ClusterSecret,
+  EXPOSED_SECRET,
+  isExposed,
+  readClusterSecret,
+} from '../system/cluster-secret.ts';
 import { loadHashes } from '../system/hash.ts';
 import { LogOutput } from '../system/log-output.ts';
 import { certificateInFiles, ownCertificate } from '../system/node-certificate.ts';
@@ -67,21 +74,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
     probesDisk: true,
     failed: crash,
   });
-  const { peerQueueBytes, objectBytes } = config.limits;
-  const transport = new TcpTransport({
-    cluster: config.cluster,
-    node: id,
-    host: own.bind,
-    port: own.rpc,
-    reachedAt: own.host,
-    secret,
-    ...ports,
-    limits: {
-      // A queue that contains small messages must still have space for the largest object.
-      queueBytesMax: Math.max(peerQueueBytes, 2 * objectBytes),
-      frameBytesMax: Math.max(DEFAULT_RPC_LIMITS.frameBytesMax, OBJECT_FRAMES * objectBytes),
-    },
-  });
+  const transport = transportOf(config, own, secret, ports);
   let { drainNoticeMs } = config.timeouts;
   let leave: (reason: string) => void = () => {};
   const left = new Promise<string>((resolve) => {
@@ -113,56 +106,8 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   );
   const metrics = new Registry();
   registerNodeMetrics(metrics, node, store, output);
-  const backup = () => node.backups.begin();
-  const { origins, strictHosts } = config;
-  const hosts = namesOf(config, own);
-  const { pauseDetector } = node.membership;
-  const page = readUiFiles(assetUrl('ui/'));
-  const httpOptions = { metrics, version, backup, page, origins, hosts, strictHosts };
-  const writeRate = () => store.writeRate;
-  const { permissions } = node.membership;
-  const known = () => node.membership.view?.state.access;
-  // Tokens may have been removed meanwhile, so they count only once the node has its incarnation, or finds no leader.
-  let isCurrent = false;
-  const state = () => {
-    isCurrent ||= permissions.mayRead;
-    return isCurrent ? known() : undefined;
-  };
-  const { group } = own;
-  const machine =
-    group === undefined || !isSupervised()
-      ? undefined
-      : new MachineProcess({
-          node: id,
-          group,
-          metrics,
-          channel: process,
-          serve: (socket) => server.take(socket),
-          isReady: () => server.isReady,
-          isFull: () => server.isFull,
-        });
-  const access = secret && { access: { operatorTokens: secret.operatorTokens, state } };
-  const server = createHttpServer(
-    {
-      api: node.api,
-      node: id,
-      ...ports,
-      limits,
-      ...httpOptions,
-      ...access,
-      pause: pauseDetector,
-      writeRate,
-      writePiece,
-      ...(machine && { machine }),
-    },
-    // A node without the cluster state reports that over plain HTTP too, so that clients switch to another one.
-    authorities && hasHttps(config)
-      ? { certificate: certificateOf(config, own, authorities, logger), rejectsPlain: () => known()?.isClosed === true }
-      : undefined,
-    (service) => new RedisServer(service),
-  );
-  await server.listen(own.bind, own.http);
-  machine?.begin();
+  const options = { ...ports, limits, metrics, version, writeRate: () => store.writeRate };
+  const { server, machine } = await serveClients({ config, own, node, secret, authorities }, options);
   const statsd = config.statsd && new StatsdOutput({ to: config.statsd, node: id, metrics, logger });
   withFolderErrors(own.data, () => node.start()).catch(onFatal);
   const readyTimer = announce(node, config, own, logger);
@@ -180,6 +125,92 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
       void statsd?.stop();
       logger.info({}, 'stopped');
     },
+  };
+}
+
+type Ports = Pick<HttpOptions, 'clock' | 'random' | 'logger'>;
+
+function transportOf(config: ClusterConfig, own: NodeConfig, secret: ClusterSecret | undefined, ports: Ports) {
+  const { peerQueueBytes, objectBytes } = config.limits;
+  return new TcpTransport({
+    cluster: config.cluster,
+    node: own.id,
+    host: own.bind,
+    port: own.rpc,
+    reachedAt: own.host,
+    secret,
+    ...ports,
+    limits: {
+      // A queue that contains small messages must still have space for the largest object.
+      queueBytesMax: Math.max(peerQueueBytes, 2 * objectBytes),
+      frameBytesMax: Math.max(DEFAULT_RPC_LIMITS.frameBytesMax, OBJECT_FRAMES * objectBytes),
+    },
+  });
+}
+
+interface ServedNode {
+  readonly config: ClusterConfig;
+  readonly own: NodeConfig;
+  readonly node: Node;
+  readonly secret: ClusterSecret | undefined;
+  readonly authorities: Authorities | undefined;
+}
+
+/** Listens for HTTP and Redis clients: on the node's own port and, under a supervisor, on that of its machine. */
+async function serveClients(
+  { config, own, node, secret, authorities }: ServedNode,
+  options: Omit<HttpOptions, 'api' | 'node'>,
+) {
+  const { metrics, logger } = options;
+  const { membership } = node;
+  const { id, group } = own;
+  const machine =
+    group === undefined || !isSupervised()
+      ? undefined
+      : new MachineProcess({
+          node: id,
+          group,
+          metrics,
+          channel: process,
+          serve: (socket) => server.take(socket),
+          isReady: () => server.isReady,
+          isFull: () => server.isFull,
+        });
+  // A node without the cluster state reports that over plain HTTP too, so that clients switch to another one.
+  const rejectsPlain = () => membership.view?.state.access.isClosed === true;
+  const certificate = authorities && hasHttps(config) ? certificateOf(config, own, authorities, logger) : undefined;
+  const server = createHttpServer(
+    {
+      ...options,
+      api: node.api,
+      node: id,
+      backup: () => node.backups.begin(),
+      page: readUiFiles(assetUrl('ui/')),
+      origins: config.origins,
+      hosts: namesOf(config, own),
+      strictHosts: config.strictHosts,
+      pause: membership.pauseDetector,
+      writePiece,
+      ...(secret && { access: { operatorTokens: secret.operatorTokens, state: currentAccess(node) } }),
+      ...(machine && { machine }),
+    },
+    certificate && { certificate, rejectsPlain },
+    (service) => new RedisServer(service),
+  );
+  await server.listen(own.bind, own.http);
+  machine?.begin();
+  return { server, machine };
+}
+
+/**
+ * Reads the tokens of clients. Some may have been revoked while the node was down, so they count only once it has its
+ * incarnation, and with it the current cluster state, or has given up waiting for a leader.
+ */
+function currentAccess({ membership }: Node) {
+  let isCurrent = false;
+  return () => {
+    isCurrent ||= membership.permissions.mayRead;
+    return isCurrent ? membership.view?.state.access : undefined;
   };
 }
 

@@ -20,7 +20,7 @@ export function allow(right: Right): MiddlewareHandler<Environment> & { readonly
       http.guard?.check(exchange, permissionOf);
     }
     // Health checks and metrics are served even during an overload.
-    if (c.req.path.startsWith('/v1')) await http.admit(false);
+    if (c.req.path.startsWith('/v1')) await http.admit(/* isDataRequest */ false);
     await next();
     const { ok, body } = c.res;
     const rejection = ok && body !== null ? http.guard?.rejection(exchange) : undefined;

@@ -18,7 +18,7 @@ import { ConversionGate } from '../conversion-gate.ts';
 import type { LostFolders } from '../joining/lost-folders.ts';
 import { decodeCommand, encodeCommand, encodeState, readableFrom, unpackOrFail } from './command-codec.ts';
 import { ProposalQueue, ReadIndexWaiters } from './group-callers.ts';
-import { ELECTION_TICKS, Leadership, type LeadershipDeps, RaftTicks, TICKS_PER_HEARTBEAT } from './leadership.ts';
+import { ELECTION_TICKS, Leadership, type LeadershipDeps } from './leadership.ts';
 import { RaftIds } from './raft-ids.ts';
 import {
   commandIn,
@@ -29,6 +29,7 @@ import {
   snapshotState,
   stateAfter,
 } from './raft-storage.ts';
+import { RaftTicks, TICKS_PER_HEARTBEAT } from './raft-ticks.ts';
 
 export const RAFT = defineMethod('raft', 2);
 
