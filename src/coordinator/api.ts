@@ -1,5 +1,6 @@
 /** Requests for keys and their results, as data. Errors are `StoreError`s. */
 
+import type { PageAccess, StagedPages } from '../contracts/page-access.ts';
 import type { Durability } from '../contracts/ports.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
@@ -10,7 +11,6 @@ import type { KeyBounds } from '../core/key-range.ts';
 import type { SumState } from '../core/kinds/crdt/sum-states.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
-import type { PageAccess, StagedPages } from '../features/collections/pages/page-access.ts';
 import type { ReadExplanation, WriteExplanation } from './explanation.ts';
 
 export interface KeyApi {

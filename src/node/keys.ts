@@ -17,13 +17,9 @@ import { touchEventual } from '../coordinator/write/eventual-touches.ts';
 import { type EventualDeps, writeEventual } from '../coordinator/write/eventual-writes.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { objectKey } from '../core/ids.ts';
-import { isPaged } from '../core/pages/head.ts';
 import { countKeys, listBuckets, usageOf } from '../features/buckets/bucket-usage.ts';
-import { PageReader } from '../features/collections/pages/page-reader.ts';
-import { shownValue } from '../features/collections/pages/whole-value.ts';
 import {
   type LinearizableDeps,
-  PreconditionFailed,
   readLinearizable,
   writeLinearizable,
 } from '../features/linearizable/requests/requests.ts';
@@ -56,10 +52,7 @@ export class Keys implements KeyApi {
       return Promise.reject(new StoreError('conflict', `${request.bucket} was deleted meanwhile`, details));
     }
     if (request.change.kind === 'touch') return this.touch(request);
-    if (isLinearizable) {
-      const result = writeLinearizable(this.linearizable, request, batchSize);
-      return request.returnValue ? result.catch((error: unknown) => this.rejectWithoutHead(request, error)) : result;
-    }
+    if (isLinearizable) return writeLinearizable(this.linearizable, request, batchSize);
     return writeEventual(this.eventual, request, batchSize);
   }
 
@@ -99,21 +92,9 @@ export class Keys implements KeyApi {
     return touchEventual(this.eventual, request);
   }
 
-  /** A failed condition returns the current value. If its pages cannot be read, the error itself is enough. */
-  private async rejectWithoutHead({ bucket, key }: WriteRequest, error: unknown): Promise<never> {
-    if (!(error instanceof PreconditionFailed) || error.current === undefined || !isPaged(error.current)) throw error;
-    const { linearizable: deps } = this;
-    const stored = objectKey(bucket, key);
-    const pages = new PageReader(deps, deps.partitionOf(stored), stored);
-    const shown = await shownValue(error.current, pages, deps.valueBytes).catch((cause: unknown) => {
-      if (!(cause instanceof StoreError)) throw cause;
-    });
-    throw Object.assign(error, shown === undefined ? { returnsValue: false } : { current: shown });
-  }
-
   /**
-   * Callers have checked that a bucket is linearizable before they make a condition or pages (rule
-   * bucket-stays-deleted).
+   * Conditions and pages are made only for linearizable buckets. If the bucket is not one any more, it was deleted
+   * meanwhile, and the write must not reach a new bucket of the same name (rule bucket-stays-deleted).
    */
   private isForDeletedBucket(
     { bucket, key, condition, staged, readIn }: WriteRequest,

@@ -24,8 +24,7 @@ import {
   REQUEST_MS_MAX,
 } from '../../src/features/linearizable/paxos/linearizable-write.ts';
 import { type ProposedRequest, Proposer, type Step } from '../../src/features/linearizable/paxos/proposer.ts';
-import { knowing, versionBy } from '../support/paxos.ts';
-import { swapFor } from './paxos-request.ts';
+import { knowing, swapFor, versionBy } from '../support/paxos.ts';
 
 const OWNERS = ['a', 'b', 'c'] as const;
 const MINUTE_MS = 60_000;

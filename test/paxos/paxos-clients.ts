@@ -1,3 +1,4 @@
+import type { OutcomeListener } from '../../src/coordinator/api.ts';
 import { type Dot, sameDot } from '../../src/core/causality/dot.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
@@ -12,25 +13,17 @@ import {
   REQUEST_MS_MAX,
   writeDotOf,
 } from '../../src/features/linearizable/paxos/linearizable-write.ts';
-import type { RequestResult } from '../../src/features/linearizable/paxos/proposer.ts';
-import type { ProposedReply } from '../../src/features/linearizable/paxos/updates.ts';
+import type { ProposerReply } from '../../src/features/linearizable/proposer/key-queues.ts';
 import type { Held, RegisterInput, RegisterOutput } from '../simulator/linearizability/agreed-register.ts';
 import type { Operation } from '../simulator/linearizability/model.ts';
 import type { Dice } from '../simulator/world/chance.ts';
-import { swapFor } from './paxos-request.ts';
+import { swapFor } from '../support/paxos.ts';
 
 const MINUTE_MS = 60_000;
 
 type Record = {
   -readonly [K in keyof Operation<RegisterInput, RegisterOutput>]: Operation<RegisterInput, RegisterOutput>[K];
 };
-
-export interface AttemptReport {
-  readonly result: RequestResult;
-  readonly hasProposed: boolean;
-  readonly nextOrigin: Timestamp;
-  readonly proposed?: ProposedReply | undefined;
-}
 
 export interface Client {
   readonly key: ObjectKey;
@@ -41,7 +34,7 @@ export interface Client {
   /** Undefined for a read. */
   readonly origin: Timestamp | undefined;
   /** Takes the results in place of the client, if a node has handed the write to several owners. */
-  readonly sender?: (report: AttemptReport) => void;
+  readonly sender?: OutcomeListener<ProposerReply>;
   /** How often it is under way. */
   open: number;
   /** When it sent its request for the first time, by the clock of the node that got it. */

@@ -1,18 +1,47 @@
+import { StoreError } from '../../src/contracts/errors.ts';
 import type { MetaChange, Sequence, Store } from '../../src/contracts/ports.ts';
-import { type Container, EMPTY_CONTAINER, isEmptyContainer } from '../../src/core/causality/container.ts';
-import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
-import { type DotSet, EMPTY_DOTS, lastCounter } from '../../src/core/causality/dot-set.ts';
+import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
+import { type Container, EMPTY_CONTAINER, mergeRemote } from '../../src/core/causality/container.ts';
+import { type Actor, actorOf } from '../../src/core/causality/dot.ts';
+import { addDots, type DotSet, EMPTY_DOTS, hasDot, lastCounter } from '../../src/core/causality/dot-set.ts';
 import type { Timestamp } from '../../src/core/causality/timestamp.ts';
-import { logIndex, memberNumber, type ObjectKey, objectKey, partition } from '../../src/core/ids.ts';
+import { NO_TIMESTAMP } from '../../src/core/causality/timestamp.ts';
+import {
+  type Epoch,
+  logIndex,
+  memberNumber,
+  type NodeId,
+  nodeId,
+  type ObjectKey,
+  objectKey,
+  partition,
+} from '../../src/core/ids.ts';
+import { reduce } from '../../src/core/kinds/reduction.ts';
+import {
+  type AcceptorReplica,
+  Acceptors,
+  type ReplyAfterFlush,
+} from '../../src/features/linearizable/acceptor/acceptors.ts';
 import { KeyHistories } from '../../src/features/linearizable/acceptor/key-histories.ts';
+import { readPromiseReply, writePromiseReply } from '../../src/features/linearizable/acceptor/paxos-messages.ts';
 import { PromiseStore } from '../../src/features/linearizable/acceptor/promise-store.ts';
-import { type AcceptorState, floorAfterDrop } from '../../src/features/linearizable/paxos/acceptor.ts';
+import { floorAfterDrop } from '../../src/features/linearizable/paxos/acceptor.ts';
+import { ballotOf } from '../../src/features/linearizable/paxos/ballot.ts';
 import { OwnVersions } from '../../src/features/linearizable/proposer/own-versions.ts';
+import type { AcceptorMessage, AcceptorReply } from '../../src/features/linearizable/proposer/phase.ts';
 import { HybridClock } from '../../src/replica/hybrid-clock.ts';
 
 /** Both keys are in it. */
 export const PARTITION = partition(0);
 export const KEYS = [objectKey('names', 'a'), objectKey('names', 'b')] as const;
+
+export const OLD = [0, 1, 2];
+export const NEW = [1, 2, 3];
+/** The owners in each stage of their change: stable, joint, switched, stable. A stage is also an epoch. */
+export const SIDES = [[OLD], [OLD, NEW], [NEW, OLD], [NEW]];
+export const nameOf = (id: number): NodeId => nodeId(`n${id}`);
+
+const out = new ByteWriter();
 
 interface Contents {
   readonly stored: ReadonlyMap<ObjectKey, Container>;
@@ -106,16 +135,55 @@ export class Owner {
     return actorOf(memberNumber(this.id + 1), logIndex(this.life));
   }
 
-  get nextDot(): Dot {
-    const { actor, store } = this;
-    return { actor, counter: lastCounter(store.memory.causalClock, actor) + 1 };
+  get name(): NodeId {
+    return nameOf(this.id);
   }
 
-  acceptorOf(key: ObjectKey): AcceptorState {
-    const { promises, store } = this;
-    const stored = store.container(key);
-    const held = isEmptyContainer(stored) ? undefined : stored.siblings[0];
-    return { promised: promises.of(PARTITION, key), accepted: held, floor: promises.floorOf(PARTITION) };
+  /** The product's acceptor, on what this start of the owner has. */
+  get acceptors(): Acceptors {
+    const { store, promises, histories, timestamps: hlc } = this;
+    const check = ({ epoch: stage }: { readonly epoch: Epoch }): void => {
+      this.stage = Math.max(this.stage, stage);
+      if (stage < this.earliestStage || !SIDES[stage]?.flat().includes(this.id))
+        throw new StoreError('conflict', 'not an owner in that stage');
+    };
+    return new Acceptors({
+      promises,
+      histories,
+      hlc,
+      replicas: { of: () => this.replica, ownership: { check }, capacity: { checkDisk() {} } },
+      store: { unflushed: (_, key) => store.unflushed(key), isBehind: false, hasSpaceFor: () => true },
+      permissions: { actorOf: () => (this.fetched ? undefined : this.actor), notReadyReason: () => 'catching up' },
+      admit() {},
+      currentView: () => undefined,
+    });
+  }
+
+  private get replica(): AcceptorReplica {
+    const { causalClock } = this.store.memory;
+    return {
+      causalClock,
+      container: (key) => this.store.container(key),
+      lastOwnCounter: (actor) => lastCounter(causalClock, actor),
+      mayHaveSeen: (dot) => hasDot(causalClock, dot),
+      apply: (key, _before, after, dots) => this.put(key, after, addDots(causalClock, dots)),
+      merge: (key, stored, remote, dots) => {
+        const merged = mergeRemote(stored, causalClock, remote, dots);
+        const siblings = reduce((merged?.stored ?? stored).siblings, NO_TIMESTAMP);
+        return this.put(key, { siblings, context: EMPTY_DOTS }, addDots(causalClock, merged?.added ?? []));
+      },
+    };
+  }
+
+  /** Handles a message of another owner. Errors: those of its acceptor. */
+  vote(message: AcceptorMessage): ReplyAfterFlush<AcceptorReply> {
+    const { acceptors } = this;
+    if (message.kind === 'accept') return acceptors.accept(message.address, message.version);
+    const { kind, address, ballot, baseline } = message;
+    const { reply, sequence } = kind === 'query' ? acceptors.read(address) : acceptors.prepare(address, ballot);
+    // The encoding is part of the protocol: it omits versions that are not later than the baseline.
+    writePromiseReply(out.reset(), reply, ballotOf(baseline));
+    return { reply: readPromiseReply(new ByteReader(out.view()), baseline), sequence };
   }
 
   put(key: ObjectKey, container: Container, causalClock?: DotSet): Sequence {

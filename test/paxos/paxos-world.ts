@@ -1,26 +1,28 @@
+import { StoreError } from '../../src/contracts/errors.ts';
 import type { Sequence } from '../../src/contracts/ports.ts';
+import type { RequestEvent } from '../../src/coordinator/driver/machine.ts';
 import { fill, mergeRemote } from '../../src/core/causality/container.ts';
 import type { Dot } from '../../src/core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot, isSubset, union } from '../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
+import { epoch, type NodeId } from '../../src/core/ids.ts';
 import { reduce, withoutExpired } from '../../src/core/kinds/reduction.ts';
-import type { ReplyAfterFlush } from '../../src/features/linearizable/acceptor/acceptors.ts';
 import { floorAfterLoss } from '../../src/features/linearizable/paxos/acceptor.ts';
-import { isNack } from '../../src/features/linearizable/paxos/ballot.ts';
 import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
+import type { PaxosRoundDeps } from '../../src/features/linearizable/proposer/paxos-round.ts';
+import type { AcceptorMessage, AcceptorReply, Voters } from '../../src/features/linearizable/proposer/phase.ts';
+import { tryRead } from '../../src/replica/partition/damaged-records.ts';
 import type { Dice } from '../simulator/world/chance.ts';
 import { type Client, Clients } from './paxos-clients.ts';
-import { KEYS, Owner, type OwnerStore, PARTITION } from './paxos-owner.ts';
-import { Request } from './paxos-request.ts';
-import { Sender } from './paxos-sender.ts';
+import { KEYS, NEW, nameOf, OLD, Owner, type OwnerStore, PARTITION, SIDES } from './paxos-owner.ts';
+import { eventOf, Sender } from './paxos-sender.ts';
+import { ScheduledRound } from './scheduled-round.ts';
 
-const OLD = [0, 1, 2];
-const NEW = [1, 2, 3];
-/** stable, joint, switched, stable. */
-const SIDES = [[OLD], [OLD, NEW], [NEW, OLD], [NEW]];
 const ALL = [0, 1, 2, 3];
+
+type Vote = RequestEvent<AcceptorMessage, AcceptorReply>;
 
 const MINUTE_MS = 60_000;
 /** More writes than a version has receipts. */
@@ -40,7 +42,8 @@ export interface WorldOptions {
 }
 
 /**
- * Two keys of a partition and its owners, with the rules of the product and everything else made up: messages that are
+ * Two keys of a partition and its owners, with the product's requests, rounds and acceptors. All else is made up:
+ * messages that are
  * lost, late or doubled, links that break, owners that are cut off and go on writing, crashes that lose what was not
  * flushed, clocks that differ, repairs, forgotten deletes, lost disks, and other owners.
  */
@@ -59,7 +62,9 @@ export class PaxosWorld {
     doubts: 0,
     impatient: 0,
     bursts: 0,
-    undecided: 0,
+    split: 0,
+    storedPages: 0,
+    fetchedPages: 0,
     swaps: 0,
     hedges: 0,
     cancelled: 0,
@@ -73,7 +78,7 @@ export class PaxosWorld {
   private alone: { readonly owner: Owner; readonly goOn: () => void; steps: number } | undefined;
   /** All that is sent to them comes late. */
   private waiting: readonly Owner[] = [];
-  private underWay = new Set<Request>();
+  readonly underWay = new Set<ScheduledRound>();
   private readonly senders: Sender[] = [];
   private stage = 0;
   /** The part of the time that has passed in small steps. The rates of clocks apply to it. */
@@ -147,7 +152,7 @@ export class PaxosWorld {
     else if (x < 0.95 && options.competes === true) this.compete();
     else if (x < 0.8 && options.changesOwners === true) this.changeOwners();
     else if (x < 0.85 && options.losesDisks === true) this.loseDisk();
-    else if (this.underWay.size > 0) dice.pick([...this.underWay]).again();
+    else if (this.underWay.size > 0) dice.pick([...this.underWay]).preempt();
   }
 
   /** An owner that has lost promises exchanges more often than others do. */
@@ -193,7 +198,7 @@ export class PaxosWorld {
     const key = this.anyKey;
     this.reached.alone++;
     this.serveAtOnce(owner, this.clients.writing(key));
-    const next = () => new Request(this, owner, [this.clients.writing(key, foundAt(owner, key))]);
+    const next = () => ScheduledRound.of(this, owner, [this.clients.writing(key, foundAt(owner, key))]);
     this.alone = { owner, goOn: () => next().start(), steps: dice.whole(1, 60) };
     for (let left = dice.whole(1, 5); left > 0; left--) {
       const request = next();
@@ -212,7 +217,7 @@ export class PaxosWorld {
     const [owner, other] = this.someVoters;
     if (owner === undefined || other === undefined) return;
     const key = this.anyKey;
-    const request = new Request(this, owner, [this.clients.writing(key)]);
+    const request = ScheduledRound.of(this, owner, [this.clients.writing(key)]);
     request.start();
     for (let left = dice.whole(1, 5); left > 0; left--) this.deliverInTime();
     this.waiting = [owner];
@@ -221,7 +226,7 @@ export class PaxosWorld {
     this.waiting = [];
     this.nowMs += dice.whole(0, MINUTE_MS);
     this.repairAll();
-    request.again();
+    request.preempt();
   }
 
   /**
@@ -237,7 +242,7 @@ export class PaxosWorld {
     this.cut.set(one.id, other.id).set(other.id, one.id);
     if (!crashes) this.waiting = [one, other];
     for (const owner of [one, other])
-      new Request(this, owner, [this.clients.writing(key, foundAt(owner, key))]).start();
+      ScheduledRound.of(this, owner, [this.clients.writing(key, foundAt(owner, key))]).start();
     for (let left = dice.whole(2, 3); left > 0; left--) this.deliverInTime();
     this.waiting = [];
     if (crashes) this.crash(third);
@@ -456,12 +461,12 @@ export class PaxosWorld {
     );
     if (views.length === 0) return;
     const isRepeated = this.options.isBusy === true && client.write !== undefined && dice.chance(0.4);
-    const first = new Request(this, dice.pick(views), this.roundWith(client));
+    const first = ScheduledRound.of(this, dice.pick(views), this.roundWith(client));
     if (!isRepeated) return first.start();
     this.reached.impatient++;
     // It waits for its turn, or in the network.
     this.messages.push({ to: () => first.start(), isLate: true });
-    new Request(this, dice.pick(views), this.roundWith(client)).start();
+    ScheduledRound.of(this, dice.pick(views), this.roundWith(client)).start();
   }
 
   /** Others may have waited for the same turn, before or behind it. */
@@ -484,7 +489,7 @@ export class PaxosWorld {
   }
 
   private serveAtOnce(at: Owner, client: Client): void {
-    new Request(this, at, [client]).start();
+    ScheduledRound.of(this, at, [client]).start();
     for (let round = 0; round < 6 && client.open > 0; round++) this.deliverInTime();
   }
 
@@ -497,7 +502,7 @@ export class PaxosWorld {
 
   private get voters(): readonly Owner[] {
     const { owners } = this.electorateAt(this.stage);
-    return this.owners.filter(({ id }) => owners.includes(id));
+    return this.owners.filter(({ name }) => owners.includes(name));
   }
 
   // What requests need.
@@ -508,53 +513,52 @@ export class PaxosWorld {
     if (!this.dice.chance(0.04)) this.messages.push({ to: received, isLate });
   }
 
-  begun(request: Request, client: Client): void {
-    this.underWay.add(request);
-    client.open++;
+  private electorateAt(stage: number): Electorate<NodeId> {
+    const sides = (SIDES[stage] ?? []).map((side) => side.map(nameOf));
+    return new Electorate(sides, { total: 'quorum', owners: 0 }, () => 'a', 'a');
   }
 
-  ended(request: Request): void {
-    this.underWay.delete(request);
-  }
-
-  electorateAt(stage: number): Electorate<number> {
-    return new Electorate(SIDES[stage] ?? [], { total: 'quorum', owners: 0 }, () => 'a', 'a');
-  }
-
-  /**
-   * Asks each owner of the stage, this one first. `heard` is called with what `act` has returned, once that is durable;
-   * undefined: it does not vote.
-   */
-  ask<T>(
-    from: Owner,
-    stage: number,
-    act: (owner: Owner) => ReplyAfterFlush<T> | undefined,
-    heard: (by: number, answer: T | undefined) => void,
-  ): void {
-    const { life } = from;
-    const serve = (owner: Owner, answer: (result: T | undefined) => void): ReplyAfterFlush<T> | undefined => {
-      owner.stage = Math.max(owner.stage, stage);
-      const isReady = stage >= owner.earliestStage && owner.fetched === undefined && this.isInTime(owner);
-      const result = isReady ? act(owner) : undefined;
-      if (result === undefined) answer(undefined);
-      else this.durable(owner, result.sequence, () => answer(result.reply));
-      return result;
+  depsOf(at: Owner): Omit<PaxosRoundDeps, 'proposalStorage'> {
+    const { name: self, timestamps: hlc, acceptors, promises, histories, ownVersions } = at;
+    const votersOf = (): Voters => {
+      const electorate = this.electorateAt(at.stage);
+      const others = electorate.owners.filter((one) => one !== self);
+      if (this.dice.chance(0.5)) others.reverse();
+      return { self, electorate, others, othersNeeded: electorate.required - 1 };
     };
-    const own = serve(from, (result) => heard(from.id, result));
-    if (own === undefined || (typeof own.reply === 'object' && own.reply !== null && isNack(own.reply))) return;
-    for (const id of this.electorateAt(stage).owners) {
-      const owner = this.owners[id];
-      if (owner === undefined || owner === from) continue;
-      this.send(from, owner, () =>
-        serve(owner, (result) => this.send(owner, from, () => from.life === life && heard(id, result))),
-      );
-    }
+    return {
+      self,
+      hlc,
+      acceptors,
+      promises,
+      histories,
+      ownVersions,
+      acceptorCalls: { addressOf: ({ partition, key }) => ({ epoch: epoch(at.stage), partition, key }), votersOf },
+      clock: { monotonicMs: () => this.nowMs },
+      peerClocks: { nowMs: at.wallMs },
+      random: this.dice,
+      store: { isBehind: false },
+      currentView: () => undefined,
+    };
   }
 
-  /** An owner that would refuse even ballots of its own has no vote yet. */
-  private isInTime({ promises, timestamps }: Owner): boolean {
-    const floor = promises.floorOf(PARTITION);
-    return floor <= timestamps.last || floor <= timestamps.next(NO_TIMESTAMP);
+  /** Carries a message to an acceptor. It may arrive twice, but `heard` gets at most one outcome, as from the driver. */
+  ask(from: Owner, to: NodeId, message: AcceptorMessage, heard: (event: Vote) => void): void {
+    const { life } = from;
+    const sentMs = this.nowMs;
+    const owner = this.owners.find(({ name }) => name === to) as Owner;
+    let isHeard = false;
+    const hear = (reply: AcceptorReply | StoreError): void => {
+      if (isHeard || from.life !== life) return;
+      isHeard = true;
+      heard(eventOf(to, message, reply, this.nowMs - sentMs));
+    };
+    if (owner === from) return this.durable(from, message.own.sequence, () => hear(message.own.reply));
+    this.send(from, owner, () => {
+      const vote = tryRead(() => owner.vote(message));
+      if (vote instanceof StoreError) this.send(owner, from, () => hear(vote));
+      else this.durable(owner, vote.sequence, () => this.send(owner, from, () => hear(vote.reply)));
+    });
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
+import type { Update } from '../../src/core/key-change.ts';
 import type { Ballot } from '../../src/features/linearizable/paxos/ballot.ts';
 import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
 import { KeyHistory } from '../../src/features/linearizable/paxos/key-history.ts';
@@ -55,3 +56,17 @@ export const electorate = (...sides: readonly string[]): Electorate<string> =>
     () => 'zone',
     'zone',
   );
+
+/** An update whose reply is the value before. Where there are pages, it reads one and makes one. */
+export function swapFor(name: string): Update {
+  const { change } = put(name);
+  const input = Buffer.from(name);
+  return {
+    kind: 'update',
+    input,
+    apply(before, _nowMs, _ttlMs, paging) {
+      const pages = paging && [{ name, bytes: paging.pages.read(name) }];
+      return { change, pages, lifeMs: undefined, reply: before?.value ?? new Uint8Array(0), shortReply: 1 };
+    },
+  };
+}

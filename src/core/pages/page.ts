@@ -9,6 +9,12 @@ export interface Page {
   readonly bytes: Uint8Array;
 }
 
+export interface PageReference {
+  readonly name: string;
+  /** A leaf refers to no further pages, so a walk that only collects names need not read it. */
+  readonly isLeaf: boolean;
+}
+
 /** The pages of one key. */
 export interface PageSource {
   /** Errors: {@link MissingPages}. */

@@ -5,10 +5,11 @@ import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { isLinearizable } from '../../core/kinds/encoded-version.ts';
 import { pagedHeadIn } from '../../core/kinds/version.ts';
 import { PAGED_TYPE } from '../../core/pages/head.ts';
+import type { PageReference } from '../../core/pages/page.ts';
 import { isPageKey, ownerKeyOf, pageKeyOf, pageNameIn } from '../../core/pages/page-keys.ts';
 import { decodeStored } from '../../replica/partition/damaged-records.ts';
 import { pageIn } from '../collections/pages/page-store.ts';
-import { type PageReference, referencesOfHead, referencesOfPage } from '../collections/tree/page-format.ts';
+import { referencesOfHead, referencesOfPage } from '../collections/tree/page-format.ts';
 
 /** The pages of a key that are stored with all their descendants, each with the complete pages that refer to it. */
 type CompletePages = Map<string, string[]>;

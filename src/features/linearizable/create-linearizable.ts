@@ -1,22 +1,27 @@
+import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { Partition } from '../../core/ids.ts';
 import { CallBatcher } from '../../rpc/call-batcher.ts';
-import type { PageDeps } from '../collections/pages/page-deps.ts';
-import { Acceptors, acceptHandler, floorHandler, prepareHandler } from './acceptor/acceptors.ts';
+import { Acceptors } from './acceptor/acceptors.ts';
 import { KeyHistories } from './acceptor/key-histories.ts';
-import { ACCEPT, PREPARE, RAISE_FLOOR } from './acceptor/paxos-messages.ts';
+import { servePaxos } from './acceptor/paxos-messages.ts';
 import { PromiseStore } from './acceptor/promise-store.ts';
 import { floorAfterLoss } from './paxos/acceptor.ts';
 import { idempotencyKeyGenerator } from './paxos/linearizable-write.ts';
+import { isTouchInput, touchUpdate } from './paxos/touch-update.ts';
 import { AcceptorCalls } from './proposer/acceptor-calls.ts';
 import { LinearizableExpiry } from './proposer/expiry.ts';
 import { KeyQueues } from './proposer/key-queues.ts';
 import { OwnVersions } from './proposer/own-versions.ts';
 import { PromiseResolver } from './proposer/promise-resolver.ts';
-import { AGREE } from './requests/forwarded-tasks.ts';
-import { linearizableHandler, Proposers } from './requests/proposers.ts';
-import type { LinearizableDeps } from './requests/requests.ts';
+import { checkCapacity } from './proposer/proposal-storage.ts';
+import { AGREE, linearizableHandler } from './requests/forwarded-tasks.ts';
+import { Proposers } from './requests/proposers.ts';
+import type { CollectionValues, LinearizableDeps } from './requests/requests.ts';
 
-type Deps = PageDeps & Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate'>;
+interface Deps extends CoordinatorDeps, Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate'> {
+  /** Pages are stored on the same quorums as versions, so collections need to know the acceptors. */
+  collectionsOn(acceptorCalls: AcceptorCalls): CollectionValues;
+}
 
 /** Linearizable buckets: this node as an acceptor and as a proposer of Paxos. */
 export function createLinearizable(core: Deps) {
@@ -24,21 +29,26 @@ export function createLinearizable(core: Deps) {
   const promises = new PromiseStore(store, hlc);
   const histories = new KeyHistories();
   const acceptors = new Acceptors({ ...core, promises, histories });
+  const acceptorCalls = new AcceptorCalls(core);
+  const collections = core.collectionsOn(acceptorCalls);
+  const touch = touchUpdate(collections.canTouch);
   const deps: LinearizableDeps = {
     ...core,
     acceptors,
     histories,
     promises,
     queues: new KeyQueues(clock),
-    acceptorCalls: new AcceptorCalls(core, acceptors),
+    acceptorCalls,
+    collections,
+    touch,
+    readUpdate: (input, key) => (isTouchInput(input) ? touch : core.readUpdate(input, key)),
+    proposalStorage: { check: (proposal) => checkCapacity(core, proposal), pagesOf: collections.pagesOf },
     proposers: new Proposers(core),
     forwards: new CallBatcher(calls, AGREE),
     ownVersions: new OwnVersions(),
     newIdempotencyKey: idempotencyKeyGenerator(() => random.bytes(6)),
   };
-  calls.serve(PREPARE, prepareHandler(acceptors, store));
-  calls.serve(ACCEPT, acceptHandler(acceptors, store));
-  calls.serve(RAISE_FLOOR, floorHandler(acceptors, store));
+  servePaxos(calls, acceptors, store);
   calls.serve(AGREE, linearizableHandler(deps));
   return {
     deps,

@@ -3,6 +3,7 @@ import { BackupSource } from '../../features/backups/backup-source.ts';
 import { BucketPurge } from '../../features/buckets/bucket-purge.ts';
 import { createBuckets } from '../../features/buckets/create-buckets.ts';
 import { createCollections } from '../../features/collections/create-collections.ts';
+import { collectionValues } from '../../features/collections/linearizable-adapter.ts';
 import { PageSweeper } from '../../features/collections/pages/page-sweeper.ts';
 import { STAGE_PAGES, stagePagesHandler } from '../../features/collections/pages/stage-pages.ts';
 import { createFeeds } from '../../features/feeds/create-feeds.ts';
@@ -25,13 +26,15 @@ export function createFeatures(
   const { calls } = deps;
   const collections = createCollections(deps);
   const linearizable = createLinearizable({
-    ...collections,
+    ...deps,
+    collectionsOn: (acceptorCalls) => collectionValues({ ...collections, acceptorCalls }),
     versions,
     valueBytes: config.limits.valueBytes,
     readUpdate: (input, key) => readUpdate(input, replicas.capacity.valueBytesOf(key)),
   });
-  calls.serve(STAGE_PAGES, stagePagesHandler(linearizable.deps));
-  const pageSweeper = new PageSweeper(linearizable.deps, replicas.sweepBacklog);
+  const paging = { ...collections, ...linearizable.deps };
+  calls.serve(STAGE_PAGES, stagePagesHandler(paging));
+  const pageSweeper = new PageSweeper(paging, replicas.sweepBacklog);
 
   const feeds = createFeeds(linearizable.deps, ownerQueries);
   const listing = { ...deps, ownerQueries, valueBytes: config.limits.valueBytes };

@@ -1,11 +1,11 @@
 import { StoreError } from '../../../contracts/errors.ts';
+import type { PageAccess } from '../../../contracts/page-access.ts';
 import { sleep } from '../../../contracts/ports.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
-import { MissingPages, mapWithPages, type Page } from '../../../core/pages/page.ts';
-import { type PageReference, referencesOfHead, referencesOfPage } from '../tree/page-format.ts';
+import { MissingPages, mapWithPages, type Page, type PageReference } from '../../../core/pages/page.ts';
+import { referencesOfHead, referencesOfPage } from '../tree/page-format.ts';
 import { fetchPages } from './fetch-pages.ts';
 import { lacksSpace } from './owner-states.ts';
-import type { PageAccess } from './page-access.ts';
 import type { PageDeps } from './page-deps.ts';
 
 /** The timeout of a fetch that no single request waits for. */

@@ -14,6 +14,7 @@ import { type Ballot, ballotOf, compareBallots, maxBallot, NO_BALLOT } from '../
 import { enqueueRequest, type ProposerDeps } from '../../linearizable/requests/proposers.ts';
 import { replicatePages } from './change-pages.ts';
 import { lacksSpace } from './owner-states.ts';
+import type { PageDeps } from './page-deps.ts';
 import type { Hold } from './page-holds.ts';
 import { PageReader } from './page-reader.ts';
 import { pageIn } from './page-store.ts';
@@ -88,7 +89,7 @@ export class PageSweeper {
   private isAwake = false;
 
   constructor(
-    private readonly deps: ProposerDeps,
+    private readonly deps: ProposerDeps & PageDeps,
     private readonly backlog: SweepBacklog,
   ) {
     this.task = new PeriodicTask(deps.clock, () => void this.run());
@@ -293,7 +294,7 @@ export class PageSweeper {
     while (names.length > 0) {
       this.requireRunning();
       const view = requireView(this.deps);
-      const { electorate } = acceptorCalls.votersOf(view, { partition, key, level: 'quorum' }, 'accept');
+      const { electorate } = acceptorCalls.votersOf({ partition, key, level: 'quorum' }, 'accept');
       const changes = pageStore.delete({ epoch: view.epoch, partition, key }, names.splice(-DELETED_AT_ONCE));
       await replicatePages(this.deps, changes, electorate, DELETE_MS);
     }

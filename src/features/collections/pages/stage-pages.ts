@@ -3,6 +3,7 @@
  * values that are computed outside a Paxos round and at any node, such as the copy of another key.
  */
 import { StoreError } from '../../../contracts/errors.ts';
+import type { StagedPages } from '../../../contracts/page-access.ts';
 import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { askNodes } from '../../../coordinator/driver/ask-nodes.ts';
 import { type Timestamp, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
@@ -16,7 +17,6 @@ import { type Ballot, ballotAt, NO_BALLOT } from '../../linearizable/paxos/ballo
 import type { AcceptorCalls } from '../../linearizable/proposer/acceptor-calls.ts';
 import { storePages } from './change-pages.ts';
 import { othersByPreference } from './owner-states.ts';
-import type { StagedPages } from './page-access.ts';
 import type { PageDeps } from './page-deps.ts';
 import { inMessages, readPages, writePages } from './page-lists.ts';
 
@@ -106,7 +106,7 @@ function stageHere(
   timeoutMs: number,
 ): Promise<void> {
   const view = requireView(deps);
-  const { electorate } = deps.acceptorCalls.votersOf(view, { partition, key, level: 'quorum' }, 'accept');
+  const { electorate } = deps.acceptorCalls.votersOf({ partition, key, level: 'quorum' }, 'accept');
   const address = { epoch: view.epoch, partition, key };
   return storePages(deps, address, electorate, { pages, birth: ballotAt(birth), claim: 'growing' }, timeoutMs);
 }

@@ -1,12 +1,12 @@
 /** Paged values for clients that know only whole ones. They must never get a head. */
 
 import { StoreError } from '../../../contracts/errors.ts';
+import type { PageAccess } from '../../../contracts/page-access.ts';
 import type { GetResult, SiblingView } from '../../../coordinator/api.ts';
 import { totalsOfHead } from '../../../core/pages/head.ts';
 import { CONTENT_TYPES, jsonParts } from '../types/json-form.ts';
 import { valueIn } from '../types/stored-value.ts';
 import { type Collection, sizeOf } from '../types/value.ts';
-import type { PageAccess } from './page-access.ts';
 
 /** The default limit of values. Even if the limit is lowered, collections up to this size can be read in one piece. */
 const WHOLE_BYTES_MIN = 1024 * 1024;

@@ -8,7 +8,7 @@
 import { DecodeError } from '../../../core/bytes.ts';
 import { ByteStringReader, ByteStringWriter, textOf } from '../../../core/pages/byte-strings.ts';
 import { type HeadTotals, readTotals } from '../../../core/pages/head.ts';
-import type { Page, PageSource } from '../../../core/pages/page.ts';
+import type { Page, PageReference, PageSource } from '../../../core/pages/page.ts';
 import { type NodeSource, Tree } from './tree.ts';
 import { type Edit, isLeaf, type Leaf, NO_EDITS, type Subtree, type TreeNode } from './tree-node.ts';
 
@@ -78,12 +78,6 @@ export function pageIdGenerator(randomBytes: (length: number) => Uint8Array): ()
 /** The name that a page has in a copy with this generation. */
 export const nameInGeneration = (name: string, generation: string): string =>
   pageName(generation, name.slice(name.indexOf('.') + 1));
-
-export interface PageReference {
-  readonly name: string;
-  /** A leaf refers to no further pages, so a walk that only collects names need not read it. */
-  readonly isLeaf: boolean;
-}
 
 /** The roots of a head. Errors: DecodeError. */
 export function referencesOfHead(value: Uint8Array): readonly PageReference[] {

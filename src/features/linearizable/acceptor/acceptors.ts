@@ -1,13 +1,12 @@
 import { StoreError } from '../../../contracts/errors.ts';
 import type { Sequence, Store } from '../../../contracts/ports.ts';
-import { ByteWriter } from '../../../core/bytes.ts';
 import type { Container } from '../../../core/causality/container.ts';
-import type { Dot } from '../../../core/causality/dot.ts';
-import { type DotSet, dotSetOf, writeDotSet } from '../../../core/causality/dot-set.ts';
+import type { Actor, Dot } from '../../../core/causality/dot.ts';
+import { type DotSet, dotSetOf } from '../../../core/causality/dot-set.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
-import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
-import { bucketOf, type ObjectKey } from '../../../core/ids.ts';
+import { bucketOf, type Epoch, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/kinds/linearizable.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import type { Permissions } from '../../../membership/permissions.ts';
@@ -17,28 +16,28 @@ import type { HybridClock } from '../../../replica/hybrid-clock.ts';
 import type { KeyAddress } from '../../../replica/messages/key-address.ts';
 import type { PartitionReplica } from '../../../replica/partition/partition-replica.ts';
 import type { Replicas } from '../../../replica/replicas.ts';
-import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { type AcceptorState, acceptNack, type PromiseReply, prepareNack, sameVersion } from '../paxos/acceptor.ts';
-import { type Ballot, ballotOf, isNack, NO_BALLOT } from '../paxos/ballot.ts';
+import { type Ballot, ballotOf } from '../paxos/ballot.ts';
 import { dotsOfRound, isSuccessorOf } from '../paxos/linearizable-receipts.ts';
 import type { KeyHistories } from './key-histories.ts';
-import {
-  type FloorRequest,
-  readAcceptRequest,
-  readFloorRequest,
-  readPrepareRequest,
-  writeNack,
-  writePromiseReply,
-} from './paxos-messages.ts';
 import type { PromiseStore } from './promise-store.ts';
 
+export type AcceptorReplica = Pick<
+  PartitionReplica,
+  'causalClock' | 'container' | 'lastOwnCounter' | 'mayHaveSeen' | 'apply' | 'merge'
+>;
+
 export interface AcceptorsDeps {
-  readonly replicas: Replicas;
-  readonly store: Store;
+  readonly replicas: {
+    of(partition: Partition): AcceptorReplica;
+    readonly ownership: Pick<Replicas['ownership'], 'check'>;
+    readonly capacity: Pick<Replicas['capacity'], 'checkDisk'>;
+  };
+  readonly store: Pick<Store, 'unflushed' | 'isBehind' | 'hasSpaceFor'>;
   readonly promises: PromiseStore;
   readonly histories: KeyHistories;
   readonly hlc: HybridClock;
-  readonly permissions: Permissions;
+  readonly permissions: Pick<Permissions, 'actorOf' | 'notReadyReason'>;
   readonly admit: Admit;
   readonly currentView: () => MembershipView | undefined;
 }
@@ -47,6 +46,14 @@ export interface AcceptorsDeps {
 export interface ReplyAfterFlush<T> {
   readonly reply: T;
   readonly sequence: Sequence;
+}
+
+/** The acceptor would accept a version under this ballot. That holds only within the same synchronous step. */
+export interface OwnVote {
+  readonly address: KeyAddress;
+  readonly ballot: Ballot;
+  readonly before: Container;
+  readonly firstDot: Dot;
 }
 
 /** This node's Paxos acceptor, for keys in linearizable buckets. Each step is synchronous. */
@@ -101,26 +108,32 @@ export class Acceptors {
     };
   }
 
-  /** Accepts this node's own proposal before it is sent to others. Errors: as `accept`, and value-too-large. */
-  acceptOwn(
-    address: KeyAddress,
-    ballot: Ballot,
-    propose: (counter: number) => Sibling,
-  ): ReplyAfterFlush<Sibling | Ballot> {
+  /** Phase 2 of this node's own ballot, before its proposal is built. Changes nothing, and may return a nack. */
+  beginOwnVote(address: KeyAddress, ballot: Ballot): OwnVote | Ballot {
     this.check(address);
-    const { replicas, store } = this.deps;
-    const { partition, key } = address;
-    const replica = replicas.of(partition);
-    const before = replica.container(key);
-    const nack = acceptNack(this.acceptorState(address, before), ballot);
-    if (nack !== undefined) return { reply: nack, sequence: store.unflushed(partition, key) };
-    const version = propose(replica.lastOwnCounter(ballot.actor) + 1);
-    const sequence = this.replace(replica, key, before, version, dotsOfRound(version, replica.causalClock));
-    return { reply: version, sequence: this.afterAccept(address, ballot, version, sequence) };
+    const replica = this.deps.replicas.of(address.partition);
+    const before = replica.container(address.key);
+    const firstDot = { actor: ballot.actor, counter: replica.lastOwnCounter(ballot.actor) + 1 };
+    return acceptNack(this.acceptorState(address, before), ballot) ?? { address, ballot, before, firstDot };
+  }
+
+  /** Accepts this node's proposal. The vote counts once the result is flushed. Errors: disk-full, value-too-large. */
+  acceptOwn({ address, ballot, before }: OwnVote, version: Sibling): Sequence {
+    const replica = this.deps.replicas.of(address.partition);
+    const sequence = this.replace(replica, address.key, before, version, dotsOfRound(version, replica.causalClock));
+    return this.afterAccept(address, ballot, version, sequence);
+  }
+
+  /** The author of this node's ballots and writes in the partition. Errors: not-ready. */
+  actorOf({ partition }: Pick<KeyAddress, 'partition'>): Actor {
+    const { permissions } = this.deps;
+    const actor = permissions.actorOf(partition);
+    if (actor === undefined) throw new StoreError('not-ready', permissions.notReadyReason(partition));
+    return actor;
   }
 
   private replace(
-    replica: PartitionReplica,
+    replica: AcceptorReplica,
     key: ObjectKey,
     before: Container,
     version: Sibling,
@@ -142,11 +155,10 @@ export class Acceptors {
   }
 
   /** Rejects all ballots up to the floor from now on, and returns the causal clock. Errors: conflict, not-ready. */
-  raiseFloor({ epoch, partition, floor }: FloorRequest): DotSet {
-    const { replicas, permissions, promises } = this.deps;
+  raiseFloor(epoch: Epoch, partition: Partition, floor: Timestamp): DotSet {
+    const { replicas, promises } = this.deps;
     replicas.ownership.check({ epoch, partition });
-    if (permissions.actorOf(partition) === undefined)
-      throw new StoreError('not-ready', permissions.notReadyReason(partition));
+    this.actorOf({ partition });
     promises.raiseFloor(partition, floor);
     return replicas.of(partition).causalClock;
   }
@@ -194,42 +206,4 @@ export class Acceptors {
     if (timestamp > this.deps.hlc.last)
       throw new StoreError('clock-skew', 'the ballot is ahead of the clocks of most nodes');
   }
-}
-
-/** Serves `PREPARE`. */
-export function prepareHandler(acceptors: Acceptors, store: Pick<Store, 'durable'>): RequestHandler {
-  return (body, request) => {
-    const message = readPrepareRequest(body);
-    const { ballot } = message;
-    const { reply, sequence } = ballot === NO_BALLOT ? acceptors.read(message) : acceptors.prepare(message, ballot);
-    if (isNack(reply)) writeNack(out.reset(), reply);
-    else writePromiseReply(out.reset(), reply, message.baseline);
-    if (sequence === 0) return request.reply(out.view());
-    return request.replyAfter(durable(store, sequence), out.copy());
-  };
-}
-
-export function acceptHandler(acceptors: Acceptors, store: Pick<Store, 'durable'>): RequestHandler {
-  return (body, request) => {
-    const message = readAcceptRequest(body);
-    const { reply, sequence } = acceptors.accept(message, message.version);
-    if (reply !== undefined) writeNack(out.reset(), reply);
-    return request.replyAfter(durable(store, sequence), reply === undefined ? ACCEPTED : out.copy());
-  };
-}
-
-export function floorHandler(acceptors: Acceptors, store: Pick<Store, 'durable' | 'lastSequence'>): RequestHandler {
-  return (body, request) => {
-    writeDotSet(out.reset(), acceptors.raiseFloor(readFloorRequest(body)));
-    // The writes in the returned clock must be on disk too.
-    return request.replyAfter(durable(store, store.lastSequence), out.copy());
-  };
-}
-
-const out = new ByteWriter();
-const ACCEPTED = new Uint8Array(0);
-
-/** Flushes regardless of the cluster's durability: an owner that forgets its vote could vote twice. */
-function durable(store: Pick<Store, 'durable'>, sequence: Sequence): Promise<void> | undefined {
-  return sequence === 0 ? undefined : store.durable(sequence, 'flush');
 }

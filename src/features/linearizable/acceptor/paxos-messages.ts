@@ -7,16 +7,20 @@
  *     floor    a timestamp, for a partition -> the owner's causal clock, once it rejects all ballots up to it
  */
 
-import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/bytes.ts';
+import type { Sequence, Store } from '../../../contracts/ports.ts';
+import { type ByteReader, ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import { readDot, writeDot } from '../../../core/causality/dot.ts';
+import { writeDotSet } from '../../../core/causality/dot-set.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
-import { epoch, partition } from '../../../core/ids.ts';
+import { type Epoch, epoch, type Partition, partition } from '../../../core/ids.ts';
 import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
+import type { Calls } from '../../../rpc/calls.ts';
 import { defineMethod } from '../../../rpc/method.ts';
 import type { PromiseReply } from '../paxos/acceptor.ts';
 import { compareToBaseline, expandReply } from '../paxos/acceptor.ts';
-import { type Ballot, readBallot, writeBallot } from '../paxos/ballot.ts';
+import { type Ballot, isNack, NO_BALLOT, readBallot, writeBallot } from '../paxos/ballot.ts';
+import type { Acceptors } from './acceptors.ts';
 
 /** Paxos phase 1. */
 export const PREPARE = defineMethod('promise', 10, { batchId: 14, hasEpoch: true, latencyOf: 'reads' });
@@ -25,15 +29,38 @@ export const ACCEPT = defineMethod('accept', 11, { batchId: 15, hasEpoch: true, 
 /** Makes an acceptor reject all lower ballots of a partition. */
 export const RAISE_FLOOR = defineMethod('floor', 23, { hasEpoch: true });
 
-export interface PrepareRequest extends KeyAddress {
-  /** {@link NO_BALLOT}: only return the state. */
-  readonly ballot: Ballot;
-  /** The ballot of the version that the proposer has. The reply omits a version that is no later. */
-  readonly baseline: Ballot;
-}
+const out = new ByteWriter();
+const ACCEPTED = new Uint8Array(0);
 
-export interface AcceptRequest extends KeyAddress {
-  readonly version: Sibling;
+/** Lets this node's acceptor answer the messages of other nodes. */
+export function servePaxos(calls: Calls, acceptors: Acceptors, store: Store): void {
+  // Replies await a flush regardless of the cluster's durability: an owner that forgets its vote could vote twice.
+  const flushed = (sequence: Sequence) => (sequence === 0 ? undefined : store.durable(sequence, 'flush'));
+
+  calls.serve(PREPARE, (body, request) => {
+    const address = readAddress(body);
+    const ballot = readBallot(body);
+    const baseline = readBallot(body);
+    body.end();
+    const { reply, sequence } = ballot === NO_BALLOT ? acceptors.read(address) : acceptors.prepare(address, ballot);
+    writePromiseReply(out.reset(), reply, baseline);
+    return sequence === 0 ? request.reply(out.view()) : request.replyAfter(flushed(sequence), out.copy());
+  });
+
+  calls.serve(ACCEPT, (body, request) => {
+    const address = readAddress(body);
+    const { reply: nack, sequence } = acceptors.accept(address, { dot: readDot(body), version: body.rest() });
+    if (nack !== undefined) writeBallot(out.reset().u8(NACK), nack);
+    return request.replyAfter(flushed(sequence), nack === undefined ? ACCEPTED : out.copy());
+  });
+
+  calls.serve(RAISE_FLOOR, (body, request) => {
+    const fields = [epoch(body.varint()), partition(body.varint()), body.varint() as Timestamp] as const;
+    body.end();
+    writeDotSet(out.reset(), acceptors.raiseFloor(...fields));
+    // The writes in the returned clock must be on disk too.
+    return request.replyAfter(flushed(store.lastSequence), out.copy());
+  });
 }
 
 export function writePrepareRequest(out: ByteWriter, address: KeyAddress, ballot: Ballot, baseline: Ballot): void {
@@ -42,24 +69,14 @@ export function writePrepareRequest(out: ByteWriter, address: KeyAddress, ballot
   writeBallot(out, baseline);
 }
 
-/** Avoids a spread, which would take longer than the decoding. */
-export function readPrepareRequest(source: ByteReader): PrepareRequest {
-  const { epoch, partition, key } = readAddress(source);
-  const request = { epoch, partition, key, ballot: readBallot(source), baseline: readBallot(source) };
-  source.end();
-  return request;
-}
-
 const NACK = 0;
 const EARLIER = 1;
 const SAME = 2;
 const LATER = 3;
 
-export function writeNack(out: ByteWriter, nack: Ballot): void {
-  writeBallot(out.u8(NACK), nack);
-}
-
-export function writePromiseReply(out: ByteWriter, { promised, accepted }: PromiseReply, baseline: Ballot): void {
+export function writePromiseReply(out: ByteWriter, reply: PromiseReply | Ballot, baseline: Ballot): void {
+  if (isNack(reply)) return writeBallot(out.u8(NACK), reply);
+  const { promised, accepted } = reply;
   const comparison = compareToBaseline(baseline, accepted);
   if (accepted !== undefined && comparison === 'later') {
     writeBallot(out.u8(LATER), promised);
@@ -84,12 +101,6 @@ export function writeAcceptRequest(out: ByteWriter, address: KeyAddress, { dot, 
   out.raw(version);
 }
 
-/** The version is a view into the source. */
-export function readAcceptRequest(source: ByteReader): AcceptRequest {
-  const { epoch, partition, key } = readAddress(source);
-  return { epoch, partition, key, version: { dot: readDot(source), version: source.rest() } };
-}
-
 /** Returns the nack. An empty reply means accepted. */
 export function readAcceptReply(source: ByteReader): Ballot | undefined {
   if (source.remaining === 0) return undefined;
@@ -97,20 +108,6 @@ export function readAcceptReply(source: ByteReader): Ballot | undefined {
   return readBallot(source);
 }
 
-export interface FloorRequest extends Omit<KeyAddress, 'key'> {
-  readonly floor: Timestamp;
-}
-
-export function writeFloorRequest(out: ByteWriter, { epoch, partition, floor }: FloorRequest): void {
+export function writeFloorRequest(out: ByteWriter, epoch: Epoch, partition: Partition, floor: Timestamp): void {
   out.varint(epoch).varint(partition).varint(floor);
-}
-
-export function readFloorRequest(source: ByteReader): FloorRequest {
-  const request = {
-    epoch: epoch(source.varint()),
-    partition: partition(source.varint()),
-    floor: source.varint() as Timestamp,
-  };
-  source.end();
-  return request;
 }

@@ -21,6 +21,9 @@ describe('writes that refuse conflicts, under random schedules', () => {
       rounds: 0,
       swaps: 0,
       hedges: 0,
+      split: 0,
+      storedPages: 0,
+      fetchedPages: 0,
       cancelled: 0,
       outOfRange: 0,
     };

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { swapFor } from '../../../../test/paxos/paxos-request.ts';
-import { ballot, electorate, knowing, put, request, versionBy } from '../../../../test/support/paxos.ts';
+import { ballot, electorate, knowing, put, request, swapFor, versionBy } from '../../../../test/support/paxos.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { timestampAt } from '../../../core/causality/timestamp.ts';
 import { decodeVersion, headOf } from '../../../core/kinds/version.ts';

@@ -25,7 +25,6 @@ import type { Dot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
 import { invariant } from '../../../core/invariant.ts';
-import type { Paging } from '../../../core/key-change.ts';
 import type { Receipt } from '../../../core/kinds/receipt.ts';
 import { mapWithPages, type Page } from '../../../core/pages/page.ts';
 import type { PromiseReply } from './acceptor.ts';
@@ -43,7 +42,7 @@ import {
   withReceipt,
 } from './linearizable-write.ts';
 import { Origins } from './origins.ts';
-import { type ProposedReply, Updates } from './updates.ts';
+import { type PageDrafts, type ProposedReply, Updates } from './updates.ts';
 import { VersionChain } from './version-chain.ts';
 
 /** What the caller is to do next. */
@@ -59,6 +58,7 @@ export type Step =
   | { readonly kind: 'fail' };
 
 const WAIT: Step = { kind: 'wait' };
+const NO_NEW_PAGES: readonly Page[] = [];
 
 /** The timestamps of a key must not follow a sender whose clock is further ahead. */
 const ORIGIN_AHEAD = timestampAt(1000);
@@ -107,7 +107,7 @@ export interface ProposedRequest {
 /** What the proposer's own node knows at present. */
 export interface LocalKnowledge {
   historyOf(current: Sibling | undefined): KeyHistory;
-  paging?(): Paging;
+  paging?(): PageDrafts;
   /**
    * The floor of its acceptor. It has had each tombstone that was purged, since that requires all owners (rule
    * floor-before-forgetting).
@@ -157,6 +157,10 @@ export class Proposer<N> {
   /** Excludes a request that has timed out from later proposals. */
   exclude(index: number): void {
     this.excluded = [...this.excluded, index];
+  }
+
+  get waitingCount(): number {
+    return this.requests.length - this.excluded.length;
   }
 
   /** What each request would do to the version if it were the first. Errors: MissingPages. */
@@ -313,7 +317,8 @@ export class Proposer<N> {
 
   /**
    * Begins phase 2: returns the version for all owners to accept, this one first. The caller drops late promises. Each
-   * write takes a new dot of this node, from `first` on, and the version has the last.
+   * write takes a new dot of this node, from `first` on, and the version has the last. If this throws, nothing counts
+   * as proposed.
    */
   propose(first: Dot): Sibling {
     invariant(this.baseState !== undefined && this.results.length === 0, 'a version is proposed once for each ballot');
@@ -321,7 +326,6 @@ export class Proposer<N> {
     if (this.past.current !== current) this.past = { current, history: undefined, origins: undefined };
     const origins = this.origins.withoutOld(nowMs);
     const chain = new VersionChain(current, this.ballot, first, nowMs, origins);
-    this.previousBases = this.proposalBases;
     const proposalBases = [...this.proposalBases];
     const hasUpdates = this.requests.some(({ write }) => write?.change.kind === 'update');
     const results = this.requests.map(({ write, origin }, index): RequestResult => {
@@ -338,15 +342,17 @@ export class Proposer<N> {
       if (hasUpdates) this.updates.onWritten(written, plain);
       return { ...result, current: written };
     });
+    const isUnchanged = chain.length === 0;
+    if (isUnchanged) chain.repropose();
+    const proposal = chain.toProposal();
+    this.previousBases = this.proposalBases;
     this.proposalBases = proposalBases;
-    this.results = results;
-    if (chain.length === 0) {
-      chain.repropose();
-      // A reader compares ballots (`mayBeChosenLater`), so it must get the version that is chosen now.
-      this.results = results.map((one) => (one.verdict === 'read' ? { ...one, current: chain.current } : one));
-    }
+    // A reader compares ballots (`mayBeChosenLater`), so it must get the version that is chosen now.
+    this.results = isUnchanged
+      ? results.map((one) => (one.verdict === 'read' ? { ...one, current: proposal } : one))
+      : results;
     this.unreachable = [];
-    return chain.toProposal();
+    return proposal;
   }
 
   private get updates(): Updates {
@@ -360,14 +366,10 @@ export class Proposer<N> {
    * again.
    */
   unstoredPages(proposal: Sibling): readonly Page[] {
-    const pages = this.lazyUpdates?.newPages;
-    if (pages === undefined) return [];
+    const pages = this.lazyUpdates?.drafts;
+    if (pages === undefined) return NO_NEW_PAGES;
     const shown = this.results.filter(({ verdict, reply }) => verdict !== 'change' && reply === undefined);
     return pages.unstoredOf([proposal, ...shown.map(({ current }) => current)]);
-  }
-
-  onPagesStored(pages: readonly Page[]): void {
-    this.lazyUpdates?.newPages?.onStored(pages);
   }
 
   /** Call this if the proposal was neither stored here nor sent to any other node. */

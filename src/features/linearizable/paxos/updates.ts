@@ -4,13 +4,22 @@ import { UNLIMITED } from '../../../core/cluster/bucket-properties.ts';
 import { invariant } from '../../../core/invariant.ts';
 import type { CurrentValue, Paging, Put, Update, Updated } from '../../../core/key-change.ts';
 import { decodeVersion, headOf } from '../../../core/kinds/version.ts';
+import type { Page } from '../../../core/pages/page.ts';
 import { isLive, type LinearizableWrite, type PlainWrite } from './linearizable-write.ts';
-import { NewPages } from './new-pages.ts';
 
 /** The reply of an update, which holds if its receipt has this dot. */
 export interface ProposedReply {
   readonly dot: Dot;
   readonly reply: Uint8Array;
+}
+
+/** Keeps the pages that updates make in memory, until a proposal needs them. Later updates can read them already. */
+export interface PageDrafts extends Paging {
+  add(pages: readonly Page[]): void;
+  /** Forgets all pages that were added. */
+  discard(): void;
+  /** The unstored pages that these versions reach. Those that a later update has replaced are never stored. */
+  unstoredOf(versions: readonly (Sibling | undefined)[]): readonly Page[];
 }
 
 /**
@@ -24,16 +33,13 @@ export class Updates {
   /** The change that has made each version of a proposal. It identifies the value if the proposal is built again. */
   private readonly changes = new WeakMap<Sibling, PlainWrite['change']>();
   private readonly applied: (ProposedReply & { readonly update: Update })[] = [];
-  newPages: NewPages | undefined;
 
-  constructor(private readonly paging?: Paging) {
-    this.onNewBallot();
-  }
+  constructor(readonly drafts: PageDrafts | undefined) {}
 
   /** Pages belong to one ballot (rule sweep-older-pages), and so do the results that refer to them. */
   onNewBallot(): void {
     this.latest.clear();
-    this.newPages = this.paging && new NewPages(this.paging.pages);
+    this.drafts?.discard();
   }
 
   onWritten(version: Sibling, { change }: PlainWrite): void {
@@ -42,7 +48,6 @@ export class Updates {
 
   /** Errors: MissingPages. */
   of(update: Update, current: Sibling | undefined, nowMs: number, ttlMs?: number): Updated {
-    const { paging, newPages: pages } = this;
     const live = isLive(current, nowMs) ? current : undefined;
     const change = live && this.changes.get(live);
     const base = change ?? live;
@@ -50,13 +55,8 @@ export class Updates {
     if (latest !== undefined && latest.base === base) return latest.updated;
     const value =
       change?.kind === 'put' && live ? currentValueOf(change, live) : live && decodeVersion(live.version, 0);
-    const updated = update.apply(
-      value,
-      nowMs,
-      ttlMs,
-      paging && pages && { pages, newId: paging.newId, bytesMax: paging.bytesMax },
-    );
-    if (updated.pages !== undefined) pages?.add(updated.pages);
+    const updated = update.apply(value, nowMs, ttlMs, this.drafts);
+    if (updated.pages !== undefined) this.drafts?.add(updated.pages);
     this.latest.set(update, { base, updated });
     return updated;
   }

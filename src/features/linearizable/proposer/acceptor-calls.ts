@@ -1,13 +1,14 @@
 import { messageOf, StoreError } from '../../../contracts/errors.ts';
 import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
+import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import type { Channel } from '../../../coordinator/driver/channel.ts';
 import { ByteWriter } from '../../../core/bytes.ts';
 import { HedgeDelay, PROMISES } from '../../../core/hedging/hedge-delay.ts';
 import type { NodeId, Partition } from '../../../core/ids.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
+import type { KeyAddress } from '../../../replica/messages/key-address.ts';
 import { CallBatcher } from '../../../rpc/call-batcher.ts';
-import type { Acceptors } from '../acceptor/acceptors.ts';
 import {
   ACCEPT,
   PREPARE,
@@ -16,12 +17,10 @@ import {
   writeAcceptRequest,
   writePrepareRequest,
 } from '../acceptor/paxos-messages.ts';
-import { baselineVersion } from '../paxos/acceptor.ts';
-import { ballotOf, isNack, NO_BALLOT } from '../paxos/ballot.ts';
+import { ballotOf, isNack } from '../paxos/ballot.ts';
 import { Electorate } from '../paxos/electorate.ts';
-import { FastReadMachine } from './fast-read-machine.ts';
 import type { LinearizableKey } from './key-queues.ts';
-import { type AcceptorMessage, type AcceptorReply, Phase, type Voters } from './phase.ts';
+import type { AcceptorMessage, AcceptorReply, Voters } from './phase.ts';
 
 type AcceptorChannel = Channel<AcceptorMessage, AcceptorReply>;
 
@@ -35,10 +34,7 @@ export class AcceptorCalls {
   /** By partition, until the view changes. */
   private readonly electorates = new Map<QuorumLevel, Electorate<NodeId>[]>();
 
-  constructor(
-    private readonly deps: CoordinatorDeps,
-    private readonly acceptors: Acceptors,
-  ) {
+  constructor(private readonly deps: CoordinatorDeps) {
     this.batchers = {
       query: new CallBatcher(deps.calls, PREPARE),
       prepare: new CallBatcher(deps.calls, PREPARE),
@@ -54,22 +50,18 @@ export class AcceptorCalls {
 
   readonly channelOf = ({ kind }: AcceptorMessage): AcceptorChannel => this.channels[kind];
 
-  /** Errors: as {@link Acceptors.read}. */
-  fastRead(view: MembershipView, target: LinearizableKey, isOneEnough: boolean): FastReadMachine {
-    const address = { epoch: view.epoch, partition: target.partition, key: target.key };
-    const own = this.acceptors.read(address);
-    const baseline = baselineVersion(own.reply.accepted, own.sequence === 0);
-    const message = { kind: 'query', address, ballot: NO_BALLOT, baseline, own } as const;
-    const phase = new Phase(message, this.votersOf(view, target, 'query'));
-    return new FastReadMachine(phase, isOneEnough, this.deps.peerClocks.nowMs());
+  /** The key in the current epoch. Errors: not-ready. */
+  addressOf({ partition, key }: LinearizableKey): KeyAddress {
+    return { epoch: requireView(this.deps).epoch, partition, key };
   }
 
   /**
    * Steady owners come first, and among them those that get a message in this event-loop tick anyway, so that pipelined
    * reads share it. While the partition changes its owners, all are asked at once.
    */
-  votersOf(view: MembershipView, target: LinearizableKey, kind: AcceptorMessage['kind']): Voters {
+  votersOf(target: LinearizableKey, kind: AcceptorMessage['kind']): Voters {
     const { self, detector, clock } = this.deps;
+    const view = requireView(this.deps);
     const electorate = this.electorateOf(view, target);
     const nowMs = clock.monotonicMs();
     // Only queries probe a slow owner: a late promise would make the whole request look slow.

@@ -134,7 +134,7 @@ export class QueuedRequest {
   private readonly timer: Timer;
 
   constructor(
-    clock: Clock,
+    clock: Pick<Clock, 'monotonicMs' | 'after'>,
     readonly task: LinearizableTask,
     private readonly listener: OutcomeListener<ProposerReply>,
   ) {

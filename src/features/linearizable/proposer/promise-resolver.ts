@@ -125,7 +125,7 @@ class AcceptorRecovery {
   }
 
   private requestFloor(owner: NodeId, epoch: Epoch, partition: Partition, { inDoubtUntil, clocks }: FloorRound): void {
-    writeFloorRequest(message.reset(), { epoch, partition, floor: inDoubtUntil });
+    writeFloorRequest(message.reset(), epoch, partition, inDoubtUntil);
     this.deps.calls.call(owner, RAISE_FLOOR, message.view(), CALL_MS, (reply) => {
       // The next poll retries owners that do not reply.
       const clock = reply.kind === 'reply' ? tryDecode(() => readDotSet(reply.body)) : undefined;

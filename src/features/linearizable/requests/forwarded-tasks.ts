@@ -1,23 +1,103 @@
-/** Codecs for forwarded requests to linearizable buckets and their outcomes. */
+/** How an attempt reaches its proposer, on this node or another, and how the outcome comes back. */
 
-import { readForwardedError, readTimings, writeTimings } from '../../../coordinator/forwarded-messages.ts';
+import type { Channel, LocalListener } from '../../../coordinator/driver/channel.ts';
+import {
+  coordinatorHandler,
+  readForwardedError,
+  readTimings,
+  writeTimings,
+} from '../../../coordinator/forwarded-messages.ts';
+import { requireKnownQuorum } from '../../../coordinator/routing/request-plan.ts';
 import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import { type Dot, readDot, writeDot } from '../../../core/causality/dot.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import type { Condition } from '../../../core/condition.ts';
-import type { Epoch } from '../../../core/ids.ts';
+import type { HedgeDelay } from '../../../core/hedging/hedge-delay.ts';
+import type { Epoch, NodeId } from '../../../core/ids.ts';
 import { DELETE, type DecodeUpdate, type Put, type Update } from '../../../core/key-change.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/kinds/version.ts';
 import { LEVEL_WORDS, parseLevel } from '../../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import { readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
+import { rejectLegacyWrite } from '../../../replica/messages/legacy-write.ts';
+import type { CallDone } from '../../../rpc/calls.ts';
+import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { defineMethod } from '../../../rpc/method.ts';
 import { type LinearizableWrite, VERDICTS } from '../paxos/linearizable-write.ts';
-import { isTouchInput, TOUCH_UPDATE } from '../paxos/touch-update.ts';
 import type { LinearizableTask, ProposerReply } from '../proposer/key-queues.ts';
+import { enqueueRequest, type ProposerDeps } from './proposers.ts';
+import type { Attempt } from './request-machine.ts';
 
 /** Forwards a linearizable request to its proposer. */
 export const AGREE = defineMethod('agree', 12, { batchId: 19, hasEpoch: true, hasDeadline: true });
+
+/** A local attempt ends this long before its request. Its error can tell whether the write was proposed. */
+const LOCAL_MARGIN_MS = 2;
+
+/** Carries the attempts of one request. */
+export class AttemptChannel implements Channel<Attempt, ProposerReply> {
+  readonly hedge: HedgeDelay;
+
+  /** `isBatched`: the request may share its messages with others of a batch. */
+  constructor(
+    private readonly deps: ProposerDeps,
+    private readonly view: MembershipView,
+    private readonly task: Omit<LinearizableTask, 'timeoutMs' | 'origin' | 'isHedge'>,
+    private readonly withValue: boolean,
+    private readonly isBatched: boolean,
+  ) {
+    const { read, write, batch } = deps.proposers.hedgeDelays;
+    this.hedge = task.write === undefined ? read : isBatched ? batch : write;
+  }
+
+  local({ origin, isHedge }: Attempt, leftMs: number, listener: LocalListener<ProposerReply>): void {
+    const { clock } = this.deps;
+    const { partition, key, write, level, sent } = this.task;
+    const timeoutMs = leftMs - Math.min(LOCAL_MARGIN_MS, leftMs / 10);
+    const sentMs = clock.monotonicMs();
+    const request = enqueueRequest(
+      this.deps,
+      { epoch: this.view.epoch, partition, key, write, level, sent, origin, isHedge, timeoutMs },
+      {
+        done: (reply) => {
+          // The driver measures only other nodes, but this one may be the proposer of all busy keys.
+          this.hedge.record(clock.monotonicMs() - sentMs);
+          listener.done(reply);
+        },
+        failed: (error) => listener.failed(error),
+      },
+    );
+    listener.cancelAtEnd(() => request.cancel());
+  }
+
+  encode(out: ByteWriter, { origin, isHedge }: Attempt): void {
+    const { withValue, view } = this;
+    const { partition, key, write, level, sent } = this.task;
+    writeForwardedTask(out, { epoch: view.epoch, partition, key, write, level, sent, origin, isHedge, withValue });
+  }
+
+  call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone): void {
+    this.deps.forwards[this.isBatched ? 'call' : 'callAlone'](to, body, timeoutMs, done);
+  }
+
+  decode(body: ByteReader): ProposerReply {
+    return readProposerReply(body, this.view);
+  }
+}
+
+/** Coordinates requests that other nodes have forwarded. */
+export function linearizableHandler(deps: ProposerDeps): RequestHandler {
+  return coordinatorHandler<ProposerReply>(deps, (body, view) => {
+    const task = readForwardedTask(body, deps.readUpdate);
+    if (task.write !== undefined && task.origin === undefined) rejectLegacyWrite();
+    deps.replicas.ownership.check(task);
+    requireKnownQuorum(view, { total: task.level, owners: 0 });
+    return {
+      begin: (timeoutMs, listener) => enqueueRequest(deps, { ...task, timeoutMs }, listener),
+      writeOutcome: (out, outcome) => writeProposerReply(out, view, outcome, task.withValue),
+    };
+  });
+}
 
 const DONE = 0;
 const FAILED = 1;
@@ -40,12 +120,12 @@ const HAS_ORIGIN = 128;
 /** A condition is encoded as the index of its kind. */
 const CONDITIONS = ['none', 'absent', 'present', 'written-by', 'unchanged'] as const;
 
-export interface ForwardedTask extends Omit<LinearizableTask, 'timeoutMs'> {
+interface ForwardedTask extends Omit<LinearizableTask, 'timeoutMs'> {
   readonly epoch: Epoch;
   readonly withValue: boolean;
 }
 
-export function writeForwardedTask(out: ByteWriter, task: ForwardedTask): void {
+function writeForwardedTask(out: ByteWriter, task: ForwardedTask): void {
   const { write, level, sent, origin, isHedge, withValue } = task;
   writeAddress(out, task);
   out.u8(
@@ -64,7 +144,7 @@ export function writeForwardedTask(out: ByteWriter, task: ForwardedTask): void {
 }
 
 /** Errors: DecodeError. */
-export function readForwardedTask(source: ByteReader, readUpdate: DecodeUpdate): ForwardedTask {
+function readForwardedTask(source: ByteReader, readUpdate: DecodeUpdate): ForwardedTask {
   const { epoch, partition, key } = readAddress(source);
   const flags = source.u8();
   const level = parseLevel(source.string(), 1);
@@ -72,8 +152,7 @@ export function readForwardedTask(source: ByteReader, readUpdate: DecodeUpdate):
   if ((flags & HAS_TIME) === 0) throw new DecodeError('a request without its time');
   const sent = source.varint() as Timestamp;
   const origin = (flags & HAS_ORIGIN) === 0 ? undefined : (source.varint() as Timestamp);
-  const updateOf = (input: Uint8Array): Update => (isTouchInput(input) ? TOUCH_UPDATE : readUpdate(input, key));
-  const write = (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, updateOf);
+  const write = (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, (input) => readUpdate(input, key));
   source.end();
   const [isHedge, withValue] = [(flags & IS_HEDGE) !== 0, (flags & WITH_VALUE) !== 0];
   return { epoch, partition, key, write, level, sent, origin, isHedge, withValue };
@@ -143,12 +222,7 @@ function countIn(source: ByteReader): number {
   return count;
 }
 
-export function writeProposerReply(
-  out: ByteWriter,
-  view: MembershipView,
-  outcome: ProposerReply,
-  withValue: boolean,
-): void {
+function writeProposerReply(out: ByteWriter, view: MembershipView, outcome: ProposerReply, withValue: boolean): void {
   if ('proposed' in outcome) {
     writeDot(out.u8(UNDECIDED_UPDATE), outcome.proposed.dot);
     out.raw(outcome.proposed.reply);
@@ -176,7 +250,7 @@ export function writeProposerReply(
 }
 
 /** Errors: the StoreError that the coordinator has sent; DecodeError. */
-export function readProposerReply(source: ByteReader, view: MembershipView): ProposerReply {
+function readProposerReply(source: ByteReader, view: MembershipView): ProposerReply {
   const kind = source.u8();
   if (kind === FAILED) throw readForwardedError(source.rest());
   if (kind === UNDECIDED_UPDATE) return { proposed: { dot: readDot(source), reply: Uint8Array.from(source.rest()) } };

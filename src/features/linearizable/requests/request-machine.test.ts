@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { swapFor } from '../../../../test/paxos/paxos-request.ts';
-import { ballot, put, versionBy } from '../../../../test/support/paxos.ts';
+import { ballot, put, swapFor, versionBy } from '../../../../test/support/paxos.ts';
 import { StoreError } from '../../../contracts/errors.ts';
 import type { Failed, RequestEvent } from '../../../coordinator/driver/machine.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';

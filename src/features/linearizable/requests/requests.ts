@@ -1,6 +1,7 @@
 /** Requests for keys of linearizable buckets, at the node that receives them from clients. */
 
 import { StoreError } from '../../../contracts/errors.ts';
+import type { PageAccess, StagedPages } from '../../../contracts/page-access.ts';
 import type { GetRequest, GetResult, SiblingView, WriteRequest, WriteResult } from '../../../coordinator/api.ts';
 import { requireView, ttlMsOf } from '../../../coordinator/coordinator-deps.ts';
 import { drive } from '../../../coordinator/driver/driver.ts';
@@ -10,34 +11,49 @@ import { sameDot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { expiryTimeMs, NO_TIMESTAMP, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
-import { objectKey } from '../../../core/ids.ts';
+import { type ObjectKey, objectKey } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
+import type { CurrentValue, Update } from '../../../core/key-change.ts';
 import { isAbsent } from '../../../core/kinds/linearizable.ts';
 import { NO_CONTENT } from '../../../core/kinds/version.ts';
 import { isPaged, totalsOfHead } from '../../../core/pages/head.ts';
+import type { PageSource } from '../../../core/pages/page.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import { checkNotDeleting } from '../../../replica/deleted-buckets.ts';
 import { storeErrorOf } from '../../../replica/partition/damaged-records.ts';
 import type { NewVersions } from '../../../replica/writes/new-versions.ts';
 import { isRejection } from '../../../rpc/transport/rejection.ts';
-import type { StagedPages } from '../../collections/pages/page-access.ts';
-import { PageReader } from '../../collections/pages/page-reader.ts';
-import { stagePages } from '../../collections/pages/stage-pages.ts';
-import { wholeValue } from '../../collections/pages/whole-value.ts';
 import { mayBeChosenLater } from '../paxos/acceptor.ts';
-import { ballotOf } from '../paxos/ballot.ts';
+import { type Ballot, ballotOf } from '../paxos/ballot.ts';
 import { type LinearizableWrite, lastWriteOf, receiptOf } from '../paxos/linearizable-write.ts';
-import { TOUCH_UPDATE, TOUCHED } from '../paxos/touch-update.ts';
+import { TOUCHED } from '../paxos/touch-update.ts';
 import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
 import { acceptsOneOwner, type LinearizableKey, type LinearizableOutcome } from '../proposer/key-queues.ts';
-import { AttemptChannel, type ProposerDeps } from './proposers.ts';
+import { fastRead } from '../proposer/paxos-round.ts';
+import type { ProposalStorage } from '../proposer/proposal-storage.ts';
+import { AttemptChannel } from './forwarded-tasks.ts';
+import type { ProposerDeps } from './proposers.ts';
 import { RequestMachine, type RequestMessage, type RequestReply, type RequestResult } from './request-machine.ts';
+
+/** What linearizable buckets need of collections. A large one is *paged*: its key holds only a head. */
+export interface CollectionValues extends Pick<ProposalStorage, 'pagesOf'> {
+  readerOf(key: ObjectKey, timeoutMs: number): PageAccess;
+  /** Replaces a head by the value in one piece. Errors: value-too-large, quorum-impossible. */
+  wholeValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView>;
+  /** As `wholeValue`, but a value that is too large is only described. */
+  shownValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView>;
+  /** Stores the pages of a put that is to follow within `putMs`. `readBallot` reads the key's latest ballot. */
+  stage(key: ObjectKey, staged: StagedPages, putMs: number, readBallot: () => Promise<Ballot>): Promise<void>;
+  canTouch(value: CurrentValue, pages: PageSource | undefined): boolean;
+}
 
 export interface LinearizableDeps extends ProposerDeps {
   readonly newIdempotencyKey: () => string;
   /** The node's size limit of one value. */
   readonly valueBytes: number;
+  readonly collections: CollectionValues;
+  readonly touch: Update;
   readonly versions: Pick<NewVersions, 'digest'>;
 }
 
@@ -72,9 +88,9 @@ export async function readLinearizable(
   const siblings = valueIn(current);
   const [found] = siblings;
   if (found === undefined || !isPaged(found)) return { siblings, context: '', quorum, lastWrite };
-  const key = objectKey(request.bucket, request.key);
-  const pages = new PageReader(deps, deps.partitionOf(key), key, request.timeoutMs);
-  const shown = request.paged === true ? { ...found, pages } : await wholeValue(found, pages, deps.valueBytes);
+  const pages = deps.collections.readerOf(objectKey(request.bucket, request.key), request.timeoutMs);
+  const shown =
+    request.paged === true ? { ...found, pages } : await deps.collections.wholeValue(found, pages, deps.valueBytes);
   return { siblings: [shown], context: '', quorum };
 }
 
@@ -86,7 +102,7 @@ export async function writeLinearizable(
   requireServing(deps, request.bucket);
   rejectParameter(request.explain === true, 'explain');
   const { bucket, returnValue } = request;
-  const change = request.change.kind === 'touch' ? TOUCH_UPDATE : request.change;
+  const change = request.change.kind === 'touch' ? deps.touch : request.change;
   if (change.kind === 'operate') {
     const detail = `${bucket} is linearizable: counters, sets and maps need another bucket`;
     throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });
@@ -110,13 +126,21 @@ export async function writeLinearizable(
   const outcome = await coordinate(deps, request, total, write, batchSize);
   const { verdict, current, durable, quorum } = outcome;
   const [found] = valueIn(current);
-  if (change === TOUCH_UPDATE && verdict !== 'unmet') return resultOfTouch(write, outcome);
+  if (change === deps.touch && verdict !== 'unmet') return resultOfTouch(write, outcome);
   if (change.kind === 'update' && verdict !== 'unmet') {
     const { reply } = outcome;
     const shortReply = reply === undefined ? (receiptOf(current, write)?.tag ?? 0) : 0;
     return { context: '', durable, quorum, updated: { reply, shortReply } };
   }
-  if (verdict === 'unmet') throw new PreconditionFailed(write, found, returnValue);
+  if (verdict === 'unmet') {
+    if (!returnValue || found === undefined || !isPaged(found)) throw new PreconditionFailed(write, found, returnValue);
+    // The client must not get a head. If its pages cannot be read, the error without the value is enough.
+    const pages = deps.collections.readerOf(objectKey(bucket, request.key), request.timeoutMs);
+    const shown = await deps.collections.shownValue(found, pages, deps.valueBytes).catch((error: unknown) => {
+      if (!(error instanceof StoreError)) throw error;
+    });
+    throw new PreconditionFailed(write, shown ?? found, shown !== undefined);
+  }
   if (verdict === 'mismatch') throw idempotencyMismatch();
   const returned = verdict === 'repeated' ? valueWrittenBy(write, current) : found;
   if (returned === undefined) return { context: '', durable, quorum };
@@ -145,7 +169,7 @@ function resultOfTouch(write: LinearizableWrite, outcome: LinearizableOutcome): 
   return { context: '', durable, quorum, written };
 }
 
-/** Stores the pages of a put. Errors: not-ready, value-too-large, quota-exceeded, and those of {@link stagePages}. */
+/** Stores the pages of a put. Errors: not-ready, value-too-large, quota-exceeded, disk-full, quorum-impossible. */
 function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPages): Promise<void> {
   const { change, timeoutMs } = request;
   invariant(change.kind === 'put' && isPaged(change), 'only a head has pages');
@@ -163,7 +187,7 @@ function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPage
         throw new StoreError(code, message, { ...details, outcome: 'not_applied' });
       },
     );
-  return stagePages(deps, deps.partitionOf(key), key, staged, timeoutMs, readBallot);
+  return deps.collections.stage(key, staged, timeoutMs, readBallot);
 }
 
 /** Runs the request's machine. `write` is undefined for a read. */
@@ -220,7 +244,7 @@ function weightOf(write: LinearizableWrite | undefined): number {
 function fastReadOf(deps: LinearizableDeps, view: MembershipView, key: LinearizableKey): FastReadMachine | undefined {
   if (!view.owns(deps.self, key.partition) || deps.permissions.actorOf(key.partition) === undefined) return undefined;
   try {
-    return deps.acceptorCalls.fastRead(view, key, acceptsOneOwner(key));
+    return fastRead(deps, key, acceptsOneOwner(key));
   } catch (error) {
     if (error instanceof StoreError && isRejection(error.code)) return undefined;
     throw error;

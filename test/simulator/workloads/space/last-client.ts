@@ -1,7 +1,7 @@
 import { StoreError } from '../../../../src/contracts/errors.ts';
+import type { StagedPages } from '../../../../src/contracts/page-access.ts';
 import { objectKey } from '../../../../src/core/ids.ts';
 import { invariant } from '../../../../src/core/invariant.ts';
-import type { StagedPages } from '../../../../src/features/collections/pages/page-access.ts';
 import { Contents } from '../../../../src/redis/procedures/contents.ts';
 import { type RedisCommand, redisUpdate } from '../../../support/redis-updates.ts';
 import { isStateEverywhere } from '../../checkers/at-rest.ts';

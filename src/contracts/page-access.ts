@@ -1,6 +1,6 @@
 /** Paged values, as requests and their results have them. */
-import type { Page, PageSource } from '../../../core/pages/page.ts';
-import type { PageReference } from '../tree/page-format.ts';
+
+import type { Page, PageReference, PageSource } from '../core/pages/page.ts';
 
 /** The pages of one key, wherever they are. Errors, in all promises: quorum-impossible, value-too-large. */
 export interface PageAccess extends PageSource {
