@@ -180,7 +180,7 @@ export class DamageRepair {
   ): Promise<CallOutcome> {
     const out = new ByteWriter();
     // An owner that is catching up, or a former one, may have a write that no other node has.
-    writeReadRequest(out, { epoch, partition, key }, false, true);
+    writeReadRequest(out, { epoch, partition, key }, 'even if catching up');
     const outcome = await this.deps.calls.request(id, method, out.view(), CALL_MS);
     if (outcome.kind === 'failed') this.silent.add(id);
     return outcome;

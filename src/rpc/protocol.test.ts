@@ -17,9 +17,10 @@ import { readHintReply, readHintRequest, writeHintReply, writeHintRequest } from
 import type { KeyAddress } from '../replica/messages/key-address.ts';
 import { rejectLegacyWrite } from '../replica/messages/legacy-write.ts';
 import {
+  READ_MODES,
   readReadReply,
   readReadRequest,
-  writeReadDigest,
+  writeDotsOnlyReply,
   writeReadReply,
   writeReadRequest,
 } from '../replica/messages/read.ts';
@@ -164,9 +165,9 @@ function isSound<T>(name: string, form: Form<T>): void {
 
 isSound('a read request', {
   value: fc
-    .record({ address, digest: fc.boolean(), partial: fc.boolean() })
+    .record({ address, mode: fc.constantFrom(...READ_MODES) })
     .map(({ address, ...flags }) => ({ ...address, ...flags })),
-  write: (out, request) => writeReadRequest(out, request, request.digest, request.partial),
+  write: (out, request) => writeReadRequest(out, request, request.mode),
   read: readReadRequest,
 });
 isSound('a replicate request', { value: replicate, write: writeReplicateRequest, read: readReplicateRequest });
@@ -191,7 +192,7 @@ isSound('a read answer', {
       stored: digest && stored !== undefined ? omitVersions(stored, () => true) : stored,
     })),
   write: (out, { stored, ...metadata }) => {
-    if (stored !== undefined && omittedDot(stored) !== undefined) writeReadDigest(out, metadata, stored);
+    if (stored !== undefined && omittedDot(stored) !== undefined) writeDotsOnlyReply(out, metadata, stored);
     else writeReadReply(out, metadata, stored && Uint8Array.from(encodeContainer(stored)));
   },
   read: readReadReply,
@@ -208,7 +209,7 @@ describe('what is not ours', () => {
     expect(() =>
       readReadRequest(
         withByte(
-          form((out, address: KeyAddress) => writeReadRequest(out, address, false), base),
+          form((out, address: KeyAddress) => writeReadRequest(out, address, 'values'), base),
           0,
         ),
       ),
@@ -222,7 +223,7 @@ describe('what is not ours', () => {
     const message = Buffer.from(form(writeForwardedWrite, write));
     message[message.length - 1] = 16;
     expect(() => readForwardedWrite(new ByteReader(message))).toThrow(DecodeError);
-    const read = Buffer.from(form((out, address: KeyAddress) => writeReadRequest(out, address, true), base));
+    const read = Buffer.from(form((out, address: KeyAddress) => writeReadRequest(out, address, 'dots only'), base));
     read[read.length - 1] = 4;
     expect(() => readReadRequest(new ByteReader(read))).toThrow(DecodeError);
     expect(() => readReadReply(new ByteReader(Uint8Array.of(2, 0)))).toThrow(DecodeError);

@@ -228,7 +228,8 @@ export class History {
         if (other === event || otherHead.rank > head.rank) continue;
         if (other.operation === event.operation) {
           if (otherHead.rank < head.rank || compareDots(other.dot, event.dot) < 0) coverCopy(other, event.atMs);
-        } else if (head.checkedIn !== undefined && head.checkedIn === otherHead.checkedIn) cover(other, event.atMs);
+        } else if (head.majorityZone !== undefined && head.majorityZone === otherHead.majorityZone)
+          cover(other, event.atMs);
       }
     }
     return since;

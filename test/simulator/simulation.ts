@@ -160,7 +160,7 @@ export class Simulation {
           config: index < plan.shape.nodes ? this.config : spareConfig(this.config, plan.shape, index),
           metadataLog: plan.shape.metadataLog,
           exchange: plan.shape.exchange,
-          digestBytes: plan.shape.digestBytes,
+          fullReplyBytes: plan.shape.fullReplyBytes,
           dotLogMax: plan.shape.dotLogMax,
           startsAsPrevious: index < (plan.shape.upgraded ?? 0),
           remembersWrites: plan.shape.remembersWrites,

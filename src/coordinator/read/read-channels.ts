@@ -59,7 +59,7 @@ class QueryChannel implements Channel<ReplicaQuery, ReadReply> {
   }
 
   encode(out: ByteWriter, { read, areDotsEnough }: ReplicaQuery): void {
-    writeReadRequest(out, read, areDotsEnough);
+    writeReadRequest(out, read, areDotsEnough ? 'dots only' : 'values');
   }
 
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone, { contact }: ReplicaQuery): void {

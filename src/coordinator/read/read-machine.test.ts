@@ -16,7 +16,7 @@ import type { ReadMessage, ReadReply } from './read-messages.ts';
 
 const OLD = containerOf([dot('1.1.1')], dots('1.1.1'));
 const NEW = containerOf([dot('1.1.2')], dots('1.1.1', '1.1.2'));
-const DIGEST_OF_NEW = omitVersions(NEW, () => true);
+const DOTS_OF_NEW = omitVersions(NEW, () => true);
 
 interface Setting {
   readonly r?: QuorumLevel;
@@ -127,7 +127,7 @@ function describeEffect(effect: Effect<ReadMessage, ReadOutcome>): string {
   if (message.kind === 'repair') return `repair ${message.owners}`;
   if (message.kind === 'write-back') return `write ${to}`;
   if (message.askedAs === 'holder') return `fetch ${to}`;
-  return `${message.areDotsEnough ? 'digest' : 'query'} ${to}`;
+  return `${message.areDotsEnough ? 'dots' : 'query'} ${to}`;
 }
 
 const [OLD_VALUE, NEW_VALUE] = [OLD, NEW].map(({ siblings }) => `respond ${textsOf(siblings.map((one) => one.dot))}`);
@@ -142,9 +142,9 @@ function repliedWith(replies: readonly Container[], setting?: Setting): { read: 
 describe('a read that queries', () => {
   it('asks as many owners as must reply, one of them for values, and responds when they agree', () => {
     const read = new Read();
-    expect(read.on('start')).toEqual(['query n1', 'hedge 0', 'digest n2']);
+    expect(read.on('start')).toEqual(['query n1', 'hedge 0', 'dots n2']);
     expect(read.has('n1', NEW)).toEqual([]);
-    expect(read.has('n2', DIGEST_OF_NEW)).toEqual([NEW_VALUE]);
+    expect(read.has('n2', DOTS_OF_NEW)).toEqual([NEW_VALUE]);
     expect(read.outcome).toMatchObject({ container: NEW, quorum: { required: 2, owners: 2, hedged: 0 } });
   });
 
@@ -178,13 +178,13 @@ describe('a read that queries', () => {
 
 describe('a read that fetches an omitted value', () => {
   it('asks the owner that has reported it', () => {
-    const { read, effects } = repliedWith([OLD, DIGEST_OF_NEW]);
+    const { read, effects } = repliedWith([OLD, DOTS_OF_NEW]);
     expect(effects).toEqual(['fetch n2', 'hedge 0']);
     expect(read.has('n2', NEW)).toEqual(['write n1', 'hedge 0']);
   });
 
   it('hedges with the other holders first, then with owners that were not queried', () => {
-    const { read } = repliedWith([OLD, DIGEST_OF_NEW, DIGEST_OF_NEW], { r: 3, zones: 'aaaa' });
+    const { read } = repliedWith([OLD, DOTS_OF_NEW, DOTS_OF_NEW], { r: 3, zones: 'aaaa' });
     expect(read.on('timer')).toEqual(['fetch n3', 'hedge 1']);
     expect(read.on('timer')).toEqual(['query n4', 'hedge 2']);
     expect(read.has('n4', NEW)).toEqual(['repair n1', NEW_VALUE]);
@@ -192,7 +192,7 @@ describe('a read that fetches an omitted value', () => {
   });
 
   it('fails only when no node is left that may have it', () => {
-    const { read } = repliedWith([OLD, DIGEST_OF_NEW]);
+    const { read } = repliedWith([OLD, DOTS_OF_NEW]);
     expect(read.on('timer')).toEqual(['query n3', 'hedge 1']);
     expect(read.fails('n2')).toEqual([]);
     expect(read.has('n3', OLD)).toEqual([
@@ -201,7 +201,7 @@ describe('a read that fetches an omitted value', () => {
   });
 
   it('says so at its deadline', () => {
-    const { read } = repliedWith([OLD, DIGEST_OF_NEW]);
+    const { read } = repliedWith([OLD, DOTS_OF_NEW]);
     expect(read.on('deadline')).toEqual(['deadline-exceeded: could not fetch the value from an owner in time']);
   });
 });
@@ -261,11 +261,11 @@ describe('a read that writes back (monotonic-reads)', () => {
 });
 
 describe('a read that has responded', () => {
-  it('repairs after the last reply, and first fetches what a late digest omits', () => {
+  it('repairs after the last reply, and first fetches what a late dots-only reply omits', () => {
     const { read } = repliedWith([OLD]);
     read.on('timer');
     expect(read.has('n3', OLD)).toEqual([OLD_VALUE]);
-    expect(read.has('n2', DIGEST_OF_NEW)).toEqual(['fetch n2']);
+    expect(read.has('n2', DOTS_OF_NEW)).toEqual(['fetch n2']);
     expect(read.has('n2', NEW)).toEqual(['repair n1,n3']);
   });
 });

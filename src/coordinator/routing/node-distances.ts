@@ -109,7 +109,7 @@ export class NodeDistances {
 /** Encodes a read that any owner of the partition serves quickly. */
 export function probeRequest({ epoch }: MembershipView, partition: Partition): Uint8Array {
   const body = new ByteWriter();
-  writeReadRequest(body, { epoch, partition, key: objectKey('quorate', 'latency') }, true);
+  writeReadRequest(body, { epoch, partition, key: objectKey('quorate', 'latency') }, 'dots only');
   return body.view();
 }
 

@@ -137,7 +137,7 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
     sums: opened?.sums,
     timestamp: undefined,
     rank: opened && rankOf(request, opened.timestamp, isLww),
-    checkedIn: undefined,
+    majorityZone: undefined,
     isBlind: false,
   };
   // Returned values may be large: each has a message of its own.

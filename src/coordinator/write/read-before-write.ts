@@ -94,8 +94,8 @@ export function withSummary(
   // It may be a retry whose receipt the read has missed, so it must neither replace nor outrank any value.
   if (isRanked && majorityZone === undefined && write.idempotencyKey !== undefined)
     return withFields(write, { context: EMPTY_DOTS, timestamp, rank: LOWEST_RANK, isBlind: true });
-  const checkedIn = isRanked ? majorityZone : undefined;
-  return withFields(write, { context, timestamp, receipts, sums, isBlind: true, checkedIn });
+  const zone = isRanked ? majorityZone : undefined;
+  return withFields(write, { context, timestamp, receipts, sums, isBlind: true, majorityZone: zone });
 }
 
 /** Every write has all fields from the start, so a copy keeps its hidden class in V8, and its users stay fast. */

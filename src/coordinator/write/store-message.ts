@@ -60,9 +60,9 @@ export function storeHandler(deps: StoreDeps, channels: WriteChannels): RequestH
 }
 
 export function writeStoreRequest(out: ByteWriter, { write, mode }: StoreMessage): void {
-  const { epoch, timestamp = NO_TIMESTAMP, rank = NO_TIMESTAMP, checkedIn = '', isBlind = false } = write;
+  const { epoch, timestamp = NO_TIMESTAMP, rank = NO_TIMESTAMP, majorityZone = '', isBlind = false } = write;
   out.varint(epoch).u8(2 * STORE_MODES.indexOf(mode) + Number(isBlind));
-  writeForwardedWrite(out.varint(timestamp).varint(rank).string(checkedIn), write);
+  writeForwardedWrite(out.varint(timestamp).varint(rank).string(majorityZone), write);
 }
 
 /** The value is a view into the source. Errors: DecodeError. */
@@ -73,7 +73,7 @@ function readStoreRequest(source: ByteReader): Pick<StoreMessage, 'write' | 'mod
   if (mode === undefined) throw new DecodeError('a write in an unknown mode');
   const timestamp = (source.varint() || undefined) as Timestamp | undefined;
   const rank = (source.varint() || undefined) as Timestamp | undefined;
-  const fixed = { timestamp, rank, checkedIn: source.string() || undefined, isBlind: code % 2 === 1 };
+  const fixed = { timestamp, rank, majorityZone: source.string() || undefined, isBlind: code % 2 === 1 };
   return { write: Object.assign(readForwardedWrite(source), fixed), mode };
 }
 

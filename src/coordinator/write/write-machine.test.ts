@@ -105,7 +105,7 @@ describe('at an owner, a blind put', () => {
     const put = new Put('n2');
     expect(put.on('start')).toEqual(['summary n2', 'summary n3']);
     expect([put.summary('n2', 9), put.summary('n3', 7)]).toEqual([[], ['final n2']]);
-    expect(put.stored).toMatchObject([{ context: dots('2.1.1', '3.1.1'), timestamp: 9, checkedIn: ALL_ZONES }]);
+    expect(put.stored).toMatchObject([{ context: dots('2.1.1', '3.1.1'), timestamp: 9, majorityZone: ALL_ZONES }]);
   });
 
   it('asks the third owner when the second is slow, lost, or has lost data', () => {
@@ -139,7 +139,7 @@ describe('at an owner, a blind put', () => {
       ['final n1'],
     ]);
     expect(put.stored).toMatchObject([{ context: [], rank: LOWEST_RANK }]);
-    expect(put.stored[0]?.checkedIn).toBeUndefined();
+    expect(put.stored[0]?.majorityZone).toBeUndefined();
   });
 
   it('is not applied if its deadline comes during the read (honest-outcomes)', () => {

@@ -21,19 +21,19 @@ function repliesOf(
   return replies;
 }
 
-const digestOf = (container: Container): Container => omitVersions(container, () => true);
+const dotsOnly = (container: Container): Container => omitVersions(container, () => true);
 const [one, two] = [dot('1.1.1'), dot('2.1.1')];
 const someDeletions = fc.subarray([dot('1.1.1'), dot('1.1.3'), dot('2.1.2'), dot('9.9.9')]).map(dotSetOf);
 const someContainers = fc.array(anyContainer, { minLength: 1, maxLength: 5 });
 
 describe('merged answers', () => {
-  it('need no repair if one is the digest of the same tombstone', () => {
+  it('need no repair if one has only the dot of the same tombstone', () => {
     const deleted = {
       siblings: [{ dot: one, version: Uint8Array.of(FORMAT, IS_TOMBSTONE) }],
       context: dotSetOf([one]),
     };
-    expect(repliesOf([deleted, digestOf(deleted)]).stale()).toEqual([]);
-    expect(repliesOf([digestOf(deleted), deleted]).stale()).toEqual([]);
+    expect(repliesOf([deleted, dotsOnly(deleted)]).stale()).toEqual([]);
+    expect(repliesOf([dotsOnly(deleted), deleted]).stale()).toEqual([]);
   });
 
   it('law 1: are the merge of all', () => {
@@ -91,7 +91,7 @@ describe('merged answers', () => {
     fc.assert(
       fc.property(mixed, (containers) => {
         const replies = new MergedReplies<number>();
-        for (const [i, [each, digest]] of containers.entries()) replies.add(i, digest ? digestOf(each) : each);
+        for (const [i, [each, isDotsOnly]] of containers.entries()) replies.add(i, isDotsOnly ? dotsOnly(each) : each);
         for (let known = 0; !replies.isComplete; known++) {
           expect(known).toBeLessThanOrEqual(containers.length);
           const holder = replies.holderOfOmitted() ?? -1;
@@ -107,7 +107,7 @@ describe('merged answers', () => {
 
   it('law 4: know no version of what its only holder has overwritten meanwhile, and show it no more', () => {
     const replies = repliesOf([containerOf([])]);
-    replies.add(1, digestOf(containerOf([one])));
+    replies.add(1, dotsOnly(containerOf([one])));
     expect([replies.isComplete, replies.holderOfOmitted(), replies.stale()]).toEqual([false, 1, [0]]);
     replies.replace(1, containerOf([two], dots('1.1.1')));
     expect([replies.isComplete, replies.stale()]).toEqual([true, [0]]);

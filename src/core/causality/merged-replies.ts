@@ -64,7 +64,7 @@ export class MergedReplies<N> {
     return this.replies;
   }
 
-  /** Each replica replies once, possibly with a digest. Equal replies, the usual case, allocate nothing new. */
+  /** Each replica replies once, possibly with dots only. Equal replies, the usual case, allocate nothing new. */
   add(by: N, container: Container, { deletions, hinted } = NO_HIDDEN_WRITES): void {
     this.merged = this.replies.length === 0 ? container : this.mergedWith(container);
     this.replies = appended(this.replies, { by, container });
@@ -89,7 +89,7 @@ export class MergedReplies<N> {
     return omittedDot(this.merged) === undefined;
   }
 
-  /** Replaces the replica's digest by its full reply. */
+  /** Replaces the replica's dots-only reply by its full one. */
   replace(by: N, container: Container): void {
     this.merged = this.mergedWith(container);
     this.replyOf(by).container = container;

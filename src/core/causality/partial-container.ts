@@ -7,7 +7,7 @@
  * | message                              | omits                                  |
  * |--------------------------------------|----------------------------------------|
  * | a chunk of a full comparison         | versions that the receiver has seen    |
- * | a digest, as the reply to a read     | all versions                           |
+ * | a dots-only reply to a read          | all versions                           |
  *
  * Law, with `t` a container, `p` made of it by {@link omitVersions}, and `m` the receiver's, filled with its clock:
  * `m ⊔ restoreVersions(p) = m ⊔ t`, or {@link MissingVersions} names the versions that must be sent. It holds whichever

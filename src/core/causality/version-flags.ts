@@ -14,7 +14,7 @@ export const IS_LINEARIZABLE = 16;
 /** Legacy: unset before 0.4.0, and in linearizable versions before 0.5.0. See ../kinds/legacy-receipts.ts. */
 export const HAS_TIMESTAMPS = 32;
 /** The put has read a majority. Without `HAS_RANK`, that was one of all owners. */
-export const IS_CHECKED = 64;
+export const HAS_READ_MAJORITY = 64;
 /** The rank and the zone of the check come last in the head. */
 export const HAS_RANK = 128;
 /** Only in linearizable versions: their `Origins` come last in the head. */

@@ -5,10 +5,10 @@ import {
   EXPIRES,
   FORMAT,
   FORMAT_1,
+  HAS_READ_MAJORITY,
   HAS_RECEIPTS,
   HAS_TIMESTAMPS,
   hasAnyFlag,
-  IS_CHECKED,
   IS_CRDT_ENTRY,
   IS_LINEARIZABLE,
   IS_TOMBSTONE,
@@ -24,7 +24,7 @@ export const RECEIPTS = 0;
 
 /** Whether the version is a value without expiry or receipts, as most are. Alone in its key, it needs no decision. */
 export function isPlain(version: Uint8Array): boolean {
-  return version[0] === FORMAT_1 || version[1] === 0 || version[1] === IS_CHECKED;
+  return version[0] === FORMAT_1 || version[1] === 0 || version[1] === HAS_READ_MAJORITY;
 }
 
 /** Whether the version is a plain value that never expires. As the only sibling, it is visible at every owner. */

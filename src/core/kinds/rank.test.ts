@@ -23,7 +23,7 @@ const put = (name: string, time: number, more: Partial<Version> = {}): Sibling =
   version: versionOf(name, { timestamp: at(time), ...more }),
 });
 const checked = (name: string, time: number, more: Partial<Version> = {}) =>
-  put(name, time, { checkedIn: ALL_ZONES, ...more });
+  put(name, time, { majorityZone: ALL_ZONES, ...more });
 const keyed = (name: string, time: number, key: string) =>
   checked(name, time, { receipts: [receipt(key, name, time)] });
 const names = (siblings: readonly Sibling[]) => siblings.map((one) => formatDot(one.dot));
@@ -38,13 +38,13 @@ function settled(siblings: readonly Sibling[], step = 1): readonly Sibling[] {
 describe('a value loses (ranked-races)', () => {
   it('to a higher put if both have read the same majority', () => {
     expect(names(losersAmong([checked('1.1.1', 5), checked('2.1.1', 3)]))).toEqual(['2.1.1']);
-    const inRome = { checkedIn: 'rome' };
+    const inRome = { majorityZone: 'rome' };
     expect(names(losersAmong([put('1.1.1', 5, inRome), put('2.1.1', 3, inRome)]))).toEqual(['2.1.1']);
   });
 
   it.each([
     ['has a context', {}],
-    ['has read another zone', { checkedIn: 'oslo' }],
+    ['has read another zone', { majorityZone: 'oslo' }],
   ])('not if one of the two %s', (_, more) => {
     for (const time of [3, 7]) expect(losersAmong([checked('1.1.1', 5), put('2.1.1', time, more)])).toEqual([]);
   });

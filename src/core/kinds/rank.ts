@@ -92,7 +92,7 @@ function winnerOver(one: Ranked, ascending: readonly Ranked[]): Ranked | undefin
 
 function losesTo(one: Ranked, higher: Ranked): boolean {
   if (remembers(higher, one)) return true;
-  return one.checkedIn !== undefined && one.checkedIn === higher.checkedIn && !remembers(one, higher);
+  return one.majorityZone !== undefined && one.majorityZone === higher.majorityZone && !remembers(one, higher);
 }
 
 function remembers(one: Ranked, other: Ranked): boolean {

@@ -26,12 +26,12 @@ const anyVersion: fc.Arbitrary<Version> = fc
     receipts: fc.array(anyReceipt, { maxLength: 3 }),
     roundSize: fc.nat(),
     rank: fc.option(anyTimestamp, { nil: undefined }),
-    checkedIn: fc.constantFrom(undefined, ALL_ZONES, 'rome'),
+    majorityZone: fc.constantFrom(undefined, ALL_ZONES, 'rome'),
   })
-  .map(({ rank, checkedIn, ...version }) =>
+  .map(({ rank, majorityZone, ...version }) =>
     version.written === undefined
-      ? { ...version, rank: rank ?? version.timestamp, checkedIn }
-      : { ...version, rank: version.timestamp, checkedIn: undefined },
+      ? { ...version, rank: rank ?? version.timestamp, majorityZone }
+      : { ...version, rank: version.timestamp, majorityZone: undefined },
   )
   .map((version) =>
     version.written === undefined || version.receipts.length === 0 ? { ...version, roundSize: 1 } : version,

@@ -9,9 +9,9 @@ import {
   FORMAT_WITH_TOUCH,
   HAS_ORIGINS,
   HAS_RANK,
+  HAS_READ_MAJORITY,
   HAS_RECEIPTS,
   HAS_TIMESTAMPS,
-  IS_CHECKED,
   IS_CRDT_ENTRY,
   IS_LINEARIZABLE,
   IS_TOMBSTONE,
@@ -52,7 +52,7 @@ export interface VersionHead {
   /** Its place in the order that decides between racing writes ({@link ./rank.ts}). Mostly the timestamp. */
   readonly rank: Timestamp;
   /** For a blind put that has read a majority: the zone of that majority, or {@link ALL_ZONES}. */
-  readonly checkedIn: string | undefined;
+  readonly majorityZone: string | undefined;
 }
 
 /** No zone has this name. */
@@ -88,9 +88,9 @@ export const NO_CONTENT: Pick<Version, 'value' | 'contentType' | 'meta'> = {
 const scratch = new ByteWriter();
 
 /** A version to be encoded: always ordered, and a CRDT entry only where it says so. */
-export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'receipts' | 'roundSize' | 'rank' | 'checkedIn'> & {
+export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'receipts' | 'roundSize' | 'rank' | 'majorityZone'> & {
   readonly rank?: Timestamp | undefined;
-  readonly checkedIn?: string | undefined;
+  readonly majorityZone?: string | undefined;
   readonly crdtTag?: CrdtTag | undefined;
   readonly roundSize?: number;
   readonly receipts: readonly Receipt[] | ReceiptBytes;
@@ -109,12 +109,12 @@ export function encodeVersion(version: NewVersion): Uint8Array {
     roundSize = 1,
     origins,
     rank = timestamp,
-    checkedIn,
+    majorityZone,
     contentType,
     meta,
     value,
   } = version;
-  const hasRank = written === undefined && (rank !== timestamp || (checkedIn ?? ALL_ZONES) !== ALL_ZONES);
+  const hasRank = written === undefined && (rank !== timestamp || (majorityZone ?? ALL_ZONES) !== ALL_ZONES);
   const out = scratch.reset().u8(touch === undefined ? FORMAT : FORMAT_WITH_TOUCH);
   out.u8(
     (expiresMs === undefined ? 0 : EXPIRES) |
@@ -123,7 +123,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
       (crdtTag === undefined ? 0 : IS_CRDT_ENTRY) |
       (origins === undefined ? 0 : HAS_ORIGINS) |
       (written === undefined ? 0 : IS_LINEARIZABLE) |
-      (checkedIn === undefined ? 0 : IS_CHECKED) |
+      (majorityZone === undefined ? 0 : HAS_READ_MAJORITY) |
       (hasRank ? HAS_RANK : 0),
   );
   out.varint(timestamp);
@@ -132,7 +132,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   if (touch !== undefined) writeTouch(out, touch);
   if (receipts.length > 0) writeReceipts(written === undefined ? out : out.varint(roundSize), receipts);
   if (crdtTag !== undefined) out.u8(CRDT_TAGS.indexOf(crdtTag));
-  if (hasRank) out.varint(rank).string(checkedIn ?? '');
+  if (hasRank) out.varint(rank).string(majorityZone ?? '');
   if (origins !== undefined) out.bytes(origins);
   out.string(contentType).varint(meta.length);
   for (const [name, text] of meta) out.string(name).string(text);
@@ -147,7 +147,8 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
   const count = source.varint();
   if (count > source.remaining) throw new DecodeError('more metadata than bytes');
   const meta = count === 0 ? NO_META : Array.from({ length: count }, () => [source.string(), source.string()] as const);
-  const { timestamp, written, isOrdered, expiresMs, isTombstone, crdtTag, receipts, roundSize, rank, checkedIn } = head;
+  const { timestamp, written, isOrdered, expiresMs, isTombstone, crdtTag, receipts, roundSize, rank, majorityZone } =
+    head;
   return {
     timestamp,
     written,
@@ -160,7 +161,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
     roundSize,
     origins: head.origins,
     rank,
-    checkedIn,
+    majorityZone,
     contentType,
     meta,
     value: source.rest(),
@@ -249,7 +250,7 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
   const hasRank = written === undefined && (flags & HAS_RANK) !== 0;
   const rank = hasRank ? (source.varint() as Timestamp) : timestamp;
   const zone = hasRank ? source.string() : ALL_ZONES;
-  const checkedIn = (flags & IS_CHECKED) === 0 ? undefined : zone;
+  const majorityZone = (flags & HAS_READ_MAJORITY) === 0 ? undefined : zone;
   const origins = written !== undefined && (flags & HAS_ORIGINS) !== 0 ? source.bytes() : undefined;
   return {
     timestamp,
@@ -263,7 +264,7 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
     receipts,
     roundSize,
     rank,
-    checkedIn,
+    majorityZone,
   };
 }
 
@@ -288,5 +289,5 @@ const UNKNOWN_HEAD: HeadWithReceipts = {
   receipts: NO_RECEIPTS,
   roundSize: 1,
   rank: NO_TIMESTAMP,
-  checkedIn: undefined,
+  majorityZone: undefined,
 };

@@ -30,8 +30,8 @@ export interface NodePorts {
   readonly protocol?: number | undefined;
   /** Default: `SYNC_LIMITS`. */
   readonly exchange?: SyncLimits;
-  /** Up to this size, other nodes are always sent the whole container and not a digest. */
-  readonly digestBytes?: number | undefined;
+  /** Up to this size, other nodes are always sent the whole container even if they ask for dots only. */
+  readonly fullReplyBytes?: number | undefined;
   /** The interval of retiring previous incarnations. Default: 30 s. */
   readonly retirementMs?: number | undefined;
   /** False disables anti-entropy, so that tests see only hinted handoff and read repair. */

@@ -61,7 +61,7 @@ export function createReplicaLayer(base: NodeBase, hooks: Hooks) {
 }
 
 export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer, calls: Calls): void {
-  const deps = { ...common, ...replica, digestBytes: ports.digestBytes };
+  const deps = { ...common, ...replica, fullReplyBytes: ports.fullReplyBytes };
   calls.serve(READ_KEY, readHandler(deps));
   calls.serve(READ_SUMMARY, summaryHandler(deps));
   calls.serve(REPLICATE, replicateHandler(replica.ingest, common.store));

@@ -16,29 +16,34 @@ import { type KeyAddress, readAddress, writeAddress } from './key-address.ts';
 /** Asks an owner for what it stores of a key. */
 export const READ_KEY = defineMethod('read', 4, { hasEpoch: true, latencyOf: 'reads' });
 
-export interface ReadRequest extends KeyAddress {
-  /** Omits large values: the dots show whether the reader's replica is stale. */
-  readonly digest: boolean;
-  /** Even an owner that is catching up replies, with the data that it has. */
-  readonly partial: boolean;
+/**
+ * The index of a mode is its byte in a request.
+ *
+ * - `dots only`: the reply omits large values. The dots suffice to show whether the replicas agree.
+ * - `even if catching up`: a replica that is still fetching lost data replies too, with the values that it has.
+ */
+export const READ_MODES = ['values', 'dots only', 'even if catching up'] as const;
+
+interface ReadRequest extends KeyAddress {
+  readonly mode: (typeof READ_MODES)[number];
 }
 
-const DIGEST = 1;
-const PARTIAL = 2;
-const DELETIONS = 4;
-
-export function writeReadRequest(out: ByteWriter, address: KeyAddress, digest: boolean, partial = false): void {
+export function writeReadRequest(out: ByteWriter, address: KeyAddress, mode: ReadRequest['mode']): void {
   writeAddress(out, address);
-  out.u8((digest ? DIGEST : 0) | (partial ? PARTIAL : 0));
+  out.u8(READ_MODES.indexOf(mode));
 }
 
 export function readReadRequest(source: ByteReader): ReadRequest {
   const { epoch, partition, key } = readAddress(source);
-  const flags = source.u8();
-  if (flags > (DIGEST | PARTIAL)) throw new DecodeError('an unknown flag');
+  const mode = READ_MODES[source.u8()];
+  if (mode === undefined) throw new DecodeError('an unknown flag');
   source.end();
-  return { epoch, partition, key, digest: (flags & DIGEST) !== 0, partial: (flags & PARTIAL) !== 0 };
+  return { epoch, partition, key, mode };
 }
+
+/** The flags of a reply. */
+const DOTS_ONLY = 1;
+const DELETIONS = 4;
 
 /** What a replica returns in addition to a key's container. */
 export interface ReadMetadata {
@@ -54,8 +59,8 @@ export function writeReadReply(out: ByteWriter, metadata: ReadMetadata, stored: 
 }
 
 /** A reply without values: the stored context and the dots of the siblings. */
-export function writeReadDigest(out: ByteWriter, metadata: ReadMetadata, stored: Container): void {
-  writeReadMetadata(out, DIGEST, metadata);
+export function writeDotsOnlyReply(out: ByteWriter, metadata: ReadMetadata, stored: Container): void {
+  writeReadMetadata(out, DOTS_ONLY, metadata);
   writeDotSet(out, stored.context);
   out.varint(stored.siblings.length);
   for (const { dot } of stored.siblings) writeDot(out, dot);
@@ -69,24 +74,24 @@ function writeReadMetadata(out: ByteWriter, flags: number, { causalClock, deleti
 }
 
 export interface ReadReply extends ReadMetadata {
-  /** For a digest, a partial container without values. */
+  /** In a dots-only reply, a partial container without versions. */
   readonly stored: Container | undefined;
 }
 
 export function readReadReply(source: ByteReader): ReadReply {
   const flags = source.u8();
-  if ((flags & ~(DIGEST | DELETIONS)) !== 0) throw new DecodeError(`a read answer with the flags ${flags}`);
+  if ((flags & ~(DOTS_ONLY | DELETIONS)) !== 0) throw new DecodeError(`a read answer with the flags ${flags}`);
   const causalClock = readDotSet(source);
   const deletions = (flags & DELETIONS) === 0 ? EMPTY_DOTS : readDotSet(source);
   if (flags >= DELETIONS && deletions.length === 0) throw new DecodeError('no deletions after all');
-  const digest = (flags & DIGEST) !== 0;
-  if (!digest && source.remaining === 0) return { causalClock, deletions, stored: undefined };
-  const stored = digest ? readDigest(source) : readContainer(source);
+  const isDotsOnly = (flags & DOTS_ONLY) !== 0;
+  if (!isDotsOnly && source.remaining === 0) return { causalClock, deletions, stored: undefined };
+  const stored = isDotsOnly ? readDotsOnly(source) : readContainer(source);
   source.end();
   return { causalClock, deletions, stored };
 }
 
-function readDigest(source: ByteReader): Container {
+function readDotsOnly(source: ByteReader): Container {
   const context = readDotSet(source);
   const count = source.varint();
   if (count > source.remaining) throw new DecodeError('more siblings than bytes');
@@ -106,22 +111,23 @@ export interface ReadHandlerDeps {
   readonly clock: Clock;
   readonly admit: Admit;
   readonly permissions: Permissions;
-  readonly digestBytes?: number | undefined;
+  readonly fullReplyBytes?: number | undefined;
 }
 
-/** Containers up to this size are sent in full even to a digest read: a second request would cost more. */
-const DIGEST_BYTES = 1024;
+/** Containers up to this size are sent in full even to a dots-only read: a second request would cost more. */
+const FULL_REPLY_BYTES = 1024;
 
 /**
  * Serves another node's read with this replica's clock and stored container, once both are durable (rule
  * reply-after-flush).
  */
 export function readHandler(deps: ReadHandlerDeps): RequestHandler {
-  const { replicas, store, clock, admit, permissions, digestBytes = DIGEST_BYTES } = deps;
+  const { replicas, store, clock, admit, permissions, fullReplyBytes = FULL_REPLY_BYTES } = deps;
   const out = new ByteWriter();
   return (body, request) => {
     const address = readReadRequest(body);
-    const { partition, partial, digest } = address;
+    const { partition, mode } = address;
+    const partial = mode === 'even if catching up';
     admit(partial ? 'readPartial' : 'read', address);
     const servesPartial = partial && permissions.isCatchingUp(partition) && permissions.acceptsWrites(partition);
     return servesPartial || permissions.isReadable(partition) ? respond() : respondWhenReadable();
@@ -130,8 +136,11 @@ export function readHandler(deps: ReadHandlerDeps): RequestHandler {
       const snapshot = replicas.read(address);
       if (snapshot.sequence !== 0) await store.durable(snapshot.sequence, replicas.ownership.durability(address.epoch));
       const { stored } = snapshot;
-      const large = digest && stored !== undefined && stored.length > digestBytes ? decodeContainer(stored) : undefined;
-      if (large?.siblings.every(({ version }) => !hasTouch(version))) writeReadDigest(out.reset(), snapshot, large);
+      const large =
+        mode === 'dots only' && stored !== undefined && stored.length > fullReplyBytes
+          ? decodeContainer(stored)
+          : undefined;
+      if (large?.siblings.every(({ version }) => !hasTouch(version))) writeDotsOnlyReply(out.reset(), snapshot, large);
       else writeReadReply(out.reset(), snapshot, stored);
       request.reply(out.view());
     }

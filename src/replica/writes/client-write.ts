@@ -35,7 +35,7 @@ export interface WriteToStore extends ForwardedWrite {
   /** Default: the timestamp. */
   readonly rank?: Timestamp | undefined;
   /** For a blind put that has read a majority: the zone of that majority, or `ALL_ZONES`. */
-  readonly checkedIn?: string | undefined;
+  readonly majorityZone?: string | undefined;
   /** The context is what the node has read for the write: the client has sent none. */
   readonly isBlind?: boolean | undefined;
 }

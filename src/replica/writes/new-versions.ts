@@ -72,7 +72,7 @@ export class NewVersions {
     timestamp: Timestamp,
   ): Uint8Array | undefined {
     const { nowMs, lwwUntil } = this.deps;
-    const { key, change, ttlMs, rank, checkedIn } = write;
+    const { key, change, ttlMs, rank, majorityZone } = write;
     const isLww = lwwUntil(key) === LWW_FOREVER;
     // LWW losers leave their receipts in tombstones, which go once a later write has those. The receipt of a value is
     // not taken: that would make the value lose by rank (rule ranked-races), even if the bucket keeps siblings by now.
@@ -89,7 +89,7 @@ export class NewVersions {
       expiresMs: lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs(), lifeMs),
       isTombstone,
       rank,
-      checkedIn,
+      majorityZone,
       receipts,
       value,
       contentType,

@@ -210,7 +210,7 @@ class RaceChecker {
   /** Whether the coordinator of that copy says that it has read a majority. Its word can only remove an excuse. */
   private isChecked(copy: Dot): boolean {
     return this.simulation.racing.events.some(
-      ({ key, dot, write }) => key === this.race.key && sameDot(dot, copy) && write?.checkedIn === ALL_ZONES,
+      ({ key, dot, write }) => key === this.race.key && sameDot(dot, copy) && write?.majorityZone === ALL_ZONES,
     );
   }
 

@@ -136,7 +136,7 @@ function mayReplace(
   if (hasSeen(put, byCopies)) return false;
   if (by.answer?.kind !== 'written' || !isBefore(by, put)) return true;
   // Until a majority has it, a checked put can outrank a later one that has not read it.
-  const isChecked = (events: readonly WriteEvent[]): boolean => events.some(({ write }) => write?.checkedIn);
+  const isChecked = (events: readonly WriteEvent[]): boolean => events.some(({ write }) => write?.majorityZone);
   const isLocal = put.operation.level === 'local_quorum';
   return isChecked(byCopies) && isChecked(copies) && (isLocal || by.answer.due <= by.answer.n / 2);
 }
@@ -210,7 +210,7 @@ function acknowledged({ history, machines }: Simulation, key: ObjectKey): readon
     if (event !== undefined && (history.wasOwnerless(event) || history.isLost(event))) return [];
     const { level, sloppy } = operation;
     const isStrict = level !== 'local_quorum' && (sloppy === false || machines.length === answer.n);
-    const hasRead = event?.write?.checkedIn === ALL_ZONES || (isStrict && answer.required > answer.n / 2);
+    const hasRead = event?.write?.majorityZone === ALL_ZONES || (isStrict && answer.required > answer.n / 2);
     return [{ request, answer, hasRead }];
   });
 }

@@ -63,7 +63,7 @@ function drawShape(dice: Dice): ClusterShape {
     siblings: 100,
     remembersWrites: true,
     clocks: Array.from({ length: nodes }, () => ({ rate: 1, offsetMs: dice.whole(-50, 50) })),
-    ...(dice.chance(0.25) && { digestBytes: 0 }),
+    ...(dice.chance(0.25) && { fullReplyBytes: 0 }),
   };
 }
 

@@ -64,7 +64,7 @@ function drawShape(dice: Dice): ClusterShape {
       rate: dice.pick(rates),
       offsetMs: Math.round(between(dice, 0, offsetMs)),
     })),
-    ...(dice.chance(0.5) && { digestBytes: 0 }),
+    ...(dice.chance(0.5) && { fullReplyBytes: 0 }),
     ...(dice.chance(0.08) && { upgraded: 1 }),
   };
 }

@@ -9,7 +9,7 @@ export function drawShape(seed: number, features: Features): ClusterShape {
     ...drawMetadataLog(seed),
     ...drawExchange(seed),
     ...drawHintBytes(seed),
-    ...(roll(seed, 9) < 0.5 ? {} : { digestBytes: 0 }),
+    ...(roll(seed, 9) < 0.5 ? {} : { fullReplyBytes: 0 }),
     ...(roll(seed, 16) < 0.7 ? {} : { dotLogMax: 2 + Math.floor(40 * roll(seed, 17)) }),
     ...(roll(seed, 18) < 0.8 ? {} : { remembersWrites: true as const }),
     ...drawRetirement(seed),

@@ -110,7 +110,7 @@ export interface ClusterShape {
    * What is larger is answered by its dots alone, to who asks for no more; left out: as in production, more than any
    * value here.
    */
-  readonly digestBytes?: number;
+  readonly fullReplyBytes?: number;
   /** Of so few writes the nodes remember the keys for each other. */
   readonly dotLogMax?: number;
   /**

@@ -260,8 +260,8 @@ export const isRacing = (key: ObjectKey): boolean => bucketOf(key) === SIBLINGS 
 
 function describeMinted({ dot, write, version, replaced, asFallback }: Minted, known: RacingWrite | undefined): string {
   const what = known === undefined ? (write?.change.kind ?? 'a delete of losers') : `#${known.operation.id}`;
-  const { rank, checkedIn = 'no zone', receipts = [] } = headWithReceipts(version ?? new Uint8Array());
-  const head = `rank ${rank}, checked in ${checkedIn}, receipts ${JSON.stringify(receipts.map((one) => one.idempotencyKey))}`;
+  const { rank, majorityZone = 'no zone', receipts = [] } = headWithReceipts(version ?? new Uint8Array());
+  const head = `rank ${rank}, majority in ${majorityZone}, receipts ${JSON.stringify(receipts.map((one) => one.idempotencyKey))}`;
   return `${what} is stored${asFallback ? ' by a fallback' : ''} as ${formatDot(dot)} over [${replaced.map(formatDot)}]: ${head}`;
 }
 

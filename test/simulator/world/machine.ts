@@ -35,7 +35,7 @@ export interface MachineOptions {
   /** Until its first restart, the others take the node for one of the release before. */
   readonly startsAsPrevious: boolean;
   readonly exchange: SyncLimits | undefined;
-  readonly digestBytes: number | undefined;
+  readonly fullReplyBytes: number | undefined;
   readonly dotLogMax: number | undefined;
   readonly remembersWrites: true | undefined;
   readonly retirementMs: number | undefined;
@@ -270,7 +270,7 @@ export class Machine {
       random,
       transport: network.transport(this.id, life, this.address),
       onFatal: failed,
-      digestBytes: this.options.digestBytes,
+      fullReplyBytes: this.options.fullReplyBytes,
       dotLogMax: this.options.dotLogMax,
       protocol: this.options.startsAsPrevious && this.lives === 1 ? PROTOCOL_VERSION_MIN : PROTOCOL_VERSION,
       retirementMs: this.options.retirementMs,

@@ -88,7 +88,7 @@ describe('a read of large values', () => {
     expect((await open).explanation).toMatchObject({ writtenBack: [], repaired: [owner(0)] });
   });
 
-  it('repairs late digests with whole values', async () => {
+  it('repairs late dots-only replies with whole values', async () => {
     const { context } = await write(owner(0), put(key, OLD, { w: 'all' }));
     keepWritesFrom(owner(0), owner(2));
     await write(owner(1), put(key, NEW, { context, w: 1 }));
