@@ -18,7 +18,7 @@ import type { Replicas } from '../replica/replicas.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { Keys } from './keys.ts';
 import { type CoordinatorLayer, createCoordinatorLayer } from './wiring/coordinator-layer.ts';
-import { createFeatures, type Features } from './wiring/features.ts';
+import { createFeatures, type Features, replicaObserver } from './wiring/features.ts';
 import { createLifecycle, type Lifecycle } from './wiring/lifecycle.ts';
 import { createMembershipLayer, type NodeBase } from './wiring/membership-layer.ts';
 import type { NodePorts } from './wiring/node-ports.ts';
@@ -62,8 +62,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     },
   });
   const replica: ReplicaLayer = createReplicaLayer(base, {
-    onKeyChanged: (key) => features.feeds.onKeyChanged(key),
-    beforeTombstoneDrop: (partition, timestamp) => features.linearizable.promises.raiseFloor(partition, timestamp),
+    observer: replicaObserver(() => features),
     isStopped: () => isStopped(),
   });
   const sync = createSyncState(base, replica);

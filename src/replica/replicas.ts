@@ -13,7 +13,6 @@ import { isTombstone } from '../core/kinds/encoded-version.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { reduce, visible } from '../core/kinds/reduction.ts';
 import { valuesIn } from '../core/kinds/sibling-stats.ts';
-import { SweepBacklog } from '../features/collections/pages/sweep-backlog.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { ExpiryIndex } from './expiry/expiry-index.ts';
 import type { KeyAddress } from './messages/key-address.ts';
@@ -71,8 +70,7 @@ export interface ReplicasDeps
     | 'writingActor'
     | 'nowMs'
     | 'onOwnWriteLost'
-    | 'beforeTombstoneDrop'
-    | 'onKeyChanged'
+    | 'observer'
   > {
   readonly self: NodeId;
   readonly store: Store;
@@ -94,7 +92,6 @@ export class Replicas {
   readonly capacity: CapacityGuard;
   readonly quotas: Quotas;
   readonly expiryIndex: ExpiryIndex;
-  readonly sweepBacklog = new SweepBacklog();
   readonly damaged = new DamageTotals();
   private readonly partitionDeps: PartitionReplicaDeps;
   private readonly byPartition = new Map<Partition, PartitionReplica>();
@@ -105,10 +102,10 @@ export class Replicas {
     this.quotas = new Quotas(deps);
     this.capacity = new CapacityGuard(store, deps.limits, currentView, deps.nowMs, this.quotas);
     this.expiryIndex = new ExpiryIndex(store);
-    const { expiryIndex, sweepBacklog, capacity, damaged } = this;
+    const { expiryIndex, capacity, damaged } = this;
     const containers = new StoredContainers(store);
     const dotLogs = new DotLogs(deps.dotLogMax);
-    this.partitionDeps = { ...deps, containers, expiryIndex, sweepBacklog, capacity, damaged, dotLogs };
+    this.partitionDeps = { ...deps, containers, expiryIndex, capacity, damaged, dotLogs };
   }
 
   /** Exists whether or not this node owns the partition. Get it again after each `await`: it may have been dropped. */

@@ -1,3 +1,4 @@
+import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
 import { BackupSource } from '../../features/backups/backup-source.ts';
 import { BucketPurge } from '../../features/buckets/bucket-purge.ts';
@@ -6,11 +7,14 @@ import { createCollections } from '../../features/collections/create-collections
 import { collectionValues } from '../../features/collections/linearizable-adapter.ts';
 import { PageSweeper } from '../../features/collections/pages/page-sweeper.ts';
 import { STAGE_PAGES, stagePagesHandler } from '../../features/collections/pages/stage-pages.ts';
+import { SweepBacklog } from '../../features/collections/pages/sweep-backlog.ts';
 import { createFeeds } from '../../features/feeds/create-feeds.ts';
 import { createLinearizable } from '../../features/linearizable/create-linearizable.ts';
+import { floorAfterDrop } from '../../features/linearizable/paxos/acceptor.ts';
 import { createListings } from '../../features/listings/create-listings.ts';
 import { createRedisSharing } from '../../redis/create-sharing.ts';
 import { readUpdate } from '../../redis/keys/update.ts';
+import type { ReplicaObserver } from '../../replica/partition/partition-replica.ts';
 import type { CoordinatorLayer } from './coordinator-layer.ts';
 import type { NodeBase } from './membership-layer.ts';
 import type { ReplicaLayer } from './replica-layer.ts';
@@ -34,7 +38,8 @@ export function createFeatures(
   });
   const paging = { ...collections, ...linearizable.deps };
   calls.serve(STAGE_PAGES, stagePagesHandler(paging));
-  const pageSweeper = new PageSweeper(paging, replicas.sweepBacklog);
+  const sweepBacklog = new SweepBacklog();
+  const pageSweeper = new PageSweeper(paging, sweepBacklog);
 
   const feeds = createFeeds(linearizable.deps, ownerQueries);
   const listing = { ...deps, ownerQueries, valueBytes: config.limits.valueBytes };
@@ -50,5 +55,28 @@ export function createFeatures(
     checksum32: ports.checksum32,
     appliedIndex: () => membership.raftMetrics?.applied ?? 0,
   });
-  return { linearizable, pageSweeper, feeds, buckets, purge, quotaPolls, backups, redis: createRedisSharing(deps) };
+  return {
+    linearizable,
+    pageSweeper,
+    sweepBacklog,
+    feeds,
+    buckets,
+    purge,
+    quotaPolls,
+    backups,
+    redis: createRedisSharing(deps),
+  };
 }
+
+/** Tells the features what the replicas store. The replicas are built first, so they get the features through a function. */
+export const replicaObserver = (features: () => Features): ReplicaObserver => ({
+  beforeRemoval(partition, first) {
+    const floor = floorAfterDrop(first);
+    if (floor !== NO_TIMESTAMP) features().linearizable.promises.raiseFloor(partition, floor);
+  },
+  onChanged(partition, key, before, after) {
+    features().sweepBacklog.changed(partition, key, before, after);
+    features().feeds.onKeyChanged(key);
+  },
+  onScanned: (partition, key, stored) => features().sweepBacklog.onScanned(partition, key, stored),
+});

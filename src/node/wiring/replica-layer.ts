@@ -1,6 +1,6 @@
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
-import type { ObjectKey, Partition } from '../../core/ids.ts';
+import type { ObjectKey } from '../../core/ids.ts';
 import { Recovery } from '../../recovery/recovery.ts';
 import { admission } from '../../replica/admission.ts';
 import { LwwProof } from '../../replica/expiry/lww-proof.ts';
@@ -13,6 +13,7 @@ import { LEGACY_WRITE, rejectLegacyWrite } from '../../replica/messages/legacy-w
 import { READ_KEY, readHandler } from '../../replica/messages/read.ts';
 import { REPLICATE, replicateHandler, writeIngester } from '../../replica/messages/replicate.ts';
 import { siblingHash } from '../../replica/partition/content-hash.ts';
+import type { ReplicaObserver } from '../../replica/partition/partition-replica.ts';
 import { Replicas } from '../../replica/replicas.ts';
 import { NewVersions } from '../../replica/writes/new-versions.ts';
 import type { Calls } from '../../rpc/calls.ts';
@@ -21,8 +22,7 @@ import type { NodeBase } from './membership-layer.ts';
 export type ReplicaLayer = ReturnType<typeof createReplicaLayer>;
 
 interface Hooks {
-  readonly onKeyChanged: (key: ObjectKey) => void;
-  readonly beforeTombstoneDrop: (partition: Partition, timestamp: Timestamp) => void;
+  readonly observer: ReplicaObserver;
   readonly isStopped: () => boolean;
 }
 
@@ -71,10 +71,7 @@ export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer
   replica.recovery.serve(calls);
 }
 
-function createReplicas(
-  { config, ports, membership, common, nowMs }: NodeBase,
-  { onKeyChanged, beforeTombstoneDrop }: Hooks,
-) {
+function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, { observer }: Hooks) {
   const { self, store, currentView, permissions } = common;
   const hlc = new HybridClock(store, nowMs);
   const lwwUntilOf = (key: ObjectKey): Timestamp => {
@@ -104,8 +101,7 @@ function createReplicas(
     writingActor: (partition) => (currentView()?.owns(self, partition) ? permissions.actorOf(partition) : undefined),
     onOwnWriteLost: (partition) => membership.onLostWrite(partition),
     dotLogMax: ports.dotLogMax,
-    beforeTombstoneDrop,
-    onKeyChanged,
+    observer,
   });
   return { hlc, lwwUntilOf, lwwProof, versions, replicas };
 }

@@ -25,7 +25,7 @@ import {
   union,
 } from '../../core/causality/dot-set.ts';
 import { revealsLateTouch } from '../../core/causality/late-touch.ts';
-import { areSame, difference, type Siblings } from '../../core/causality/sibling-list.ts';
+import { areSame, difference, type Sibling, type Siblings } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import { moveIndex } from '../../core/kinds/crdt/entry-index.ts';
@@ -38,8 +38,6 @@ import { lacksValueOf, reducedUntil } from '../../core/kinds/reduced-container.t
 import { hasLosers, masksOlder, rankedValuesIn, reduce, withoutExpired } from '../../core/kinds/reduction.ts';
 import { withSharedTouches } from '../../core/kinds/shared-touches.ts';
 import { valuesIn } from '../../core/kinds/sibling-stats.ts';
-import type { SweepBacklog } from '../../features/collections/pages/sweep-backlog.ts';
-import { floorAfterDrop } from '../../features/linearizable/paxos/acceptor.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { ExpiryIndex } from '../expiry/expiry-index.ts';
 import type { LwwProof } from '../expiry/lww-proof.ts';
@@ -52,12 +50,20 @@ import { PeerReplica } from './peer-replica.ts';
 import type { StoredContainers } from './stored-containers.ts';
 import { UnsentDeletes } from './unsent-deletes.ts';
 
+/** Lets higher layers follow what the replicas store. Each call is part of the synchronous step that it reports. */
+export interface ReplicaObserver {
+  /** A key is about to lose all its siblings, of which `first` is one. What this call stores reaches the log earlier. */
+  beforeRemoval(partition: Partition, first: Sibling): void;
+  onChanged(partition: Partition, key: ObjectKey, before: Container, after: Container): void;
+  /** A scan has read the key. Every key is scanned after a start, so state in memory can be rebuilt from this. */
+  onScanned(partition: Partition, key: ObjectKey, stored: Container): void;
+}
+
 export interface PartitionReplicaDeps {
   readonly store: Store;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly containers: StoredContainers;
   readonly expiryIndex: ExpiryIndex;
-  readonly sweepBacklog: SweepBacklog;
   readonly capacity: CapacityGuard;
   readonly dotLogs: DotLogs;
   readonly damaged: DamageTotals;
@@ -72,9 +78,7 @@ export interface PartitionReplicaDeps {
   readonly writingActor: (partition: Partition) => Actor | undefined;
   /** The wall clock that most nodes agree on. */
   readonly nowMs: () => number;
-  /** Called before the tombstone of a linearizable key is dropped. */
-  readonly beforeTombstoneDrop?: ((partition: Partition, timestamp: Timestamp) => void) | undefined;
-  readonly onKeyChanged?: ((key: ObjectKey) => void) | undefined;
+  readonly observer?: ReplicaObserver;
   /** Must be called when this process turns out to have lost a write of its own. */
   readonly onOwnWriteLost: (partition: Partition) => void;
 }
@@ -300,22 +304,20 @@ export class PartitionReplica {
   }
 
   private replace(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
-    const { containers, expiryIndex } = this.deps;
-    const [gone] = before.siblings;
-    const floor = gone !== undefined && after.siblings.length === 0 ? floorAfterDrop(gone) : NO_TIMESTAMP;
-    if (floor !== NO_TIMESTAMP) this.deps.beforeTombstoneDrop?.(this.partition, floor);
+    const { containers, expiryIndex, observer } = this.deps;
+    const first = before.siblings[0];
+    if (first !== undefined && after.siblings.length === 0) observer?.beforeRemoval(this.partition, first);
     const sequence = containers.replace(this.partition, key, before, after, added);
     const changed = difference(before.siblings, after.siblings);
     moveIndex(before.siblings, after.siblings, changed);
     expiryIndex.changed(this.partition, key, before, after, changed);
-    this.deps.sweepBacklog.changed(this.partition, key, before, after);
     this.content.changed(key, before, after, changed);
     this.changedKeys?.add(key);
     if (this.damaged.size > 0) this.markRepaired(key);
     this.noteContext(key, after);
     this.noteUndecided(key, after);
     for (const dot of added) this.dotLog.add(dot, key, !hasSibling(after, dot));
-    this.deps.onKeyChanged?.(key);
+    observer?.onChanged(this.partition, key, before, after);
     return sequence;
   }
 
@@ -418,7 +420,7 @@ export class PartitionReplica {
     this.noteContext(key, stored);
     this.noteUndecided(key, stored);
     this.deps.expiryIndex.onScanned(this.partition, key, stored);
-    this.deps.sweepBacklog.onScanned(this.partition, key, stored);
+    this.deps.observer?.onScanned(this.partition, key, stored);
     this.content.addScanned(key, stored);
   }
 

@@ -8,7 +8,6 @@ import { visibleEntries } from '../../core/kinds/crdt/crdt-kind.ts';
 import { isRemoval, isTombstone } from '../../core/kinds/encoded-version.ts';
 import { contentBytes, crdtBytes, statsOf, valuesIn } from '../../core/kinds/sibling-stats.ts';
 import { pagedBytesOf } from '../../core/kinds/weight.ts';
-import type { PageClaim } from '../../features/collections/pages/page-store.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Quotas } from './quotas.ts';
 
@@ -147,12 +146,6 @@ export const valueCount = (siblings: Siblings): number =>
   siblings.filter(({ version }) => !isTombstone(version)).length;
 
 export const isGrowth = (before: Siblings, after: Siblings): boolean => reducingClaim(before, after) === undefined;
-
-/** The claim of the pages that a change needs. */
-export function pageClaimOf(before: Siblings, after: Siblings): PageClaim {
-  if (isGrowth(before, after)) return 'growing';
-  return contentBytes(after) < contentBytes(before) ? 'copying' : 'replacing';
-}
 
 /** The claim of a change that adds no data. Undefined if it adds some, or creates a key: their number is unlimited. */
 function reducingClaim(before: Siblings, after: Siblings): SpaceClaim | undefined {

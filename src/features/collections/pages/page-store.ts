@@ -5,17 +5,26 @@ import { ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import { type Container, dotsOf, replaceCovered } from '../../../core/causality/container.ts';
 import type { Actor, Dot } from '../../../core/causality/dot.ts';
 import { dotSetOf, union } from '../../../core/causality/dot-set.ts';
+import type { Siblings } from '../../../core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
+import { contentBytes } from '../../../core/kinds/sibling-stats.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/kinds/version.ts';
 import type { Page } from '../../../core/pages/page.ts';
 import { pageKeyOf } from '../../../core/pages/page-keys.ts';
 import { checkBackpressure } from '../../../replica/admission.ts';
 import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
 import type { KeyAddress } from '../../../replica/messages/key-address.ts';
+import { isGrowth } from '../../../replica/writes/capacity-guard.ts';
 import { type Ballot, readBallot, writeBallot } from '../../linearizable/paxos/ballot.ts';
 
 /** Decides how much of a disk's reserve the pages may use. */
 export type PageClaim = Extract<SpaceClaim, 'copying' | 'growing' | 'replacing'>;
+
+/** The claim of the pages that a change of their head needs. */
+export function pageClaimOf(before: Siblings, after: Siblings): PageClaim {
+  if (isGrowth(before, after)) return 'growing';
+  return contentBytes(after) < contentBytes(before) ? 'copying' : 'replacing';
+}
 
 export interface NewPages {
   readonly pages: readonly Page[];
