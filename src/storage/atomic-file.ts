@@ -29,7 +29,7 @@ export async function writeAtomically<T>(file: string, mode: number, fill: (appe
   if (earlier?.isFile() === false) throw new FatalError(`cannot write ${file}: it is not a regular file`);
   const staged = stagedName(file);
   try {
-    // In containers, process ids recur.
+    // A killed process may have left a file of this name, because process ids recur in containers.
     await rm(staged, { force: true });
     const handle = await open(staged, 'wx', mode & (earlier?.mode ?? mode));
     try {

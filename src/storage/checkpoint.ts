@@ -206,6 +206,7 @@ export class CheckpointPace {
     return ++this.encoded % ENTRIES_PER_CHECK === 0 && this.clock.monotonicMs() - this.sliceFromMs >= this.sliceMs;
   }
 
+  /** How many batches go into one transaction. */
   get chunks(): number {
     return Math.max(1, Math.ceil(this.lateness * CHUNKS_MAX));
   }
@@ -229,7 +230,8 @@ export class CheckpointPace {
   /** 0: on schedule. 1: half of the next checkpoint is there, and this one has only begun. */
   private get lateness(): number {
     const { checkpointBytes } = this.limits;
-    // An oversized memtable, as after a crash, throttles the writers that would fill the next one.
+    // An oversized frozen memtable, as after a crash, throttles the writers. The active one then stays small although
+    // the checkpoint is late, so the excess counts as backlog too.
     const backlogBytes = this.contents.activeBytes + Math.max(0, this.frozen.bytes - checkpointBytes);
     const filled = Math.min(1, (2 * backlogBytes) / checkpointBytes);
     return Math.max(0, filled - this.encoded / Math.max(1, this.frozen.entries));
@@ -239,9 +241,9 @@ export class CheckpointPace {
 /** Encoding this many entries takes 0.05 ms. */
 const ENTRIES_PER_CHECK = 32;
 const SLICE_MS_MIN = 1;
-/** For each chunk of a transaction. */
+/** The longest slice of a checkpoint that is on schedule. It grows with `CheckpointPace.chunks`. */
 const SLICE_MS_MAX = 5;
-/** A slice's length relative to the requests' time before it. An entry costs a tenth of its request. */
+/** A slice's length relative to the requests' time before it. That keeps up: an entry costs a tenth of its request. */
 const SHARE = 0.25;
 const CHUNKS_MAX = 16;
 /** A rest is this many times as long as the work before it ... */

@@ -1,9 +1,10 @@
 import { StoreError } from '../contracts/errors.ts';
-import type { Sequence, StoredObject } from '../contracts/ports.ts';
+import type { OutlineScan, Sequence, StoredObject } from '../contracts/ports.ts';
 import { addDots, type DotSet, EMPTY_DOTS, union } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import type { KeyOrder } from '../core/key-order.ts';
+import { ASCENDING } from '../core/key-order.ts';
 import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
 import { NO_WEIGHT, weightOf } from '../core/kinds/weight.ts';
 import { StoredCounts } from './bucket-counts.ts';
@@ -38,9 +39,7 @@ import {
 import type { StoreLimits } from './store-options.ts';
 
 export interface ScanMode {
-  readonly asOutlines: boolean;
-  readonly withTombstones: boolean;
-  readonly order: KeyOrder;
+  readonly form: 'objects' | 'outlines';
   /** Whether there is space for outlines that are found to be missing. */
   readonly addsOutlines: boolean;
 }
@@ -188,10 +187,10 @@ export class Contents {
   scan(
     partition: Partition,
     after: ObjectKey | undefined,
-    limit: number,
-    bytesMax: number,
-    { asOutlines, withTombstones, order, addsOutlines }: ScanMode,
+    { limit, bytesMax = Infinity, withTombstones = false, order = ASCENDING }: OutlineScan,
+    { form, addsOutlines }: ScanMode,
   ): readonly StoredObject[] {
+    const asOutlines = form === 'outlines';
     const found: StoredObject[] = [];
     let bytes = 0;
     const recent = this.active.objectsAfter(partition, after, order);
@@ -320,7 +319,7 @@ export class Contents {
     return this.active.objects.get(partition)?.get(key) ?? this.frozen?.objects.get(partition)?.get(key);
   }
 
-  /** Of a key that no memtable has, and that is about to be replaced. Its object may be damaged. */
+  /** The footprint of a key that is in no memtable and is about to be replaced. Its object may be damaged. */
   private storedFootprint(partition: Partition, key: ObjectKey): Footprint {
     const { last } = this;
     try {
@@ -397,14 +396,11 @@ class ObjectCounts {
   }
 
   get total(): number {
-    let total = 0;
-    for (const count of this.counts.values()) total += count;
-    return total;
+    return [...this.counts.values()].reduce((total, count) => total + count, 0);
   }
 
   get hasTombstones(): boolean {
-    for (const count of this.tombstones.values()) if (count > 0) return true;
-    return false;
+    return [...this.tombstones.values()].some((count) => count > 0);
   }
 
   hasTombstonesIn(partition: Partition): boolean {

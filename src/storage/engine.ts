@@ -19,7 +19,6 @@ import type { Dot } from '../core/causality/dot.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
-import { ASCENDING } from '../core/key-order.ts';
 import type { Checkpointer } from './checkpoint.ts';
 import type { Contents, ScanMode } from './contents.ts';
 import { isNoSpace } from './disk.ts';
@@ -30,7 +29,11 @@ import { storedBytes } from './state/lmdb-file.ts';
 import { damaged } from './state/state-format.ts';
 import type { StoreSettings } from './store-options.ts';
 
-/** Writes each change to the write-ahead log and the memtable at once, and to the state table at a checkpoint. */
+/**
+ * The store of a node. A change goes to the memtable, where reads see it immediately (`./contents.ts`), and to the
+ * write-ahead log, which makes it durable (`./log/`). Every few seconds a checkpoint moves the memtable into the state
+ * table, a B+tree (`./state/`), so that the log can be reused. After a crash, `./open-store.ts` replays the log.
+ */
 export class StorageEngine implements Store, WatchedStore {
   private failure: StoreError | undefined;
   private closing: Promise<void> | undefined;
@@ -78,30 +81,16 @@ export class StorageEngine implements Store, WatchedStore {
     limit: number,
     bytesMax = Infinity,
   ): readonly StoredObject[] {
-    return this.scanAs(
-      { asOutlines: false, withTombstones: true, order: ASCENDING },
-      partition,
-      after,
-      limit,
-      bytesMax,
-    );
+    return this.scanAs(partition, after, { limit, bytesMax, withTombstones: true }, 'objects');
   }
 
   scanOutlines(partition: Partition, after: ObjectKey | undefined, scan: OutlineScan): readonly StoredObject[] {
-    const { limit, bytesMax = Infinity, withTombstones = false, order = ASCENDING } = scan;
-    return this.scanAs({ asOutlines: true, withTombstones, order }, partition, after, limit, bytesMax);
+    return this.scanAs(partition, after, scan, 'outlines');
   }
 
-  private scanAs(
-    mode: Omit<ScanMode, 'addsOutlines'>,
-    partition: Partition,
-    after: ObjectKey | undefined,
-    limit: number,
-    bytesMax: number,
-  ): readonly StoredObject[] {
-    const { contents } = this;
-    const addsOutlines = this.hasSpaceForUnlogged;
-    const found = contents.scan(partition, after, limit, bytesMax, { ...mode, addsOutlines });
+  private scanAs(partition: Partition, after: ObjectKey | undefined, scan: OutlineScan, form: ScanMode['form']) {
+    const { contents, hasSpaceForUnlogged: addsOutlines } = this;
+    const found = contents.scan(partition, after, scan, { form, addsOutlines });
     if (addsOutlines && contents.hasUnlogged) this.checkpointLater();
     return found;
   }
@@ -225,7 +214,7 @@ export class StorageEngine implements Store, WatchedStore {
     const needed =
       typeof bytes === 'number' ? storedBytes(bytes) : bytes.reduce((sum, one) => sum + storedBytes(one), 0);
     if (this.contents.storedBytes + needed <= this.spaceMonitor.storedBytesMax[claim]) return true;
-    // A move waits long before the disk is full.
+    // Moves of partitions are held back while clients still have space, so that does not show a full disk.
     if (claim !== 'moving') this.spaceMonitor.noteRejected(needed);
     return false;
   }
@@ -347,7 +336,7 @@ export class StorageEngine implements Store, WatchedStore {
 }
 
 const CLOSE_AFTER_FAILURE_MS = 2000;
-/** Several nodes send their clients' writes here, each at the rate of its own store. */
+/** At `writeRate`, the free part of the memtable lasts this long. Other nodes replicate into it at the same time. */
 const SPACE_LASTS_S = 2;
 /** The rest of the memtable is left for batches that have begun, and for single writes. */
 const BATCHES_SHARE = 0.75;

@@ -128,14 +128,14 @@ export class Memtable {
   }
 }
 
-/** Stores its value's offset: a long-lived view would cost more than most values, and slow garbage collection. */
+/** The latest change of one key. It keeps offsets into a slab, because a view takes more memory than most values. */
 export class MemtableEntry {
-  sequence: Sequence;
-  private memory: Buffer | undefined;
-  private start: number;
-  private end: number;
+  sequence: Sequence = 0;
+  private memory: Buffer | undefined = undefined;
+  private start = 0;
+  private end = 0;
   /** Whether the memory is this entry's alone, and no reader has got a view into it. */
-  private isPrivate: boolean;
+  private isPrivate = false;
 
   /** Where the state table has the object once this memtable is written to it. */
   region: Region;
@@ -148,11 +148,6 @@ export class MemtableEntry {
   ) {
     this.weight = oldWeight;
     this.region = oldRegion;
-    this.sequence = 0;
-    this.memory = undefined;
-    this.start = 0;
-    this.end = 0;
-    this.isPrivate = false;
   }
 
   get isRemoved(): boolean {
@@ -242,7 +237,7 @@ export function* mergeSorted<Key extends string>(
  * log2(n) times in all, however many scans come between n insertions. In a single run every scan would move all keys.
  */
 export class SortedKeys<Key extends string> {
-  /** Is before the first unsorted key. It must not run to the end: it would miss keys that are added later. */
+  /** Points at the first unsorted key. It must not run to the end: it would miss keys that are added later. */
   private readonly fresh: Iterator<Key>;
   private runs: readonly Run<Key>[] = [];
   private sorted = 0;

@@ -68,7 +68,7 @@ const LOG_MISSING =
   'The log is missing from the data folder, though the folder has been in use: changes may be lost. ' +
   'Put back the missing files, or empty the folder: the node then fetches everything from the other owners.';
 
-/** The replay only passes on what is on disk. */
+/** Checkpoints during the replay need not wait for a flush of the log: their changes were read from the disk. */
 const onDisk = (): Promise<void> => Promise.resolve();
 
 /** `completed` is undefined in a new store. */
@@ -214,7 +214,7 @@ class LoggedWrites {
   /** Adds a group that the state has. `completed`: the last change that it has. */
   addCompleted(group: LogGroup, completed: number): void {
     if (group.first + group.count <= completed - WRITES_MAX) return;
-    // Nothing depends on it, so an unknown format is harmless.
+    // These writes only save anti-entropy a full comparison, so a group in an unknown format can be skipped.
     this.add(tryDecode(() => recordsOf(group)) ?? []);
   }
 

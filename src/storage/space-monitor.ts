@@ -21,7 +21,7 @@ export class SpaceMonitor {
   private watched: WatchedStore | undefined;
   private timer: Timer | undefined;
   /** The size of the latest change that was rejected. 0 once there is space for it. */
-  private missing = 0;
+  private rejectedBytes = 0;
   private isPolling = false;
   private isFull = false;
   private hasFailed = false;
@@ -56,7 +56,7 @@ export class SpaceMonitor {
   }
 
   noteRejected(bytes: number): void {
-    this.missing = bytes;
+    this.rejectedBytes = bytes;
     this.watched?.checkpointNow();
   }
 
@@ -76,7 +76,7 @@ export class SpaceMonitor {
     const { disk, log } = this.settings;
     if (disk === undefined) return true;
     const needed = this.checkpointer.unwrittenBytes + log.segmentBytes;
-    // The first poll reports a failure.
+    // If the disk cannot be queried, the first poll will log that.
     const space = await disk.space().catch(() => undefined);
     return space !== undefined && space.free > needed + Math.max(disk.keptBytes, defaultReserve(space.total));
   }
@@ -88,7 +88,7 @@ export class SpaceMonitor {
     const { contents, settings, watched } = this;
     const reserve = keptBytes === 0 ? defaultReserve(disk.total) : keptBytes;
     // Hysteresis: a full disk needs extra space before writes resume, or each checkpoint would flip the result.
-    const wanted = this.isFull ? reserve * END_ABOVE : reserve;
+    const wanted = this.isFull ? reserve * RESUME_FACTOR : reserve;
     const space = {
       disk,
       state: settings.state.space(),
@@ -96,8 +96,8 @@ export class SpaceMonitor {
       unwrittenBytes: this.checkpointer.unwrittenBytes,
     };
     const { added, logged, addedLater } = spaceBudget(space, wanted);
-    const isFull = addedLater < this.missing;
-    if (!isFull) this.missing = 0;
+    const isFull = addedLater < this.rejectedBytes;
+    if (!isFull) this.rejectedBytes = 0;
     const leaving = (bytes: number): number => contents.storedBytes + spaceBudget(space, bytes).added;
     // A large reserve may be more than was ever free. That must not block the changes that free space.
     const least = Math.min(reserve, defaultReserve(disk.total));
@@ -129,7 +129,7 @@ export interface WatchedStore {
 }
 
 const POLL_MS = 1000;
-const END_ABOVE = 1.25;
+const RESUME_FACTOR = 1.25;
 const NO_LIMITS = {
   moving: Infinity,
   growing: Infinity,
@@ -169,7 +169,7 @@ export interface SpaceBudget {
 /**
  * 1. Every change in the memtables has space in the log, and in the state even if none of the state's free pages can be
  *    used.
- * 2. Once the state has them all, `kept` bytes are free, on the disk or within the state.
+ * 2. Once the state has them all, `reserve` bytes are free, on the disk or within the state.
  * 3. Part of that is free on the disk itself, since a large value may not fit between the used pages. The fuller the
  *    state, the larger that part: so removals free space again, however much of the state large values have taken.
  *    Most of it is waived once about twice the reserve is free within the state. Replaced pages of collections make the

@@ -8,7 +8,7 @@ export interface Splice {
   readonly inserted: Uint8Array;
 }
 
-/** A replay copies the whole object for each splice. */
+/** The limit for one change. It is small, because a replay copies the whole object for each splice. */
 const SPLICES_MAX = 8;
 /** A changed range below this size is not divided. */
 const RANGE_BYTES_MIN = 1024;

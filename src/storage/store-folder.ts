@@ -85,7 +85,7 @@ function withCompaction(
   const files = new StateFiles(folder, table, limits.batchEntries);
   const state = new CompactingTable(table, () => files.createCopy(), limits);
   const diskFreeBytes = async (): Promise<number> => (await diskSpaceOf(folder)).free;
-  // Checkpoints free some pages and soon use them again.
+  // Checkpoints free about this much and soon use it again, so a compaction would gain nothing.
   const gainBytesMin = 2 * limits.checkpointBytes;
   return { state, compaction: new Compactor({ table: state, clock, pacer, logger, diskFreeBytes, gainBytesMin }) };
 }

@@ -2,12 +2,12 @@ import type { Clock } from '../../contracts/ports.ts';
 import { PauseMeter } from '../../scheduling/pause-meter.ts';
 
 const STALLED_AFTER_MS = 1000;
-/** A healthy disk takes a fortieth of this for a flush. */
+/** A flush that takes this long is slow. A healthy disk needs about 5 ms. */
 const SLOW_MS = 200;
-/** Fewer slow flushes in a row may be a burst. */
+/** The disk counts as slow after this many slow flushes in a row. Fewer may come from a burst of writes. */
 const SLOW_IN_A_ROW = 3;
 const PEAK_MS = 1000;
-/** An older flush says nothing about the present. */
+/** Flushes older than this are ignored, since the disk may have recovered. */
 const FRESH_MS = 2500;
 
 /**

@@ -6,7 +6,7 @@ import { GroupBuffer, type LogRecord } from './log-format.ts';
 import type { SegmentRing } from './segment-ring.ts';
 
 /**
- * Group commit: changes that arrive during one step share the next.
+ * The write-ahead log, with group commit: changes that arrive during one step share the next.
  *
  * A step writes everything pending, and flushes it if anyone waits for a flush. At most one step is in progress. If
  * nobody waits, as in a cluster that acknowledges writes once the operating system has them, the flush comes
@@ -73,7 +73,7 @@ export class WriteAheadLog {
   durable(sequence: Sequence, level: Durability): Promise<void> {
     if (level === 'os') return this.os.wait(sequence);
     const flushed = this.flush.wait(sequence);
-    if (this.flush.waited) this.step();
+    if (this.flush.isAwaited) this.step();
     return flushed;
   }
 
@@ -122,9 +122,9 @@ export class WriteAheadLog {
 
   private async steps(): Promise<void> {
     try {
-      while (!this.broken && (this.pending.length > 0 || this.flush.waited)) {
+      while (!this.broken && (this.pending.length > 0 || this.flush.isAwaited)) {
         const before = this.os.through;
-        const isFlush = this.flush.waited;
+        const isFlush = this.flush.isAwaited;
         this.times.begin();
         await this.oneStep();
         this.times.end(isFlush);
@@ -167,7 +167,7 @@ export class WriteAheadLog {
   private awaitGroup(changes: number): Promise<void> {
     const written = this.os.through;
     const writers = changes + this.last - written;
-    const enough = written + Math.ceil(writers * MOST);
+    const enough = written + Math.ceil(writers * RETURNED_SHARE);
     if (this.last >= enough) return DONE;
     return new Promise((resolve) => {
       const end = (): void => {
@@ -184,7 +184,7 @@ export class WriteAheadLog {
   private async oneStep(): Promise<void> {
     const groups = this.pending;
     this.pending = [];
-    const flushing = this.flush.waited;
+    const flushing = this.flush.isAwaited;
     this.os.begin(this.last);
     if (flushing) this.flush.begin(this.last);
     for (const group of groups) await this.write(group);
@@ -224,7 +224,8 @@ const FAST_MS = 25;
 /** With this many changes in one step there are several writers. */
 const BUSY_CHANGES = 4;
 const GROUP_WAIT_MS = 1;
-const MOST = 0.75;
+/** The wait for a larger group ends when this share of the writers has written again. */
+const RETURNED_SHARE = 0.75;
 
 /**
  * How far the log is durable at one level, and the promises of those who wait for more. Everyone who waits for one step
@@ -247,7 +248,7 @@ class Watermark {
     this.target = through;
   }
 
-  get waited(): boolean {
+  get isAwaited(): boolean {
     return this.next !== undefined;
   }
 

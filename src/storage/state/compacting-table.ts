@@ -45,7 +45,7 @@ export class CompactingTable implements StateTable {
       try {
         await this.table.write(batch);
       } catch (error) {
-        // If the disk is full, the copy must give way.
+        // The disk may be full. Abandoning the copy frees its space for the retry of this write.
         this.mirror?.fail(error);
         throw error;
       }
@@ -59,7 +59,7 @@ export class CompactingTable implements StateTable {
     return { bytes: bytes + this.replacedBytes, reusable: reusable + this.replacedBytes, ahead };
   }
 
-  /** A compaction must have ended. */
+  /** Call it only when no compaction is running. */
   close(): Promise<void> {
     return this.table.close();
   }

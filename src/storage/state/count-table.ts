@@ -6,8 +6,8 @@ import type { StateWrite } from '../devices.ts';
 import { bucketRowBounds, bucketRowKey, bucketRowName, type CheckedTable, STALE_COUNTS_KEY } from './state-format.ts';
 
 /**
- * Release 0.6.0 counts pages, and this one the entries of their heads. The list's generation is offset by more than any
- * real one, so that each release takes the other's rows for stale.
+ * For a large collection, release 0.6.0 counts the bytes of its pages, and this release those of its members. Neither
+ * may trust the other's rows, so this one adds an offset to the generation that no real generation reaches.
  */
 const GENERATION_OFFSET = 2 ** 48;
 

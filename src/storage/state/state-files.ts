@@ -57,7 +57,7 @@ export class StateFiles {
     const original = await lstat(this.path);
     // The rename would replace a link, and so move the data to another disk.
     if (!original.isFile()) throw new Error(`${this.path} is not a regular file`);
-    // The entries of an earlier copy may have been deleted since.
+    // An unfinished copy cannot be continued: it may have entries that were deleted from the original since.
     await removeCopy(this.folder);
     const file = await open(this.copyPath, 'wx', 0o600);
     try {
