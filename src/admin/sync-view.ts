@@ -3,7 +3,7 @@ import { dotCount, EMPTY_DOTS, subtract } from '../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../core/ids.ts';
 import type { FailureDetector } from '../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import { isConfirmed } from '../repair/anti-entropy/content-repair.ts';
+import { isConfirmed } from '../repair/anti-entropy/content-checks.ts';
 import type { Replicas } from '../replica/replicas.ts';
 
 /** The divergence between this node and the other owners of its partitions. */

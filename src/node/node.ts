@@ -10,7 +10,7 @@ import type { PromiseStore } from '../features/linearizable/acceptor/promise-sto
 import type { Membership } from '../membership/membership.ts';
 import type { Recovery } from '../recovery/recovery.ts';
 import type { AntiEntropy } from '../repair/anti-entropy/anti-entropy.ts';
-import type { ContentChecks } from '../repair/anti-entropy/content-repair.ts';
+import type { ContentChecks } from '../repair/anti-entropy/content-checks.ts';
 import type { HintedHandoff } from '../repair/hinted-handoff/hinted-handoff.ts';
 import type { ReadRepairs } from '../repair/read-repair/read-repairs.ts';
 import type { HintStore } from '../replica/hints/hint-store.ts';

@@ -1,5 +1,4 @@
 import { StoreError } from '../contracts/errors.ts';
-import type { Clock, Logger, Store } from '../contracts/ports.ts';
 import { ByteWriter, tryDecode } from '../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER, fill } from '../core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS, isSubset, union } from '../core/causality/dot-set.ts';
@@ -7,24 +6,19 @@ import type { Member } from '../core/cluster/cluster-state.ts';
 import { keyOf, type NodeId } from '../core/ids.ts';
 import type { FailureDetector } from '../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
+import type { RepairDeps } from '../repair/repair-deps.ts';
 import { READ_HINT, readHintReply } from '../replica/hints/hint-messages.ts';
 import type { HintStore } from '../replica/hints/hint-store.ts';
 import { READ_KEY, readReadReply, writeReadRequest } from '../replica/messages/read.ts';
 import type { DamagedKey } from '../replica/partition/damaged-records.ts';
-import type { Replicas } from '../replica/replicas.ts';
-import type { CallOutcome, Calls } from '../rpc/calls.ts';
+import type { CallOutcome } from '../rpc/calls.ts';
 import type { Method } from '../rpc/method.ts';
 
-export interface DamageRepairDeps {
-  readonly self: NodeId;
-  readonly store: Store;
-  readonly replicas: Replicas;
+export interface DamageRepairDeps
+  extends RepairDeps<'self' | 'store' | 'replicas' | 'calls' | 'clock' | 'logger' | 'currentView'> {
   readonly hints: Pick<HintStore, 'mergedHint'>;
-  readonly calls: Calls;
-  readonly clock: Clock;
-  readonly logger: Logger;
+  readonly isStopped: () => boolean;
   readonly detector: Pick<FailureDetector, 'isUp'>;
-  readonly currentView: () => MembershipView | undefined;
 }
 
 /** `causalClock`: the writes that the container reflects. `unreadable`: damaged there too. `silent`: no reply. */
@@ -52,21 +46,16 @@ const UNREADABLE_MS = 60_000;
 export class DamageRepair {
   /** Nodes that did not reply in this round: each costs one timeout, not one per key. */
   private silent = new Set<NodeId>();
-  private isStopped = false;
   restored = 0;
 
   constructor(private readonly deps: DamageRepairDeps) {}
-
-  stop(): void {
-    this.isStopped = true;
-  }
 
   async run(): Promise<void> {
     const { clock } = this.deps;
     const endMs = clock.monotonicMs() + TIME_SLICE_MS;
     this.silent = new Set();
     for (const damaged of this.dueKeys()) {
-      if (this.isStopped || clock.monotonicMs() >= endMs) break;
+      if (this.deps.isStopped() || clock.monotonicMs() >= endMs) break;
       damaged.triedMs = clock.monotonicMs();
       await this.restore(damaged);
     }
@@ -141,7 +130,7 @@ export class DamageRepair {
     );
   }
 
-  /** For this repair alone, or permanently: then the ownership change may be waiting for this record. */
+  /** Whether an operator has declared the member lost: for good, or only so that damaged records stop waiting for it. */
   private isDeclaredLost({ number, state }: Member): boolean {
     return state === 'down' || this.deps.replicas.damaged.excepted.has(number);
   }

@@ -1,27 +1,19 @@
 import { StoreError } from '../contracts/errors.ts';
-import type { Logger, Sequence, Store, StoredObject } from '../contracts/ports.ts';
+import type { Sequence, Store, StoredObject } from '../contracts/ports.ts';
 import { encodeContainer, fill } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { mayHaveStrays, type Retirement } from '../core/causality/retirement.ts';
 import { bucketsDeletedSince, mayHideDeletedKeys } from '../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
-import { bucketOf, type NodeId, type ObjectKey, type Partition, partition as partitionAt } from '../core/ids.ts';
-import type { CatchUp } from '../membership/joining/catch-up.ts';
+import { bucketOf, type ObjectKey, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
+import type { RepairDeps } from '../repair/repair-deps.ts';
 import { keyPrefixesOf } from '../replica/deleted-buckets.ts';
-import type { HintStore } from '../replica/hints/hint-store.ts';
 import { decodeStored } from '../replica/partition/damaged-records.ts';
-import type { Pacer } from '../scheduling/pacer.ts';
 import { discardStray } from './previous-incarnations.ts';
 
-export interface FolderDeps {
-  readonly self: NodeId;
-  readonly store: Store;
-  readonly hints: HintStore;
-  readonly catchUp: CatchUp;
-  readonly pacer: Pacer;
-  readonly logger: Logger;
+export interface FolderDeps extends RepairDeps<'self' | 'store' | 'hints' | 'pacer' | 'logger' | 'catchUp'> {
   readonly isStopped: () => boolean;
 }
 
@@ -134,7 +126,7 @@ function* dropStrayWrites(deps: FolderDeps, view: MembershipView): Steps {
     if (!catchUp.isPending(partition)) catchUp.markLost(partition);
     yield* clearPartition(deps, partition);
   }
-  // Hints are read by other nodes as well.
+  // Hints with such writes must go too, because reads at a fallback return them.
   yield* discardStray(hints, retirements);
   yield catchUp.markExamined();
 }

@@ -1,7 +1,10 @@
-/** The member's side of retiring previous incarnations: which of their writes it still accepts and passes on. */
+/**
+ * The member's side of `./retirements.ts`. A retirement replaces a member's old actors in all clocks by one *floor*.
+ * Its *entries* are the writes of those actors that the owners have. Any other write of theirs is a *stray*.
+ */
 
 import { StoreError } from '../contracts/errors.ts';
-import type { Clock, Logger, Sequence, Store } from '../contracts/ports.ts';
+import type { Sequence, Store } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../core/bytes.ts';
 import { actorIncarnation, actorMember, type Dot, formatDot } from '../core/causality/dot.ts';
 import {
@@ -27,9 +30,10 @@ import {
 } from '../core/causality/retirement.ts';
 import { type LogIndex, logIndex, type MemberNumber, memberNumber, type NodeId, type Partition } from '../core/ids.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
+import type { RepairDeps } from '../repair/repair-deps.ts';
 import type { HintStore, StoredHint } from '../replica/hints/hint-store.ts';
 import type { ReplicateRequest } from '../replica/writes/replicated-write.ts';
-import type { PacedJob, Pacer } from '../scheduling/pacer.ts';
+import type { PacedJob } from '../scheduling/pacer.ts';
 
 const PROMISES = 'ended/';
 const VERSION = 1;
@@ -67,7 +71,9 @@ export class PreviousIncarnations {
     // An earlier promise about more actors is the stricter one: it covers all writes of these.
     if (before !== undefined && before.floor > retirement.floor) return this.store.lastSequence;
     this.promises.set(retirement.member, retirement);
-    return this.store.applyMeta([{ key: `${PROMISES}${retirement.member}`, value: encoded(retirement) }]);
+    const out = new ByteWriter().u8(VERSION).varint(retirement.member).varint(retirement.floor);
+    writePartitionDots(out, retirement.entries);
+    return this.store.applyMeta([{ key: `${PROMISES}${retirement.member}`, value: out.copy() }]);
   }
 
   /** Errors: conflict, if the message brings a write that is no longer accepted. */
@@ -110,7 +116,7 @@ export class PreviousIncarnations {
   }
 }
 
-/** A retirement supersedes the promises on which it is based, and late ones. */
+/** Whether a promise still binds this node: it does until a retirement reaches its floor. */
 const isOpen = (promise: Retirement, retirement: Retirement | undefined): boolean =>
   promise.floor > (retirement?.floor ?? 0);
 
@@ -138,12 +144,6 @@ export function pruneRetired(store: Store, view: MembershipView, self: NodeId, l
   return pruned;
 }
 
-function encoded({ member, floor, entries }: Retirement): Uint8Array {
-  const out = new ByteWriter();
-  writePartitionDots(out.u8(VERSION).varint(member).varint(floor), entries);
-  return out.copy();
-}
-
 function readPromise(source: ByteReader): Retirement {
   const version = source.u8();
   if (version !== VERSION) throw new DecodeError(`promise version ${version}`);
@@ -156,12 +156,7 @@ function readPromise(source: ByteReader): Retirement {
   return promise;
 }
 
-export interface RetiredHintsDeps {
-  readonly hints: HintStore;
-  readonly clock: Clock;
-  readonly pacer: Pacer;
-  readonly logger: Logger;
-}
+export type RetiredHintsDeps = RepairDeps<'hints' | 'clock' | 'pacer' | 'logger'>;
 
 type RetiredMembers = ReadonlyMap<MemberNumber, Retirement>;
 
@@ -223,7 +218,7 @@ export function hintedDots(hints: HintStore, member: MemberNumber, incarnation: 
 
 /**
  * Removes the hints of a restored folder that contain a write which was retired as lost. Their contexts cover the
- * writes that it had overwritten, so a reader of such a hint would take those for deleted. Pauses between steps.
+ * writes that it had overwritten, so a reader of such a hint would take those for deleted. Yields between steps.
  * Errors: storage-failed.
  */
 export function discardStray(hints: HintStore, retirements: readonly Retirement[]): Iterable<undefined> {
@@ -244,8 +239,8 @@ function* discard(hints: HintStore, isDue: (hint: StoredHint) => boolean): Gener
 }
 
 /**
- * Whether all owners have every write of the hint. This node's counter as a fallback is kept apart (rule
- * hints-list-dots).
+ * Whether all owners have every write of the hint. Removing it cannot make this node reuse a dot as a fallback,
+ * because that counter is stored apart from the hints (rule hints-list-dots).
  */
 function isRetired({ partition, dots }: StoredHint, retirements: RetiredMembers): boolean {
   return dots.every((entry) => {

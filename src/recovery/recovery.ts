@@ -1,35 +1,33 @@
-import { ByteWriter } from '../core/bytes.ts';
-import type { DotSet } from '../core/causality/dot-set.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import type { Partition } from '../core/ids.ts';
-import type { ReplicateRequest } from '../replica/writes/replicated-write.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { DamageRepair, type DamageRepairDeps } from './damage-repair.ts';
 import { examineFolder, type FolderDeps } from './examine-folder.ts';
 import { PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
 import {
   RETIREMENT,
+  type RetirementHandlerDeps,
   Retirements,
   type RetirementsDeps,
-  readRetirementRequest,
-  writeRetirementReply,
+  retirementHandler,
 } from './retirements.ts';
 
 export type RecoveryDeps = FolderDeps &
   Omit<DamageRepairDeps, 'calls'> &
-  Omit<RetirementsDeps, 'previous' | 'hasAllData'>;
+  Omit<RetirementsDeps, 'calls' | 'previous' | 'hasAllData'>;
 
 const NONE_RETIRED: ClusterState['retirements'] = new Map();
 
 /**
  * The facade of everything that follows the loss, restoration or damage of a data folder, and of the retirement of
- * previous incarnations (docs/recovery.md). All of it is rare or runs in the background. Only {@link Recovery.check} is
+ * previous incarnations (docs/recovery.md). All of it is rare or runs in the background. Only `previous.check` is
  * on the path of requests.
  */
 export class Recovery {
-  private readonly previous: PreviousIncarnations;
-  private readonly retirements: Retirements;
+  readonly previous: PreviousIncarnations;
+  private readonly memberDeps: RetirementHandlerDeps;
   private readonly retiredHints: RetiredHints;
+  private retirements: Retirements | undefined;
   private damage: DamageRepair | undefined;
   /** Entries of previous incarnations that were removed from this node's clocks, since the start. */
   pruned = 0;
@@ -37,11 +35,8 @@ export class Recovery {
   /** Errors: storage-failed. */
   constructor(private readonly deps: RecoveryDeps) {
     this.previous = new PreviousIncarnations(deps.store, () => deps.currentView()?.state.retirements ?? NONE_RETIRED);
-    this.retirements = new Retirements({
-      ...deps,
-      previous: this.previous,
-      hasAllData: (partition) => this.hasAllData(partition),
-    });
+    const hasAllData = (partition: Partition) => this.hasAllData(partition);
+    this.memberDeps = { ...deps, previous: this.previous, hasAllData };
     this.retiredHints = new RetiredHints(deps);
   }
 
@@ -61,22 +56,7 @@ export class Recovery {
   }
 
   serve(calls: Calls): void {
-    calls.serve(RETIREMENT, async (body, request) => {
-      const reply = await this.retirements.handle(readRetirementRequest(body));
-      const out = new ByteWriter();
-      writeRetirementReply(out, reply);
-      request.reply(out.view());
-    });
-  }
-
-  /** Errors: conflict, if the message brings a write that is no longer accepted. */
-  check(write: ReplicateRequest): void {
-    this.previous.check(write);
-  }
-
-  /** As {@link PreviousIncarnations.hasStrays}. */
-  hasStrays(partition: Partition, dots: DotSet): boolean {
-    return this.previous.hasStrays(partition, dots);
+    calls.serve(RETIREMENT, retirementHandler(this.memberDeps));
   }
 
   /** Prepares a restored or damaged folder before the incarnation takes effect. Errors: storage-failed. */
@@ -86,12 +66,12 @@ export class Recovery {
 
   start(calls: Calls): void {
     this.damage = new DamageRepair({ ...this.deps, calls });
-    this.retirements.start(calls);
+    this.retirements = new Retirements({ ...this.deps, ...this.memberDeps, calls });
+    this.retirements.start();
   }
 
   stop(): void {
-    this.damage?.stop();
-    this.retirements.stop();
+    this.retirements?.stop();
     this.retiredHints.stop();
   }
 

@@ -16,7 +16,6 @@
  */
 
 import { StoreError } from '../contracts/errors.ts';
-import type { Clock, Logger, Random, Store } from '../contracts/ports.ts';
 import { type ByteReader, ByteWriter, DecodeError, tryDecode } from '../core/bytes.ts';
 import { actorIncarnation } from '../core/causality/dot.ts';
 import { restrictedTo } from '../core/causality/dot-set.ts';
@@ -40,16 +39,14 @@ import {
   logIndex,
   type MemberNumber,
   memberNumber,
-  type NodeId,
   type Partition,
 } from '../core/ids.ts';
-import type { FailureDetector } from '../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import { queryMembers } from '../membership/query-members.ts';
 import { COMMAND_BYTES_MAX } from '../membership/raft-group/command-codec.ts';
-import type { HintStore } from '../replica/hints/hint-store.ts';
-import type { Calls } from '../rpc/calls.ts';
+import type { RepairDeps } from '../repair/repair-deps.ts';
+import type { RequestHandler } from '../rpc/incoming.ts';
 import { defineMethod } from '../rpc/method.ts';
 import { PeriodicTask } from '../scheduling/periodic-task.ts';
 import { hintedDots, type PreviousIncarnations } from './previous-incarnations.ts';
@@ -73,21 +70,15 @@ export type RetirementReply =
       readonly incarnation: LogIndex;
     });
 
-export interface HandlerDeps {
-  readonly self: NodeId;
-  readonly store: Store;
-  readonly hints: HintStore;
+export interface RetirementHandlerDeps extends RepairDeps<'self' | 'store' | 'hints' | 'currentView'> {
   readonly previous: PreviousIncarnations;
   readonly permissions: Permissions;
-  readonly currentView: () => MembershipView | undefined;
   readonly hasAllData: (partition: Partition) => boolean;
 }
 
-export interface RetirementsDeps extends HandlerDeps {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly detector: FailureDetector;
+export interface RetirementsDeps
+  extends RetirementHandlerDeps,
+    RepairDeps<'calls' | 'clock' | 'random' | 'logger' | 'detector'> {
   readonly isLeader: () => boolean;
   readonly propose: (
     retirement: Retirement & { readonly lives: readonly MemberIncarnation[] },
@@ -106,17 +97,16 @@ const ENTRIES_BYTES_MAX = COMMAND_BYTES_MAX / 2;
 const HINTS_MAX = 1000;
 const HINT_BYTES_MAX = 8 << 20;
 
+/** The leader's side: periodically tries to retire the previous incarnations of each member that has restarted. */
 export class Retirements {
   private readonly task: PeriodicTask;
-  private calls: Calls | undefined;
 
   constructor(private readonly deps: RetirementsDeps) {
-    this.task = new PeriodicTask(deps.clock, () => void (this.calls && this.poll(this.calls)));
+    this.task = new PeriodicTask(deps.clock, () => void this.poll());
   }
 
-  start(calls: Calls): void {
+  start(): void {
     const { random, pollMs = POLL_MS } = this.deps;
-    this.calls = calls;
     this.task.runAfter(pollMs * (0.5 + random.next()));
   }
 
@@ -124,22 +114,18 @@ export class Retirements {
     this.task.stop();
   }
 
-  handle(request: RetirementRequest): Promise<RetirementReply> {
-    return handleRetirement(this.deps, request);
-  }
-
-  private async poll(calls: Calls): Promise<void> {
+  private async poll(): Promise<void> {
     try {
       const view = this.deps.currentView();
       if (view !== undefined && this.deps.isLeader() && this.areAllUp(view)) {
-        for (const member of view.state.members) if (hasRestarted(view, member)) await this.retire(calls, view, member);
+        for (const member of view.state.members) if (hasRestarted(view, member)) await this.retire(view, member);
       }
     } catch (error) {
       // A failed store or a violated invariant ends the process by itself.
       if (!(error instanceof StoreError)) throw error;
       this.deps.logger.info({ reason: error.message }, 'ended actors were not retired');
     } finally {
-      if (!this.task.isStopped) this.start(calls);
+      if (!this.task.isStopped) this.start();
     }
   }
 
@@ -150,24 +136,17 @@ export class Retirements {
     return state.members.every(({ id, state: is }) => is === 'active' && (id === self || detector.isUp(id, nowMs)));
   }
 
-  private async retire(
-    calls: Calls,
-    view: MembershipView,
-    { number: member, grant: incarnation, id }: Member,
-  ): Promise<void> {
+  private async retire(view: MembershipView, { number: member, grant: incarnation, id }: Member): Promise<void> {
     const { logger } = this.deps;
-    const all = await this.collectAgreement(calls, view, {
-      member,
-      floor: logIndex(incarnation - 1),
-      entries: undefined,
-    });
+    const previous = { member, floor: logIndex(incarnation - 1) };
+    const all = await this.collectAgreement(view, { ...previous, entries: undefined });
     if (all === undefined) return;
-    const within = withinBytes({ member, floor: logIndex(incarnation - 1), entries: all }, ENTRIES_BYTES_MAX);
+    const within = withinBytes({ ...previous, entries: all }, ENTRIES_BYTES_MAX);
     if (within === undefined)
       return logger.info({ member: id }, 'an ended actor was not retired: its entries are too large');
     const { floor, entries } = within;
     for (const promise of [entries, undefined]) {
-      const current = await this.collectAgreement(calls, view, { member, floor, entries: promise });
+      const current = await this.collectAgreement(view, { member, floor, entries: promise });
       if (current === undefined || !equalPartitionDots(current, entries) || this.task.isStopped) return;
     }
     const lives = view.state.members.map((one) => ({ member: one.number, grant: one.grant }));
@@ -176,20 +155,16 @@ export class Retirements {
   }
 
   /** The actors' writes that all owners have. Undefined if owners differ, a hint has more, or a member is silent. */
-  private async collectAgreement(
-    calls: Calls,
-    view: MembershipView,
-    request: RetirementRequest,
-  ): Promise<PartitionDots | undefined> {
+  private async collectAgreement(view: MembershipView, request: RetirementRequest): Promise<PartitionDots | undefined> {
     const { members, ownership } = view.state;
     if (this.task.isStopped) return undefined;
     const out = new ByteWriter();
     writeRetirementRequest(out, request);
-    const replies = await queryMembers({ self: this.deps.self, calls }, members, {
+    const replies = await queryMembers(this.deps, members, {
       method: RETIREMENT,
       body: out.view(),
       withinMs: CALL_MS,
-      own: () => this.handle(request),
+      own: () => handleRetirement(this.deps, request),
       read: (body) => tryDecode(() => readRetirementReply(body)),
     });
     const writes = new Map<MemberNumber, RetiringDots>();
@@ -219,11 +194,19 @@ function hasRestarted({ state }: MembershipView, { number, grant: incarnation, s
   return retired === undefined ? starts.length > 1 || raft !== firstRaftId(number) : incarnation > retired.floor + 1;
 }
 
-/**
- * Replies with a consistent state: after the promise has taken effect, and once both are flushed (rule
- * sync-flushed-only).
- */
-export async function handleRetirement(deps: HandlerDeps, request: RetirementRequest): Promise<RetirementReply> {
+export function retirementHandler(deps: RetirementHandlerDeps): RequestHandler {
+  return async (body, request) => {
+    const out = new ByteWriter();
+    writeRetirementReply(out, await handleRetirement(deps, readRetirementRequest(body)));
+    request.reply(out.view());
+  };
+}
+
+/** The member's side. It replies once its promise and the reported writes are flushed (rule sync-flushed-only). */
+export async function handleRetirement(
+  deps: RetirementHandlerDeps,
+  request: RetirementRequest,
+): Promise<RetirementReply> {
   const { self, store, hints, previous, permissions } = deps;
   const view = deps.currentView();
   if (view === undefined) return rejected('the cluster state is not known yet');
@@ -237,7 +220,8 @@ export async function handleRetirement(deps: HandlerDeps, request: RetirementReq
     .map((partition) => [partition, restrictedTo(store.causalClock(partition), member, floor)] as const)
     .filter(([, dots]) => dots.length > 0);
   const inHints = hintedDots(hints, member, floor);
-  // Hints that remain unreadable are ignored in the end: their writes reach no node, or are rejected.
+  // An unreadable hint may have writes of these actors, so the retirement waits while the error may be temporary.
+  // After that it is safe to ignore the hint: if it is ever read again, the owners reject its writes.
   if (hints.damaged.mayBeReadLater) return rejected('hints that cannot be read now');
   await store.durable(store.lastSequence, 'flush');
   return { kind: 'writes', epoch: view.epoch, incarnation, inClocks: new Map(inClocks), inHints };
@@ -245,7 +229,7 @@ export async function handleRetirement(deps: HandlerDeps, request: RetirementReq
 
 /** Why this node cannot report on these actors now. */
 function retirementProblem(
-  { self, hints, permissions, hasAllData }: HandlerDeps,
+  { self, hints, permissions, hasAllData }: RetirementHandlerDeps,
   view: MembershipView,
   { member, floor }: RetirementRequest,
 ): string | undefined {
@@ -287,7 +271,7 @@ export function readRetirementRequest(source: ByteReader): RetirementRequest {
 const REJECTED = 0;
 const WRITES = 1;
 
-export function writeRetirementReply(out: ByteWriter, reply: RetirementReply): void {
+function writeRetirementReply(out: ByteWriter, reply: RetirementReply): void {
   if (reply.kind === 'refused') {
     out.u8(REJECTED).string(reply.reason);
     return;

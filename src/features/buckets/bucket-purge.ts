@@ -1,37 +1,20 @@
-import type { Clock, Logger, Store } from '../../contracts/ports.ts';
 import { waitsFor } from '../../core/cluster/bucket-deletion.ts';
 import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
-import {
-  type Epoch,
-  type NodeId,
-  type ObjectKey,
-  objectKey,
-  type Partition,
-  partition as partitionAt,
-} from '../../core/ids.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
+import { type Epoch, type ObjectKey, objectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import type { Permissions } from '../../membership/permissions.ts';
+import type { RepairDeps } from '../../repair/repair-deps.ts';
 import { keyPrefixesOf } from '../../replica/deleted-buckets.ts';
-import type { HintStore } from '../../replica/hints/hint-store.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
-import type { Replicas } from '../../replica/replicas.ts';
-import type { PacedJob, Pacer } from '../../scheduling/pacer.ts';
+import type { PacedJob } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import type { KeyHistories } from '../linearizable/acceptor/key-histories.ts';
 import type { PromiseStore } from '../linearizable/acceptor/promise-store.ts';
 
-export interface BucketPurgeDeps {
-  readonly self: NodeId;
-  readonly store: Store;
-  readonly replicas: Replicas;
-  readonly hints: HintStore;
+export interface BucketPurgeDeps
+  extends RepairDeps<'self' | 'store' | 'replicas' | 'hints' | 'clock' | 'pacer' | 'logger' | 'currentView'> {
   readonly promises: PromiseStore;
   readonly histories: KeyHistories;
   readonly permissions: Pick<Permissions, 'actor'>;
-  readonly clock: Clock;
-  readonly pacer: Pacer;
-  readonly logger: Logger;
-  readonly currentView: () => MembershipView | undefined;
   /** Tells the metadata group that this node holds nothing of the bucket. Errors: no-leader, conflict. */
   readonly report: (deletion: RunningDeletion) => Promise<void>;
 }
@@ -77,7 +60,7 @@ export class BucketPurge {
     this.task.stop();
   }
 
-  /** Those that wait for this node, or for nobody since a member was removed. */
+  /** The deletions that wait for this node. One that waited only for a removed member needs any report to end. */
   private dueDeletions(): readonly RunningDeletion[] {
     const { self, currentView } = this.deps;
     const state = currentView()?.state;
@@ -87,7 +70,7 @@ export class BucketPurge {
     });
   }
 
-  /** Takes one step of one deletion. Only while that is running can no key belong to a new bucket. */
+  /** Takes one step. It checks each time that the deletion still runs: afterwards, keys may belong to a new bucket. */
   private run(): void {
     const { permissions, store, clock } = this.deps;
     const due = this.dueDeletions();

@@ -4,11 +4,15 @@ import { type DotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../core/ids.ts';
 import { AntiEntropy } from '../../repair/anti-entropy/anti-entropy.ts';
 import { CausalStability } from '../../repair/anti-entropy/causal-stability.ts';
-import { ContentChecks } from '../../repair/anti-entropy/content-repair.ts';
+import { ContentChecks } from '../../repair/anti-entropy/content-checks.ts';
 import { ContentScan } from '../../repair/anti-entropy/content-scan.ts';
 import { InSyncPeers } from '../../repair/anti-entropy/in-sync-peers.ts';
-import { syncHandlers } from '../../repair/anti-entropy/sync-handlers.ts';
-import { SYNC_LIMITS } from '../../repair/anti-entropy/sync-messages.ts';
+import { COMPARE, compareHandler } from '../../repair/anti-entropy/messages/compare.ts';
+import type { SyncHandlerDeps } from '../../repair/anti-entropy/messages/handler-deps.ts';
+import { missingHandler, SEND_MISSING } from '../../repair/anti-entropy/messages/missing.ts';
+import { SYNC_LIMITS } from '../../repair/anti-entropy/messages/sent-keys.ts';
+import { SYNC, syncHandler } from '../../repair/anti-entropy/messages/sync.ts';
+import { CHECK_UNCHANGED, unchangedHandler } from '../../repair/anti-entropy/messages/unchanged.ts';
 import { HintedHandoff } from '../../repair/hinted-handoff/hinted-handoff.ts';
 import { OwnershipSteps } from '../../repair/rebalancing/ownership-steps.ts';
 import { Expiry } from '../../replica/expiry/expiry.ts';
@@ -86,7 +90,7 @@ export function createRepairLayer(
     inSync,
   });
   const handoff = new HintedHandoff({ ...common, calls, hints, ingest });
-  const handlers = syncHandlers({
+  const handlerDeps: SyncHandlerDeps = {
     ...common,
     ...sync,
     replicas,
@@ -94,8 +98,11 @@ export function createRepairLayer(
     retirements: () => membership.view?.state.retirements.values() ?? [],
     hasIncarnation: () => permissions.actor !== undefined,
     noteInSync: (peer) => antiEntropy.noteInSync(peer),
-  });
-  for (const [method, handler] of handlers) calls.serve(method, handler);
+  };
+  calls.serve(SYNC, syncHandler(handlerDeps));
+  calls.serve(CHECK_UNCHANGED, unchangedHandler(handlerDeps));
+  calls.serve(SEND_MISSING, missingHandler(handlerDeps));
+  calls.serve(COMPARE, compareHandler(handlerDeps));
   const incoming = () => incomingTransfers({ ...common, replicas, steps });
   return { expiry, antiEntropy, handoff, incoming };
 }

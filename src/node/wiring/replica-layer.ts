@@ -38,7 +38,7 @@ export function createReplicaLayer(base: NodeBase, hooks: Hooks) {
     config.limits.hintBytes,
     logger,
     (...change) => fallback.hintChanged(...change),
-    (partition, dots) => recovery.hasStrays(partition, dots),
+    (partition, dots) => recovery.previous.hasStrays(partition, dots),
   );
   const fallback: Fallback = new Fallback({ store, hints, replicas, versions });
   const recovery: Recovery = new Recovery({
@@ -53,7 +53,7 @@ export function createReplicaLayer(base: NodeBase, hooks: Hooks) {
   const admit = admission({
     ...common,
     ownership: replicas.ownership,
-    checkIncarnation: (write) => recovery.check(write),
+    checkIncarnation: (write) => recovery.previous.check(write),
   });
   const ingest = writeIngester({ ...common, replicas, admit });
   const summaries = new KeySummaries({ ...common, ...data, hints, admit, peerClocks: membership.peerClocks });

@@ -1,14 +1,24 @@
+/**
+ * Anti-entropy (Dynamo 4.7): the owners of a partition compare their replicas in the background, so that they converge
+ * even if a hint is lost and nobody reads the key.
+ *
+ * Dynamo finds differences with Merkle trees. Here, as in DottedDB, each write has a unique *dot*, and each replica has
+ * a *clock*: the set of all dots that it has seen. The difference of two clocks is exactly the missing writes. Each
+ * owner pulls those for itself, at the rate at which it can store them.
+ *
+ * This file decides when to sync, and `./sync-session.ts` runs one sync. The other half, in which the peer replies, is
+ * in `./messages/`. The same syncs fill a new owner, and a node that has lost its data.
+ */
+
 import { type Clock, type Random, sleep } from '../../contracts/ports.ts';
 import type { NodeId, Partition } from '../../core/ids.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
-import type { CausalStability } from './causal-stability.ts';
 import { isSameSyncPoint, type SyncPoint } from './in-sync-peers.ts';
 import { runOrLog, SyncSession, type SyncSessionDeps } from './sync-session.ts';
 
-export interface AntiEntropyOptions extends Omit<SyncSessionDeps, 'isAwaited'> {
+export interface AntiEntropyDeps extends SyncSessionDeps {
   readonly random: Random;
-  readonly stability: CausalStability;
   /** Work that belongs to each round: see `src/recovery/recovery.ts`. */
   readonly recovery: { pruneRetired(): void; restoreDamaged(): Promise<void> };
 }
@@ -28,8 +38,7 @@ const STRIPPED_PER_STEP = 50;
 const STRIP_PACE = { pauseMs: 2 };
 
 /**
- * Anti-entropy: synchronizes this node with the other owners, by a sync with each of them every few seconds
- * ({@link SyncSession}). Each owner pulls for itself, at the rate at which it can store the data.
+ * Runs a round every few seconds: syncs with the owners that are due, and then the work that waits for syncs.
  *
  * Nothing happens before this node has its incarnation: its folder may be an older copy, which must be examined before
  * anything is compared with it (rule agreed-retirement).
@@ -44,22 +53,18 @@ export class AntiEntropy {
   /** The state at the last complete cleanup. */
   private cleanedAt: SyncPoint | undefined;
 
-  constructor(private readonly options: AntiEntropyOptions) {
-    this.peers = new SyncSchedule(options.clock, options.random);
-    this.task = new PeriodicTask(options.clock, () => {
+  constructor(private readonly deps: AntiEntropyDeps) {
+    this.peers = new SyncSchedule(deps.clock, deps.random);
+    this.task = new PeriodicTask(deps.clock, () => {
       this.running = this.run().finally(() => {
         this.running = undefined;
         this.schedule();
       });
     });
-    const isAwaited = () => options.stability.isAwaited;
-    this.session = new SyncSession(
-      { ...options, isAwaited },
-      {
-        complete: (peer) => this.peers.noteReplied(peer),
-        notReady: (peer) => this.connected(peer),
-      },
-    );
+    this.session = new SyncSession(deps, {
+      complete: (peer) => this.peers.noteReplied(peer),
+      notReady: (peer) => this.connected(peer),
+    });
   }
 
   get rounds(): number {
@@ -78,8 +83,8 @@ export class AntiEntropy {
   async stop(): Promise<void> {
     this.task.stop();
     this.session.stop();
-    this.options.scan.stop();
-    this.options.steps.stop();
+    this.deps.scan.stop();
+    this.deps.steps.stop();
     await this.running;
     await Promise.all(this.slow.values());
   }
@@ -92,33 +97,33 @@ export class AntiEntropy {
 
   /** The peer's own request has shown that nothing differs. That saves a sync, unless something waits for one. */
   noteInSync(peer: NodeId): void {
-    if (!this.isUrgent && !this.options.stability.isAwaited) this.peers.noteInSync(peer);
+    if (!this.isUrgent && !this.deps.stability.isAwaited) this.peers.noteInSync(peer);
   }
 
   /** Call it when the cluster state has changed: there may be partitions to fetch or to hand over. */
   viewChanged(): void {
-    if (!this.options.steps.isDue) return;
+    if (!this.deps.steps.isDue) return;
     this.peers.expedite();
     this.schedule();
   }
 
   /** Whether partitions wait for syncs: after a loss of data, or because they change their owners. */
   private get isUrgent(): boolean {
-    return !this.options.catchUp.isDone || this.options.steps.isDue;
+    return !this.deps.catchUp.isDone || this.deps.steps.isDue;
   }
 
   private schedule(): void {
     if (this.task.isStopped || this.running !== undefined) return;
-    const { clock } = this.options;
+    const { clock } = this.deps;
     this.task.runAfter(this.hasIncarnation ? Math.max(0, this.peers.nextMs - clock.monotonicMs()) : STARTUP_POLL_MS);
   }
 
   private get hasIncarnation(): boolean {
-    return this.options.permissions.actor !== undefined;
+    return this.deps.permissions.actor !== undefined;
   }
 
   private async run(): Promise<void> {
-    const { currentView, self, scan, recovery } = this.options;
+    const { currentView, self, scan, recovery } = this.deps;
     if (!this.hasIncarnation) return;
     try {
       await scan.run(currentView()?.partitionsOf(self) ?? []);
@@ -126,7 +131,7 @@ export class AntiEntropy {
       recovery.pruneRetired();
       await this.syncWith(this.duePeers());
       if (this.task.isStopped) return;
-      await this.options.steps.run();
+      await this.deps.steps.run();
       if (this.task.isStopped) return;
       recovery.pruneRetired();
       await recovery.restoreDamaged();
@@ -143,17 +148,17 @@ export class AntiEntropy {
   private duePeers(): readonly NodeId[] {
     const { partners } = this;
     const due = this.peers.take(partners, this.isUrgent ? CATCH_UP_ROUND_MS : ROUND_MS);
-    return this.options.catchUp.isDone ? due : [...new Set([...partners, ...due])];
+    return this.deps.catchUp.isDone ? due : [...new Set([...partners, ...due])];
   }
 
   private get partners(): readonly NodeId[] {
-    const { self, currentView } = this.options;
+    const { self, currentView } = this.deps;
     return currentView()?.partnersOf(self) ?? [];
   }
 
   /** The owners that came back, or got their incarnation, while this node fetches what it has lost. */
   private readonly latePeers = (replied: readonly NodeId[]): readonly NodeId[] => {
-    if (this.options.catchUp.isDone) return [];
+    if (this.deps.catchUp.isDone) return [];
     return this.peers.takeDue(
       this.partners.filter((peer) => !replied.includes(peer)),
       CATCH_UP_ROUND_MS,
@@ -166,14 +171,14 @@ export class AntiEntropy {
    * adopt-clock-last).
    */
   private async syncWith(peers: readonly NodeId[]): Promise<void> {
-    if (!this.options.steps.isDue) {
+    if (!this.deps.steps.isDue) {
       await this.session.run(peers, this.latePeers);
       return;
     }
     for (const peer of peers) {
       if (!this.slow.has(peer)) this.slow.set(peer, this.syncInBackground(peer));
     }
-    await Promise.race([Promise.all(this.slow.values()), sleep(this.options.clock, SLOW_MS)]);
+    await Promise.race([Promise.all(this.slow.values()), sleep(this.deps.clock, SLOW_MS)]);
   }
 
   private async syncInBackground(peer: NodeId): Promise<void> {
@@ -188,12 +193,12 @@ export class AntiEntropy {
 
   /** Rethrows other errors: a broken store or invariant stops the process. */
   private warn(error: unknown): void {
-    this.options.logger.warn({ reason: storeErrorOf(error).message }, 'an exchange with other owners failed');
+    this.deps.logger.warn({ reason: storeErrorOf(error).message }, 'an exchange with other owners failed');
   }
 
-  /** Drops what was only needed until clocks had grown, the settings were known, or the other owners had a write. */
+  /** Drops contexts that the clocks now cover, siblings that have lost, and dot log entries that all owners have. */
   private async cleanUp(): Promise<void> {
-    const { replicas, currentView, self, logger, inSync } = this.options;
+    const { replicas, currentView, self, logger, inSync } = this.deps;
     const view = currentView();
     if (view === undefined) return;
     this.session.endCatchUp(view);
@@ -220,7 +225,7 @@ export class AntiEntropy {
    * runs in steps, and waits until the pull is complete: before that, the clock has gaps.
    */
   private async strip(partition: Partition): Promise<void> {
-    const { replicas, pacer } = this.options;
+    const { replicas, pacer } = this.deps;
     if (replicas.of(partition).pull !== undefined) return;
     const job = pacer.job(STRIP_PACE);
     for (let keys = 0; keys < STRIPPED_PER_ROUND && !this.task.isStopped; keys += STRIPPED_PER_STEP) {
@@ -230,6 +235,7 @@ export class AntiEntropy {
   }
 }
 
+/** When the next sync with each peer is due. Intervals have jitter, so that nodes do not all sync at the same time. */
 class SyncSchedule {
   private readonly dueMs = new Map<NodeId, number>();
   /** Peers that have shown their clocks of all common partitions over the current connection. */
@@ -253,7 +259,7 @@ class SyncSchedule {
     this.replied.add(peer);
   }
 
-  /** One request is enough for two equal nodes, once this node has synced with the peer over this connection. */
+  /** The peer's sync replaces this node's, unless this node has yet to see the peer's clocks since it reconnected. */
   noteInSync(peer: NodeId): void {
     if (this.replied.has(peer)) this.postpone(peer, ROUND_MS);
   }

@@ -1,20 +1,19 @@
 import type { Clock } from '../../contracts/ports.ts';
 import { hasDot } from '../../core/causality/dot-set.ts';
 import { timestampMs } from '../../core/causality/timestamp.ts';
-import type { NodeId, Partition } from '../../core/ids.ts';
+import type { Partition } from '../../core/ids.ts';
 import type { IsStable } from '../../core/kinds/kind.ts';
 import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { HintStore } from '../../replica/hints/hint-store.ts';
 import type { PeerReplica } from '../../replica/partition/peer-replica.ts';
 import type { Replicas } from '../../replica/replicas.ts';
+import type { RepairDeps } from '../repair-deps.ts';
 
-export interface StabilityDeps {
-  readonly self: NodeId;
+export interface StabilityDeps extends RepairDeps<'self' | 'currentView'> {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** The wall clock that most nodes agree on. */
   readonly nowMs: () => number;
-  readonly currentView: () => MembershipView | undefined;
   readonly detector: Pick<FailureDetector, 'hintlessSinceMs'>;
   readonly hints: Pick<HintStore, 'emptySinceMs'>;
   readonly replicas: Pick<Replicas, 'of'>;

@@ -7,7 +7,7 @@ import { syncView } from '../../admin/sync-view.ts';
 import { memberNumber, type NodeId, nodeId, partition } from '../../core/ids.ts';
 import { MembershipView } from '../../membership/membership-view.ts';
 import type { Replicas } from '../../replica/replicas.ts';
-import { CONTENT_CORRUPT, CONTENT_DIFFERS, ContentChecks } from './content-repair.ts';
+import { CONTENT_CORRUPT, CONTENT_DIFFERS, ContentChecks } from './content-checks.ts';
 
 const n3 = nodeId('n3');
 const p = partition(2);

@@ -10,8 +10,8 @@
  * 4. What still differs after that is reported as corrupt.
  */
 
-import { type Clock, type Logger, sleep } from '../../contracts/ports.ts';
-import { backoffMs } from '../../core/backoff.ts';
+import { sleep } from '../../contracts/ports.ts';
+import { ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { formatDot } from '../../core/causality/dot.ts';
 import { equalDotSets } from '../../core/causality/dot-set.ts';
 import { keyOf, type NodeId, type ObjectKey, type Partition } from '../../core/ids.ts';
@@ -19,129 +19,10 @@ import type { MembershipView } from '../../membership/membership-view.ts';
 import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
-import type { Mismatch } from '../../replica/partition/peer-replica.ts';
-import type { Replicas } from '../../replica/replicas.ts';
+import type { ContentChecks } from './content-checks.ts';
 import type { ContentScan } from './content-scan.ts';
-import { type PullDeps, PullThrottle, requestCompare, STEPS_MAX } from './partition-pull.ts';
-import type { CompareReply } from './sync-messages.ts';
-
-export interface ContentChecksOptions {
-  readonly self: NodeId;
-  readonly replicas: Pick<Replicas, 'of' | 'all'>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly currentView: () => MembershipView | undefined;
-}
-
-export const CONTENT_DIFFERS = 'a partition differs from another owner although the clocks are equal';
-export const CONTENT_CORRUPT = 'a partition is corrupt: repairs do not mend it';
-
-/** Some differences are writes in flight: only what was found twice is repaired (rule no-idle-repair). */
-const CHECKS_MIN = 2;
-/** After this many unsuccessful repairs it counts as corruption. By then the peer has repaired its replica too. */
-const REPAIRS_MIN = 2;
-/** The pause between two repairs of the same mismatch. It doubles twice with each repair. */
-const BACKOFF = { firstMs: 10_000, maxMs: 3_600_000 };
-const POSTPONE_MS = 5000;
-
-/** Tracks which partitions differ from another owner's although the clocks are equal, and schedules their repairs. */
-export class ContentChecks {
-  /** Since the start: hashes compared, differences confirmed, repairs completed. */
-  readonly counts = { compared: 0, mismatches: 0, repairs: 0 };
-
-  constructor(private readonly options: ContentChecksOptions) {}
-
-  /**
-   * The hash of the partition's contents, if it may be compared with that of an owner whose clock is equal.
-   *
-   * Before a restart this node may have stopped while it merged what another owner had. Its keys then reflect writes
-   * that its clock lacks, and nothing shows which. So it must first have caught up with every other owner since the
-   * start.
-   */
-  hashOf(partition: Partition): number | undefined {
-    const { self, replicas, currentView } = this.options;
-    const replica = replicas.of(partition);
-    const owners = currentView()?.allOwnersOf(partition) ?? [];
-    const isCaughtUp = owners.every(({ id }) => id === self || replica.peer(id).completedSync !== undefined);
-    return isCaughtUp ? replica.contentHash() : undefined;
-  }
-
-  compared(peer: NodeId, partition: Partition, isSame: boolean): void {
-    this.counts.compared++;
-    const { clock, logger } = this.options;
-    const other = this.options.replicas.of(partition).peer(peer);
-    if (isSame) {
-      if (isConfirmed(other.mismatch)) logger.info({ peer, partition }, 'the contents of a partition agree again');
-      other.mismatch = undefined;
-    } else if (other.mismatch !== undefined) {
-      this.differsAgain(peer, partition, other.mismatch);
-    } else {
-      const nowMs = clock.monotonicMs();
-      other.mismatch = {
-        sinceMs: nowMs,
-        detections: 1,
-        repairs: 0,
-        detectionsSinceRepair: 0,
-        dueMs: nowMs,
-        isCorrupt: false,
-      };
-      logger.debug({ peer, partition }, 'a partition seems to differ from another owner');
-    }
-  }
-
-  /** Partitions that differ from the peer and are to be repaired now. */
-  due(peer: NodeId): readonly Partition[] {
-    const nowMs = this.options.clock.monotonicMs();
-    const isDue = (mismatch: Mismatch | undefined): boolean => isConfirmed(mismatch) && mismatch.dueMs <= nowMs;
-    return [...this.options.replicas.all()]
-      .filter(({ knownPeers }) => isDue(knownPeers.get(peer)?.mismatch))
-      .map(({ partition }) => partition);
-  }
-
-  repaired(peer: NodeId, partition: Partition): void {
-    this.counts.repairs++;
-    const { mismatch } = this.options.replicas.of(partition).peer(peer);
-    if (mismatch === undefined) return;
-    const retryMs = backoffMs(BACKOFF, 2 * mismatch.repairs);
-    mismatch.repairs++;
-    mismatch.detectionsSinceRepair = 0;
-    mismatch.dueMs = this.options.clock.monotonicMs() + retryMs;
-  }
-
-  postpone(peer: NodeId, partition: Partition): void {
-    const { mismatch } = this.options.replicas.of(partition).peer(peer);
-    if (mismatch !== undefined) mismatch.dueMs = this.options.clock.monotonicMs() + POSTPONE_MS;
-  }
-
-  /** The number of partitions that cannot be compared now: not scanned, not caught up, or ahead of their clock. */
-  get unknown(): number {
-    const { self, currentView } = this.options;
-    const owned = currentView()?.partitionsOf(self) ?? [];
-    return owned.filter((partition) => this.hashOf(partition) === undefined).length;
-  }
-
-  get corrupt(): number {
-    const all = [...this.options.replicas.all()].flatMap(({ knownPeers }) => [...knownPeers.values()]);
-    return all.filter(({ mismatch }) => mismatch?.isCorrupt).length;
-  }
-
-  private differsAgain(peer: NodeId, partition: Partition, mismatch: Mismatch): void {
-    mismatch.detections++;
-    mismatch.detectionsSinceRepair++;
-    if (mismatch.detections === CHECKS_MIN) {
-      this.counts.mismatches++;
-      this.options.logger.error({ peer, partition }, CONTENT_DIFFERS);
-    }
-    const { repairs, detectionsSinceRepair, isCorrupt } = mismatch;
-    if (repairs < REPAIRS_MIN || detectionsSinceRepair < CHECKS_MIN || isCorrupt) return;
-    mismatch.isCorrupt = true;
-    this.options.logger.error({ peer, partition, repairs }, CONTENT_CORRUPT);
-  }
-}
-
-export function isConfirmed(mismatch: Mismatch | undefined): mismatch is Mismatch {
-  return mismatch !== undefined && mismatch.detections >= CHECKS_MIN;
-}
+import { COMPARE, type CompareReply, readCompareReply, writeCompareRequest } from './messages/compare.ts';
+import { PULL_CALL_MS, type PullDeps, PullThrottle, STEPS_MAX } from './partition-pull.ts';
 
 export interface ContentRepairDeps extends Omit<PullDeps, 'self' | 'catchUp'> {
   readonly contents: ContentChecks;
@@ -256,9 +137,11 @@ export class ContentRepair {
     }
   }
 
-  private requestPage(after: ObjectKey | undefined): Promise<CompareReply | undefined> {
-    // The clock has the dots of lost versions as well, so the peer must omit none.
-    const request = { epoch: this.view.epoch, partition: this.partition, after, withAllVersions: true };
-    return requestCompare(this.deps.calls, this.peer, request);
+  private async requestPage(after: ObjectKey | undefined): Promise<CompareReply | undefined> {
+    // The peer would omit the versions whose dots are in this node's clock, and the lost ones are among those.
+    const out = new ByteWriter();
+    writeCompareRequest(out, { epoch: this.view.epoch, partition: this.partition, after, withAllVersions: true });
+    const outcome = await this.deps.calls.request(this.peer, COMPARE, out.view(), PULL_CALL_MS);
+    return outcome.kind === 'reply' ? tryDecode(() => readCompareReply(outcome.body)) : undefined;
   }
 }

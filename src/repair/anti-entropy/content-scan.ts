@@ -1,30 +1,23 @@
-import type { Clock, Logger, Recount, Store, StoredObject } from '../../contracts/ports.ts';
+import type { Recount, StoredObject } from '../../contracts/ports.ts';
 import { backoffMs } from '../../core/backoff.ts';
 import { tryDecode } from '../../core/bytes.ts';
 import { decodeContainer } from '../../core/causality/container.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { bucketOf, keyOf, type ObjectKey, type Partition } from '../../core/ids.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Permissions } from '../../membership/permissions.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
-import type { Replicas } from '../../replica/replicas.ts';
-import type { Pacer } from '../../scheduling/pacer.ts';
+import type { RepairDeps } from '../repair-deps.ts';
 
-export interface ContentScanOptions {
-  readonly store: Store;
-  readonly replicas: Replicas;
-  readonly clock: Clock;
-  readonly pacer: Pacer;
-  readonly logger: Logger;
+export interface ContentScanDeps
+  extends RepairDeps<'store' | 'replicas' | 'clock' | 'pacer' | 'logger' | 'currentView'> {
   readonly keys: number;
   readonly permissions: Pick<Permissions, 'actor'>;
-  readonly currentView: () => MembershipView | undefined;
 }
 
 const STEP_BYTES = 1 << 20;
 const PACE = { pauseMs: 2 };
-/** The scan then yields to syncs with other owners, and continues in the next round. */
+/** After this time the scan yields to syncs with other owners, and continues in the next round. */
 const TIME_SLICE_MS = 1000;
 /** Scrubbing: at this interval the next partition is read again, to detect what has vanished from the disk. */
 const RESCAN_MS = 600_000;
@@ -34,7 +27,7 @@ const BACKOFF = { firstMs: 5000, maxMs: RESCAN_MS };
 export const CONTENT_MISMATCH = 'what is stored of a partition is not what was written';
 export const COUNTS_CORRECTED = 'the counts of keys and bytes in a partition were wrong, and have been corrected';
 
-/** One scan of a partition. The keys up to `passed` have been read. */
+/** One scan of a partition. The keys up to `lastKey` have been read. */
 interface Pass {
   readonly partition: Partition;
   readonly recount: Recount | undefined;
@@ -46,7 +39,7 @@ interface Pass {
 export class ContentScan {
   /** Continues in the next round. Writes meanwhile are either in its hash or still ahead of it. */
   private interrupted: Pass | undefined;
-  /** Each scan cancels the previous one of its partition, which has one count at a time. */
+  /** Each scan cancels the previous one of its partition, because the store keeps only one recount of it. */
   private readonly latest = new Map<Partition, Pass>();
   /** The partitions whose last scan has failed. */
   private readonly retries = new Map<Partition, { readonly atMs: number; readonly count: number }>();
@@ -55,8 +48,8 @@ export class ContentScan {
   private rescans = 0;
   mismatches = 0;
 
-  constructor(private readonly options: ContentScanOptions) {
-    this.rescanAtMs = options.clock.monotonicMs() + RESCAN_MS;
+  constructor(private readonly deps: ContentScanDeps) {
+    this.rescanAtMs = deps.clock.monotonicMs() + RESCAN_MS;
   }
 
   stop(): void {
@@ -65,7 +58,7 @@ export class ContentScan {
 
   /** Scans, for one time slice, the partitions not read since the start, and periodically one of the others. */
   async run(partitions: readonly Partition[]): Promise<void> {
-    const { clock } = this.options;
+    const { clock } = this.deps;
     const endMs = clock.monotonicMs() + TIME_SLICE_MS;
     while (!this.isStopped && clock.monotonicMs() < endMs) {
       const pass = this.interrupted ?? this.beginNext(partitions);
@@ -85,7 +78,7 @@ export class ContentScan {
   }
 
   private isDue(partition: Partition): boolean {
-    const { replicas, store, clock } = this.options;
+    const { replicas, store, clock } = this.deps;
     const replica = replicas.of(partition);
     if (replica.scan === 'due') return true;
     const retry = this.retries.get(partition);
@@ -95,17 +88,17 @@ export class ContentScan {
   }
 
   private dueAgain(partitions: readonly Partition[]): Partition | undefined {
-    const nowMs = this.options.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     if (nowMs < this.rescanAtMs || partitions.length === 0) return undefined;
     this.rescanAtMs = nowMs + RESCAN_MS;
     return partitions[this.rescans++ % partitions.length];
   }
 
   private begin(partition: Partition): Pass {
-    const replica = this.options.replicas.of(partition);
+    const replica = this.deps.replicas.of(partition);
     if (replica.scan === 'due') replica.scan = 'begun';
     replica.content.beginScan();
-    const pass = { partition, recount: this.options.store.recount(partition), lastKey: undefined, isIntact: true };
+    const pass = { partition, recount: this.deps.store.recount(partition), lastKey: undefined, isIntact: true };
     this.latest.set(partition, pass);
     return pass;
   }
@@ -117,8 +110,8 @@ export class ContentScan {
       if (!(await this.scanUntil(pass, endMs))) this.interrupted = pass;
     } catch (error) {
       pass.isIntact = false;
-      this.options.replicas.of(partition).content.abortScan();
-      this.options.logger.error(
+      this.deps.replicas.of(partition).content.abortScan();
+      this.deps.logger.error(
         { partition, reason: storeErrorOf(error).message },
         'a partition cannot be looked through',
       );
@@ -138,16 +131,16 @@ export class ContentScan {
   private retryLater(partition: Partition): void {
     const last = this.retries.get(partition);
     // Each restored record starts a scan too. If those doubled the pause, seconds of errors would make it minutes.
-    if (last !== undefined && this.options.clock.monotonicMs() < last.atMs) return;
+    if (last !== undefined && this.deps.clock.monotonicMs() < last.atMs) return;
     const count = last === undefined ? 0 : last.count + 1;
-    this.retries.set(partition, { atMs: this.options.clock.monotonicMs() + backoffMs(BACKOFF, count), count });
+    this.retries.set(partition, { atMs: this.deps.clock.monotonicMs() + backoffMs(BACKOFF, count), count });
   }
 
   /** Returns false if the time is up. The last read and the end are one step, or a write between them is missed. */
   private async scanUntil(pass: Pass, endMs: number): Promise<boolean> {
-    const { store, clock, keys, replicas } = this.options;
+    const { store, clock, keys, replicas } = this.deps;
     const { partition } = pass;
-    const job = this.options.pacer.job(PACE);
+    const job = this.deps.pacer.job(PACE);
     for (;;) {
       if (this.latest.get(partition) !== pass) return true;
       const found = store.scan(partition, pass.lastKey, keys, STEP_BYTES);
@@ -166,18 +159,18 @@ export class ContentScan {
     const replica = replicas.of(partition);
     // The scan is due again if the replica was dropped meanwhile, or if a damaged record was restored.
     if (replica.scan === 'begun') replica.scan = 'done';
-    if (pass.isIntact && pass.recount?.end() === 'corrected') this.options.logger.warn({ partition }, COUNTS_CORRECTED);
+    if (pass.isIntact && pass.recount?.end() === 'corrected') this.deps.logger.warn({ partition }, COUNTS_CORRECTED);
     if (!pass.isIntact) replica.content.abortScan();
     else if (!replica.content.endScan()) {
       this.mismatches++;
-      this.options.logger.error({ partition }, CONTENT_MISMATCH);
+      this.deps.logger.error({ partition }, CONTENT_MISMATCH);
     }
     return true;
   }
 
   /** Deletes values that a restore has brought back into a linearizable bucket. */
   private purgeIfObsolete(partition: Partition, { key, object }: StoredObject): void {
-    const { currentView, permissions, replicas } = this.options;
+    const { currentView, permissions, replicas } = this.deps;
     const state = permissions.actor === undefined ? undefined : currentView()?.state;
     if (state === undefined || object === undefined || consistencyOf(state, bucketOf(key)) !== 'linearizable') return;
     if (predateBucket(state, key, tryDecode(() => decodeContainer(object))?.siblings ?? []))
@@ -187,13 +180,10 @@ export class ContentScan {
   /** Returns false for a damaged record, which must not hide those after it. */
   private note(partition: Partition, key: ObjectKey, object: Uint8Array | undefined): boolean {
     try {
-      this.options.replicas.of(partition).onScanned(key, object);
+      this.deps.replicas.of(partition).onScanned(key, object);
       return true;
     } catch (error) {
-      this.options.logger.error(
-        { partition, key: keyOf(key), reason: storeErrorOf(error).message },
-        'a damaged record',
-      );
+      this.deps.logger.error({ partition, key: keyOf(key), reason: storeErrorOf(error).message }, 'a damaged record');
       return false;
     }
   }

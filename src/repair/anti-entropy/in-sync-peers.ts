@@ -38,7 +38,7 @@ export class InSyncPeers {
     this.since.set(peer, point);
   }
 
-  /** The peer may come back without its folder. */
+  /** Forgets the peer, because it may come back with an empty or older data folder. */
   disconnected(peer: NodeId): void {
     this.since.delete(peer);
   }

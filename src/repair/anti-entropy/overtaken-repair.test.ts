@@ -14,9 +14,10 @@ import { MembershipView } from '../../membership/membership-view.ts';
 import { Replicas } from '../../replica/replicas.ts';
 import { Calls } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { ContentChecks, ContentRepair } from './content-repair.ts';
+import { ContentChecks } from './content-checks.ts';
+import { ContentRepair } from './content-repair.ts';
 import { ContentScan } from './content-scan.ts';
-import { COMPARE, readCompareRequest, writeCompareReply } from './sync-messages.ts';
+import { COMPARE, readCompareRequest, writeCompareReply } from './messages/compare.ts';
 
 const [self, n2, n3] = ['n1', 'n2', 'n3'].map(nodeId) as [NodeId, NodeId, NodeId];
 const at = partition(1);

@@ -16,9 +16,9 @@ import { Replicas } from '../../replica/replicas.ts';
 import { Calls } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import type { Method } from '../../rpc/method.ts';
+import { COMPARE, readCompareRequest, withoutSeen, writeCompareReply } from './messages/compare.ts';
+import { SEND_MISSING, writeMissingReply } from './messages/missing.ts';
 import { PartitionPull, PullThrottle } from './partition-pull.ts';
-import { withoutSeen } from './sync-handlers.ts';
-import { COMPARE, readCompareRequest, SEND_MISSING, writeCompareReply, writeMissingReply } from './sync-messages.ts';
 
 const self = nodeId('n1');
 const peer = nodeId('n2');

@@ -1,5 +1,5 @@
 import { StoreError } from '../../contracts/errors.ts';
-import type { Clock, Logger, Store, StoredObject } from '../../contracts/ports.ts';
+import type { StoredObject } from '../../contracts/ports.ts';
 import { type ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
@@ -10,34 +10,16 @@ import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { FullComparison, PartitionReplica, Pull } from '../../replica/partition/partition-replica.ts';
-import type { Replicas } from '../../replica/replicas.ts';
-import type { Calls } from '../../rpc/calls.ts';
 import type { Method } from '../../rpc/method.ts';
-import type { PacedJob, Pacer } from '../../scheduling/pacer.ts';
-import {
-  COMPARE,
-  type CompareReply,
-  type CompareRequest,
-  type MissingReply,
-  type ReceivedKey,
-  readCompareReply,
-  readMissingReply,
-  SCAN_BYTES,
-  SEND_MISSING,
-  writeCompareRequest,
-  writeMissingRequest,
-} from './sync-messages.ts';
+import type { PacedJob } from '../../scheduling/pacer.ts';
+import type { RepairDeps } from '../repair-deps.ts';
+import { COMPARE, type CompareReply, readCompareReply, SCAN_BYTES, writeCompareRequest } from './messages/compare.ts';
+import { type MissingReply, readMissingReply, SEND_MISSING, writeMissingRequest } from './messages/missing.ts';
+import type { ReceivedKey } from './messages/sent-keys.ts';
 
-export interface PullDeps {
-  readonly self: NodeId;
+export interface PullDeps
+  extends RepairDeps<'self' | 'store' | 'replicas' | 'calls' | 'clock' | 'pacer' | 'logger' | 'currentView'> {
   readonly catchUp: Pick<CatchUp, 'isPending'>;
-  readonly replicas: Replicas;
-  readonly store: Store;
-  readonly calls: Calls;
-  readonly clock: Clock;
-  readonly pacer: Pacer;
-  readonly logger: Logger;
-  readonly currentView: () => MembershipView | undefined;
 }
 
 export interface PullCounts {
@@ -55,16 +37,19 @@ interface Damage {
 /** `incomplete`: nothing was merged, because the peer omitted a version that is missing or unreadable here. */
 type PageProgress = 'merged' | 'partial' | 'incomplete';
 
-const CALL_MS = 10_000;
+export const PULL_CALL_MS = 10_000;
 const SCAN_KEYS = 100;
 /** No partition takes this many steps: the limit ends a loop that a bug has made endless. */
 export const STEPS_MAX = 1_000_000;
 
-/** Fetches what another owner has and this one lacks: by the missing dots, or by comparing all keys. */
+/**
+ * Fetches the writes of one partition that another owner has and this node lacks. Usually the peer looks up their keys
+ * in its dot log. If that no longer reaches back far enough, the two compare all keys.
+ */
 export class PartitionPull implements Pull {
   private readonly throttle = new PullThrottle();
   private readonly job: PacedJob;
-  /** If so, further requests to the peer are useless for now. A rejection, in contrast, concerns one partition. */
+  /** After a timeout, the peer's other partitions are skipped too. A rejection, in contrast, concerns only this one. */
   hasTimedOut = false;
   receivedBytes = 0;
   readonly begunMs: number;
@@ -115,7 +100,7 @@ export class PartitionPull implements Pull {
       if (reply.keys.length === 0) return;
       this.job.beginStep();
       const damage = this.mergeKeys(reply.keys, reply.causalClock);
-      // On a full disk the rest would be sent again with each reply.
+      // Keys that were not merged come again in the next reply, so the pull ends if they are all or the disk is full.
       if (damage !== undefined && (damage.keys === reply.keys.length || damage.error.code === 'disk-full'))
         throw damage.error;
       if (isSubset(reply.causalClock, this.replica.causalClock)) return;
@@ -130,7 +115,7 @@ export class PartitionPull implements Pull {
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
     writeMissingRequest(out, { epoch: this.view.epoch, partition: this.partition, causalClock });
-    return call(this.deps.calls, this.peer, SEND_MISSING, out, readMissingReply, this.noteTimeout);
+    return this.call(SEND_MISSING, out, readMissingReply);
   }
 
   /**
@@ -162,7 +147,8 @@ export class PartitionPull implements Pull {
       if (progress === 'merged' && page.isLast) return true;
       await this.pause(progress === 'partial' ? [] : page.keys);
       if (this.deps.calls.isStopped || this.waitsForSpace) return false;
-      if (progress !== 'partial') page = await this.requestCompare(comparison.lastKey, progress === 'incomplete');
+      if (progress !== 'partial')
+        page = await this.requestCompare(comparison.lastKey, { withAllVersions: progress === 'incomplete' });
     }
     return false;
   }
@@ -218,13 +204,17 @@ export class PartitionPull implements Pull {
     return this.deps.store.scan(this.partition, key, 1).length === 0;
   }
 
-  private readonly noteTimeout = (): void => {
-    this.hasTimedOut = true;
-  };
+  private requestCompare(after: ObjectKey | undefined, { withAllVersions = false } = {}) {
+    const out = new ByteWriter();
+    writeCompareRequest(out, { epoch: this.view.epoch, partition: this.partition, after, withAllVersions });
+    return this.call(COMPARE, out, readCompareReply);
+  }
 
-  private requestCompare(after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply | undefined> {
-    const request = { epoch: this.view.epoch, partition: this.partition, after, withAllVersions };
-    return requestCompare(this.deps.calls, this.peer, request, this.noteTimeout);
+  /** Undefined if the peer rejects the request or does not reply. */
+  private async call<T>(method: Method, out: ByteWriter, read: (body: ByteReader) => T): Promise<T | undefined> {
+    const outcome = await this.deps.calls.request(this.peer, method, out.view(), PULL_CALL_MS);
+    if (outcome.kind === 'failed') this.hasTimedOut = true;
+    return outcome.kind === 'reply' ? tryDecode(() => read(outcome.body)) : undefined;
   }
 
   /**
@@ -264,31 +254,6 @@ export class PartitionPull implements Pull {
     do await this.job.rest(this.throttle.pauseAfter(keys, this.deps.calls));
     while (this.deps.store.isBehind && !this.deps.calls.isStopped);
   }
-}
-
-/** Fetches one page of the peer's replica. Undefined if the peer rejects the request or does not reply. */
-export function requestCompare(
-  calls: Calls,
-  peer: NodeId,
-  request: CompareRequest,
-  onTimeout: () => void = () => {},
-): Promise<CompareReply | undefined> {
-  const out = new ByteWriter();
-  writeCompareRequest(out, request);
-  return call(calls, peer, COMPARE, out, readCompareReply, onTimeout);
-}
-
-async function call<T>(
-  calls: Calls,
-  peer: NodeId,
-  method: Method,
-  out: ByteWriter,
-  read: (body: ByteReader) => T,
-  onTimeout: () => void,
-): Promise<T | undefined> {
-  const outcome = await calls.request(peer, method, out.view(), CALL_MS);
-  if (outcome.kind === 'failed') onTimeout();
-  return outcome.kind === 'reply' ? tryDecode(() => read(outcome.body)) : undefined;
 }
 
 const PAUSE_MS_MIN = 1;

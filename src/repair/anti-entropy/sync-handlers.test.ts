@@ -26,21 +26,23 @@ import { Replicas } from '../../replica/replicas.ts';
 import { IncomingRequest } from '../../rpc/incoming.ts';
 import type { Method } from '../../rpc/method.ts';
 import { InSyncPeers } from './in-sync-peers.ts';
-import { syncHandlers } from './sync-handlers.ts';
 import {
   COMPARE,
   type CompareReply,
-  type MissingReply,
+  compareHandler,
   readCompareReply,
-  readMissingReply,
-  readSyncReply,
-  SEND_MISSING,
-  SYNC,
-  SYNC_LIMITS,
   writeCompareRequest,
+} from './messages/compare.ts';
+import {
+  type MissingReply,
+  missingHandler,
+  readMissingReply,
+  SEND_MISSING,
   writeMissingRequest,
-  writeSyncRequest,
-} from './sync-messages.ts';
+} from './messages/missing.ts';
+import { SYNC_LIMITS } from './messages/sent-keys.ts';
+import { readSyncReply, SYNC, syncHandler, writeSyncRequest } from './messages/sync.ts';
+import { CHECK_UNCHANGED, unchangedHandler } from './messages/unchanged.ts';
 
 const p0 = partition(0);
 const peer = nodeId('n2');
@@ -58,6 +60,13 @@ let nowMs: number;
 
 const digest = (causalClock: DotSet): bigint => BigInt(dotCount(causalClock));
 
+const HANDLERS = new Map([
+  [SYNC, syncHandler],
+  [CHECK_UNCHANGED, unchangedHandler],
+  [SEND_MISSING, missingHandler],
+  [COMPARE, compareHandler],
+]);
+
 interface Queried {
   readonly dotsMax?: number;
 }
@@ -68,7 +77,7 @@ async function query(
   write: (out: ByteWriter) => void,
   { dotsMax = 100 }: Queried = {},
 ): Promise<ByteReader> {
-  const handler = syncHandlers({
+  const handler = HANDLERS.get(method)?.({
     ...{ replicas, store, clock: disk.clock, limits: { ...SYNC_LIMITS, dots: dotsMax }, digest, runId: 1 },
     admit: () => {
       if (!hasIncarnation) throw new StoreError('not-ready', 'no grant');
@@ -78,7 +87,7 @@ async function query(
     noteInSync: () => undefined,
     inSync: new InSyncPeers({ store, scan: { mismatches: 0 }, currentView: () => undefined }),
     retirements: () => [retirement],
-  }).get(method);
+  });
   let reply: ByteReader | undefined;
   const sender = {
     sendReply: (_: IncomingRequest, body: Uint8Array) => {

@@ -5,15 +5,14 @@ import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { encodeContainer } from '../../core/causality/container.ts';
 import { NO_VERSION } from '../../core/causality/partial-container.ts';
 import { epoch, objectKey, partition } from '../../core/ids.ts';
+import { readCompareReply, writeCompareReply } from './messages/compare.ts';
 import {
   type PartitionDigest,
-  readCompareReply,
   readSyncReply,
   readSyncRequest,
-  writeCompareReply,
   writeSyncReply,
   writeSyncRequest,
-} from './sync-messages.ts';
+} from './messages/sync.ts';
 
 const written = (write: (out: ByteWriter) => void): Uint8Array => {
   const out = new ByteWriter();

@@ -8,16 +8,17 @@ import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Permissions } from '../../membership/permissions.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { OwnershipSteps } from '../rebalancing/ownership-steps.ts';
-import { type ContentChecks, ContentRepair } from './content-repair.ts';
+import type { CausalStability } from './causal-stability.ts';
+import type { ContentChecks } from './content-checks.ts';
+import { ContentRepair } from './content-repair.ts';
 import type { ContentScan } from './content-scan.ts';
 import type { InSyncPeers } from './in-sync-peers.ts';
+import { type PartitionDigest, readSyncReply, SYNC, type SyncReply, writeSyncRequest } from './messages/sync.ts';
+import { isPeerUnchanged } from './messages/unchanged.ts';
 import { PartitionPull, type PullDeps } from './partition-pull.ts';
-import { CHECK_UNCHANGED, readSyncReply, SYNC, type SyncReply, writeSyncRequest } from './sync-messages.ts';
 
 export interface SyncSessionDeps extends PullDeps {
-  readonly self: NodeId;
   readonly detector: FailureDetector;
-  readonly currentView: () => MembershipView | undefined;
   readonly digest: (causalClock: DotSet) => bigint;
   /** What this node must resync before it serves (rule catch-up-after-loss). */
   readonly catchUp: CatchUp;
@@ -29,8 +30,7 @@ export interface SyncSessionDeps extends PullDeps {
   readonly scan: ContentScan;
   readonly steps: OwnershipSteps;
   readonly inSync: InSyncPeers;
-  /** Whether something waits for the time of each partition's last sync. */
-  readonly isAwaited: () => boolean;
+  readonly stability: Pick<CausalStability, 'isAwaited'>;
 }
 
 export interface SyncListener {
@@ -38,12 +38,6 @@ export interface SyncListener {
   complete(peer: NodeId): void;
   /** The peer has no incarnation yet, and will have one soon. */
   notReady(peer: NodeId): void;
-}
-
-interface PartitionState {
-  readonly partition: Partition;
-  readonly causalClock: DotSet;
-  readonly content: number | undefined;
 }
 
 const CALL_MS = 5000;
@@ -75,7 +69,7 @@ export class SyncSession {
   readonly pulled = { keys: 0, bytes: 0, comparisons: 0 };
 
   constructor(
-    private readonly options: SyncSessionDeps,
+    private readonly deps: SyncSessionDeps,
     private readonly listener: SyncListener,
   ) {}
 
@@ -88,7 +82,7 @@ export class SyncSession {
     peers: readonly NodeId[],
     latePeers: (peerClocks: readonly NodeId[]) => readonly NodeId[] = () => [],
   ): Promise<void> {
-    const { currentView, self, catchUp, contents } = this.options;
+    const { currentView, self, catchUp, contents } = this.deps;
     const view = currentView();
     if (view === undefined) return;
     const lost = new Set(view.partitionsHeldBy(self).filter((partition) => catchUp.isPending(partition)));
@@ -105,13 +99,13 @@ export class SyncSession {
     for (const peer of peerClocks.keys()) {
       for (const partition of contents.due(peer)) {
         if (this.isStopped) return;
-        await new ContentRepair(this.options, view, peer, partition).run();
+        await new ContentRepair(this.deps, view, peer, partition).run();
       }
     }
   }
 
   private async requestClocks(round: Round, peers: readonly NodeId[]): Promise<void> {
-    const { self, detector, clock, replicas } = this.options;
+    const { self, detector, clock, replicas } = this.deps;
     const { view } = round;
     for (const peer of peers) {
       if (this.isStopped) return;
@@ -123,7 +117,7 @@ export class SyncSession {
       if (this.isStopped) return;
       const common = view.partitionsHeldBy(self).filter((partition) => view.holds(peer, partition));
       if (!detector.isUp(peer, clock.monotonicMs())) {
-        // Assumes that the peer has only what it showed last.
+        // An unreachable peer is compared by its last known clock, so that its reported lag keeps growing.
         for (const replica of common.map((partition) => replicas.of(partition))) {
           const { theirs } = replica.peer(peer);
           if (theirs !== undefined) replica.peer(peer).compared(replica.causalClock, theirs, clock.monotonicMs());
@@ -140,9 +134,9 @@ export class SyncSession {
     }
   }
 
-  /** On a full disk only deletes are accepted and the rest is sent in vain, so the order of partitions rotates. */
+  /** The order rotates while partitions move or the disk is full: a sync may then end before the last partition. */
   private pullOrder({ peerClocks }: Round): readonly Partition[] {
-    const { store, steps } = this.options;
+    const { store, steps } = this.deps;
     const partitions = [...new Set([...peerClocks.values()].flatMap((clocks) => [...clocks.keys()]))];
     const first = store.hasSpaceFor(1) && !steps.isDue ? 0 : this.count % partitions.length;
     return [...partitions.slice(first), ...partitions.slice(0, first)];
@@ -150,7 +144,7 @@ export class SyncSession {
 
   /** Pulls the partition from one peer after the other. Returns false if the disk is full. */
   private async pull(round: Round, partition: Partition): Promise<boolean> {
-    const { self, replicas, store, logger } = this.options;
+    const { self, replicas, store, logger } = this.deps;
     const { view, peerClocks } = round;
     const replica = replicas.of(partition);
     for (const [peer, clocks] of peerClocks) {
@@ -159,7 +153,7 @@ export class SyncSession {
       // Never pulls from two peers in parallel (rule adopt-clock-last).
       if (theirs === undefined || isSubset(theirs, replica.causalClock)) continue;
       if (!view.owns(self, partition) || replica.pull !== undefined) continue;
-      const pull = new PartitionPull(this.options, view, peer, partition, this.pulled);
+      const pull = new PartitionPull(this.deps, view, peer, partition, this.pulled);
       await runOrLog(logger, partition, () => pull.run());
       if (this.isStopped) return false;
       // What one owner has sent may be everything that others have shown.
@@ -172,39 +166,29 @@ export class SyncSession {
   }
 
   private async isUnchanged(view: MembershipView, peer: NodeId): Promise<boolean> {
-    const { inSync, catchUp, steps, calls, detector, clock, isAwaited } = this.options;
-    if (
-      !inSync.isUnchanged(peer, view.epoch) ||
-      !catchUp.isDone ||
-      steps.isDue ||
-      isAwaited() ||
-      !detector.isUp(peer, clock.monotonicMs())
-    )
-      return false;
-    const outcome = await calls.request(peer, CHECK_UNCHANGED, new ByteWriter().varint(view.epoch).view(), CALL_MS);
-    return outcome.kind === 'reply' && tryDecode(() => outcome.body.u8()) === 1;
+    const { inSync, catchUp, steps, calls, detector, clock, stability } = this.deps;
+    // These wait for a completed sync of each partition, which the short request does not record.
+    if (!catchUp.isDone || steps.isDue || stability.isAwaited) return false;
+    if (!inSync.isUnchanged(peer, view.epoch) || !detector.isUp(peer, clock.monotonicMs())) return false;
+    return await isPeerUnchanged(calls, peer, view.epoch, CALL_MS);
   }
 
-  /** Returns the peer's clocks of the partitions, without those that it rejects to show. */
+  /** Returns the peer's clocks of the partitions, without those that it cannot sync now. */
   private async compareClocks(
     view: MembershipView,
     peer: NodeId,
     partitions: readonly Partition[],
   ): Promise<Map<Partition, DotSet>> {
-    const { store, calls, clock, digest, replicas, contents, inSync } = this.options;
+    const { store, calls, clock, digest, replicas, contents, inSync } = this.deps;
     const begunMs = clock.monotonicMs();
     const current = inSync.current();
     const mine = partitions.map((partition) => {
-      return { partition, causalClock: replicas.of(partition).causalClock, content: contents.hashOf(partition) };
+      const { causalClock } = replicas.of(partition);
+      return { partition, causalClock, digest: digest(causalClock), content: contents.hashOf(partition) };
     });
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
-    const digests = mine.map(({ partition, causalClock, content }) => ({
-      partition,
-      digest: digest(causalClock),
-      content,
-    }));
-    writeSyncRequest(out, { epoch: view.epoch, digests });
+    writeSyncRequest(out, { epoch: view.epoch, digests: mine });
     const outcome = await calls.request(peer, SYNC, out.view(), CALL_MS);
     if (outcome.kind === 'refused' && outcome.code === 'not-ready') this.listener.notReady(peer);
     const reply = outcome.kind === 'reply' ? tryDecode(() => readSyncReply(outcome.body)) : undefined;
@@ -224,13 +208,13 @@ export class SyncSession {
     return clocks;
   }
 
-  private compareContents(peer: NodeId, mine: readonly PartitionState[], reply: SyncReply): void {
+  private compareContents(peer: NodeId, mine: readonly PartitionDigest[], reply: SyncReply): void {
     const { differing, rejected, uncompared, mismatched } = reply;
     const others = new Set([...differing.map(({ partition }) => partition), ...rejected, ...uncompared]);
     const different = new Set(mismatched);
     for (const { partition, content } of mine) {
       if (content !== undefined && !others.has(partition))
-        this.options.contents.compared(peer, partition, !different.has(partition));
+        this.deps.contents.compared(peer, partition, !different.has(partition));
     }
   }
 
@@ -239,7 +223,7 @@ export class SyncSession {
    * catch-up-after-loss).
    */
   private completeCovered({ view, lost }: Round, peer: NodeId, partitions: readonly Partition[]): void {
-    const { catchUp, replicas } = this.options;
+    const { catchUp, replicas } = this.deps;
     const owner = view.member(peer);
     const open = partitions.filter((partition) => {
       const replica = replicas.of(partition);
@@ -254,7 +238,7 @@ export class SyncSession {
   }
 
   private serve(view: MembershipView, partitions: readonly Partition[]): void {
-    const { catchUp, permissions, caughtUp, waitsFor, self } = this.options;
+    const { catchUp, permissions, caughtUp, waitsFor, self } = this.deps;
     if (permissions.safeActor === undefined) return;
     const ready = partitions.filter(
       (partition) =>
@@ -266,7 +250,7 @@ export class SyncSession {
 
   /** Call it periodically: a partition may also stop waiting because an owner was declared lost. */
   endCatchUp(view: MembershipView): void {
-    const { catchUp, permissions, self, logger } = this.options;
+    const { catchUp, permissions, self, logger } = this.deps;
     if (catchUp.isDone || permissions.safeActor === undefined) return;
     const owned = view.partitionsOf(self);
     this.serve(view, owned);

@@ -1,37 +1,32 @@
+/**
+ * Hinted handoff (Dynamo 4.6). While an owner is unreachable, other nodes keep its writes as *hints*, so that writes
+ * still reach their quorum. That half is in `src/replica/hints/`. This is the other: when the owner is back, each node
+ * sends it the hints as ordinary replicated writes, and then removes them.
+ */
+
 import { StoreError } from '../../contracts/errors.ts';
-import type { Clock, Logger, Random, Store } from '../../contracts/ports.ts';
 import { jitteredBackoffMs } from '../../core/backoff.ts';
-import { ByteWriter, tryDecode } from '../../core/bytes.ts';
 import type { Dot } from '../../core/causality/dot.ts';
-import { type DotSet, dotsIn, isSubset } from '../../core/causality/dot-set.ts';
+import { type DotSet, dotsIn } from '../../core/causality/dot-set.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { holdersOf } from '../../core/cluster/ownership-change.ts';
-import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
-import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
+import type { MemberNumber, ObjectKey } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Permissions } from '../../membership/permissions.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
-import type { HintStore } from '../../replica/hints/hint-store.ts';
 import { type ReplicateDeps, replicate } from '../../replica/messages/replicate.ts';
-import type { Calls } from '../../rpc/calls.ts';
-import type { PacedJob, Pacer } from '../../scheduling/pacer.ts';
+import type { PacedJob } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
-import { readSyncReply, SYNC, writeSyncRequest } from '../anti-entropy/sync-messages.ts';
+import type { RepairDeps } from '../repair-deps.ts';
+import { OwnerClocks } from './owner-clocks.ts';
 
-export interface DeliverDeps extends ReplicateDeps {
-  readonly store: Store;
-  readonly hints: HintStore;
+export interface DeliverDeps extends ReplicateDeps, RepairDeps<'store' | 'hints' | 'currentView'> {
   readonly permissions: Pick<Permissions, 'actor'>;
-  readonly currentView: () => MembershipView | undefined;
 }
 
-export interface HintedHandoffDeps extends DeliverDeps {
-  readonly clock: Clock;
-  readonly pacer: Pacer;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly detector: FailureDetector;
-}
+export interface HintedHandoffDeps
+  extends DeliverDeps,
+    RepairDeps<'clock' | 'pacer' | 'random' | 'logger' | 'detector'> {}
 
 /** Poll interval for the targets of hints; and for new hints, while there are none. */
 const POLL_MS = 250;
@@ -39,25 +34,27 @@ const IDLE_POLL_MS = 1000;
 /** Jitter: nodes that see another one come back do not all start together. */
 const START_SPREAD_MS = 500;
 const BACKOFF = { firstMs: 100, maxMs: 5000, jitter: [0.5, 1] } as const;
+/** Hints whose writes the owner already has need no message. They are removed in steps of this many. */
 const KNOWN_PER_STEP = 32;
 const PACE = { pauseMs: 5 };
 /** The maximum number of hints in flight, to all targets together. */
 const IN_FLIGHT_MAX = 16;
 
+/** The state of the delivery to one member. */
 interface Target {
   /** Keys whose hint is in flight, or has failed and must wait. */
   readonly busy: Set<ObjectKey>;
   inFlight: number;
   failures: number;
   isAvailable: boolean;
-  isPumpDue: boolean;
+  isResting: boolean;
   notBeforeMs: number;
 }
 
 /**
- * Hinted handoff: delivers hints once their owners are back (rules durable-hints, paced-handoff): the oldest first, few
- * at a time, fewer while requests are served, and with exponential backoff if the owner is overloaded. A hint is
- * removed only when its owner has it durably, and only if it has not changed since (rule hint-until-durable).
+ * Delivers hints (rules durable-hints, paced-handoff): the oldest first, few at a time, fewer while requests are
+ * served, and with exponential backoff if the owner is overloaded. A hint is removed only when its owner has it
+ * durably, and only if it has not changed since (rule hint-until-durable).
  */
 export class HintedHandoff {
   private readonly ownerClocks: OwnerClocks;
@@ -105,10 +102,10 @@ export class HintedHandoff {
       target.notBeforeMs = nowMs + START_SPREAD_MS * random.next();
     }
     target.isAvailable = isAvailable;
-    // The target may come back without its data folder.
+    // The target may come back without its data folder, and then lacks the writes that its old clocks show.
     if (!isAvailable) this.ownerClocks.forget(number);
     else if (member !== undefined && member.id !== self) this.ownerClocks.refresh(view, member);
-    this.pump(number, target);
+    this.deliverMore(number, target);
   }
 
   /**
@@ -123,7 +120,7 @@ export class HintedHandoff {
     return !view.state.ownership.some((partition) => holdersOf(partition).includes(number));
   }
 
-  private pump(number: MemberNumber, target: Target): void {
+  private deliverMore(number: MemberNumber, target: Target): void {
     if (this.task.isStopped || !target.isAvailable || this.deps.clock.monotonicMs() < target.notBeforeMs) return;
     const { calls, hints } = this.deps;
     this.inFlightMax = nextInFlightMax(this.inFlightMax, calls.stats().pending - this.inFlight + calls.serving);
@@ -134,9 +131,9 @@ export class HintedHandoff {
       if (target.busy.has(key)) continue;
       if (this.removeIfKnown(number, key)) {
         if (++known < KNOWN_PER_STEP) continue;
-        return this.pumpSoon(number, target);
+        return this.deliverMoreSoon(number, target);
       }
-      this.begin(number, target, key);
+      void this.deliver(number, target, key);
       if (this.inFlight >= this.inFlightMax) return;
     }
     // Failed hints are retried after all others: an unreadable one must not block the rest.
@@ -155,48 +152,42 @@ export class HintedHandoff {
     }
   }
 
-  private pumpSoon(number: MemberNumber, target: Target): void {
-    if (target.isPumpDue) return;
-    target.isPumpDue = true;
+  private deliverMoreSoon(number: MemberNumber, target: Target): void {
+    if (target.isResting) return;
+    target.isResting = true;
     this.deps.clock.after(this.job.endStep(), () => {
-      target.isPumpDue = false;
-      this.pump(number, target);
+      target.isResting = false;
+      this.deliverMore(number, target);
     });
   }
 
-  private begin(number: MemberNumber, target: Target, key: ObjectKey): void {
+  private async deliver(number: MemberNumber, target: Target, key: ObjectKey): Promise<void> {
+    const { clock, random } = this.deps;
     target.busy.add(key);
     target.inFlight++;
     this.inFlight++;
-    deliverHint(this.deps, number, key).then(
-      (isDelivered) => this.onDone(number, target, key, isDelivered),
-      (error: unknown) => {
-        if (!(error instanceof StoreError)) throw error;
-        this.onDone(number, target, key, false);
-      },
-    );
-  }
-
-  private onDone(number: MemberNumber, target: Target, key: ObjectKey, isDelivered: boolean): void {
+    let isDelivered = false;
+    try {
+      isDelivered = await deliverHint(this.deps, number, key);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+    }
     target.inFlight--;
     this.inFlight--;
     if (isDelivered) {
       target.failures = 0;
       target.busy.delete(key);
-    } else this.backOff(target);
-    this.pump(number, target);
-  }
-
-  private backOff(target: Target): void {
-    const { clock, random } = this.deps;
-    this.failures++;
-    target.notBeforeMs = clock.monotonicMs() + jitteredBackoffMs(BACKOFF, target.failures++, random.next());
+    } else {
+      this.failures++;
+      target.notBeforeMs = clock.monotonicMs() + jitteredBackoffMs(BACKOFF, target.failures++, random.next());
+    }
+    this.deliverMore(number, target);
   }
 
   private targetOf(number: MemberNumber): Target {
     let target = this.targets.get(number);
     if (target === undefined) {
-      target = { busy: new Set(), inFlight: 0, failures: 0, isAvailable: false, isPumpDue: false, notBeforeMs: 0 };
+      target = { busy: new Set(), inFlight: 0, failures: 0, isAvailable: false, isResting: false, notBeforeMs: 0 };
       this.targets.set(number, target);
     }
     return target;
@@ -235,7 +226,7 @@ export async function deliverHint(deps: DeliverDeps, target: MemberNumber, key: 
   const owners = view.allOwnersOf(hint.partition);
   const recipients = owners.filter(({ number }) => number === target);
   const { partition } = hint;
-  // The owners would reject such values for ever.
+  // Owners would for ever reject values from before their bucket became linearizable, so only the dots are sent.
   const isObsolete = isViewCurrent && predateBucket(view.state, key, hint.container.siblings);
   const container = isObsolete ? { ...hint.container, siblings: [] } : hint.container;
   for (const dots of piecesOf(hint.dots)) {
@@ -260,49 +251,4 @@ function* piecesOf(dots: DotSet): Generator<readonly Dot[], void> {
     piece.push(dot);
   }
   yield piece;
-}
-
-const REFRESH_MS = 500;
-const CALL_MS = 2000;
-/** Differs from the digest of any clock, so that the reply has the clock. */
-const NO_DIGEST = 0n;
-
-interface OwnerReply {
-  clocks: ReadonlyMap<Partition, DotSet>;
-  nextMs: number;
-}
-
-/** The durable clocks of hints' owners. Writes that they have fetched from other owners need not be sent again. */
-export class OwnerClocks {
-  private readonly replies = new Map<MemberNumber, OwnerReply>();
-
-  constructor(
-    private readonly calls: Calls,
-    private readonly clock: Clock,
-  ) {}
-
-  refresh(view: MembershipView, { id, number }: Member): void {
-    const nowMs = this.clock.monotonicMs();
-    const latest = this.replies.get(number) ?? { clocks: new Map(), nextMs: nowMs };
-    if (nowMs < latest.nextMs) return;
-    latest.nextMs = nowMs + REFRESH_MS;
-    this.replies.set(number, latest);
-    const out = new ByteWriter();
-    const digests = view.partitionsOf(id).map((partition) => ({ partition, digest: NO_DIGEST, content: undefined }));
-    writeSyncRequest(out, { epoch: view.epoch, digests });
-    this.calls.call(id, SYNC, out.view(), CALL_MS, (outcome) => {
-      const reply = outcome.kind === 'reply' ? tryDecode(() => readSyncReply(outcome.body)) : undefined;
-      if (reply !== undefined) latest.clocks = new Map(reply.differing.map((one) => [one.partition, one.causalClock]));
-    });
-  }
-
-  /** Whether the owner is known to have the effects of the dots durably. As long as it runs, it keeps them. */
-  has(owner: MemberNumber, partition: Partition, dots: DotSet): boolean {
-    const causalClock = this.replies.get(owner)?.clocks.get(partition);
-    return causalClock !== undefined && isSubset(dots, causalClock);
-  }
-
-  forget(owner: MemberNumber): void {
-    this.replies.delete(owner);
-  }
 }

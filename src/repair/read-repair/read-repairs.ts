@@ -1,33 +1,29 @@
-import type { Clock } from '../../contracts/ports.ts';
+/**
+ * Read repair (Dynamo 5). A read merges the replies of several owners, and so learns which of them are stale. That half
+ * is in `src/coordinator/read/`. This is the other: it sends them the merged result as an ordinary replicated write.
+ * Usually that happens after the response. A *write-back* happens before it, if a later quorum read could otherwise
+ * return an older value.
+ */
+
 import type { NodeId } from '../../core/ids.ts';
 import { REPLICATE, type ReplicateCallback, type ReplicateDeps, replicate } from '../../replica/messages/replicate.ts';
 import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { CallDone } from '../../rpc/calls.ts';
-
-export interface ReadRepairsDeps extends ReplicateDeps {
-  readonly clock: Clock;
-}
+import type { RepairDeps } from '../repair-deps.ts';
 
 const RUNNING_MAX = 256;
 const TIMEOUT_MS = 2000;
 
 /**
- * Read repair: sends the merged result of a read to stale replicas. A repair is a merge, never an overwrite, and
- * carries the epoch of the read (rule repair-merges). It spreads only durable writes, because replies to reads await
- * durability (rule reply-after-flush).
+ * Sends and counts repairs. A repair is a merge, never an overwrite, and carries the epoch of the read (rule
+ * repair-merges). It spreads only durable writes, because replies to reads await durability (rule reply-after-flush).
  */
 export class ReadRepairs {
   private running = 0;
   private isStopped = false;
-  private readonly counts = {
-    sent: 0,
-    failed: 0,
-    /** Skipped, because too many were in flight. */
-    dropped: 0,
-    writtenBack: 0,
-  };
+  private readonly counts = { sent: 0, failed: 0, dropped: 0, writtenBack: 0 };
 
-  constructor(private readonly deps: ReadRepairsDeps) {}
+  constructor(private readonly deps: ReplicateDeps & RepairDeps<'clock'>) {}
 
   repairLater(owners: readonly NodeId[], update: ReplicateRequest): void {
     this.deps.clock.after(0, () => {

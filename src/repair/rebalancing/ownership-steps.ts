@@ -1,25 +1,17 @@
 import { StoreError } from '../../contracts/errors.ts';
-import type { Clock, Logger, Store } from '../../contracts/ports.ts';
 import { isSubset } from '../../core/causality/dot-set.ts';
 import type { Member, PartitionOwners } from '../../core/cluster/cluster-state.ts';
 import { isNeeded, isOwnershipStable } from '../../core/cluster/ownership-change.ts';
-import type { Epoch, NodeId, Partition } from '../../core/ids.ts';
+import type { Epoch, Partition } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { HintStore } from '../../replica/hints/hint-store.ts';
-import type { Replicas } from '../../replica/replicas.ts';
-import type { Pacer } from '../../scheduling/pacer.ts';
+import type { RepairDeps } from '../repair-deps.ts';
 
 export type PartitionSteps = readonly (readonly [Partition, Epoch])[];
 
-export interface OwnershipStepsDeps {
-  readonly self: NodeId;
-  readonly store: Store;
-  readonly replicas: Replicas;
+export interface OwnershipStepsDeps
+  extends RepairDeps<'self' | 'store' | 'replicas' | 'clock' | 'pacer' | 'logger' | 'currentView'> {
   readonly hints: Pick<HintStore, 'isEmpty'>;
-  readonly clock: Clock;
-  readonly pacer: Pacer;
-  readonly logger: Logger;
-  readonly currentView: () => MembershipView | undefined;
   /** Drains this node: it still serves while clients and other nodes switch to others. False cancels that. */
   readonly drain: (isDraining: boolean) => void;
   readonly drainNoticeMs: number;
@@ -36,8 +28,8 @@ const TIME_SLICE_MS = 1000;
  * This node's part in moving partitions ({@link ../../core/cluster/ownership-change.ts}):
  *
  * 1. As a next owner it has to sync with every current one, after that one has stopped serving earlier views. The sync
- *    itself is that of {@link ../anti-entropy/anti-entropy.ts}, and this only counts. Owners that stay do the same: a write may have
- *    been acknowledged by the others.
+ *    itself is ordinary anti-entropy, and this class only checks that it has happened. Owners that stay sync too,
+ *    because a write may have been acknowledged only by those that leave.
  * 2. Once the partition is switched, it has to reject earlier views.
  * 3. As a former owner it keeps its replica until every current one has all of it on disk (rule drop-after-handover),
  *    and then drops it.
@@ -80,7 +72,7 @@ export class OwnershipSteps {
     const endMs = this.deps.clock.monotonicMs() + TIME_SLICE_MS;
     for (const partition of view.partitionsHeldBy(self)) {
       const owners = view.state.ownership[partition];
-      // The previous steps take time, and a drop in an earlier round may have been recorded only now.
+      // The view may have changed during the previous partitions. This node may even be an owner of this one again.
       if (owners === undefined || currentView()?.since(partition) !== owners.since) continue;
       if (!(await this.isDone(view, own, partition, owners, endMs))) continue;
       steps.push([partition, owners.since]);

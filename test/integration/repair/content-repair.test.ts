@@ -3,7 +3,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { decodeContainer, encodeContainer } from '../../../src/core/causality/container.ts';
 import { objectKey, type Partition, partition } from '../../../src/core/ids.ts';
-import { CONTENT_DIFFERS } from '../../../src/repair/anti-entropy/content-repair.ts';
+import { CONTENT_DIFFERS } from '../../../src/repair/anti-entropy/content-checks.ts';
 import { CONTENT_MISMATCH } from '../../../src/repair/anti-entropy/content-scan.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

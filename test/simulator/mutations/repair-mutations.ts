@@ -42,7 +42,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an exchange leaves out keys of which nothing is left',
     rule: 'replicas-converge',
-    file: 'repair/anti-entropy/sync-handlers.js',
+    file: 'repair/anti-entropy/messages/missing.js',
     find: 'yield { key, dots, object: copy.bytesOf(key) };',
     replace: 'if (copy.bytesOf(key) !== undefined) yield { key, dots, object: copy.bytesOf(key) };',
     checkers: ['convergence'],
@@ -144,7 +144,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison leaves out versions that the other owner lacks',
     rule: 'compare-every-key',
-    file: 'repair/anti-entropy/sync-handlers.js',
+    file: 'repair/anti-entropy/messages/compare.js',
     find: 'const seen = isWhole ? undefined : copy.peer(request.from).theirs;',
     replace: 'const seen = causalClock;',
     checkers: ['contents', 'convergence', 'clocks'],
@@ -154,10 +154,10 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an exchange tells of what is not flushed',
     rule: 'sync-flushed-only',
-    file: 'repair/anti-entropy/sync-handlers.js',
-    find: 'export function syncHandlers(deps) {',
-    replace: `export function syncHandlers(given) {
-    const deps = { ...given, store: Object.create(given.store, { durable: { value: async () => {} } }) };`,
+    file: 'node/wiring/repair-layer.js',
+    find: 'calls.serve(SYNC,',
+    replace: `handlerDeps.store = Object.create(common.store, { durable: { value: async () => {} } });
+    calls.serve(SYNC,`,
     checkers: ['contents', 'convergence', 'clocks', 'acknowledged writes', 'acknowledgements'],
     seedsMax: 1,
     scenario: UNFLUSHED,

@@ -9,7 +9,7 @@ import { invariant } from '../../../src/core/invariant.ts';
 import type { MetadataLogLimits } from '../../../src/membership/raft-group/raft-storage.ts';
 import { createNode, type Node } from '../../../src/node/node.ts';
 import { SurvivingFolder } from '../../../src/recovery/surviving-folder.ts';
-import type { SyncLimits } from '../../../src/repair/anti-entropy/sync-messages.ts';
+import type { SyncLimits } from '../../../src/repair/anti-entropy/messages/sent-keys.ts';
 import type { StoredHint } from '../../../src/replica/hints/hint-store.ts';
 import type { ClientWrite } from '../../../src/replica/writes/client-write.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';

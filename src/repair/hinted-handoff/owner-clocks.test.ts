@@ -10,8 +10,8 @@ import { logIndex, memberNumber, partition } from '../../core/ids.ts';
 import { MembershipView } from '../../membership/membership-view.ts';
 import { Calls } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { OwnerClocks } from '../hinted-handoff/hinted-handoff.ts';
-import { readSyncRequest, SYNC, writeSyncReply } from './sync-messages.ts';
+import { readSyncRequest, SYNC, writeSyncReply } from '../anti-entropy/messages/sync.ts';
+import { OwnerClocks } from './owner-clocks.ts';
 
 const view = new MembershipView(new History(createCommand()).present);
 const OWNER = memberNumber(2);

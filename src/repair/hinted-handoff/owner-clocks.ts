@@ -1,0 +1,53 @@
+import type { Clock } from '../../contracts/ports.ts';
+import { ByteWriter, tryDecode } from '../../core/bytes.ts';
+import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
+import type { Member } from '../../core/cluster/cluster-state.ts';
+import type { MemberNumber, Partition } from '../../core/ids.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import type { Calls } from '../../rpc/calls.ts';
+import { readSyncReply, SYNC, writeSyncRequest } from '../anti-entropy/messages/sync.ts';
+
+const REFRESH_MS = 500;
+const CALL_MS = 2000;
+/** Differs from the digest of any clock, so that the reply has the clock. */
+const NO_DIGEST = 0n;
+
+interface OwnerReply {
+  clocks: ReadonlyMap<Partition, DotSet>;
+  nextMs: number;
+}
+
+/** The durable clocks of hints' owners. Writes that they have fetched from other owners need not be sent again. */
+export class OwnerClocks {
+  private readonly replies = new Map<MemberNumber, OwnerReply>();
+
+  constructor(
+    private readonly calls: Calls,
+    private readonly clock: Clock,
+  ) {}
+
+  refresh(view: MembershipView, { id, number }: Member): void {
+    const nowMs = this.clock.monotonicMs();
+    const latest = this.replies.get(number) ?? { clocks: new Map(), nextMs: nowMs };
+    if (nowMs < latest.nextMs) return;
+    latest.nextMs = nowMs + REFRESH_MS;
+    this.replies.set(number, latest);
+    const out = new ByteWriter();
+    const digests = view.partitionsOf(id).map((partition) => ({ partition, digest: NO_DIGEST, content: undefined }));
+    writeSyncRequest(out, { epoch: view.epoch, digests });
+    this.calls.call(id, SYNC, out.view(), CALL_MS, (outcome) => {
+      const reply = outcome.kind === 'reply' ? tryDecode(() => readSyncReply(outcome.body)) : undefined;
+      if (reply !== undefined) latest.clocks = new Map(reply.differing.map((one) => [one.partition, one.causalClock]));
+    });
+  }
+
+  /** Whether the owner is known to have the effects of the dots durably. As long as it runs, it keeps them. */
+  has(owner: MemberNumber, partition: Partition, dots: DotSet): boolean {
+    const causalClock = this.replies.get(owner)?.clocks.get(partition);
+    return causalClock !== undefined && isSubset(dots, causalClock);
+  }
+
+  forget(owner: MemberNumber): void {
+    this.replies.delete(owner);
+  }
+}
