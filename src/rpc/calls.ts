@@ -66,17 +66,6 @@ export interface MessageClock {
   observe(timestamp: Timestamp): void;
 }
 
-export interface CallsStats {
-  readonly pending: number;
-  /** Counters since the start. */
-  readonly timeouts: number;
-  /** Replies without a call: late, or meant for an earlier run of this node. */
-  readonly strayReplies: number;
-  /** Messages that arrived after their deadline, and replies that were ready too late. */
-  readonly expired: number;
-  readonly malformed: number;
-}
-
 const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observe() {} };
 const METHODS = 256;
 const PENDING_MAX = 16_384;
@@ -113,7 +102,9 @@ export class Calls implements ReplySender {
   private readonly pending: PendingCalls<CallOutcome>;
   private readonly writer = new ByteWriter();
   private nextId = 1;
+  /** Replies without a call: late, or meant for an earlier run of this node. */
   private strayReplies = 0;
+  /** Messages that arrived after their deadline, and replies that were ready too late. */
   private expired = 0;
   private malformed = 0;
 
@@ -188,7 +179,8 @@ export class Calls implements ReplySender {
     return this.transmit(to, method.id, writeNotice(writer, method.id, body)) === 'sent';
   }
 
-  stats(): CallsStats {
+  /** All but `pending` count since the start. */
+  stats() {
     const { strayReplies, expired, malformed } = this;
     return { pending: this.pending.size, timeouts: this.pending.timeouts, strayReplies, expired, malformed };
   }

@@ -291,6 +291,17 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
 const CANCELLED: Failure = { reason: 'cancelled', code: undefined, mayHaveBegun: false, error: undefined };
 const UNDECODABLE: Failure = { reason: MALFORMED, code: undefined, mayHaveBegun: true, error: undefined };
 
+function failureOf(outcome: Exclude<CallOutcome, { kind: 'reply' }>): Failure {
+  const isRefused = outcome.kind === 'refused';
+  return {
+    reason: isRefused ? outcome.message : outcome.reason,
+    code: isRefused ? outcome.code : undefined,
+    cause: isRefused ? outcome.subcode : outcome.reason,
+    mayHaveBegun: mayHaveBegun(outcome),
+    error: undefined,
+  };
+}
+
 /** Turns what a channel reports of one message into its outcome. */
 class OpenExchange<Message, Reply> implements Exchange<Message, Reply>, LocalListener<Reply> {
   outcome: Exchange<Message, Reply>['outcome'];
@@ -314,13 +325,7 @@ class OpenExchange<Message, Reply> implements Exchange<Message, Reply>, LocalLis
   }
 
   onOutcome(channel: Channel<Message, Reply>, outcome: CallOutcome): void {
-    if (outcome.kind !== 'reply') {
-      const [reason, cause, code] =
-        outcome.kind === 'refused'
-          ? [outcome.message, outcome.subcode, outcome.code]
-          : [outcome.reason, outcome.reason];
-      return this.driver.failed(this, { reason, code, cause, mayHaveBegun: mayHaveBegun(outcome), error: undefined });
-    }
+    if (outcome.kind !== 'reply') return this.driver.failed(this, failureOf(outcome));
     let reply: Reply;
     try {
       reply = channel.decode(outcome.body, this.message);

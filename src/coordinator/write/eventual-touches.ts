@@ -89,6 +89,6 @@ async function touchAll(
     context: dotSetOf(values.map(({ dot }) => dot)),
     timestamp: deps.summaries.timestampAfter(task.write.key, latest),
   });
-  const { durable, quorum } = await runWrite(deps, request, { ...task, write }, 0);
+  const { durable, quorum } = await runWrite(deps, request, { ...task, write });
   return { context: '', durable, quorum };
 }

@@ -46,7 +46,7 @@ export interface WriteCounts {
 export function writeEventual(deps: EventualDeps, request: WriteRequest, batchSize: number): Promise<WriteResult> {
   try {
     const task = checkedTask(deps, request, batchSize);
-    return (task.isLww ? runLwwWrite : runWrite)(deps, request, task, batchSize);
+    return (task.isLww ? runLwwWrite : runWrite)(deps, request, task);
   } catch (error) {
     return Promise.reject(error);
   }
@@ -58,15 +58,10 @@ const LWW_RETRY_MS_MIN = 2 * PROOF_DELAY_MS.urgent;
  * Under LWW, a key reaches the limit of siblings only with losers that wait for a proof (rule drop-on-proof). Its owner
  * has asked the metadata leader for one, so the write is tried again.
  */
-function runLwwWrite(
-  deps: EventualDeps,
-  request: WriteRequest,
-  task: WriteTask,
-  batchSize: number,
-): Promise<WriteResult> {
+function runLwwWrite(deps: EventualDeps, request: WriteRequest, task: WriteTask): Promise<WriteResult> {
   const { clock } = deps;
   const endMs = clock.monotonicMs() + request.timeoutMs;
-  return runWrite(deps, request, task, batchSize).catch(async (error: unknown) => {
+  return runWrite(deps, request, task).catch(async (error: unknown) => {
     const isFull =
       error instanceof StoreError && error.code === 'sibling-limit' && error.details.outcome === 'not_applied';
     if (!isFull) throw error;
@@ -75,23 +70,18 @@ function runLwwWrite(
     await sleep(clock, Math.max(0, Math.min(leftMs, Math.max(LWW_RETRY_MS_MIN, (task.timeoutMs - leftMs) / 4))));
     const timeoutMs = Math.floor(endMs - clock.monotonicMs());
     if (timeoutMs < LWW_RETRY_MS_MIN) throw error;
-    return runLwwWrite(deps, { ...request, timeoutMs }, { ...task, isBatched: false }, 0);
+    return runLwwWrite(deps, { ...request, timeoutMs }, { ...task, isBatched: false, batchSize: 0 });
   });
 }
 
-export function runWrite(
-  deps: EventualDeps,
-  request: WriteRequest,
-  task: WriteTask,
-  batchSize: number,
-): Promise<WriteResult> {
+export function runWrite(deps: EventualDeps, request: WriteRequest, task: WriteTask): Promise<WriteResult> {
   return new Promise((resolve, reject) => {
     const machine = new WriteMachine(deps, task);
     drive(deps, {
       machine,
       channels: deps.writeChannels,
       timeoutMs: request.timeoutMs,
-      batchSize,
+      batchSize: task.batchSize,
       request,
       explain: (exchanges, outcome) => explainWrite(task, exchanges, outcome),
       done(applied, explanation) {
@@ -142,7 +132,8 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
   };
   // Returned values may be large: each has a message of its own.
   const isBatched = batchSize > 0 && !returnValue;
-  return { write, view, zone: localZone(deps, view), isBatched, isLww, readAt: opened?.timestamp, timeoutMs };
+  const zone = localZone(deps, view);
+  return { write, view, zone, isBatched, batchSize, isLww, readAt: opened?.timestamp, timeoutMs };
 }
 
 function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, token: string): OpenedContext {

@@ -51,7 +51,16 @@ class Put {
     const write = { ...clientWrite(address, 'v'), w: 2, ...more };
     this.machine = new WriteMachine(
       { self, plans, summaries: { timestampAfter: () => OWN_TIMESTAMP }, unique: () => 'name' },
-      { write, view, zone: first?.zone ?? '', isBatched: false, isLww, readAt: undefined, timeoutMs: 2000 },
+      {
+        write,
+        view,
+        zone: first?.zone ?? '',
+        isBatched: false,
+        batchSize: 0,
+        isLww,
+        readAt: undefined,
+        timeoutMs: 2000,
+      },
     );
   }
 

@@ -42,6 +42,8 @@ export interface WriteQueries {
 }
 
 export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' | 'isBatched'> {
+  /** How many writes its batch has; 0 if it is in none. */
+  readonly batchSize: number;
   readonly isLww: boolean;
   /** The timestamp in the client's `Causal-Context`. */
   readonly readAt: Timestamp | undefined;

@@ -113,7 +113,7 @@ export function requiredBy(requirements: readonly QuorumRequirement<unknown>[]):
 
 export const isByZone = (level: QuorumLevel): level is ZoneLevel => level === 'local_quorum' || level === 'each_quorum';
 
-const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
+export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 
 function expected(least: number, n: number, level: QuorumLevel): string {
   return `expected ${least}..${n} (n = ${n}), ${LEVEL_NAMES}, got ${level}`;

@@ -5,6 +5,7 @@ import { requireView } from '../../coordinator/coordinator-deps.ts';
 import { dotCount, equalDotSets } from '../../core/causality/dot-set.ts';
 import { consistencyOf, propertiesIn } from '../../core/cluster/bucket-properties.ts';
 import { compareKeys, type NodeId, type Partition } from '../../core/ids.ts';
+import { majorityOf } from '../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
 import { type ListingDeps, partitionsOf } from '../listings/listing.ts';
@@ -29,7 +30,7 @@ export async function listBuckets(deps: ListingDeps, after: string, timeoutMs: n
   let last: string | undefined = after;
   do {
     const from: string = last;
-    const sums: Sums = new Sums(await census.take('after', from, partitionsOf(view), majorityOf(view)));
+    const sums: Sums = new Sums(await census.take('after', from, partitionsOf(view)));
     missingPartitions = Math.max(missingPartitions, sums.missingPartitions);
     last = sums.last;
     for (const bucket of sums.bucketsWith(configured, from)) {
@@ -52,7 +53,7 @@ export async function listBuckets(deps: ListingDeps, after: string, timeoutMs: n
 /** Errors: not-ready. */
 export async function usageOf(deps: ListingDeps, bucket: string, timeoutMs: number): Promise<UsageOfBucket> {
   const view = requireView(deps);
-  const sums = new Sums(await new Census(deps, timeoutMs).take('one', bucket, partitionsOf(view), majorityOf(view)));
+  const sums = new Sums(await new Census(deps, timeoutMs).take('one', bucket, partitionsOf(view)));
   return { ...sums.usageOf(bucket), missingPartitions: sums.missingPartitions };
 }
 
@@ -81,7 +82,7 @@ export async function countKeys(deps: ListingDeps, bucket: string, timeoutMs: nu
   const selection = consistencyOf(view.state, bucket) === 'eventual' ? 'one' : 'unexpired';
   const census = new Census(deps, timeoutMs);
   for (let tries = 0; tries < AGREEMENT_TRIES && uncounted.length > 0; tries++) {
-    const polls = await census.take(selection, bucket, uncounted, majorityOf(view));
+    const polls = await census.take(selection, bucket, uncounted);
     const certain = new Set(polls.filter(isCertain));
     for (const { replies } of certain) keys += replies[0]?.rows[0]?.keys ?? 0;
     uncounted = polls.filter((poll) => !certain.has(poll)).map(({ partition }) => partition);
@@ -101,8 +102,6 @@ function configuredBuckets({ state }: MembershipView): ReadonlySet<string> {
   const hasProperties = (bucket: string) => Object.keys(propertiesIn(state.buckets.get(bucket))).length > 0;
   return new Set([...state.buckets.keys()].filter(hasProperties));
 }
-
-const majorityOf = ({ state }: MembershipView): number => Math.floor(state.n / 2) + 1;
 
 /** What the owners of one partition have replied. */
 interface Poll {
@@ -134,7 +133,7 @@ class Census {
     selection: CountsRequest['selection'],
     bucket: string,
     partitions: readonly Partition[],
-    required: number,
+    required = majorityOf(requireView(this.deps).state.n),
   ): Promise<readonly Poll[]> {
     const view = requireView(this.deps);
     const polls = partitions.map((partition): Poll => {

@@ -1,9 +1,19 @@
+import { StoreError } from '../../contracts/errors.ts';
+import { sleep } from '../../contracts/ports.ts';
 import { type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
-import { type BucketProperties, consistencyOf, propertiesIn } from '../../core/cluster/bucket-properties.ts';
-import type { NodeId } from '../../core/ids.ts';
+import {
+  type BucketProperties,
+  type ConversionStage,
+  consistencyOf,
+  propertiesIn,
+} from '../../core/cluster/bucket-properties.ts';
+import { decodedObjectKey, keyOf, type NodeId, objectKey } from '../../core/ids.ts';
 import type { Membership } from '../../membership/membership.ts';
+import { checkNotDeleting, mayBeDeleted } from '../../replica/deleted-buckets.ts';
 import { deleteBucket, deletionWaitsFor } from './delete-bucket.ts';
-import { putLinearizableBucket } from './linearizable-bucket.ts';
+import { type FirstKeyReply, firstKeys } from './first-keys.ts';
+
+const POLL_MS = 10;
 
 /** Bucket management: shows properties as this node's view has them, changes them, and deletes buckets. */
 export class Buckets {
@@ -40,11 +50,92 @@ export class Buckets {
 
   put(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
     if (properties.conflict === 'refuse' || consistencyOf(requireView(this.deps).state, bucket) === 'linearizable')
-      return putLinearizableBucket(this.deps, this.membership, this.converting, bucket, properties, timeoutMs);
+      return this.putLinearizable(bucket, properties, timeoutMs);
     return this.membership.putBucket(bucket, properties, timeoutMs);
   }
 
   delete(bucket: string, timeoutMs: number): Promise<readonly NodeId[]> {
     return deleteBucket(this.deps, this.membership, bucket, timeoutMs);
   }
+
+  /**
+   * Sets the properties of a linearizable bucket (`conflict=refuse`), or makes a bucket linearizable in two steps:
+   *
+   * 1. The bucket is converting: members that have applied this reject all requests for its keys.
+   * 2. It becomes linearizable once every member has confirmed this, and that it has no data of the bucket. Otherwise
+   *    the first step is reverted.
+   *
+   * So eventual writes never mix with those chosen by Paxos: neither would keep its guarantees (rule
+   * convert-when-empty). The leader rejects the second step if the bucket was opened in between. It tells conversions
+   * apart by their member, so this node runs one at a time for each bucket.
+   *
+   * Errors: conflict, which is retryable if a member could not be asked or the bucket has changed; and those of
+   * {@link Membership.putBucket}.
+   */
+  private async putLinearizable(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
+    const { clock } = this.deps;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    const leftMs = (): number => Math.max(1, deadlineMs - clock.monotonicMs());
+    for (; this.converting.has(bucket); await sleep(clock, POLL_MS))
+      if (leftMs() <= POLL_MS) throw conflictError(`${bucket} is being converted by another request`, true);
+    const { state } = requireView(this.deps);
+    checkNotDeleting(state, bucket);
+    if (consistencyOf(state, bucket) === 'linearizable') {
+      const { conflict = 'refuse' } = properties;
+      if (conflict !== 'refuse')
+        throw conflictError(
+          `${bucket} is linearizable, which cannot be changed: use another bucket, or delete this one`,
+        );
+      return this.membership.putBucket(bucket, { ...properties, conflict }, leftMs());
+    }
+    this.converting.add(bucket);
+    await this.convert(bucket, properties, leftMs).finally(() => this.converting.delete(bucket));
+  }
+
+  private async convert(bucket: string, properties: BucketProperties, leftMs: () => number): Promise<void> {
+    const { state } = requireView(this.deps);
+    const before = state.buckets.get(bucket);
+    // No deletion can end between the check and the step: it needs this node's report, which is proposed later.
+    const step = (next: BucketProperties, stage?: ConversionStage): Promise<void> => {
+      if (mayBeDeleted(requireView(this.deps), { epoch: state.epoch, key: objectKey(bucket, '') }))
+        throw conflictError(`${bucket} was deleted meanwhile`, true);
+      return this.membership.putBucket(bucket, next, leftMs(), stage);
+    };
+    // Checked before the first step too, because that step makes a bucket in use reject its clients.
+    const inUse = await this.whyNotEmpty(bucket, leftMs);
+    if (inUse !== undefined) throw inUse;
+    await step(properties, 'closed');
+    const found = await this.whyNotEmpty(bucket, leftMs);
+    if (found === undefined)
+      return step(properties, 'opened').catch((error: unknown) => {
+        const isOvertaken = error instanceof StoreError && error.code === 'conflict';
+        throw isOvertaken ? conflictError(`${bucket} was changed or deleted meanwhile`, true) : error;
+      });
+    await step(before?.isClosed === true ? {} : propertiesIn(before));
+    throw found;
+  }
+
+  /** Returns an error if some member may have data of the bucket. */
+  private async whyNotEmpty(bucket: string, leftMs: () => number): Promise<StoreError | undefined> {
+    await this.membership.refresh(leftMs());
+    const replies = await firstKeys(this.deps, bucket, leftMs() / 2);
+    const used = replies.find((one) => 'reply' in one && one.reply.key !== undefined);
+    const why = (used === undefined ? replies : [used]).map(describeReply).find((text) => text !== undefined);
+    if (why === undefined) return undefined;
+    return conflictError(`${bucket} cannot become linearizable: ${why}`, used === undefined);
+  }
+}
+
+const conflictError = (detail: string, retryable = false): StoreError =>
+  new StoreError('conflict', detail, { retryable });
+
+function describeReply(result: FirstKeyReply): string | undefined {
+  const { node } = result;
+  if ('failure' in result)
+    return result.failure.kind === 'unreadable'
+      ? `${node} has sent a malformed answer`
+      : `${node} cannot be asked whether it has keys of the bucket`;
+  const { key } = result.reply;
+  if (key === undefined) return undefined;
+  return `it must never have been used, but ${node} has the key ${keyOf(decodedObjectKey(key))}, or remembers that it was deleted`;
 }

@@ -155,6 +155,8 @@ interface Found extends KeyPage<ListedKey> {
   readonly isComplete: boolean;
 }
 
+type WantedPage = Pick<ListRequest, 'epoch' | 'range' | 'limit'>;
+
 /** The causal clocks of other owners, by partition. */
 type Clocks = ReadonlyMap<Partition, ReadonlyMap<NodeId, DotSet>>;
 
@@ -212,6 +214,7 @@ class KeySearch {
     const { self, plans, ownerQueries } = this.deps;
     const view = requireView(this.deps);
     const zone = localZone(this.deps, view);
+    const wanted = { epoch: view.epoch, range, limit };
     const tallies = this.partitions.map(
       (one) => new PartitionTally(one, this.quorum, plans.plan(view, one, false), zone),
     );
@@ -220,11 +223,11 @@ class KeySearch {
     const local = tallies.filter(({ partition }) => clocks.has(partition));
     const shared = tallies.filter(({ partition }) => !clocks.has(partition));
     const [reported, own] = await Promise.all([
-      this.queryPages(view, shared, range, limit),
+      this.queryPages(shared, wanted),
       // If this node's disk hangs, the other owners must be asked in time.
       local.length === 0
         ? undefined
-        : fetchPage(ownerQueries, self, this.requestFor(view, local, range, limit), this.leftMs, 'until late'),
+        : fetchPage(ownerQueries, self, this.requestFor(local, wanted), this.leftMs, 'until late'),
     ]);
     const listed = new Set(own?.partitions);
     for (const tally of local)
@@ -232,7 +235,7 @@ class KeySearch {
         for (const owner of [self, ...(clocks.get(tally.partition)?.keys() ?? [])]) tally.add(owner);
     // Some partitions may have become unreadable on this node.
     const left = local.filter(({ missing }) => missing > 0);
-    if (left.length > 0) reported.push(...(await this.queryPages(view, left, range, limit)));
+    if (left.length > 0) reported.push(...(await this.queryPages(left, wanted)));
     const pages = own === undefined ? reported : [...reported, own];
     if (pages.length === 0) return undefined;
     const page = mergePages(pages, { limit, order: this.order });
@@ -242,12 +245,7 @@ class KeySearch {
   }
 
   /** Queries as many owners of each partition as must respond, and others in place of those that fail or are late. */
-  private async queryPages(
-    view: MembershipView,
-    tallies: readonly PartitionTally[],
-    range: KeyRange,
-    limit: number,
-  ): Promise<OwnedPage[]> {
+  private async queryPages(tallies: readonly PartitionTally[], wanted: WantedPage): Promise<OwnedPage[]> {
     const pages: OwnedPage[] = [];
     let onComplete = (): void => {};
     const complete = new Promise<void>((resolve) => {
@@ -256,7 +254,7 @@ class KeySearch {
     const asking = this.deps.ownerQueries.ask(LIST_KEYS, {
       queries: tallies,
       timeoutMs: this.leftMs,
-      requestFor: (batch) => this.requestFor(view, batch, range, limit),
+      requestFor: (batch) => this.requestFor(batch, wanted),
       accept(owner, batch, page) {
         const listed = new Set(page.partitions);
         const served = batch.filter(({ partition }) => listed.has(partition));
@@ -285,22 +283,10 @@ class KeySearch {
       if (this.leftMs <= this.request.timeoutMs / 2 || !tallies.some(({ awaited }) => awaited.some(isLive))) return;
   }
 
-  private requestFor(
-    view: MembershipView,
-    pending: readonly PartitionTally[],
-    range: KeyRange,
-    limit: number,
-  ): ListRequest {
+  private requestFor(pending: readonly PartitionTally[], { epoch, range, limit }: WantedPage): ListRequest {
     const share = shareOf(limit, pending.length / this.partitions.length);
     const partitions = pending.map(({ partition }) => partition);
-    return {
-      epoch: view.epoch,
-      partitions,
-      range,
-      limit: share,
-      order: this.order,
-      listed: listedFor(this.request.values),
-    };
+    return { epoch, partitions, range, limit: share, order: this.order, listed: listedFor(this.request.values) };
   }
 
   /** Returns the partitions that this node can list alone, with the clocks of the other owners that count. */

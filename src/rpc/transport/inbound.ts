@@ -159,7 +159,7 @@ export class Inbound {
   /** Decides between two processes of the same node. Until then the dialer gets no response, and sends nothing. */
   private async onDuplicateHello(connection: PeerConnection, hello: AcceptedHello): Promise<void> {
     const { context } = this;
-    // Half of the dialer's timeout.
+    // The dialer waits for `handshakeMs`, and the verdict must still reach it.
     const withinMs = context.limits.handshakeMs / 2;
     const addresses = this.listener.addressesOf(hello.from);
     if (addresses === undefined) return destroy(connection);

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
 import { cannotListen } from '../../contracts/errors.ts';
 import type {
@@ -86,25 +87,14 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
   private isDialing = false;
   private stopped: Promise<void> | undefined;
 
-  constructor({
-    cluster,
-    node,
-    host,
-    port,
-    reachedAt = host,
-    clock,
-    random,
-    logger,
-    limits,
-    versions = OWN_VERSIONS,
-    secret,
-  }: TcpTransportOptions) {
+  constructor(options: TcpTransportOptions) {
+    const { cluster, node, host, port, reachedAt = host, random, versions = OWN_VERSIONS, secret } = options;
     this.keys = secret?.peerKeys ?? [];
     this.isSecured = secret !== undefined;
-    this.clock = clock;
+    this.clock = options.clock;
     this.random = random;
-    this.logger = logger;
-    this.limits = { ...DEFAULT_RPC_LIMITS, ...limits };
+    this.logger = options.logger;
+    this.limits = { ...DEFAULT_RPC_LIMITS, ...options.limits };
     this.reachedAt = reachedAt;
     const address = { host: reachedAt, port };
     const runId = random.bytes(RUN_ID_BYTES);
@@ -127,10 +117,12 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     invariant(this.receiver === undefined && this.stopped === undefined, 'a transport starts once');
     this.receiver = receiver;
     const { host, port } = this.listenAt;
-    await listen(this.server, host, port);
+    await once(this.server.listen({ host, port }), 'listening').catch((error: NodeJS.ErrnoException) => {
+      throw cannotListen(`${host}:${port}`, 'rpc', error);
+    });
     const address = { host: this.reachedAt, port: this.port };
     this.self = { ...this.self, address };
-    // Not behind a proxy or NAT, which local peers must not bypass.
+    // A node that is reached at another address is behind a proxy or NAT, which a local socket would let peers bypass.
     if (this.reachedAt === host || ALL_ADDRESSES.has(host)) await this.listenLocally(address);
     this.server.on('error', (error) => this.logger.error({ reason: error.message }, 'accepting connections failed'));
     this.logger.info({ host, port: this.port }, 'listening for peers');
@@ -249,17 +241,4 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
 
 function closing(server: Server | undefined): Promise<void> {
   return new Promise((resolve) => (server === undefined ? resolve() : server.close(() => resolve())));
-}
-
-function listen(server: Server, host: string, port: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const failed = (error: NodeJS.ErrnoException) => {
-      reject(cannotListen(`${host}:${port}`, 'rpc', error));
-    };
-    server.once('error', failed);
-    server.listen({ host, port }, () => {
-      server.off('error', failed);
-      resolve();
-    });
-  });
 }
