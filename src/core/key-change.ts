@@ -41,7 +41,7 @@ export interface Update {
 export interface Paging {
   readonly pages: PageSource;
   readonly newId: () => string;
-  /** The size limit of a paged value. Undefined while some member cannot read any. */
+  /** The size limit of a paged value. Undefined if values must stay in one piece. */
   readonly bytesMax: number | undefined;
 }
 

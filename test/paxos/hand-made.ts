@@ -1,7 +1,7 @@
 import { actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
-import { logIndex, memberNumber } from '../../src/core/ids.ts';
+import { epoch, logIndex, memberNumber, type NodeId, nodeId } from '../../src/core/ids.ts';
 import { DELETE } from '../../src/core/key-change.ts';
 import { withoutExpired } from '../../src/core/kinds/reduction.ts';
 import { headWithReceipts } from '../../src/core/kinds/version.ts';
@@ -24,7 +24,9 @@ import {
   REQUEST_MS_MAX,
 } from '../../src/features/linearizable/paxos/linearizable-write.ts';
 import { type ProposedRequest, Proposer, type Step } from '../../src/features/linearizable/paxos/proposer.ts';
+import { RoundMachine } from '../../src/features/linearizable/proposer/round-machine.ts';
 import { knowing, swapFor, versionBy } from '../support/paxos.ts';
+import { KEYS, PARTITION } from './paxos-owner.ts';
 
 const OWNERS = ['a', 'b', 'c'] as const;
 const MINUTE_MS = 60_000;
@@ -79,6 +81,26 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
           ['c', told(x, ballot(7, 3))],
         ]).kind === 'done'
       );
+    },
+  ],
+  [
+    // b has promised only ballot 5, so it may since have accepted a version under ballot 7.
+    'a late promise has counted for another ballot',
+    () => {
+      const [a, b] = [nodeId('a'), nodeId('b')];
+      const address = { epoch: epoch(1), partition: PARTITION, key: KEYS[0] };
+      const owners = new Electorate([[a, b, nodeId('c')]], { total: 'quorum', owners: 0 }, () => '', '');
+      const voters = { self: a, electorate: owners, others: [b], othersNeeded: 1 };
+      const round = new RoundMachine(a, [{ ...address, ...request(create('x')), level: 2, timeoutMs: 1 }], knowing());
+      const promiseOf = (from: NodeId, timestamp: number) => {
+        const effects = round.onOwnPromise(address, ballot(timestamp), { reply: told(), sequence: 0 }, voters);
+        if ('kind' in effects || effects[0]?.kind !== 'send') throw new Error('no prepare was sent');
+        return { kind: 'reply', from, message: effects[0].message, reply: told(), ms: 0 } as const;
+      };
+      const late = promiseOf(b, 5);
+      round.onOutcome(promiseOf(a, 9), 0);
+      const next = round.onOutcome(late, 0);
+      return 'kind' in next && next.kind === 'propose';
     },
   ],
   [

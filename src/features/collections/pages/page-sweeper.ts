@@ -126,7 +126,7 @@ export class PageSweeper {
     const view = currentView();
     const takeoverMs = this.isFull ? GRACE_MS : TAKEOVER_MS;
     for (const candidate of this.backlog.takeGrown()) {
-      const isProposer = view !== undefined && proposers.inOrder(view, candidate.partition, false)[0] === self;
+      const isProposer = view !== undefined && proposers.inOrder(view, candidate.partition)[0] === self;
       const dueMs = this.nowMs + (isProposer ? 0 : takeoverMs);
       const known = this.scheduled.get(candidate.key);
       if (known !== undefined || this.scheduled.size < SCHEDULED_MAX)

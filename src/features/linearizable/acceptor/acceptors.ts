@@ -184,7 +184,10 @@ export class Acceptors {
     return { promised: promises.of(partition, key), accepted, floor: promises.floorOf(partition) };
   }
 
-  /** Only an owner with all its data votes, and only in its ownership stage: later stages' quorums may be disjoint. */
+  /**
+   * Only an owner with all its data votes, and only on messages from the current stage of a change of owners: the
+   * quorums of stages that are further apart may not intersect.
+   */
   private check(address: KeyAddress): void {
     const { replicas, permissions, currentView, promises, hlc } = this.deps;
     const { partition } = address;
@@ -196,7 +199,7 @@ export class Acceptors {
     if (permissions.actorOf(partition) === undefined)
       throw new StoreError('not-ready', permissions.notReadyReason(partition), { retryable: true });
     const floor = promises.floorOf(partition);
-    // The clock also advances by itself, without writes.
+    // Until its clock has passed the floor, this node would nack every ballot. `next` brings an idle clock up to date.
     if (floor > hlc.last && floor > hlc.next(NO_TIMESTAMP))
       throw new StoreError('not-ready', 'this node has just started, or fetched its data again', { retryable: true });
   }

@@ -92,7 +92,7 @@ export class PromiseStore {
   add(partition: Partition, key: ObjectKey, ballot: Ballot): Sequence {
     invariant(ballot.timestamp <= this.hlc.last, 'a promise is no later than the clock of its node');
     const record = recordOf(partition, key);
-    // A record of an earlier promise is left, and removed with this one.
+    // If an earlier promise is on disk, its record stays until this promise ends.
     this.open.set(record, { ballot, isPersisted: this.open.get(record)?.isPersisted === true });
     return this.hlc.reserve(this.markDirty());
   }
@@ -166,7 +166,7 @@ export class PromiseStore {
     if (open?.isPersisted === true) this.store.applyMeta([{ key: record, value: undefined }]);
   }
 
-  /** Call it before a version is dropped without a successor: late messages may bring earlier ones. */
+  /** Call it before a version is dropped without a successor, or a late message could bring back an earlier one. */
   raiseFloor(partition: Partition, timestamp: Timestamp): void {
     const { floor, inDoubtUntil } = this.floorRecordOf(partition);
     if (timestamp > floor) this.persist(partition, { floor: timestamp, inDoubtUntil });

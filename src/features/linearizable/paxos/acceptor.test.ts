@@ -1,14 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ballot, put, remove, versionBy } from '../../../../test/support/paxos.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
-import {
-  acceptNack,
-  floorAfterDrop,
-  floorAfterLoss,
-  mayBeChosenLater,
-  prepareNack,
-  remainingPromise,
-} from './acceptor.ts';
+import { acceptNack, floorAfterDrop, floorAfterLoss, mayBeChosenLater, prepareNack } from './acceptor.ts';
 import { NO_BALLOT, nextBallot } from './ballot.ts';
 
 const accepted = versionBy(put('v'), ballot(5));
@@ -50,11 +43,6 @@ describe('an owner', () => {
     expect(prepareNack(forgetful, ballot(9))?.timestamp).toBe(9);
     expect(acceptNack(forgetful, ballot(9))?.timestamp).toBe(9);
     expect(acceptNack(forgetful, ballot(10))).toBeUndefined();
-  });
-
-  it('remembers a promise beside an earlier version only', () => {
-    expect(remainingPromise(ballot(5), accepted)).toEqual(NO_BALLOT);
-    expect(remainingPromise(ballot(6), accepted)).toEqual(ballot(6));
   });
 
   it('has a floor behind all clocks once it has lost its data', () => {

@@ -3,7 +3,7 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
 import { isLinearizable, writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
 import { isAbsent } from '../../../core/kinds/linearizable.ts';
-import { type Ballot, ballotAt, ballotOf, compareBallots, maxBallot, NO_BALLOT, nextBallot } from './ballot.ts';
+import { type Ballot, ballotAt, ballotOf, compareBallots, maxBallot, nextBallot } from './ballot.ts';
 import { Origins } from './origins.ts';
 
 /** An acceptor's reply in phase 1. */
@@ -41,11 +41,6 @@ export function floorAfterDrop({ dot, version }: Sibling): Timestamp {
   const { timestamp } = nextBallot({ dot, version });
   const horizon = Origins.storedIn({ version })?.horizonAfterPurge ?? NO_TIMESTAMP;
   return Math.max(timestamp, writtenTimestampOf(version), horizon) as Timestamp;
-}
-
-/** The promise that must still be stored: accepting a version subsumes those up to its ballot. */
-export function remainingPromise(promised: Ballot, accepted: Sibling): Ballot {
-  return compareBallots(promised, ballotOf(accepted)) > 0 ? promised : NO_BALLOT;
 }
 
 /**

@@ -37,7 +37,7 @@ export function isSuccessorOf(version: Sibling, before: Sibling | undefined): bo
   return previous === undefined || (latest !== undefined && sameDot(previous.dot, latest.dot));
 }
 
-/** Includes the whole last round, so that an owner that missed one version still learns of all its writes. */
+/** What the next version keeps. That includes the whole last round, for an owner that has missed this version. */
 export function inheritedReceipts({ receipts, roundSize }: ReceiptLog): readonly Receipt[] {
   return receipts.slice(0, inheritedCount(roundSize));
 }

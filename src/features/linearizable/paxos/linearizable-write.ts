@@ -86,7 +86,7 @@ export function verdictOn(
   nowMs: number,
   receipt: Receipt | undefined,
 ): Verdict {
-  // An update's key is unique, and its receipt has a short reply in place of the tag: see `Updates.toPlainWrite`.
+  // The tag of an update is its short reply, and cannot be compared. But its key is never reused.
   const isSame = receipt?.tag === write.tag || write.change.kind === 'update';
   if (receipt !== undefined) return isSame ? 'repeated' : 'mismatch';
   const value = isLive(current, nowMs) ? current : undefined;
@@ -145,7 +145,7 @@ export function versionAfterWrite(
   const isTombstone = change.kind === 'delete';
   const { value, contentType, meta } = isTombstone ? NO_CONTENT : change;
   const lifeMs = isTombstone ? tombstoneTtlMs(current, nowMs, idempotencyKey) : ttlMs;
-  // Ballots that skip phase 1 fall behind the clock.
+  // The ballot alone would not do: without phase 1 it grows by one for each write, and falls behind the clock.
   const written = Math.max(timestamp, timestampAfter(lastWrittenOf(current), nowMs), origin + 1) as Timestamp;
   const own: Receipt = { idempotencyKey, tag, dot, timestamp: written };
   const expiresMs = lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, lifeMs);

@@ -18,9 +18,9 @@ import { writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
 import { headOf } from '../../../core/kinds/version.ts';
 import { receiptsIn } from './linearizable-receipts.ts';
 
-/** Each takes two or three bytes. */
+/** The maximum number of cancelled origins in a version. Each takes two or three bytes. */
 export const CANCELLED_MAX = 256;
-/** As long as a request can last. This only limits the size of versions: the horizon replaces older origins. */
+/** How long a cancelled origin is kept. Safety does not depend on it: the horizon moves past those that are dropped. */
 const CANCELLED_MS = 60_000;
 
 const NONE: readonly Timestamp[] = [];

@@ -205,10 +205,8 @@ describe('a round of several requests', () => {
 });
 
 describe('refusals and losses', () => {
-  it('begin another attempt after the ballot that was in the way, while a quorum can be reached', () => {
+  it('fail the round once no quorum can be reached', () => {
     const proposer = begun(create);
-    expect(proposer.onNack(ballot(12, 2))).toEqual({ kind: 'retry', after: ballot(12, 2) });
-    proposer.prepare(ballot(13), owners);
     expect(proposer.onUnreachable('b').kind).toBe('wait');
     expect(proposer.onUnreachable('c').kind).toBe('fail');
   });

@@ -6,7 +6,7 @@
  * 3. Accept: the owners accept a version under this ballot: the changed one, or the current one again unless it is
  *    known to be chosen. A quorum of accepts makes it chosen.
  *
- * Queued requests for a key share a round. They apply in order, each with its own result, and one version decides all.
+ * The requests of a round apply in order, each with its own result. Only the version after the last is proposed.
  *
  * Accepting a version also promises its proposer the next ballot. So a proposer skips phase 1 as long as its own
  * version is the latest (Multi-Paxos).
@@ -18,7 +18,6 @@
  * - A proposed version may be chosen at any later time. Only receipts can tell what became of its writes.
  * - Another proposer may have the same write. So a write is evaluated only if all writes since its origin are known
  *   (./origins.ts), and for a client's retry all since it was first sent. Otherwise it could be applied twice.
- * - One nack ends a ballot. The owners that have not replied may never do so.
  */
 
 import type { Dot } from '../../../core/causality/dot.ts';
@@ -52,15 +51,13 @@ export type Step =
   | { readonly kind: 'propose' }
   /** One result for each request, in order. */
   | { readonly kind: 'done'; readonly results: readonly RequestResult[] }
-  /** Prepare again, with a ballot higher than `after`. */
-  | { readonly kind: 'retry'; readonly after: Ballot }
   /** Too few owners are left. */
   | { readonly kind: 'fail' };
 
 const WAIT: Step = { kind: 'wait' };
 const NO_NEW_PAGES: readonly Page[] = [];
 
-/** The timestamps of a key must not follow a sender whose clock is further ahead. */
+/** An origin that is further ahead is rejected, or a sender's wrong clock would drag the key's timestamps along. */
 const ORIGIN_AHEAD = timestampAt(1000);
 
 export interface RequestResult {
@@ -138,7 +135,7 @@ export class Proposer<N> {
     private readonly local: LocalKnowledge,
   ) {}
 
-  /** If so, the request may take effect at any later time. */
+  /** A request that was proposed may take effect at any later time, even if this round fails. */
   hasProposed(index: number): boolean {
     return this.proposalBases[index] !== undefined;
   }
@@ -185,7 +182,7 @@ export class Proposer<N> {
     return result.verdict === 'change' || this.originToCancel(index, result) !== undefined;
   }
 
-  /** A later timestamp passes as an origin for the version that was evaluated last. */
+  /** Any origin after this timestamp is valid for the version that was evaluated last. */
   get latestKnown(): Timestamp {
     return Math.max(lastWrittenOf(this.past.current), this.origins.horizonAfterPurge, this.local.floor()) as Timestamp;
   }
@@ -237,7 +234,7 @@ export class Proposer<N> {
     return { verdict: updated.change === undefined ? 'unneeded' : verdict, current, reply: updated.reply };
   }
 
-  /** Most writes need no history: they have one origin, and nothing was written since. */
+  /** Most writes need no history: no client retries them, and the key was not written since their origin. */
   private earlierReceiptOf(write: LinearizableWrite, origin: Timestamp): Receipt | undefined {
     const mayExist = hasClientKey(write) || this.isWrittenSince(origin);
     return mayExist ? this.history.receiptOf(write.idempotencyKey) : undefined;
@@ -262,7 +259,7 @@ export class Proposer<N> {
   private knowsAllRetries(index: number, write: LinearizableWrite, request: ProposedRequest, nowMs: number): boolean {
     const base = this.proposalBases[index];
     if (!hasClientKey(write)) return true;
-    // All that came before was known when the write was proposed.
+    // The history up to that version was checked when the write was first proposed.
     if (base !== undefined) return this.history.isCompleteSince(base.current);
     return this.history.isCompleteSinceTime(request.sent, nowMs);
   }
@@ -308,7 +305,7 @@ export class Proposer<N> {
     const { current, isChosen } = this.electorate.highestAccepted(promises);
     this.baseState = { current, nowMs };
     const results = this.evaluate(current, nowMs);
-    // If this node missed the version, record it now: it links the known history to what follows.
+    // If this node has missed the version, add it to the history now. Otherwise the next one would leave a gap.
     if (current !== this.promises.get(this.self)?.accepted) this.local.historyOf(current);
     const canSkipAccept = isChosen && !hasExpired(current, nowMs);
     const isDone = canSkipAccept ? !this.needsVersion(results) : results.every(isUndecided);
@@ -384,11 +381,7 @@ export class Proposer<N> {
     return { kind: 'done', results: this.results };
   }
 
-  onNack(nack: Ballot): Step {
-    return { kind: 'retry', after: nack };
-  }
-
-  /** Also for an owner that may not vote at present. */
+  /** An owner has not replied, or may not vote at present. */
   onUnreachable(by: N): Step {
     this.unreachable.push(by);
     const reachable = (this.electorate?.owners ?? []).filter((owner) => !this.unreachable.includes(owner));

@@ -36,7 +36,7 @@ export class Updates {
 
   constructor(readonly drafts: PageDrafts | undefined) {}
 
-  /** Pages belong to one ballot (rule sweep-older-pages), and so do the results that refer to them. */
+  /** Computes all updates anew: the pages of an earlier ballot may be deleted at any time (rule sweep-older-pages). */
   onNewBallot(): void {
     this.latest.clear();
     this.drafts?.discard();
@@ -81,7 +81,7 @@ export class Updates {
   }
 }
 
-/** Has the very bytes of the put, so that what was decoded from them can be used again. */
+/** Shares the put's byte array, so that the next update can reuse what was decoded from it. */
 const currentValueOf = ({ value, contentType, meta }: Put, { version }: Sibling): CurrentValue => ({
   value,
   contentType,

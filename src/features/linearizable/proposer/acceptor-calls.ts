@@ -40,7 +40,7 @@ export class AcceptorCalls {
       prepare: new CallBatcher(deps.calls, PREPARE),
       accept: new CallBatcher(deps.calls, ACCEPT),
     };
-    // A promise waits for a disk, which a query does not. An accept goes to all owners at once.
+    // A promise may wait for a disk, so it is hedged later than a query. An accept goes to all owners at once.
     this.channels = {
       query: { ...this.newChannel('query'), hedge: deps.hedge },
       prepare: { ...this.newChannel('prepare'), hedge: new HedgeDelay(PROMISES) },
@@ -64,15 +64,16 @@ export class AcceptorCalls {
     const view = requireView(this.deps);
     const electorate = this.electorateOf(view, target);
     const nowMs = clock.monotonicMs();
-    // Only queries probe a slow owner: a late promise would make the whole request look slow.
+    // A slow owner is probed now and then, but only by queries: while a proposer waited for its late promise, other
+    // nodes would take that proposer for slow.
     const isPreferred = (owner: NodeId): boolean =>
       detector.isPreferred(owner, nowMs) && (kind === 'query' || !detector.ranking.isSlow(owner, nowMs));
-    const rankOf = (owner: NodeId): number => {
+    const preferenceOf = (owner: NodeId): number => {
       if (isPreferred(owner)) return Number(!this.batchers[kind].isBatchingFor(owner));
       return detector.isSteady(owner, nowMs) ? 2 + detector.ranking.slownessOf(owner, nowMs) : 4;
     };
     const others = electorate.owners.filter((owner) => owner !== self);
-    if (kind !== 'accept') others.sort((one, other) => rankOf(one) - rankOf(other));
+    if (kind !== 'accept') others.sort((one, other) => preferenceOf(one) - preferenceOf(other));
     const isChanging = view.transitionOwnersOf(target.partition).length > 0;
     return { self, electorate, others, othersNeeded: isChanging ? others.length : electorate.required - 1 };
   }
@@ -119,7 +120,8 @@ export class AcceptorCalls {
       },
       decode(body, message) {
         const reply = message.kind === 'accept' ? readAcceptReply(body) : readPromiseReply(body, message.baseline);
-        // The clock has observed the ballot unless it is far ahead. No ballot could exceed it, so the owner is left out.
+        // This node's clock follows every ballot that it hears of, unless that is far ahead. No ballot of this node
+        // could exceed such a one, so its owner counts as failed, instead of causing endless retries.
         if (reply !== undefined && isNack(reply) && reply.timestamp > hlc.last + 1)
           throw new StoreError('clock-skew', 'it has promised a ballot that is ahead of the clocks of most nodes');
         return reply;

@@ -48,9 +48,7 @@ export class LinearizableExpiry {
     if (view === undefined || accepted === undefined || consistencyOf(view.state, bucketOf(key)) !== 'linearizable')
       return false;
     if (!view.owns(self, partition)) return false;
-    return (
-      proposers.inOrder(view, partition, false)[0] === self || hasExpired(accepted, peerClocks.nowMs() - TAKEOVER_MS)
-    );
+    return proposers.inOrder(view, partition)[0] === self || hasExpired(accepted, peerClocks.nowMs() - TAKEOVER_MS);
   }
 
   private expiredVersion(partition: Partition, key: ObjectKey): Sibling | undefined {

@@ -21,7 +21,7 @@ const QUERYING = { kind: 'querying' } as const;
 /**
  * A quorum read without a ballot. It succeeds if the replies show a chosen version, as they nearly always do.
  *
- * It is the first part of a request or a round. That passes its events on, and continues by {@link state}.
+ * A request or a round begins with it, passes it all events, and looks at {@link state} after each.
  */
 export class FastReadMachine {
   state: FastReadState = QUERYING;

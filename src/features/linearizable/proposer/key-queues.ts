@@ -1,5 +1,5 @@
 import { StoreError } from '../../../contracts/errors.ts';
-import type { Clock, Durability, Timer } from '../../../contracts/ports.ts';
+import type { Clock, Timer } from '../../../contracts/ports.ts';
 import type { OutcomeListener, QuorumReport } from '../../../coordinator/api.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
@@ -70,7 +70,7 @@ export class KeyQueues {
     const waiting = this.waiting.get(key) ?? [];
     const batch: QueuedRequest[] = [];
     for (let next = waiting[0]; next !== undefined; next = waiting[0]) {
-      // If this node was paused, the timer is late.
+      // If this node was paused, the request's timer may not have fired yet (rule no-late-writes).
       if (next.deadlineMs <= nowMs) next.expire();
       const [first = next] = batch;
       const canShareRound = next.task.level === first.task.level && !(first.isAlone || next.isAlone);
@@ -102,7 +102,6 @@ export interface LinearizableOutcome {
   readonly verdict: Verdict;
   /** The version after the request, which may be a tombstone. */
   readonly current: Sibling | undefined;
-  readonly durable: Durability;
   /** The reply to an update. Undefined if no node has it any more. */
   readonly reply?: Uint8Array | undefined;
   /** The write has changed nothing, and no other attempt with its origin will. */
@@ -129,6 +128,7 @@ export type ProposerReply = LinearizableOutcome | OriginRejection | UndecidedUpd
 export class QueuedRequest {
   readonly deadlineMs: number;
   isDone = false;
+  /** It gets a round of its own, because a shared one has failed, and any of its requests may be the cause. */
   isAlone = false;
   round: { onTimeout(request: QueuedRequest): StoreError } | undefined;
   private readonly timer: Timer;

@@ -15,7 +15,7 @@ export class OwnVersions {
   private epoch: Epoch | undefined;
 
   onChosen(key: ObjectKey, { actor, counter }: Dot, epoch: Epoch): void {
-    // New owners have promised nothing.
+    // Another epoch may have new owners, which have not promised the next ballot.
     if (epoch !== this.epoch) this.latest = new SecondChanceCache(KEYS);
     this.epoch = epoch;
     const known = this.latest.get(key);

@@ -61,7 +61,7 @@ export class PromiseResolver {
       // A repair may have brought the promised version, or a later one.
       const isFulfilled = compareBallots(this.promises.of(partition, key), ballotOf(accepted)) <= 0;
       if (isFulfilled || !view.owns(self, partition)) this.promises.discard(partition, key);
-      // A mere majority could agree without this node, whose promise would remain.
+      // The read needs all owners: a majority could agree without this node, whose promise would then remain.
       else this.readFromAll(key);
     }
   }
@@ -106,7 +106,7 @@ class AcceptorRecovery {
     const { self, hlc, permissions } = this.deps;
     for (const [partition, inDoubtUntil] of this.promises.partitionsInDoubt()) {
       const isStable = view.owns(self, partition) && view.transitionOwnersOf(partition).length === 0;
-      // The others would reject all ballots until their clocks have passed the floor.
+      // A floor in the future must wait: the others would reject all ballots until their clocks have passed it.
       if (!isStable || permissions.actorOf(partition) === undefined || inDoubtUntil >= hlc.last) continue;
       const others = view.readersOf(partition).filter(({ id }) => id !== self);
       const round = this.roundFor(partition, view.since(partition), inDoubtUntil);

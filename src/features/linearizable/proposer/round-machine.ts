@@ -243,14 +243,17 @@ export class RoundMachine {
 
   private onVote({ phase, ballot }: Voting, event: OutcomeOf<AcceptorMessage>, nowMs: number): RoundEffects {
     phase.record(event);
-    const step = this.count(event, nowMs);
+    let step: Step;
+    if (event.kind === 'failure') step = this.proposer.onUnreachable(event.from);
+    else if (event.reply === undefined) step = this.proposer.onAccepted(event.from);
+    // One nack ends the ballot, although a quorum may still be possible: the silent owners may never reply.
+    else if (isNack(event.reply)) return this.backOff(event.reply);
+    else step = this.proposer.onPromise(event.from, event.reply, nowMs);
     switch (step.kind) {
       case 'propose':
         return { kind: 'propose', address: phase.message.address, ballot, voters: phase.voters };
       case 'done':
         return this.finish(step.results, phase.report());
-      case 'retry':
-        return this.backOff(step.after);
       case 'fail': {
         const isOwn = event.kind === 'failure' && event.from === this.self;
         const reason = isOwn ? `because ${event.reason}` : 'since too few of them can be reached';
@@ -260,13 +263,6 @@ export class RoundMachine {
         // A quorum may need owners of certain zones, so it can be missed even if all that were asked have agreed.
         return event.kind === 'failure' || phase.pending === 0 ? phase.askRest() : NO_EFFECTS;
     }
-  }
-
-  private count(event: OutcomeOf<AcceptorMessage>, nowMs: number): Step {
-    const { proposer } = this;
-    if (event.kind === 'failure') return proposer.onUnreachable(event.from);
-    if (event.reply === undefined) return proposer.onAccepted(event.from);
-    return isNack(event.reply) ? proposer.onNack(event.reply) : proposer.onPromise(event.from, event.reply, nowMs);
   }
 
   private awaitPages(work: PageWork, next: LocalEffect): RoundEffects {
@@ -300,8 +296,7 @@ export class RoundMachine {
     const { proposer } = this;
     const { verdict, current, reply, isCancelled } = result;
     if (verdict === 'cancelled') return { nextOrigin: proposer.latestKnown, isCancelled: true };
-    if (verdict !== 'unknown' && verdict !== 'out-of-range')
-      return { verdict, current, reply, isCancelled, durable: 'flush', quorum };
+    if (verdict !== 'unknown' && verdict !== 'out-of-range') return { verdict, current, reply, isCancelled, quorum };
     if (!proposer.hasProposed(index))
       return verdict === 'unknown' ? missingHistory() : { nextOrigin: proposer.latestKnown, isCancelled: false };
     // An earlier ballot of this round may have applied the write. Another owner may still have its receipt.

@@ -31,7 +31,7 @@ import type { Attempt } from './request-machine.ts';
 /** Forwards a linearizable request to its proposer. */
 export const AGREE = defineMethod('agree', 12, { batchId: 19, hasEpoch: true, hasDeadline: true });
 
-/** A local attempt ends this long before its request. Its error can tell whether the write was proposed. */
+/** A local attempt times out this long before its request, since only its own error tells whether it has proposed. */
 const LOCAL_MARGIN_MS = 2;
 
 /** Carries the attempts of one request. */
@@ -42,8 +42,7 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
   constructor(
     private readonly deps: ProposerDeps,
     private readonly view: MembershipView,
-    private readonly task: Omit<LinearizableTask, 'timeoutMs' | 'origin' | 'isHedge'>,
-    private readonly withValue: boolean,
+    private readonly task: Omit<ForwardedTask, 'origin' | 'isHedge'>,
     private readonly isBatched: boolean,
   ) {
     const { read, write, batch } = deps.proposers.hedgeDelays;
@@ -60,7 +59,7 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
       { epoch: this.view.epoch, partition, key, write, level, sent, origin, isHedge, timeoutMs },
       {
         done: (reply) => {
-          // The driver measures only other nodes, but this one may be the proposer of all busy keys.
+          // The driver measures only other nodes. If this one proposes most writes, the hedge delay would never adapt.
           this.hedge.record(clock.monotonicMs() - sentMs);
           listener.done(reply);
         },
@@ -71,9 +70,8 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
   }
 
   encode(out: ByteWriter, { origin, isHedge }: Attempt): void {
-    const { withValue, view } = this;
-    const { partition, key, write, level, sent } = this.task;
-    writeForwardedTask(out, { epoch: view.epoch, partition, key, write, level, sent, origin, isHedge, withValue });
+    const { epoch, partition, key, write, level, sent, withValue } = this.task;
+    writeForwardedTask(out, { epoch, partition, key, write, level, sent, origin, isHedge, withValue });
   }
 
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone): void {
@@ -105,6 +103,7 @@ const DONE_WITH_REPLY = 3;
 const ORIGIN_REJECTED = 4;
 const UNDECIDED_UPDATE = 5;
 
+/** Always set: Paxos counts only flushed votes. */
 const IS_FLUSHED = 1;
 const IS_CANCELLED = 2;
 
@@ -113,7 +112,7 @@ const IS_DELETE = 2;
 const HAS_TTL = 4;
 const IS_HEDGE = 8;
 const WITH_VALUE = 16;
-/** Every task has the time at which its client sent it. */
+/** Always set: the task has the time at which its client first sent it. */
 const HAS_TIME = 32;
 const IS_UPDATE = 64;
 const HAS_ORIGIN = 128;
@@ -122,6 +121,7 @@ const CONDITIONS = ['none', 'absent', 'present', 'written-by', 'unchanged'] as c
 
 interface ForwardedTask extends Omit<LinearizableTask, 'timeoutMs'> {
   readonly epoch: Epoch;
+  /** Whether the reply is to include the value, and not only its metadata. */
   readonly withValue: boolean;
 }
 
@@ -233,12 +233,12 @@ function writeProposerReply(out: ByteWriter, view: MembershipView, outcome: Prop
     out.u8(ORIGIN_REJECTED).u8(cancelled).varint(outcome.nextOrigin);
     return;
   }
-  const { verdict, current, durable, quorum } = outcome;
+  const { verdict, current, quorum } = outcome;
   const reply = outcome.reply?.length === 0 ? undefined : outcome.reply;
   out
     .u8(reply === undefined ? DONE : DONE_WITH_REPLY)
     .u8(VERDICTS.indexOf(verdict))
-    .u8((durable === 'flush' ? IS_FLUSHED : 0) | cancelled);
+    .u8(IS_FLUSHED | cancelled);
   writeTimings(out.varint(quorum.required).varint(quorum.owners), view, quorum);
   // An update's reply makes the version unnecessary.
   if (reply !== undefined) out.raw(reply);
@@ -258,13 +258,11 @@ function readProposerReply(source: ByteReader, view: MembershipView): ProposerRe
     return { isCancelled: source.u8() === IS_CANCELLED, nextOrigin: source.varint() as Timestamp };
   const verdict = VERDICTS[source.u8()];
   if ((kind !== DONE && kind !== DONE_WITH_REPLY) || verdict === undefined) throw new DecodeError('an unknown outcome');
-  const flags = source.u8();
-  const durable = (flags & IS_FLUSHED) === 0 ? 'os' : 'flush';
-  const isCancelled = (flags & IS_CANCELLED) !== 0;
+  const isCancelled = (source.u8() & IS_CANCELLED) !== 0;
   const [required, owners] = [source.varint(), source.varint()];
   const quorum = { required, owners, fallbacks: 0, hedged: 0, ...readTimings(source, view) };
   if (kind === DONE_WITH_REPLY)
-    return { verdict, current: undefined, durable, quorum, isCancelled, reply: Uint8Array.from(source.rest()) };
+    return { verdict, current: undefined, quorum, isCancelled, reply: Uint8Array.from(source.rest()) };
   const current = source.remaining === 0 ? undefined : { dot: readDot(source), version: Buffer.from(source.rest()) };
-  return { verdict, current, durable, quorum, isCancelled };
+  return { verdict, current, quorum, isCancelled };
 }

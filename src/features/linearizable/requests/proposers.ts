@@ -1,5 +1,3 @@
-/** How a request reaches a proposer: an owner of its key, on this node or another. */
-
 import type { OutcomeListener } from '../../../coordinator/api.ts';
 import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import { drive } from '../../../coordinator/driver/driver.ts';
@@ -8,6 +6,7 @@ import type { NodeId, Partition } from '../../../core/ids.ts';
 import type { DecodeUpdate } from '../../../core/key-change.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import type { CallBatcher } from '../../../rpc/call-batcher.ts';
+import type { LinearizableWrite } from '../paxos/linearizable-write.ts';
 import type { AcceptorCalls } from '../proposer/acceptor-calls.ts';
 import { type KeyQueues, type LinearizableTask, type ProposerReply, QueuedRequest } from '../proposer/key-queues.ts';
 import { PaxosRound, type PaxosRoundDeps } from '../proposer/paxos-round.ts';
@@ -25,37 +24,40 @@ interface RequestParts {
   readonly readUpdate: DecodeUpdate;
 }
 
-/** Slow owners lie between `slow` and `slowest`. */
-const RANK = { steady: 0, slow: 1, slowest: 2, unsteady: 3, full: 4, unable: 5 } as const;
+/** Lower comes first. A slow owner lies between `slow` and `slowest`, depending on how slow it is. */
+const PREFERENCE = { steady: 0, slow: 1, slowest: 2, unsteady: 3, full: 4, unable: 5 } as const;
 
 /**
  * Chooses among the owners of a key. All nodes try them in the same order: one proposer can batch the writes to a key
  * and skip phase 1, whereas two would preempt each other. So an owner loses its place only if it is clearly slow.
  */
 export class Proposers {
-  /** These take very different times, so each has its own delay. */
+  /** Reads, writes and batches take very different times, so each kind has its own hedge delay. */
   readonly hedgeDelays = { read: new HedgeDelay(WRITES), write: new HedgeDelay(WRITES), batch: new HedgeDelay(WRITES) };
 
   constructor(private readonly deps: Pick<CoordinatorDeps, 'self' | 'clock' | 'store' | 'detector' | 'permissions'>) {}
 
-  /** Owners with a full disk come last: only they can tell whether the write would add data there. */
-  inOrder(view: MembershipView, partition: Partition, needsSpace: boolean): readonly NodeId[] {
+  /** For a write, owners with a full disk come last. They are still tried, since the write may add no data. */
+  inOrder(view: MembershipView, partition: Partition, write?: LinearizableWrite): readonly NodeId[] {
+    const needsSpace = write !== undefined && write.change.kind !== 'delete';
     const nowMs = this.deps.clock.monotonicMs();
-    const rankOf = (owner: NodeId): number => this.rankOf(owner, partition, needsSpace, nowMs);
+    const preferenceOf = (owner: NodeId): number => this.preferenceOf(owner, partition, needsSpace, nowMs);
     const owners = view.readersOf(partition).map(({ id }) => id);
-    if (owners.every((owner) => rankOf(owner) === RANK.steady)) return owners;
-    return owners.filter((owner) => rankOf(owner) !== RANK.unable).sort((one, other) => rankOf(one) - rankOf(other));
+    if (owners.every((owner) => preferenceOf(owner) === PREFERENCE.steady)) return owners;
+    return owners
+      .filter((owner) => preferenceOf(owner) !== PREFERENCE.unable)
+      .sort((one, other) => preferenceOf(one) - preferenceOf(other));
   }
 
-  private rankOf(owner: NodeId, partition: Partition, needsSpace: boolean, nowMs: number): number {
+  private preferenceOf(owner: NodeId, partition: Partition, needsSpace: boolean, nowMs: number): number {
     const { self, store, detector, permissions } = this.deps;
     if (owner === self ? permissions.actorOf(partition) === undefined : !detector.mayCoordinate(owner, nowMs))
-      return RANK.unable;
-    if (needsSpace && owner !== self && detector.isFull(owner)) return RANK.full;
-    if (owner === self ? store.stalled : !detector.isSteady(owner, nowMs)) return RANK.unsteady;
+      return PREFERENCE.unable;
+    if (needsSpace && owner !== self && detector.isFull(owner)) return PREFERENCE.full;
+    if (owner === self ? store.stalled : !detector.isSteady(owner, nowMs)) return PREFERENCE.unsteady;
     const { ranking } = detector;
-    if (owner === self) return ranking.isSlowDisk(store.slowWritesMs) ? RANK.slowest : RANK.steady;
-    return ranking.isClearlySlow(owner, nowMs) ? RANK.slow + ranking.slownessOf(owner, nowMs) : RANK.steady;
+    if (owner === self) return ranking.isSlowDisk(store.slowWritesMs) ? PREFERENCE.slowest : PREFERENCE.steady;
+    return ranking.isClearlySlow(owner, nowMs) ? PREFERENCE.slow + ranking.slownessOf(owner, nowMs) : PREFERENCE.steady;
   }
 }
 

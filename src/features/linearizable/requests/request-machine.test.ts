@@ -24,7 +24,6 @@ const quorum = { required: 2, owners: 2, fallbacks: 0, hedged: 0, epoch: epoch(1
 const outcome = (verdict: LinearizableOutcome['verdict'], more = {}): LinearizableOutcome => ({
   verdict,
   current: undefined,
-  durable: 'flush',
   quorum,
   ...more,
 });

@@ -52,7 +52,10 @@ export interface RequestOptions {
   readonly origin: Timestamp | undefined;
   /** The client says that it has sent the write before. */
   readonly isRetry: boolean;
-  /** A hedge would wait for the same slow owner, and so would all requests for the key in that proposer's queue. */
+  /**
+   * All owners must agree, so there are no hedges: a second proposer would wait for the same slow owner, and hold up
+   * all other requests for the key in its queue.
+   */
   readonly needsAll: boolean;
   readonly fastRead: FastReadMachine | undefined;
   /** The owners that can propose at present, best first. */
@@ -121,8 +124,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     if (event.kind !== 'timer' && !isFromAcceptor(event)) return NO_EFFECTS;
     const effects = event.kind === 'timer' ? read.onTimer() : read.onOutcome(event);
     const { state } = read;
-    if (state.kind === 'chosen')
-      return this.respond({ verdict: 'read', current: state.current, durable: 'flush', quorum: state.quorum });
+    if (state.kind === 'chosen') return this.respond({ verdict: 'read', current: state.current, quorum: state.quorum });
     if (state.kind !== 'undecided') return effects;
     this.state = FORWARDING;
     return this.tryNext();
@@ -164,12 +166,12 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     if (isApplied(outcome) || outcome.isCancelled === true || !this.mayBeApplied)
       return this.respond(outcome, overtaken);
     this.unconfirmed = outcome;
-    // As a hedge, the same owner could confirm its answer.
+    // The same owner may be asked again. As a hedge, that attempt cancels the origin, which makes the answer final.
     if (!attempt.isHedge) this.tried = this.tried.filter((owner) => owner !== attempt.to);
     return this.inFlight.length === 0 ? this.tryNext() : NO_EFFECTS;
   }
 
-  /** A receipt has only a short reply of an update's reply, and none if the reply is long. */
+  /** Whether the reply of an applied update is lost: its receipt has the tag 0 if the reply does not fit in 32 bits. */
   private lacksReply({ verdict, reply, current }: LinearizableOutcome): boolean {
     const { write } = this.options;
     if (verdict !== 'repeated' || reply !== undefined || write?.change.kind !== 'update') return false;
@@ -228,7 +230,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     return options.needsAll ? [send] : [send, { kind: 'hedge', message, earlier: this.hedgeCount }];
   }
 
-  /** No attempt with the old origin matters any more. */
+  /** Starts over. Call it only if no attempt with the old origin has applied the write, and none can. */
   private renewOrigin(): Effects {
     this.origin = this.nextOrigin;
     this.nextOrigin = undefined;
@@ -256,7 +258,8 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     }
     const { code, reason = 'too few owners can be reached' } = this.rejection ?? {};
     const outcome = write === undefined ? {} : ({ outcome: 'not_applied' } as const);
-    // A node that has just started lacks the history for an old write, but soon has it for a new one.
+    // A node that has just started will soon know all writes since a new request was sent, so not-ready invites a
+    // retry. It may never know enough for a request that is a retry already.
     const passesSoon = code === 'not-ready' && write !== undefined && !isRetry;
     const isReported = code === 'disk-full' || code === 'overloaded' || passesSoon;
     return new StoreError(isReported ? code : 'quorum-impossible', reason, { ...outcome, retryable: true });

@@ -69,7 +69,10 @@ function requireServing(deps: LinearizableDeps, bucket: string): void {
   throw new StoreError('not-ready', detail, { outcome: 'not_applied', retryable: true });
 }
 
-/** `seen`: one owner's version. Errors: quorum-impossible while that may still replace the chosen one. */
+/**
+ * `seen`: a version that a change feed has found at one owner. While that may still replace the chosen version, the
+ * read fails with quorum-impossible, so that the feed does not move past a change that it has not reported.
+ */
 export async function readLinearizable(
   deps: LinearizableDeps,
   request: GetRequest,
@@ -84,10 +87,9 @@ export async function readLinearizable(
     throw new StoreError('quorum-impossible', 'the owners have yet to agree on the latest version', {
       retryable: true,
     });
-  const lastWrite = isAbsent(current) ? lastWriteOf(current) : undefined;
-  const siblings = valueIn(current);
-  const [found] = siblings;
-  if (found === undefined || !isPaged(found)) return { siblings, context: '', quorum, lastWrite };
+  const found = valueIn(current);
+  if (found === undefined) return { siblings: [], context: '', quorum, lastWrite: lastWriteOf(current) };
+  if (!isPaged(found)) return { siblings: [found], context: '', quorum };
   const pages = deps.collections.readerOf(objectKey(request.bucket, request.key), request.timeoutMs);
   const shown =
     request.paged === true ? { ...found, pages } : await deps.collections.wholeValue(found, pages, deps.valueBytes);
@@ -117,20 +119,20 @@ export async function writeLinearizable(
     change,
     condition: request.condition,
     ttlMs: ttlMsOf(view, request),
-    // Proposers must also recognize this node's own hedges.
+    // Every write needs a key, by which proposers recognize this node's own hedges.
     idempotencyKey: request.idempotencyKey ?? deps.newIdempotencyKey(),
-    // A generated key is never reused.
+    // The digest detects a reused key. A generated key is never reused, and an update gets its tag later.
     tag: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
   };
   if (request.staged !== undefined) await stage(deps, request, request.staged);
   const outcome = await coordinate(deps, request, total, write, batchSize);
-  const { verdict, current, durable, quorum } = outcome;
-  const [found] = valueIn(current);
+  const { verdict, current, quorum } = outcome;
+  const found = valueIn(current);
   if (change === deps.touch && verdict !== 'unmet') return resultOfTouch(write, outcome);
   if (change.kind === 'update' && verdict !== 'unmet') {
     const { reply } = outcome;
     const shortReply = reply === undefined ? (receiptOf(current, write)?.tag ?? 0) : 0;
-    return { context: '', durable, quorum, updated: { reply, shortReply } };
+    return { context: '', durable: 'flush', quorum, updated: { reply, shortReply } };
   }
   if (verdict === 'unmet') {
     if (!returnValue || found === undefined || !isPaged(found)) throw new PreconditionFailed(write, found, returnValue);
@@ -143,8 +145,8 @@ export async function writeLinearizable(
   }
   if (verdict === 'mismatch') throw idempotencyMismatch();
   const returned = verdict === 'repeated' ? valueWrittenBy(write, current) : found;
-  if (returned === undefined) return { context: '', durable, quorum };
-  const result = { context: '', durable, quorum, written: returned };
+  if (returned === undefined) return { context: '', durable: 'flush', quorum };
+  const result: WriteResult = { context: '', durable: 'flush', quorum, written: returned };
   return returnValue ? { ...result, siblings: [returned] } : result;
 }
 
@@ -154,9 +156,11 @@ function idempotencyMismatch(): StoreError {
   return new StoreError('idempotency-mismatch', detail, details);
 }
 
-/** Names the version that the touch has left, even if others have followed. Errors: not-found, wrong-type. */
+/**
+ * Returns the dot and fencing token of the touch, even if other writes have followed. Errors: not-found, wrong-type.
+ */
 function resultOfTouch(write: LinearizableWrite, outcome: LinearizableOutcome): WriteResult {
-  const { verdict, current, durable, quorum } = outcome;
+  const { verdict, current, quorum } = outcome;
   if (verdict === 'unneeded') {
     const details = { outcome: 'not_applied', retryable: false, epoch: quorum.epoch } as const;
     if (isAbsent(current)) throw new StoreError('not-found', 'the key does not exist', details);
@@ -166,7 +170,7 @@ function resultOfTouch(write: LinearizableWrite, outcome: LinearizableOutcome): 
   if (receipt?.tag !== TOUCHED) throw idempotencyMismatch();
   const { dot, timestamp: fencingToken } = receipt;
   const written = { ...NO_CONTENT, dot, timestampMs: timestampMs(fencingToken), fencingToken };
-  return { context: '', durable, quorum, written };
+  return { context: '', durable: 'flush', quorum, written };
 }
 
 /** Stores the pages of a put. Errors: not-ready, value-too-large, quota-exceeded, disk-full, quorum-impossible. */
@@ -177,7 +181,7 @@ function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPage
   const bytesMax = deps.replicas.capacity.collectionBytesOf(key);
   if (totalsOfHead(change.value).contentBytes > bytesMax)
     throw new StoreError('value-too-large', `the value would have more than ${bytesMax} bytes`);
-  // The put is checked too, but only after all these pages have taken space.
+  // The round checks the quota too, but by then all these pages would have taken their space.
   if (staged.isShrinking !== true) deps.replicas.quotas.check(key, staged.bytes);
   const readBallot = () =>
     coordinate(deps, { bucket: request.bucket, key: request.key, timeoutMs }, 'quorum').then(
@@ -203,17 +207,19 @@ function coordinate(
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
   const ageMs = ('ageMs' in request ? request.ageMs : undefined) ?? 0;
-  const task = { partition, key, write, level, sent: timestampAt(deps.peerClocks.nowMs() - ageMs) };
+  const sent = timestampAt(deps.peerClocks.nowMs() - ageMs);
+  const withValue = !('change' in request) || request.returnValue;
+  const task = { epoch: view.epoch, partition, key, write, level, sent, withValue };
   const machine = new RequestMachine({
     write,
     origin: write === undefined ? undefined : deps.hlc.next(NO_TIMESTAMP),
     isRetry: ageMs > 0,
     needsAll: level === 'all' || level === view.state.n,
     fastRead: write === undefined ? fastReadOf(deps, view, task) : undefined,
-    proposers: () => proposers.inOrder(view, partition, write !== undefined && write.change.kind !== 'delete'),
+    proposers: () => proposers.inOrder(view, partition, write),
   });
-  const withValue = !('change' in request) || request.returnValue;
-  const attempts = new AttemptChannel(deps, view, task, withValue, batchSize > 0 && !withValue);
+  const isBatched = batchSize > 0 && !withValue;
+  const attempts = new AttemptChannel(deps, view, task, isBatched);
   return new Promise((resolve, reject) =>
     drive<RequestMessage, RequestReply, RequestResult>(deps, {
       machine,
@@ -231,7 +237,7 @@ function coordinate(
 }
 
 const LARGE_UPDATE_BYTES = 2048;
-/** About two members of a sorted set, which take at most as long as one write of a batch. */
+/** An update of this size, about two members of a sorted set, takes at most as long as one write of a batch. */
 const UPDATE_BYTES_PER_WRITE = 48;
 
 /** A large update is hedged as late as a batch of that many writes: two proposers would both do all of its work. */
@@ -275,7 +281,7 @@ function valueWrittenBy(write: LinearizableWrite, current: Sibling | undefined):
   const { change, ttlMs } = write;
   if (receipt === undefined || change.kind !== 'put') return undefined;
   const { dot, timestamp: fencingToken } = receipt;
-  const [found] = valueIn(current);
+  const found = valueIn(current);
   if (found !== undefined && sameDot(found.dot, dot)) return found;
   const { value, contentType, meta } = change;
   const writtenMs = timestampMs(fencingToken);
@@ -283,6 +289,5 @@ function valueWrittenBy(write: LinearizableWrite, current: Sibling | undefined):
   return { dot, value, contentType, meta, timestampMs: writtenMs, expiresMs, fencingToken };
 }
 
-function valueIn(current: Sibling | undefined): readonly SiblingView[] {
-  return current === undefined || isAbsent(current) ? [] : [siblingView(current)];
-}
+const valueIn = (current: Sibling | undefined): SiblingView | undefined =>
+  current === undefined || isAbsent(current) ? undefined : siblingView(current);
