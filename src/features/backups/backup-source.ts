@@ -19,6 +19,7 @@ import type { Permissions } from '../../membership/permissions.ts';
 import { hintKey } from '../../replica/hints/hint-records.ts';
 import type { HintStore } from '../../replica/hints/hint-store.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
+import type { Pacer } from '../../scheduling/pacer.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import type { LogRecord, ObjectRecord } from '../../storage/log/log-format.ts';
 import { encodeMetadata, FrameWriter } from './backup-stream.ts';
@@ -30,6 +31,7 @@ export interface BackupDeps {
   readonly catchUp: CatchUp;
   readonly permissions: Permissions;
   readonly clock: Clock;
+  readonly pacer: Pacer;
   readonly logger: Logger;
   readonly checksum32: Checksum32;
   readonly currentView: () => MembershipView | undefined;
@@ -46,9 +48,8 @@ const KEYS_PER_STEP = 200;
 const STEP_BYTES = 1 << 18;
 /** The fixed cost of reading a key, in bytes, so that small objects fill a step as well. */
 const KEY_BYTES = STEP_BYTES / KEYS_PER_STEP;
-/** The pause after a step, as a multiple of its duration: most of the time is left to requests ... */
-const RESTS_FOR_WORK = 3;
-/** ... and so is most of the bandwidth. */
+/** A backup leaves most of the node's time and bandwidth to requests. */
+const PACE = { share: 1 / 4 };
 const BYTES_PER_MS = 64_000;
 /** The limit of keys that changed after they were sent. Only a receiver slower than the writes reaches it. */
 const CHANGED_MAX = 100_000;
@@ -119,15 +120,16 @@ export class BackupSource {
     const incomplete = new IncompleteValues();
     try {
       const copiedIn = { hints: this.epoch, partitions: [], areUpperBounds: actor === undefined };
-      let beganMs = clock.monotonicMs();
+      const job = this.deps.pacer.job(PACE);
       for (const step of this.steps(incomplete, copiedIn)) {
         const isWaiting = step === 'awaiting-repair';
         const frame = writer.frame(isWaiting || step.length === 0 ? [NO_CHANGE] : step);
-        const tookMs = clock.monotonicMs() - beganMs;
+        // The step ends before the frame is sent: waiting for the receiver is not work.
+        const pauseMs = job.endStep(isWaiting ? REPAIR_WAIT_MS : frame.length / BYTES_PER_MS);
         yield frame;
-        await sleep(clock, isWaiting ? REPAIR_WAIT_MS : Math.max(RESTS_FOR_WORK * tookMs, frame.length / BYTES_PER_MS));
+        await sleep(clock, pauseMs);
         if (this.isStopped) throw new StoreError('not-ready', 'the node stops');
-        beganMs = clock.monotonicMs();
+        job.beginStep();
       }
       // Writes that a power cut could still take back must not be in a backup.
       await store.durable(store.lastSequence, 'flush');
