@@ -75,9 +75,9 @@ class PagesOfRound implements RoundPages {
     return this.reader.fetchMissing(names);
   }
 
-  async store({ address, ballot, electorate, version, replaces, pages }: Proposal): Promise<void> {
+  async store({ address, ballot, electorate, version, replaces, pages }: Proposal, timeoutMs: number): Promise<void> {
     const claim = pageClaimOf(replaces === undefined ? [] : [replaces], [version]);
-    await storePages(this.deps, address, electorate, { pages, birth: ballot, claim });
+    await storePages(this.deps, address, electorate, { pages, birth: ballot, claim }, timeoutMs);
     for (const { name, bytes } of pages) {
       this.deps.pageCache.add(name, bytes);
       this.pages.stored.add(name);

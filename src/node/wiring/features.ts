@@ -4,10 +4,6 @@ import { BackupSource } from '../../features/backups/backup-source.ts';
 import { BucketPurge } from '../../features/buckets/bucket-purge.ts';
 import { createBuckets } from '../../features/buckets/create-buckets.ts';
 import { createCollections } from '../../features/collections/create-collections.ts';
-import { collectionValues } from '../../features/collections/linearizable-adapter.ts';
-import { PageSweeper } from '../../features/collections/pages/page-sweeper.ts';
-import { STAGE_PAGES, stagePagesHandler } from '../../features/collections/pages/stage-pages.ts';
-import { SweepBacklog } from '../../features/collections/pages/sweep-backlog.ts';
 import { createFeeds } from '../../features/feeds/create-feeds.ts';
 import { createLinearizable } from '../../features/linearizable/create-linearizable.ts';
 import { floorAfterDrop } from '../../features/linearizable/paxos/acceptor.ts';
@@ -27,19 +23,15 @@ export function createFeatures(
   { replicas, versions, hints }: ReplicaLayer,
   { deps, ownerQueries }: CoordinatorLayer,
 ) {
-  const { calls } = deps;
-  const collections = createCollections(deps);
+  const collections = createCollections(deps, common.pacer);
   const linearizable = createLinearizable({
     ...deps,
-    collectionsOn: (acceptorCalls) => collectionValues({ ...collections, acceptorCalls }),
+    collectionsOn: collections.valuesOn,
     versions,
     valueBytes: config.limits.valueBytes,
     readUpdate: (input, key) => readUpdate(input, replicas.capacity.valueBytesOf(key)),
   });
-  const paging = { ...collections, ...linearizable.deps };
-  calls.serve(STAGE_PAGES, stagePagesHandler(paging));
-  const sweepBacklog = new SweepBacklog();
-  const pageSweeper = new PageSweeper(paging, sweepBacklog);
+  const pageSweeper = collections.attachTo(linearizable.deps);
 
   const feeds = createFeeds(linearizable.deps, ownerQueries);
   const listing = { ...deps, ownerQueries, valueBytes: config.limits.valueBytes };
@@ -55,17 +47,7 @@ export function createFeatures(
     checksum32: ports.checksum32,
     appliedIndex: () => membership.raftMetrics?.applied ?? 0,
   });
-  return {
-    linearizable,
-    pageSweeper,
-    sweepBacklog,
-    feeds,
-    buckets,
-    purge,
-    quotaPolls,
-    backups,
-    redis: createRedisSharing(deps),
-  };
+  return { linearizable, pageSweeper, feeds, buckets, purge, quotaPolls, backups, redis: createRedisSharing(deps) };
 }
 
 /** Tells the features what the replicas store. The replicas are built first, so they get the features through a function. */
@@ -75,8 +57,8 @@ export const replicaObserver = (features: () => Features): ReplicaObserver => ({
     if (floor !== NO_TIMESTAMP) features().linearizable.promises.raiseFloor(partition, floor);
   },
   onChanged(partition, key, before, after) {
-    features().sweepBacklog.changed(partition, key, before, after);
+    features().pageSweeper.backlog.changed(partition, key, before, after);
     features().feeds.onKeyChanged(key);
   },
-  onScanned: (partition, key, stored) => features().sweepBacklog.onScanned(partition, key, stored),
+  onScanned: (partition, key, stored) => features().pageSweeper.backlog.onScanned(partition, key, stored),
 });

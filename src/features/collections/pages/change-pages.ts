@@ -30,7 +30,7 @@ export async function storePages(
   address: KeyAddress,
   electorate: Electorate<NodeId>,
   { pages, birth, claim }: NewPages,
-  timeoutMs = 5000,
+  timeoutMs: number,
 ): Promise<void> {
   // All pages are checked first. Otherwise each attempt at a write that does not fit would fill the disk with a part.
   deps.pageStore.requireSpace(address.key, pages, claim);

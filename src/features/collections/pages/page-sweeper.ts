@@ -1,5 +1,5 @@
 import { StoreError } from '../../../contracts/errors.ts';
-import { type StoredObject, sleep } from '../../../contracts/ports.ts';
+import type { StoredObject } from '../../../contracts/ports.ts';
 import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { versionBytes } from '../../../core/causality/container.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
@@ -9,6 +9,7 @@ import { acceptedIn } from '../../../core/kinds/linearizable.ts';
 import { pagedHeadIn } from '../../../core/kinds/version.ts';
 import { pageKeyOf, pageNameIn } from '../../../core/pages/page-keys.ts';
 import { decodeStored, rethrowIfBug } from '../../../replica/partition/damaged-records.ts';
+import type { Pacer } from '../../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
 import { type Ballot, ballotOf, compareBallots, maxBallot, NO_BALLOT } from '../../linearizable/paxos/ballot.ts';
 import { enqueueRequest, type ProposerDeps } from '../../linearizable/requests/proposers.ts';
@@ -18,7 +19,7 @@ import type { PageDeps } from './page-deps.ts';
 import type { Hold } from './page-holds.ts';
 import { PageReader } from './page-reader.ts';
 import { pageIn } from './page-store.ts';
-import { type SweepBacklog, type SweepCandidate, totalsIn } from './sweep-backlog.ts';
+import { SweepBacklog, type SweepCandidate, totalsIn } from './sweep-backlog.ts';
 
 const TICK_MS = 1000;
 /** A sweep reads all pages of its key. So it waits until this share may be garbage, unless the disk is full. */
@@ -81,6 +82,8 @@ interface HeldKey {
  * replaced pages, deleted keys, and proposals that were never chosen. Readers' holds only ever keep further pages.
  */
 export class PageSweeper {
+  /** Must be told of all changes to this node's replicas. */
+  readonly backlog = new SweepBacklog(() => this.wake());
   private readonly scheduled = new Map<string, Scheduled>();
   private readonly garbage = new Map<string, Garbage>();
   private readonly heldKeys = new Map<string, HeldKey>();
@@ -88,12 +91,8 @@ export class PageSweeper {
   private readonly task: PeriodicTask;
   private isAwake = false;
 
-  constructor(
-    private readonly deps: ProposerDeps & PageDeps,
-    private readonly backlog: SweepBacklog,
-  ) {
+  constructor(private readonly deps: ProposerDeps & PageDeps & { readonly pacer: Pacer }) {
     this.task = new PeriodicTask(deps.clock, () => void this.run());
-    backlog.onGrown = () => this.wake();
   }
 
   stop(): void {
@@ -251,6 +250,7 @@ export class PageSweeper {
     const names: string[] = [];
     let bytes = 0;
     let undecided: Undecided = { bytes: 0, latest: NO_BALLOT };
+    const job = this.deps.pacer.job({ pauseMs: 1 });
     for (let after = pageKeyOf(key, ''); names.length < GARBAGE_PAGES_MAX; ) {
       this.requireRunning();
       const found = this.pagesAfter(candidate, after, SCAN_PAGES);
@@ -269,7 +269,7 @@ export class PageSweeper {
       const last = found.at(-1);
       if (last === undefined) break;
       after = last.key;
-      await sleep(this.deps.clock, 1);
+      await job.rest();
     }
     return { names, bytes, undecided };
   }

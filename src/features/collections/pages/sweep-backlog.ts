@@ -23,8 +23,9 @@ export class SweepBacklog {
   private grown = new Set<SweepCandidate>();
   /** Those whose garbage was too little for a sweep. */
   private readonly deferred = new Set<SweepCandidate>();
-  /** Called when {@link SweepBacklog.takeGrown} has something to return again. */
-  onGrown: () => void = () => {};
+
+  /** `onGrown` is called when {@link SweepBacklog.takeGrown} has something to return again. */
+  constructor(private readonly onGrown: () => void) {}
 
   changed(partition: Partition, key: ObjectKey, before: Container, after: Container): void {
     if (isPageKey(key))

@@ -98,8 +98,9 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
   }
 
   /** Makes the round the driver's channel for {@link PageWork}. */
-  local(work: PageWork, _timeoutMs: number, listener: OutcomeListener<undefined>): void {
-    const done = work.kind === 'fetch-pages' ? this.pages.fetch(work.names) : this.pages.store(work.proposal);
+  local(work: PageWork, timeoutMs: number, listener: OutcomeListener<undefined>): void {
+    const done =
+      work.kind === 'fetch-pages' ? this.pages.fetch(work.names) : this.pages.store(work.proposal, timeoutMs);
     done.then(
       () => listener.done(undefined),
       (error: unknown) => listener.failed(error),

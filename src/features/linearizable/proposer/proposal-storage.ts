@@ -36,7 +36,7 @@ export interface RoundPages extends PageDrafts {
   /** Fetches pages from other owners, so that updates can read them. */
   fetch(names: readonly string[]): Promise<void>;
   /** Flushes the proposal's pages on a quorum that includes this node. */
-  store(proposal: Proposal): Promise<void>;
+  store(proposal: Proposal, timeoutMs: number): Promise<void>;
 }
 
 const NOBODY: readonly NodeId[] = [];
