@@ -24,6 +24,7 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import { mayBeDeleted } from '../replica/deleted-buckets.ts';
 import type {
   AccessView,
+  BucketsView,
   CatchUpView,
   ClientNode,
   ClusterView,
@@ -198,14 +199,9 @@ export class LocalApi implements StoreApi {
   ringOf(bucket: string, key: string): KeyPlacement {
     const view = requireView(this.deps);
     const partitionId = this.deps.partitionOf(objectKey(bucket, key));
-    const { owners, fallbacks } = view.preferenceOf(partitionId);
-    const preference = [...owners, ...fallbacks].map((number) => view.withNumber(number).id);
-    return {
-      epoch: view.epoch,
-      partition: partitionId,
-      owners: ownersOf(view, partitionId),
-      preferenceList: preference,
-    };
+    const owners = ownersOf(view, partitionId);
+    const fallbacks = view.preferenceOf(partitionId).fallbacks.map((number) => view.withNumber(number).id);
+    return { epoch: view.epoch, partition: partitionId, owners, preferenceList: [...owners, ...fallbacks] };
   }
 
   hints(): HintsView {
@@ -224,7 +220,7 @@ export class LocalApi implements StoreApi {
     return this.predictions.view(aim);
   }
 
-  buckets(): readonly { readonly bucket: string; readonly properties: BucketProperties }[] {
+  buckets(): BucketsView['buckets'] {
     return this.management.configured();
   }
 

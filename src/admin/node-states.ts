@@ -67,10 +67,7 @@ const STATE = z.object({
 }) satisfies z.ZodType<StateFigures>;
 
 export interface StateSources {
-  readonly node: Pick<
-    CoordinatorDeps,
-    'self' | 'clock' | 'store' | 'replicas' | 'hints' | 'currentView' | 'calls' | 'detector'
-  >;
+  readonly node: CoordinatorDeps;
   readonly membership: Pick<Membership, 'catchUp'>;
   readonly requestsPerS: () => number;
   /** By the monotonic clock. */

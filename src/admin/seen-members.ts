@@ -50,16 +50,8 @@ export class SeenMembers implements Reachability {
       const condition = { ...this.membership.condition, mayCoordinate: permissions.mayCoordinate };
       const seen = store.stalled ? 'stalled' : 'up';
       const hasIncarnation = permissions.actor !== undefined;
-      return {
-        member,
-        seen,
-        isUp: true,
-        wasHeard: true,
-        condition,
-        hasIncarnation,
-        hasLostFolder: false,
-        clockSkewMs: peerClocks.skewMs,
-      };
+      const clockSkewMs = peerClocks.skewMs;
+      return { member, seen, isUp: true, wasHeard: true, condition, hasIncarnation, hasLostFolder: false, clockSkewMs };
     }
     const seen = detector.seenAs(member.id, clock.monotonicMs());
     const condition = detector.conditionOf(member.id);

@@ -103,10 +103,10 @@ export function trustedBy(config: Pick<ClusterConfig, 'tls'> | undefined, secret
  */
 function trustedHere(config: Pick<ClusterConfig, 'tls'> | undefined, secret: ClusterSecret): string | undefined {
   const trusted = trustedBy(config, secret);
-  const chain = typeof config?.tls === 'object' ? textIn(config.tls.cert) : undefined;
+  const chain = typeof config?.tls === 'object' ? certificatesIn(config.tls.cert) : undefined;
   if (trusted !== undefined || chain === undefined) return trusted;
   const { NODE_EXTRA_CA_CERTS: more } = process.env;
-  return [chain, ...rootCertificates, (more && textIn(more)) ?? ''].join('\n');
+  return [chain, ...rootCertificates, (more && certificatesIn(more)) ?? ''].join('\n');
 }
 
 /**
@@ -156,17 +156,17 @@ function textOf(file: string): string | undefined {
 
 /** The operator's file, if it ends with a self-signed root certificate, which Node does not trust by default. */
 function rootIn(file: string): string | undefined {
-  const chain = textIn(file);
+  const chain = certificatesIn(file);
   if (chain === undefined) return undefined;
   const last = new X509Certificate(chain.slice(chain.lastIndexOf('-----BEGIN CERTIFICATE')));
   return last.issuer === last.subject ? chain : undefined;
 }
 
 /** The certificate file. Undefined if it is missing or invalid: on a machine without a node it is not needed. */
-function textIn(file: string): string | undefined {
-  const text = textOf(file);
+function certificatesIn(file: string): string | undefined {
   try {
-    if (text !== undefined) new X509Certificate(text);
+    const text = readFileSync(file, 'utf8');
+    new X509Certificate(text);
     return text;
   } catch {
     return undefined;

@@ -2,6 +2,7 @@ import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
 import { type Epoch, type MemberNumber, type NodeId, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
+import { memoized } from '../core/memoized.ts';
 import { FallbackPlacement } from '../core/ring/fallback-placement.ts';
 import { type PreferenceList, preferenceList, type Ring } from '../core/ring/preference-list.ts';
 
@@ -154,9 +155,3 @@ export class MembershipView {
 }
 
 const NOBODY: readonly never[] = [];
-
-function memoized<K, V>(values: Map<K, V>, key: K, compute: () => V): V {
-  const value = values.get(key) ?? compute();
-  values.set(key, value);
-  return value;
-}

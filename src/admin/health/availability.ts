@@ -2,6 +2,7 @@ import { requirementsOf } from '../../coordinator/routing/request-plan.ts';
 import type { BucketRecord } from '../../core/cluster/bucket-properties.ts';
 import type { ClusterState, Member } from '../../core/cluster/cluster-state.ts';
 import { type NodeId, type Partition, partition } from '../../core/ids.ts';
+import { memoized } from '../../core/memoized.ts';
 import { type QuorumLevel, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import type { Substitution } from '../../core/ring/fallback-placement.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
@@ -138,18 +139,16 @@ function abilityOf({ seen, isUp, condition, hasIncarnation }: SeenMember): Abili
 const groups = new WeakMap<MembershipView, readonly Group[]>();
 
 /** Cached for each view, since a cluster may have thousands of partitions. */
-function groupsIn(view: MembershipView): readonly Group[] {
-  const known = groups.get(view);
-  if (known !== undefined) return known;
+const groupsIn = (view: MembershipView): readonly Group[] => memoized(groups, view, () => findGroups(view));
+
+function findGroups(view: MembershipView): readonly Group[] {
   const found = new Map<string, Group>();
   for (const [index, { owners, change }] of view.state.ownership.entries()) {
     const name = `${owners.toSorted()} ${change?.others.toSorted()}`;
     const partitionId = partition(index);
     found.set(name, { partitionId, owners: view.allOwnersOf(partitionId) });
   }
-  const all = [...found.values()];
-  groups.set(view, all);
-  return all;
+  return [...found.values()];
 }
 
 /** Without duplicates, however many buckets have the same quorum. */

@@ -181,10 +181,8 @@ function costsOfStop(self: NodeId, stopping: readonly Member[], state: ClusterSt
   const lacksQuorum = (owners: readonly Member[]): boolean =>
     [state.settings.r, state.settings.w].some((level) => !hasQuorum(level, owners, atBest));
   const waitFor = (those: readonly Member[], what: string): string => {
-    const unavailable = new Set(
-      those.filter((member) => !stops(member) && reach.isUnavailable(member)).map(({ id }) => id),
-    );
-    return `${[...unavailable].join(' and ')} to be back: without ${self}, ${what} until then`;
+    const ids = those.filter((member) => !stops(member) && reach.isUnavailable(member)).map(({ id }) => id);
+    return `${[...new Set(ids)].join(' and ')} to be back: without ${self}, ${what} until then`;
   };
   return {
     waitsFor: [

@@ -49,7 +49,7 @@ export class LocalChanges implements ClusterChanges {
     }
     const leave = this.stagedLeave(change);
     if (leave !== undefined) return membership.discard(leftMs(), leave);
-    const blockers = this.blockers(change);
+    const blockers = changeWarnings(this.state, change, this.members).filter(({ prevents }) => prevents);
     if (blockers.length > 0) throw conflict(detailsOf(blockers));
     await membership.stage(this.normalized(change), leftMs());
   }
@@ -136,10 +136,6 @@ export class LocalChanges implements ClusterChanges {
     const { self, store, calls } = deps;
     const members = state.members.filter(({ id }) => !isLongSilent(deps, id));
     return queryReports({ self, store, calls, incoming }, members);
-  }
-
-  private blockers(change: StagedChange): readonly PlanWarning[] {
-    return changeWarnings(this.state, change, this.members).filter(({ prevents }) => prevents);
   }
 
   /** Admitting a member whose leave is only staged means discarding that change. */

@@ -1,5 +1,6 @@
 import type { MemberNumber } from '../ids.ts';
 import { invariant } from '../invariant.ts';
+import { memoized } from '../memoized.ts';
 import { fairShares, type Holder } from './fair-share.ts';
 import { FlowNetwork } from './min-cost-flow.ts';
 import { type SpreadGroup, spreadGroups } from './spread.ts';
@@ -61,14 +62,10 @@ export class OwnerNetwork {
   ) {
     const { members, partitions, replicas } = placement;
     this.limits = spreadGroups(members, replicas);
-    this.groups = levelOf(
-      members,
-      this.limits.map(({ subgroups }) => subgroups.flat()),
-    );
-    this.subgroups = levelOf(
-      members,
-      this.limits.flatMap(({ subgroups }) => subgroups),
-    );
+    const groups = this.limits.map(({ subgroups }) => subgroups.flat());
+    const subgroups = this.limits.flatMap(({ subgroups }) => subgroups);
+    this.groups = levelOf(members, groups);
+    this.subgroups = levelOf(members, subgroups);
     const shares = fairShares(members, partitions, replicas);
     const zones = [...shares.zones.keys()];
     // The nodes are members, zones, the sink and partitions. Those of partitions in groups follow as they are needed.
@@ -94,10 +91,8 @@ export class OwnerNetwork {
   }
 
   solve(): MemberNumber[][] {
-    invariant(
-      this.network.solve(() => this.addMissing()),
-      'the rules of placement can always be met',
-    );
+    const isSolved = this.network.solve(() => this.addMissing());
+    invariant(isSolved, 'the rules of placement can always be met');
     const { members, partitions } = this.placement;
     const owners: MemberNumber[][] = Array.from({ length: partitions }, () => []);
     for (const [key, edge] of this.edges) {
@@ -146,13 +141,15 @@ export class OwnerNetwork {
   /** Adds edges for new replicas that shorten a path. Returns false if there are none. */
   private addMissing(): boolean {
     const distances = this.placement.members.map((_, member) => this.network.distanceTo(member));
-    const groups = new Map<readonly number[], Distances>();
+    // Many branches have the same members and distance, and share their list of candidates.
+    const cache = new Map<readonly number[], Map<number, number[]>>();
     const edgeCount = this.edges.size;
     // New edges may add branches, which are handled after the next search.
     for (const { partition, members, node } of [...this.branches]) {
-      const candidates = groups.get(members) ?? new Distances(distances, members);
-      groups.set(members, candidates);
-      this.addShortcuts(partition, candidates.beyond(this.network.distanceTo(node) + 1));
+      const through = this.network.distanceTo(node) + 1;
+      const farther = () => members.filter((member) => (distances[member] ?? 0) > through);
+      const byDistance = memoized(cache, members, () => new Map<number, number[]>());
+      this.addShortcuts(partition, memoized(byDistance, through, farther));
     }
     return this.edges.size > edgeCount;
   }
@@ -193,24 +190,6 @@ function levelOf<Member>(members: readonly Member[], sets: readonly (readonly Me
 
 const nodeFor = ({ sets, setOf, nodes }: Level, partition: number, member: number): number | undefined =>
   nodes.get(partition * sets.length + (setOf[member] ?? 0));
-
-/** Finds the members beyond a distance, in any order. Caches the result, since many partitions ask for the same. */
-class Distances {
-  private readonly found = new Map<number, number[]>();
-
-  constructor(
-    private readonly distances: readonly number[],
-    private readonly members: readonly number[],
-  ) {}
-
-  beyond(distance: number): number[] {
-    const known = this.found.get(distance);
-    if (known !== undefined) return known;
-    const members = this.members.filter((member) => (this.distances[member] ?? 0) > distance);
-    this.found.set(distance, members);
-    return members;
-  }
-}
 
 /** The partition's owners in a pseudo-random order. */
 function scattered(owners: readonly MemberNumber[], partition: number): MemberNumber[] {

@@ -1,8 +1,10 @@
 /** The change feed of a bucket: an endless response. */
+
 import { z } from 'zod';
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import { KEY_BYTES_MAX } from '../../core/ids.ts';
+import { memoized } from '../../core/memoized.ts';
 import type { FeedEvent, FeedRequest, FeedStep } from '../../features/feeds/change-feed.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import type { HttpContext } from '../http-context.ts';
@@ -147,7 +149,11 @@ class Feed implements ResponseStream {
   }
 
   private encode(step: FeedStep): ResponseChunk {
-    return (this.type === EVENTS_TYPE ? asEvents : asLines)(step, this.request.values, this.http.creation);
+    const { type, request, http } = this;
+    const encode = type === EVENTS_TYPE ? asEvents : asLines;
+    const forms = memoized(chunks, step, () => new Map<string, ResponseChunk>());
+    const form = `${type} ${request.values}`;
+    return memoized(forms, form, () => new ResponseChunk(encode(step, request.values, http.creation)));
   }
 
   end(reason: StoreError | undefined): string {
@@ -174,34 +180,24 @@ class Feed implements ResponseStream {
   }
 }
 
-type Encoded = { readonly [values in 'true' | 'false']?: ResponseChunk };
-/** Readers that share a step share its encoded bytes. */
-const chunks = { lines: new WeakMap<FeedStep, Encoded>(), events: new WeakMap<FeedStep, Encoded>() };
+/** Readers that share a step share its encoded bytes, for each format with or without values. */
+const chunks = new WeakMap<FeedStep, Map<string, ResponseChunk>>();
 
-function encoded(kind: keyof typeof chunks, step: FeedStep, values: boolean, encode: () => string): ResponseChunk {
-  const known = chunks[kind].get(step);
-  const chunk = known?.[`${values}`] ?? new ResponseChunk(encode());
-  if (known?.[`${values}`] === undefined) chunks[kind].set(step, { ...known, [`${values}`]: chunk });
-  return chunk;
+function asLines({ events, cursor }: FeedStep, values: boolean, creation: string): string {
+  const lines = events.map((event) =>
+    JSON.stringify(event.kind === 'change' ? changeJson(event, values, creation) : { [event.kind]: event.partition }),
+  );
+  return [...lines, `{"cursor":"${cursor}"}\n`].join('\n');
 }
 
-const asLines = (step: FeedStep, values: boolean, creation: string): ResponseChunk =>
-  encoded('lines', step, values, () => {
-    const lines = step.events.map((event) =>
-      JSON.stringify(event.kind === 'change' ? changeJson(event, values, creation) : { [event.kind]: event.partition }),
-    );
-    return [...lines, `{"cursor":"${step.cursor}"}\n`].join('\n');
-  });
-
 /** A message without data only sets the event ID with which a browser reconnects. */
-const asEvents = (step: FeedStep, values: boolean, creation: string): ResponseChunk =>
-  encoded('events', step, values, () => {
-    const messages = step.events.map((event) => {
-      const data = event.kind === 'change' ? changeJson(event, values, creation) : { part: event.partition };
-      return `event: ${event.kind}\ndata: ${JSON.stringify(data)}\n\n`;
-    });
-    return `${messages.join('')}id: ${step.cursor}\n\n`;
+function asEvents({ events, cursor }: FeedStep, values: boolean, creation: string): string {
+  const messages = events.map((event) => {
+    const data = event.kind === 'change' ? changeJson(event, values, creation) : { part: event.partition };
+    return `event: ${event.kind}\ndata: ${JSON.stringify(data)}\n\n`;
   });
+  return `${messages.join('')}id: ${cursor}\n\n`;
+}
 
 function changeJson(
   { partition, entry }: Extract<FeedEvent, { kind: 'change' }>,

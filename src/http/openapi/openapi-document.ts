@@ -1,7 +1,9 @@
 /** Generates the OpenAPI 3.1 description. A node loads this folder only when a client asks for it. */
+
 import { setImmediate as nextTick } from 'node:timers/promises';
 import type { RouterRoute } from 'hono/types';
 import { z } from 'zod';
+import { memoized } from '../../core/memoized.ts';
 import { LINES_TYPE } from '../response/representations.ts';
 import { PROBLEM_TYPE } from '../response/response.ts';
 import { adminOperations } from './admin-operations.ts';
@@ -110,14 +112,13 @@ class SchemaConverter {
 
   /** As inputs, only strict objects forbid other fields. So old clients accept the new fields of a response. */
   private convert(schema: z.ZodType): JsonSchema {
-    const known = this.converted.get(schema);
-    if (known !== undefined) return known;
-    // Zod would inline a named schema at the root.
-    const wrapped = z.toJSONSchema(z.array(schema), { io: 'input' });
-    const { items, $defs } = JSON.parse(JSON.stringify(wrapped), inOpenApiForm);
-    Object.assign(this.named, $defs);
-    this.converted.set(schema, items);
-    return items;
+    return memoized(this.converted, schema, () => {
+      // Zod would inline a named schema at the root.
+      const wrapped = z.toJSONSchema(z.array(schema), { io: 'input' });
+      const { items, $defs } = JSON.parse(JSON.stringify(wrapped), inOpenApiForm);
+      Object.assign(this.named, $defs);
+      return items;
+    });
   }
 }
 

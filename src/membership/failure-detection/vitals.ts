@@ -6,6 +6,7 @@ import { NO_SYMPTOMS, type NodeReport, readReport, writeReport } from '../../cor
 import { RecentLevel } from '../../core/health/recent-level.ts';
 import { type Link, symptomsOf } from '../../core/health/symptoms.ts';
 import { type NodeId, nodeId } from '../../core/ids.ts';
+import { memoized } from '../../core/memoized.ts';
 import { LATE_MS, PauseMeter } from '../../scheduling/pause-meter.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import type { FailureDetector } from './failure-detector.ts';
@@ -173,13 +174,8 @@ export class Vitals {
       const peer = this.peers.get(id);
       if (peer?.report === undefined || !this.isHeard(id, nowMs, REPORT_MS)) return [];
       const { roundTripMs, bestMs, report: symptoms } = peer;
-      return {
-        peer: id,
-        otherZone: zone === ownZone ? undefined : zone,
-        roundTripMs: roundTripMs.level,
-        bestMs,
-        symptoms,
-      };
+      const otherZone = zone === ownZone ? undefined : zone;
+      return { peer: id, otherZone, roundTripMs: roundTripMs.level, bestMs, symptoms };
     });
   }
 
@@ -225,8 +221,6 @@ export class Vitals {
   }
 
   private peer(id: NodeId): Peer {
-    const peer = this.peers.get(id) ?? new Peer();
-    this.peers.set(id, peer);
-    return peer;
+    return memoized(this.peers, id, () => new Peer());
   }
 }

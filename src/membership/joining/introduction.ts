@@ -183,18 +183,14 @@ async function addToWaiting(
   if (members.some((one) => one.id === from))
     return { ...reply, obstacle: `another ${from} was given up, and the cluster still moves its partitions` };
   const introduced: WaitingNode = { ...node, id: from, store };
-  if (waiting.some((one) => isSame(one, introduced))) return reply;
+  if (waiting.some((one) => WAITING_FIELDS.every((field) => one[field] === introduced[field]))) return reply;
   const result = await group.propose({ kind: 'introduce', node: introduced }, PROPOSE_MS);
   if (result.kind === 'refused') return { ...reply, obstacle: result.detail };
   logger.info({ node: from, ...node }, 'a node waits to be admitted');
   return reply;
 }
 
-function isSame(one: WaitingNode, other: WaitingNode): boolean {
-  const textOf = ({ id, store, zone, machine, weight, host, http, rpc }: WaitingNode): string =>
-    JSON.stringify([id, store, zone, machine, weight, host, http, rpc]);
-  return textOf(one) === textOf(other);
-}
+const WAITING_FIELDS = ['id', 'store', 'zone', 'machine', 'weight', 'host', 'http', 'rpc'] as const;
 
 export const placementOf = ({ zone, weight, machine }: NodeConfig): z.infer<typeof placement> => ({
   zone,

@@ -95,12 +95,6 @@ function isSame(mine: Command, applied: Command): boolean {
   return member === other.member && start === other.start && sequence === other.sequence;
 }
 
-interface ReadIndexDeps {
-  readonly self: NodeId;
-  readonly clock: Clock;
-  readonly random: Random;
-}
-
 /** Linearizable reads: callers that wait until this node has applied everything that was committed when they asked. */
 export class ReadIndexWaiters {
   private readonly waiting = new Map<string, (isFresh: boolean) => void>();
@@ -108,7 +102,7 @@ export class ReadIndexWaiters {
   private early: readonly ConfirmedRead[] = [];
   private count = 0;
 
-  constructor(private readonly deps: ReadIndexDeps) {}
+  constructor(private readonly deps: { readonly self: NodeId; readonly clock: Clock; readonly random: Random }) {}
 
   /** `readIndex` sends Raft's request and returns whether it could. Resolves with false on a timeout. */
   begin(readIndex: (token: string) => boolean, timeoutMs: number): Promise<boolean> {

@@ -28,7 +28,7 @@ import { type UpgradeObstacle, upgradeObstacle } from '../joining/skipped-releas
 import { LATEST_START, latestStartHandler, StaleFolderCheck } from '../joining/stale-folder-check.ts';
 import type { Peers } from '../peers.ts';
 import { MetadataGroup } from './metadata-group.ts';
-import { clusterStateIn, type MetadataLogLimits, RaftStorage } from './raft-storage.ts';
+import { committedStateIn, type MetadataLogLimits, RaftStorage } from './raft-storage.ts';
 
 const PEERS_WAIT_MS = 5000;
 const POLL_MS = 50;
@@ -122,8 +122,7 @@ export class GroupMembership {
     const { self, store, peers, config, security } = this.options;
     const { cluster, partitions, given } = config;
     await this.folder.claim(self, { cluster, partitions: given.has('partitions') ? partitions : undefined });
-    const stored = new RaftStorage(store).load();
-    const state = stored && clusterStateIn(stored, stored.hardState.commit);
+    const state = committedStateIn(store);
     if (state !== undefined) {
       this.requireSecret(state);
       security?.setSecured(state.access.isClosed);

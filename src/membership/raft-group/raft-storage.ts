@@ -30,12 +30,8 @@ export class RaftStorage {
     const snapshot = recordIn<Snapshot>(this.store, SNAPSHOT);
     if (hardState === undefined || snapshot === undefined) return undefined;
     const entries = this.store.metaWithPrefix(ENTRIES).map(({ value }): Entry => unpack(value));
-    for (const [i, entry] of entries.entries()) {
-      invariant(
-        i === 0 || entry.index === (entries[i - 1]?.index ?? 0) + 1,
-        `stored entry ${entry.index} follows a gap`,
-      );
-    }
+    const gap = entries.find(({ index }, i) => index !== (entries[0]?.index ?? 0) + i);
+    invariant(gap === undefined, `stored entry ${gap?.index} follows a gap`);
     this.first = entries[0]?.index ?? logIndex(snapshot.index + 1);
     this.last = entries.at(-1)?.index ?? snapshot.index;
     return { hardState, snapshot, entries };
@@ -105,6 +101,12 @@ function entryKey(index: LogIndex): string {
 
 function storable({ term, vote, commit }: HardState): { term: Term; vote?: HardState['vote']; commit: LogIndex } {
   return vote === undefined ? { term, commit } : { term, vote, commit };
+}
+
+/** The latest cluster state that a store knows to be committed. Errors: as {@link commandIn}. */
+export function committedStateIn(store: Store): ClusterState | undefined {
+  const stored = new RaftStorage(store).load();
+  return stored && clusterStateIn(stored, stored.hardState.commit);
 }
 
 /** The cluster state after the entry `upTo`; undefined if there was no cluster yet. Errors: as {@link commandIn}. */

@@ -8,6 +8,7 @@
 
 import type { Actor } from '../../causality/dot.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
+import { groupedBy } from '../../lists.ts';
 import type { DecodedEntries, DecodedEntry } from './entries.ts';
 import { fieldHash, type OperationReceipt, sharedFingerprints } from './receipt-list.ts';
 import { sumOf } from './sums.ts';
@@ -85,16 +86,4 @@ export function isInSum({ state, removed }: DecodedEntry, { actor, receipt }: Ap
   if (state?.actor !== actor || state.field !== field) return false;
   const isNamed = since === undefined ? state.since <= counter : state.since === since;
   return isNamed && counter <= state.upTo && counter > (removed?.upTo ?? 0);
-}
-
-/** `Map.groupBy`, which Node.js 20 lacks. */
-function groupedBy<Item, Key>(items: readonly Item[], keyOf: (item: Item) => Key): ReadonlyMap<Key, Item[]> {
-  const groups = new Map<Key, Item[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [item]);
-    else group.push(item);
-  }
-  return groups;
 }
