@@ -130,7 +130,7 @@ export class DamageRepair {
     );
   }
 
-  /** Whether an operator has declared the member lost: for good, or only so that damaged records stop waiting for it. */
+  /** Whether the member was declared lost: for good, or only so that damaged records stop waiting for it. */
   private isDeclaredLost({ number, state }: Member): boolean {
     return state === 'down' || this.deps.replicas.damaged.excepted.has(number);
   }
