@@ -36,8 +36,8 @@ export interface SyncViewDeps {
 const BEHIND_MS_MAX = 300_000;
 
 export function syncView({ self, replicas, clock, currentView }: SyncViewDeps): SyncView {
-  const partitions = [...replicas.all()].flatMap(({ partition, knownPeers }) =>
-    [...knownPeers].flatMap(([peer, { mine = EMPTY_DOTS, theirs = EMPTY_DOTS, divergedSinceMs, mismatch }]) => {
+  const partitions = [...replicas.all()].flatMap(({ partition, sync }) =>
+    [...sync.peers].flatMap(([peer, { mine = EMPTY_DOTS, theirs = EMPTY_DOTS, divergedSinceMs, mismatch }]) => {
       const found: PartitionDivergence[] = [];
       const forMs = (sinceMs: number) => Math.round(clock.monotonicMs() - sinceMs);
       if (divergedSinceMs !== undefined) {
@@ -61,15 +61,13 @@ export function syncView({ self, replicas, clock, currentView }: SyncViewDeps): 
     const others = owned.flatMap((partition) =>
       (view?.allOwnersOf(partition) ?? []).map(({ id }) => [id, partition] as const),
     );
-    return others.filter(([id, partition]) => id !== self && replicas.of(partition).peer(id).theirs === undefined)
+    return others.filter(([id, partition]) => id !== self && replicas.of(partition).sync.peer(id).theirs === undefined)
       .length;
   }
 }
 
 export function hasCorruptReplicas({ replicas }: Pick<SyncViewDeps, 'replicas'>): boolean {
-  return [...replicas.all()].some(({ knownPeers }) =>
-    [...knownPeers.values()].some(({ mismatch }) => mismatch?.isCorrupt),
-  );
+  return [...replicas.all()].some(({ sync }) => [...sync.peers.values()].some(({ mismatch }) => mismatch?.isCorrupt));
 }
 
 /**
@@ -88,9 +86,9 @@ export function ownersAhead({
   const nowMs = clock.monotonicMs();
   const isLongAgo = (atMs: number | undefined): boolean => atMs !== undefined && nowMs - atMs > BEHIND_MS_MAX;
   const ahead = new Set<NodeId>();
-  for (const { partition, knownPeers } of view === undefined ? [] : replicas.all()) {
+  for (const { partition, sync } of view === undefined ? [] : replicas.all()) {
     if (view?.owns(self, partition) !== true) continue;
-    for (const [peer, { completedSync, divergedSinceMs }] of knownPeers) {
+    for (const [peer, { completedSync, divergedSinceMs }] of sync.peers) {
       const isBehind = isLongAgo(divergedSinceMs) && isLongAgo(completedSync?.startedMs);
       if (isBehind && view.owns(peer, partition) && detector.isSteady(peer, nowMs)) ahead.add(peer);
     }

@@ -11,6 +11,7 @@ import { READ_HINT, readHintReply } from '../replica/hints/hint-messages.ts';
 import type { HintStore } from '../replica/hints/hint-store.ts';
 import { READ_KEY, readReadReply, writeReadRequest } from '../replica/messages/read.ts';
 import type { DamagedKey } from '../replica/partition/damaged-records.ts';
+import { salvageContainer } from '../replica/partition/legacy-damaged-records.ts';
 import type { CallOutcome } from '../rpc/calls.ts';
 import type { Method } from '../rpc/method.ts';
 
@@ -74,11 +75,11 @@ export class DamageRepair {
     const view = currentView();
     if (view === undefined) return;
     const replica = replicas.of(partition);
-    if (!view.holds(self, partition) || replica.canReadAgain(key)) return replica.markRepaired(key);
+    if (!view.holds(self, partition) || replica.scan.canReadAgain(key)) return replica.scan.markRepaired(key);
     const found = await this.query(view, damaged);
     // The key may have been written again meanwhile.
     if (found === undefined || !replica.damaged.isCurrent(damaged)) return;
-    replica.restore(key, ...found, replica.salvage(key));
+    replica.scan.restore(key, ...found, salvageContainer(this.deps.store, partition, key));
     await store.durable(store.lastSequence, 'flush');
     this.restored++;
     logger.warn({ partition, key: keyOf(key) }, 'a damaged record was restored from the other owners');

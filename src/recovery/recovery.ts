@@ -90,6 +90,6 @@ export class Recovery {
   }
 
   private hasAllData(partition: Partition): boolean {
-    return !this.deps.catchUp.isPending(partition) && this.deps.replicas.of(partition).hasAllData;
+    return !this.deps.catchUp.isPending(partition) && this.deps.replicas.of(partition).scan.hasAllData;
   }
 }

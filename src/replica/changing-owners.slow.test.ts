@@ -91,14 +91,14 @@ class Node {
   compareWith(other: Node): void {
     const causalClock = other.disk.store.causalClock(address.partition);
     const copy = this.replicas.of(address.partition);
-    copy.mergeSynced(address.key, other.stored, causalClock, []);
-    copy.mergeClock(causalClock);
+    copy.sync.mergeKey(address.key, other.stored, causalClock, []);
+    copy.sync.mergeClock(causalClock);
   }
 
   leave(): void {
     this.isOwner = false;
     this.replicas.beginDrop(address.partition);
-    this.replicas.of(address.partition).discard(address.key);
+    this.replicas.of(address.partition).discardNext(1);
   }
 }
 

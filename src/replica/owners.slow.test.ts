@@ -107,7 +107,7 @@ class Owner {
     if (missing.length > 0)
       this.replicas
         .of(address.partition)
-        .mergeSynced(address.key, other.replicas.of(address.partition).container(address.key), other.causalClock, [
+        .sync.mergeKey(address.key, other.replicas.of(address.partition).container(address.key), other.causalClock, [
           ...dotsIn(missing),
         ]);
   }
@@ -190,7 +190,7 @@ describe('a large counter, set or map', () => {
     for (let i = 0; i < 100; i++)
       two.take(one.operate('counter', [increment(1)], { ttlMs: 1000, idempotencyKey: `${i}` }));
     nowMs = 2000;
-    one.replicas.of(address.partition).dropExpired(address.key, nowMs, () => true);
+    one.replicas.of(address.partition).dropExpired(address.key, nowMs, { isStable: () => true });
     two.take(one.operate('counter', [increment(1)]));
     expect([one.value, two.value]).toEqual([1, 1]);
   });
@@ -312,7 +312,7 @@ describe.each([
       const dropEnded = (owner: Owner) => {
         const unheard = written.filter(({ dots }) => !isSubset(dotSetOf(dots), owner.causalClock));
         const isStable = (upTo: Timestamp) => late.length === 0 && unheard.every((one) => one.timestamp > upTo);
-        owner.replicas.of(address.partition).dropExpired(address.key, nowMs, isStable);
+        owner.replicas.of(address.partition).dropExpired(address.key, nowMs, { isStable });
       };
       for (const [i, { what, at: by, arrives, ttlMs, pick }] of happenings.entries()) {
         if (what === 'late message') late.splice(pick % Math.max(1, late.length), 1)[0]?.();
@@ -395,7 +395,8 @@ describe('a value that expires', () => {
     expect([one.value, two.value]).toEqual([1, 1]);
     one.take(two.operate('counter', [increment(1)]));
     two.take(one.operate('counter', [increment(1)]));
-    for (const { replicas } of [one, two]) replicas.of(address.partition).dropExpired(address.key, nowMs, () => true);
+    for (const { replicas } of [one, two])
+      replicas.of(address.partition).dropExpired(address.key, nowMs, { isStable: () => true });
     expect([one.value, two.value]).toEqual([3, 3]);
   });
 
@@ -487,7 +488,7 @@ describe('a deleted counter', () => {
       const total = left.length === 0 ? undefined : left.reduce((sum, { by }) => sum + by, 0);
       for (const owner of all) {
         expect(owner.value).toBe(total);
-        owner.replicas.of(address.partition).dropExpired(address.key, nowMs, () => true);
+        owner.replicas.of(address.partition).dropExpired(address.key, nowMs, { isStable: () => true });
         expect(owner.value).toBe(total);
         if (total === undefined) expect(owner.filled.siblings).toEqual([]);
       }

@@ -8,7 +8,7 @@ import { decodeContainer, EMPTY_CONTAINER, encodeContainer, fill } from '../core
 import { type Actor, actorOf } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { NO_TIMESTAMP, timestampAt } from '../core/causality/timestamp.ts';
-import { epoch, logIndex, memberNumber, nodeId, type ObjectKey, objectKey, partition } from '../core/ids.ts';
+import { epoch, logIndex, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
@@ -167,10 +167,10 @@ describe('a full comparison', () => {
     ['before it began', seen],
     ['meanwhile', EMPTY_DOTS],
   ])('takes in a write of %s with all that it overwrote, though that was not known here', (_, startClock) => {
-    const comparison = replicas.of(address.partition).beginComparison(startClock);
+    const comparison = replicas.of(address.partition).sync.beginComparison(startClock);
     const there = { siblings: [{ dot: successor, version: versionOf('new') }], context: EMPTY_DOTS };
-    replicas.of(address.partition).mergeSynced(address.key, there, seen, []);
-    replicas.of(address.partition).endComparison(comparison);
+    replicas.of(address.partition).sync.mergeKey(address.key, there, seen, []);
+    replicas.of(address.partition).sync.endComparison(comparison);
     expect(replicas.of(address.partition).contentHash()).toBeUndefined();
     const container = { siblings: [{ dot: late, version: versionOf('old') }], context: dotSetOf([late]) };
     replicas.merge({ ...address, dots: [late], container });
@@ -180,18 +180,18 @@ describe('a full comparison', () => {
   it('stores little more than the value, in whatever order of the keys the writes were made', () => {
     const keys = 1000;
     const causalClock = dotSetOf(Array.from({ length: keys }, (_, i) => ({ actor: theirs, counter: i + 1 })));
-    const comparison = replicas.of(address.partition).beginComparison(causalClock);
+    const comparison = replicas.of(address.partition).sync.beginComparison(causalClock);
     for (let i = 0; i < keys; i++) {
       // 7 and 1000 are coprime: every counter comes once, with gaps on both sides until the end.
       const dot = { actor: theirs, counter: ((7 * i) % keys) + 1 };
       const key = objectKey('b', `key ${i}`);
       replicas
         .of(address.partition)
-        .mergeSynced(key, { siblings: [{ dot, version: versionOf('v') }], context: EMPTY_DOTS }, causalClock, []);
+        .sync.mergeKey(key, { siblings: [{ dot, version: versionOf('v') }], context: EMPTY_DOTS }, causalClock, []);
       expect(disk.store.read(address.partition, key)?.length).toBeLessThan(100);
     }
-    replicas.of(address.partition).endComparison(comparison);
-    replicas.of(address.partition).strip(keys);
+    replicas.of(address.partition).sync.endComparison(comparison);
+    replicas.of(address.partition).contexts.strip(keys);
     expect(replicas.unstrippedCount).toBe(0);
   });
 
@@ -202,16 +202,16 @@ describe('a full comparison', () => {
       container: { siblings: [{ dot: late, version: versionOf('old') }], context: dotSetOf([late]) },
     });
     const before = disk.store.lastSequence;
-    const comparison = replicas.of(address.partition).beginComparison(seen);
+    const comparison = replicas.of(address.partition).sync.beginComparison(seen);
     replicas
       .of(address.partition)
-      .mergeSynced(
+      .sync.mergeKey(
         address.key,
         { siblings: [{ dot: late, version: versionOf('old') }], context: EMPTY_DOTS },
         seen,
         [],
       );
-    replicas.of(address.partition).endComparison(comparison);
+    replicas.of(address.partition).sync.endComparison(comparison);
     expect(disk.store.lastSequence).toBe(before);
   });
 });
@@ -222,14 +222,15 @@ describe('mending', () => {
 
   it('takes in what the clock says was there, and tells whether there was anything', () => {
     disk.store.applyClock(address.partition, dotSetOf([lost.dot]));
-    expect(replicas.of(address.partition).repairSiblings(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(true);
+    expect(replicas.of(address.partition).sync.repairSiblings(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(true);
     expect(siblings()).toEqual(['lost']);
-    expect(replicas.of(address.partition).repairSiblings(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(false);
+    expect(replicas.of(address.partition).sync.repairSiblings(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(
+      false,
+    );
   });
 
   it('knows which keys of the partition have changed since it began', () => {
-    const changed = new Set<ObjectKey>();
-    replicas.of(address.partition).changedKeys = changed;
+    const changed = replicas.of(address.partition).sync.beginRepair();
     coordinate(address, mine, 'one', undefined);
     coordinate({ ...address, partition: partition(2) }, mine, 'elsewhere', undefined);
     expect([...changed]).toEqual([address.key]);
@@ -247,8 +248,8 @@ describe('keys that are stored with a context', () => {
     if (damaged === undefined) throw new Error('a key');
     disk.store.apply(at, damaged, Uint8Array.of(9, 9, 9), []);
     disk.store.applyClock(at, ahead);
-    expect(() => replicas.of(at).strip(10)).toThrow(expect.objectContaining({ code: 'storage-failed' }));
-    replicas.of(at).strip(10);
+    expect(() => replicas.of(at).contexts.strip(10)).toThrow(expect.objectContaining({ code: 'storage-failed' }));
+    replicas.of(at).contexts.strip(10);
     expect(disk.store.scan(at, undefined, 10).map(({ key }) => key)).toEqual([damaged]);
   });
 });
@@ -281,7 +282,7 @@ describe('where the last write wins', () => {
   it('a remembered delete leaves nothing unguarded, also if the comparison that removes it breaks off', () => {
     const { dot } = coordinate(address, mine, undefined, undefined);
     // The other owner has both writes, and no value is left of them there.
-    replicas.of(address.partition).mergeSynced(address.key, EMPTY_CONTAINER, dotSetOf([dot, older]), []);
+    replicas.of(address.partition).sync.mergeKey(address.key, EMPTY_CONTAINER, dotSetOf([dot, older]), []);
     const container = { siblings: [{ dot: older, version: versionOf('older') }], context: dotSetOf([older]) };
     replicas.merge({ ...address, dots: [older], container });
     expect(siblings()).toEqual([]);
@@ -297,7 +298,7 @@ describe('where the last write wins', () => {
       older,
       brief,
     ]);
-    replicas.of(address.partition).dropExpired(address.key, 100, () => true);
+    replicas.of(address.partition).dropExpired(address.key, 100, { isStable: () => true });
     expect(siblings()).toEqual([]);
   });
 

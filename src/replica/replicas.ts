@@ -1,7 +1,7 @@
-import type { Clock, Sequence, Store } from '../contracts/ports.ts';
+import type { Sequence } from '../contracts/ports.ts';
 import { type Container, type CoordinatedWrite, fill } from '../core/causality/container.ts';
 import type { Actor, Dot } from '../core/causality/dot.ts';
-import { type DotSet, dotCount, dotsIn, EMPTY_DOTS, withoutFloors } from '../core/causality/dot-set.ts';
+import { type DotSet, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { checkReplaced, restoreVersions } from '../core/causality/partial-container.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
@@ -19,7 +19,8 @@ import type { KeyAddress } from './messages/key-address.ts';
 import { Ownership } from './ownership.ts';
 import { DamageTotals } from './partition/damaged-records.ts';
 import { DotLogs, restoreDotLog, storeDotLogs } from './partition/dot-log.ts';
-import { PartitionReplica, type PartitionReplicaDeps } from './partition/partition-replica.ts';
+import { OwnDots } from './partition/own-dots.ts';
+import { PartitionReplica, type PartitionReplicaDeps, type SharedParts } from './partition/partition-replica.ts';
 import { StoredContainers } from './partition/stored-containers.ts';
 import { CapacityGuard, isGrowth, type ObjectLimits, valueCount } from './writes/capacity-guard.ts';
 import type { WriteToStore } from './writes/client-write.ts';
@@ -58,23 +59,8 @@ export interface LocalWrite extends Pick<CoordinatedWrite, 'covered'> {
   readonly sequence: Sequence;
 }
 
-export interface ReplicasDeps
-  extends Pick<
-    PartitionReplicaDeps,
-    | 'store'
-    | 'hashOf'
-    | 'lwwUntil'
-    | 'lwwProof'
-    | 'ownActor'
-    | 'safeActor'
-    | 'writingActor'
-    | 'nowMs'
-    | 'onOwnWriteLost'
-    | 'observer'
-  > {
+export interface ReplicasDeps extends PartitionReplicaDeps {
   readonly self: NodeId;
-  readonly store: Store;
-  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly limits: ObjectLimits;
   readonly currentView: () => MembershipView | undefined;
   readonly isViewOutdated?: () => boolean;
@@ -83,9 +69,6 @@ export interface ReplicasDeps
   readonly dotLogMax?: number | undefined;
 }
 
-/** Above this many missing writes, their keys are not looked up: a full comparison may leave thousands. */
-const DOTS_LOOKED_UP_MAX = 1000;
-
 /** Serves requests about keys from this node's replicas of partitions. Each change is one synchronous step. */
 export class Replicas {
   readonly ownership: Ownership;
@@ -93,7 +76,7 @@ export class Replicas {
   readonly quotas: Quotas;
   readonly expiryIndex: ExpiryIndex;
   readonly damaged = new DamageTotals();
-  private readonly partitionDeps: PartitionReplicaDeps;
+  private readonly partitionDeps: PartitionReplicaDeps & SharedParts;
   private readonly byPartition = new Map<Partition, PartitionReplica>();
 
   constructor(private readonly deps: ReplicasDeps) {
@@ -150,13 +133,13 @@ export class Replicas {
     const { versions } = this.deps;
     const replica = this.of(partition);
     const before = replica.container(key);
-    const dot = nextDot(replica, actor);
+    const dot = replica.nextDot(actor);
     // No client has seen the losing siblings, so its context need not cover them.
     const made = versions.make(write, dot, replica.reduced(key, before), replica.causalClock, mayContinue);
     const { stored, added } = replica.settled(key, made.stored, made.dots);
     if (write.change.kind !== 'delete') this.checkLimits(replica, key, before, stored);
     const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, added));
-    if (write.change.kind === 'operate') replica.ownDots.lastOperationAsOwner = dot.counter;
+    if (write.change.kind === 'operate') replica.ownDots.noteOperationAsOwner(dot);
     const filled = fill(stored, replica.causalClock);
     const { covered, visibleDots: dots, sums, timestamp } = made;
     // A delta lacks the deletes of losers.
@@ -188,7 +171,7 @@ export class Replicas {
     const before = replica.container(key);
     const current = replica.reduced(key, before);
     if (versions.dotsOfFirstAttempt(write, current) !== undefined) return false;
-    const dot = nextDot(replica, actor);
+    const dot = replica.nextDot(actor);
     const { stored } = versions.make(write, dot, current, replica.causalClock, mayContinue);
     return isGrowth(before.siblings, replica.withoutLosers(key, replica.settled(key, stored, [dot]).stored).siblings);
   }
@@ -204,15 +187,6 @@ export class Replicas {
     const mine = replica.container(key);
     const theirs = restoreVersions(request.container, mine, replica.causalClock);
     return replica.merge(key, mine, theirs, dots, writeBack ? 'catchUp' : 'growing');
-  }
-
-  /** Whether one of these writes may be to the key. */
-  mayTouchKey({ partition, key }: KeyAddress, writes: DotSet): boolean {
-    const named = withoutFloors(writes);
-    if (dotCount(named) > DOTS_LOOKED_UP_MAX) return true;
-    const { dotLog } = this.of(partition);
-    for (const dot of dotsIn(named)) if ((dotLog.keyOf(dot) ?? key) === key) return true;
-    return false;
   }
 
   /** The time by which values expire. */
@@ -249,21 +223,21 @@ export class Replicas {
     const replica = this.of(partition);
     const actor = this.deps.ownActor();
     if (replica.causalClock.length === 0) return;
-    if (actor !== undefined) replica.ownDots.lastOutsideClock = { actor, counter: replica.lastOwnCounter(actor) };
+    if (actor !== undefined) replica.ownDots.noteOutsideClock({ actor, counter: replica.lastOwnCounter(actor) });
     this.deps.store.replaceClock(partition, EMPTY_DOTS);
     this.recreate(partition);
   }
 
   get unstrippedCount(): number {
     let count = 0;
-    for (const replica of this.all()) count += replica.unstrippedCount;
+    for (const replica of this.all()) count += replica.contexts.count;
     return count;
   }
 
   /** The peer may come back without its folder. */
   onDisconnect(peer: NodeId): void {
-    for (const { knownPeers } of this.all()) {
-      const known = knownPeers.get(peer);
+    for (const { sync } of this.all()) {
+      const known = sync.peers.get(peer);
       if (known !== undefined) known.latestSync = undefined;
     }
   }
@@ -288,8 +262,7 @@ export class Replicas {
     const before = this.byPartition.get(partition);
     if (before !== undefined) this.partitionDeps.dotLogs.remove(before.dotLog);
     before?.damaged.clear();
-    const ownDots = before?.ownDots ?? { lastOutsideClock: undefined, lastOperationAsOwner: 0 };
-    const replica = new PartitionReplica(partition, this.partitionDeps, ownDots);
+    const replica = new PartitionReplica(partition, this.partitionDeps, before?.ownDots ?? new OwnDots());
     if (before === undefined) restoreDotLog(this.deps.store, partition, replica.dotLog);
     this.byPartition.set(partition, replica);
     return replica;
@@ -308,8 +281,3 @@ export function repeatedWrite(
   const seen = isBlind ? { covered: EMPTY_DOTS, sums: NO_STATES } : { covered: context, sums };
   return { ...seen, dot, dots, sentDots: dots, filled, delta: undefined, timestamp: undefined, sequence };
 }
-
-const nextDot = (replica: PartitionReplica, actor: Actor): Dot => ({
-  actor,
-  counter: replica.lastOwnCounter(actor) + 1,
-});

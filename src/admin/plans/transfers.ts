@@ -58,7 +58,7 @@ function progressHere(
   if (!store.hasSpaceFor(1, view.mayPostponeFetch(self, partition) ? 'moving' : 'growing'))
     return { from: null, bytesPerSecond: 0, waitsFor: `room on the disk of ${self}` };
   const nowMs = clock.monotonicMs();
-  const { pull } = replicas.of(partition);
+  const { pull } = replicas.of(partition).sync;
   if (pull !== undefined) {
     const bytesPerSecond = Math.round((1000 * pull.receivedBytes) / Math.max(1, nowMs - pull.begunMs));
     return { from: pull.peer, bytesPerSecond, waitsFor: null };

@@ -76,7 +76,9 @@ const replicateChannel = (deps: StoreDeps): ChannelOf<'replicate'> => ({
   },
   // An owner that got a delta names the writes that it lacks. If one may be of this key, it needs the whole value.
   decode: (body, { request }) =>
-    body.remaining > 0 && deps.replicas.mayTouchKey(request, readLackingWrites(body)) ? BEHIND : ACK,
+    body.remaining > 0 && deps.replicas.of(request.partition).dotLog.mayConcern(request.key, readLackingWrites(body))
+      ? BEHIND
+      : ACK,
 });
 
 const hintChannel = ({ batched }: StoreDeps): ChannelOf<'hint'> => ({

@@ -136,7 +136,7 @@ class ExpiredKeys {
     const { replicas } = this.deps;
     const replica = replicas.of(partition);
     // The scan after a start completes the index.
-    if (replica.scan !== 'done' || replicas.expiryIndex.hasPostponedValues(partition, replicas.nowMs)) return undefined;
+    if (!replica.scan.isDone || replicas.expiryIndex.hasPostponedValues(partition, replicas.nowMs)) return undefined;
     this.due ??= this.dueKeys();
     if (this.due === 'too many') return undefined;
     let count = 0;

@@ -205,16 +205,16 @@ export class AntiEntropy {
     const current = inSync.current();
     if (isSameSyncPoint(this.cleanedAt, current)) return;
     let isClean = true;
-    for (const replica of replicas.all()) replica.forgetFormerPeers(view, self);
+    for (const replica of replicas.all()) replica.sync.forgetFormerPeers(view, self);
     for (const partition of view.partitionsOf(self)) {
-      if (replicas.of(partition).unstrippedCount > 0) await runOrLog(logger, partition, () => this.strip(partition));
+      if (replicas.of(partition).contexts.count > 0) await runOrLog(logger, partition, () => this.strip(partition));
       if (this.task.isStopped) return;
       const replica = replicas.of(partition);
       const hasLosers = !replica.dropLosers();
-      isClean &&= !hasLosers && replica.unstrippedCount === 0 && !replica.dotLog.isHalfFull;
+      isClean &&= !hasLosers && replica.contexts.count === 0 && !replica.dotLog.isHalfFull;
       if (!replica.dotLog.isHalfFull) continue;
       const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
-      const known = others.map(({ id }) => replica.peer(id).theirs).filter((theirs) => theirs !== undefined);
+      const known = others.map(({ id }) => replica.sync.peer(id).theirs).filter((theirs) => theirs !== undefined);
       if (known.length === others.length) replica.dotLog.forgetKnown(known);
     }
     this.cleanedAt = isClean ? current : undefined;
@@ -226,10 +226,10 @@ export class AntiEntropy {
    */
   private async strip(partition: Partition): Promise<void> {
     const { replicas, pacer } = this.deps;
-    if (replicas.of(partition).pull !== undefined) return;
+    if (replicas.of(partition).sync.pull !== undefined) return;
     const job = pacer.job(STRIP_PACE);
     for (let keys = 0; keys < STRIPPED_PER_ROUND && !this.task.isStopped; keys += STRIPPED_PER_STEP) {
-      if (replicas.of(partition).strip(STRIPPED_PER_STEP) < STRIPPED_PER_STEP) return;
+      if (replicas.of(partition).contexts.strip(STRIPPED_PER_STEP) < STRIPPED_PER_STEP) return;
       await job.rest();
     }
   }

@@ -42,7 +42,7 @@ const pass = (ms: number, hasHints = false): void => {
 };
 const syncWith = (peers: typeof others, causalClock = EMPTY_DOTS): void => {
   for (const peer of peers)
-    replicas.of(place).peer(peer).completedSync = {
+    replicas.of(place).sync.peer(peer).completedSync = {
       startedMs: clock.monotonicMs(),
       since: view.since(place),
       causalClock,

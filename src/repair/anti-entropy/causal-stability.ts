@@ -59,7 +59,7 @@ export class CausalStability {
       sync !== undefined && sync.startedMs > sinceMs && (known === undefined || hasDot(sync.causalClock, known));
     return (
       view.transitionOwnersOf(partition).length === 0 &&
-      view.holdersOf(partition).every(({ id }) => id === self || isComplete(replica.peer(id)))
+      view.holdersOf(partition).every(({ id }) => id === self || isComplete(replica.sync.peer(id)))
     );
   }
 

@@ -19,7 +19,7 @@ let checks: ContentChecks;
 let replicas: Replicas;
 
 const covers = (peer: NodeId): void => {
-  replicas.of(p).peer(peer).completedSync = { startedMs: 0, since: view.since(p), causalClock: [] };
+  replicas.of(p).sync.peer(peer).completedSync = { startedMs: 0, since: view.since(p), causalClock: [] };
 };
 const shown = () => syncView({ self: n1, replicas, clock, currentView: () => view }).partitions;
 
@@ -125,10 +125,12 @@ describe('contents that differ under equal clocks', () => {
 
   it('are of no interest where the other one is no owner any more', () => {
     for (let i = 0; i < 2; i++) checks.compared(n2, p, false);
-    replicas.of(p).forgetFormerPeers(view, n1);
+    replicas.of(p).sync.forgetFormerPeers(view, n1);
     expect(shown()).toHaveLength(1);
     const ownership = Array.from({ length: 4 }, () => [1, 3].map(memberNumber));
-    replicas.of(p).forgetFormerPeers(new MembershipView(new History(createCommand({ n: 2, ownership })).present), n1);
+    replicas
+      .of(p)
+      .sync.forgetFormerPeers(new MembershipView(new History(createCommand({ n: 2, ownership })).present), n1);
     expect(shown()).toEqual([]);
   });
 });

@@ -37,14 +37,14 @@ export class ContentChecks {
     const { self, replicas, currentView } = this.deps;
     const replica = replicas.of(partition);
     const owners = currentView()?.allOwnersOf(partition) ?? [];
-    const isCaughtUp = owners.every(({ id }) => id === self || replica.peer(id).completedSync !== undefined);
+    const isCaughtUp = owners.every(({ id }) => id === self || replica.sync.peer(id).completedSync !== undefined);
     return isCaughtUp ? replica.contentHash() : undefined;
   }
 
   compared(peer: NodeId, partition: Partition, isSame: boolean): void {
     this.counts.compared++;
     const { clock, logger } = this.deps;
-    const other = this.deps.replicas.of(partition).peer(peer);
+    const other = this.deps.replicas.of(partition).sync.peer(peer);
     if (isSame) {
       if (isConfirmed(other.mismatch)) logger.info({ peer, partition }, 'the contents of a partition agree again');
       other.mismatch = undefined;
@@ -69,13 +69,13 @@ export class ContentChecks {
     const nowMs = this.deps.clock.monotonicMs();
     const isDue = (mismatch: Mismatch | undefined): boolean => isConfirmed(mismatch) && mismatch.dueMs <= nowMs;
     return [...this.deps.replicas.all()]
-      .filter(({ knownPeers }) => isDue(knownPeers.get(peer)?.mismatch))
+      .filter(({ sync }) => isDue(sync.peers.get(peer)?.mismatch))
       .map(({ partition }) => partition);
   }
 
   repaired(peer: NodeId, partition: Partition): void {
     this.counts.repairs++;
-    const { mismatch } = this.deps.replicas.of(partition).peer(peer);
+    const { mismatch } = this.deps.replicas.of(partition).sync.peer(peer);
     if (mismatch === undefined) return;
     const retryMs = backoffMs(BACKOFF, 2 * mismatch.repairs);
     mismatch.repairs++;
@@ -84,7 +84,7 @@ export class ContentChecks {
   }
 
   postpone(peer: NodeId, partition: Partition): void {
-    const { mismatch } = this.deps.replicas.of(partition).peer(peer);
+    const { mismatch } = this.deps.replicas.of(partition).sync.peer(peer);
     if (mismatch !== undefined) mismatch.dueMs = this.deps.clock.monotonicMs() + POSTPONE_MS;
   }
 
@@ -96,7 +96,7 @@ export class ContentChecks {
   }
 
   get corrupt(): number {
-    const all = [...this.deps.replicas.all()].flatMap(({ knownPeers }) => [...knownPeers.values()]);
+    const all = [...this.deps.replicas.all()].flatMap(({ sync }) => [...sync.peers.values()]);
     return all.filter(({ mismatch }) => mismatch?.isCorrupt).length;
   }
 

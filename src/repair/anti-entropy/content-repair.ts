@@ -62,15 +62,15 @@ export class ContentRepair {
   async run(): Promise<void> {
     const { contents, logger } = this.deps;
     const { peer, partition, replica } = this;
-    if (replica.isInRepair) return contents.postpone(peer, partition);
-    replica.isInRepair = true;
+    if (replica.sync.isInRepair) return contents.postpone(peer, partition);
+    replica.sync.beginRepair();
     try {
       await this.repair();
     } catch (error) {
       contents.postpone(peer, partition);
       logger.error({ peer, partition, reason: storeErrorOf(error).message }, 'a partition cannot be mended');
     } finally {
-      replica.isInRepair = false;
+      replica.sync.endRepair();
     }
   }
 
@@ -93,18 +93,13 @@ export class ContentRepair {
   private async attempt(): Promise<'clocks differ' | 'contents agree' | 'broke off' | 'repaired'> {
     const { causalClock } = this.replica;
     const content = this.deps.contents.hashOf(this.partition);
-    const changed = new Set<ObjectKey>();
-    this.replica.changedKeys = changed;
-    try {
-      const first = await this.requestPage(undefined);
-      if (first === undefined) return 'broke off';
-      if (content === undefined || first.content === undefined || !equalDotSets(first.causalClock, causalClock))
-        return 'clocks differ';
-      if (first.content === content) return 'contents agree';
-      return (await this.repairAll(first, changed)) ? 'repaired' : 'broke off';
-    } finally {
-      this.replica.changedKeys = undefined;
-    }
+    const changed = this.replica.sync.beginRepair();
+    const first = await this.requestPage(undefined);
+    if (first === undefined) return 'broke off';
+    if (content === undefined || first.content === undefined || !equalDotSets(first.causalClock, causalClock))
+      return 'clocks differ';
+    if (first.content === content) return 'contents agree';
+    return (await this.repairAll(first, changed)) ? 'repaired' : 'broke off';
   }
 
   /** Returns false if interrupted. `first`: the peer's first page, with the clock that both had then. */
@@ -129,7 +124,7 @@ export class ContentRepair {
   private repairPage(page: CompareReply, { causalClock }: CompareReply, changed: ReadonlySet<ObjectKey>): void {
     for (const { key, theirs } of page.keys) {
       if (mayBeDeleted(this.deps.currentView(), { epoch: this.view.epoch, key })) continue;
-      if (changed.has(key) || !this.replica.repairSiblings(key, theirs, causalClock)) continue;
+      if (changed.has(key) || !this.replica.sync.repairSiblings(key, theirs, causalClock)) continue;
       this.repairedKeys++;
       if (this.repairedKeys > LOGGED_MAX) continue;
       const dots = theirs.siblings.map(({ dot }) => formatDot(dot));

@@ -182,7 +182,7 @@ describe('a scan of the contents', () => {
     const a = objectKey('b', 'a');
     disk.store.apply(p0, a, Uint8Array.of(9, 9, 9), []);
     const dot = { actor: mine, counter: 1 };
-    replicas.of(p0).restore(a, { siblings: [{ dot, version: Buffer.from('value 0') }], context: [] });
+    replicas.of(p0).scan.restore(a, { siblings: [{ dot, version: Buffer.from('value 0') }], context: [] });
     await finish(scan.run([p0, p1]));
     expect(replicas.of(p0).contentHash()).toBeUndefined();
     await finish(scan.rehash(p0));
@@ -196,9 +196,9 @@ describe('a scan of the contents', () => {
     const scan = scanOf(replicas);
     await oneStep(scan);
     const dot = { actor: mine, counter: 1 };
-    replicas.of(p0).restore(a, { siblings: [{ dot, version: Buffer.from('value 0') }], context: [] });
+    replicas.of(p0).scan.restore(a, { siblings: [{ dot, version: Buffer.from('value 0') }], context: [] });
     await finish(scan.run([p0, p1]));
-    expect([replicas.of(p0).hasAllData, replicas.of(p0).contentHash()]).toEqual([true, await freshHash(p0)]);
+    expect([replicas.of(p0).scan.hasAllData, replicas.of(p0).contentHash()]).toEqual([true, await freshHash(p0)]);
   });
 
   it('begins again after a round in which the copy was dropped', async () => {
@@ -218,7 +218,7 @@ describe('a scan of the contents', () => {
       counted ??= scan.rehash(p0);
     });
     await finish(counted ?? Promise.resolve());
-    expect([replicas.of(p0).hasAllData, replicas.of(p0).contentHash()]).toEqual([true, await freshHash(p0)]);
+    expect([replicas.of(p0).scan.hasAllData, replicas.of(p0).contentHash()]).toEqual([true, await freshHash(p0)]);
     expect(disk.logger.lines.filter(({ level }) => level === 'error')).toEqual([]);
   });
 
@@ -229,7 +229,7 @@ describe('a scan of the contents', () => {
     await finish(scan.rehash(p0), (step) => {
       if (step > 0) return;
       replicas.beginDrop(p0);
-      for (const { key } of disk.store.scan(p0, undefined, 10)) replicas.of(p0).discard(key);
+      replicas.of(p0).discardNext(1000);
     });
     expect(disk.logger.lines.filter(({ level }) => level === 'error')).toEqual([]);
   });

@@ -80,9 +80,9 @@ export class ContentScan {
   private isDue(partition: Partition): boolean {
     const { replicas, store, clock } = this.deps;
     const replica = replicas.of(partition);
-    if (replica.scan === 'due') return true;
+    if (replica.scan.isDue) return true;
     const retry = this.retries.get(partition);
-    if (retry === undefined) return replica.hasAllData && store.needsRecount(partition);
+    if (retry === undefined) return replica.scan.hasAllData && store.needsRecount(partition);
     // Damaged keys are restored first, which makes the scan due.
     return replica.damaged.size === 0 && clock.monotonicMs() >= retry.atMs;
   }
@@ -96,7 +96,7 @@ export class ContentScan {
 
   private begin(partition: Partition): Pass {
     const replica = this.deps.replicas.of(partition);
-    if (replica.scan === 'due') replica.scan = 'begun';
+    replica.scan.begin();
     replica.content.beginScan();
     const pass = { partition, recount: this.deps.store.recount(partition), lastKey: undefined, isIntact: true };
     this.latest.set(partition, pass);
@@ -157,8 +157,7 @@ export class ContentScan {
       if (clock.monotonicMs() >= endMs) return false;
     }
     const replica = replicas.of(partition);
-    // The scan is due again if the replica was dropped meanwhile, or if a damaged record was restored.
-    if (replica.scan === 'begun') replica.scan = 'done';
+    replica.scan.end();
     if (pass.isIntact && pass.recount?.end() === 'corrected') this.deps.logger.warn({ partition }, COUNTS_CORRECTED);
     if (!pass.isIntact) replica.content.abortScan();
     else if (!replica.content.endScan()) {

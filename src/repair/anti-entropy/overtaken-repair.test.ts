@@ -76,7 +76,7 @@ beforeEach(async () => {
     store.apply(at, objectKey('b', name), encodeContainer(containerOf([value])), [value]);
   store.applyClock(at, causalClock);
   for (const peer of [n2, n3])
-    replicas.of(at).peer(peer).completedSync = { startedMs: 0, since: epoch(1), causalClock };
+    replicas.of(at).sync.peer(peer).completedSync = { startedMs: 0, since: epoch(1), causalClock };
   const network = new MemoryNetwork(clock);
   const calls = await callsOf(network, self);
   for (const peer of [n2, n3]) await callsOf(network, peer, reply);
@@ -98,7 +98,7 @@ beforeEach(async () => {
 it('brings nothing back into a copy that was dropped meanwhile', async () => {
   meanwhile = () => {
     replicas.beginDrop(at);
-    for (const key of stored()) replicas.of(at).discard(key);
+    replicas.of(at).discardNext(1000);
   };
   await finished(repairFrom(n2).run());
   expect(stored()).toEqual([]);

@@ -389,10 +389,10 @@ it('a pull that ends after its copy was dropped leaves the next one of the parti
     if (step > 0) return;
     replicas.beginDrop(at);
     const replica = replicas.of(at);
-    replica.pull = next;
-    replica.beginComparison(dots('2.7.1')).lastKey = objectKey('b', 'z');
+    replica.sync.beginPull(next);
+    replica.sync.beginComparison(dots('2.7.1')).lastKey = objectKey('b', 'z');
   });
-  expect(replicas.of(at).pull).toBe(next);
+  expect(replicas.of(at).sync.pull).toBe(next);
   late('j', a1);
   expect(siblingsOf('j')).toEqual([]);
 });

@@ -9,7 +9,8 @@ import type { CatchUp } from '../../membership/joining/catch-up.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
-import type { FullComparison, PartitionReplica, Pull } from '../../replica/partition/partition-replica.ts';
+import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
+import type { FullComparison, Pull } from '../../replica/partition/replica-sync.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { PacedJob } from '../../scheduling/pacer.ts';
 import type { RepairDeps } from '../repair-deps.ts';
@@ -74,11 +75,11 @@ export class PartitionPull implements Pull {
    * records here, disk-full when only deletes were accepted.
    */
   async run(): Promise<void> {
-    this.replica.pull = this;
+    this.replica.sync.beginPull(this);
     try {
       await this.pullMissing();
     } finally {
-      this.replica.pull = undefined;
+      this.replica.sync.endPull();
     }
   }
 
@@ -128,11 +129,11 @@ export class PartitionPull implements Pull {
     this.deps.logger.info({ peer: this.peer, partition: this.partition }, 'comparing a partition in full');
     const first = await this.requestCompare(undefined);
     if (first === undefined) return;
-    const comparison = this.replica.beginComparison(first.causalClock);
+    const comparison = this.replica.sync.beginComparison(first.causalClock);
     try {
-      if (await this.compareAll(first, comparison)) this.replica.mergeClock(first.causalClock);
+      if (await this.compareAll(first, comparison)) this.replica.sync.mergeClock(first.causalClock);
     } finally {
-      this.replica.endComparison(comparison);
+      this.replica.sync.endComparison(comparison);
     }
   }
 
@@ -228,7 +229,7 @@ export class PartitionPull implements Pull {
     for (const { key, dots, theirs, bytes } of keys) {
       try {
         if (theirs.siblings.length > 0) checkNotDeleted(this.deps.currentView(), { epoch: this.view.epoch, key });
-        this.replica.mergeSynced(key, theirs, theirClock, dots);
+        this.replica.sync.mergeKey(key, theirs, theirClock, dots);
       } catch (error) {
         const failure = storeErrorOf(error);
         damage = { error: damage?.error ?? failure, keys: (damage?.keys ?? 0) + 1 };
@@ -245,7 +246,7 @@ export class PartitionPull implements Pull {
   private dropAbsent(mine: readonly StoredObject[], theirs: readonly ReceivedKey[], theirClock: DotSet): void {
     const there = new Set(theirs.map(({ key }) => key));
     for (const { key } of mine) {
-      if (!there.has(key)) this.replica.mergeSynced(key, EMPTY_CONTAINER, theirClock, []);
+      if (!there.has(key)) this.replica.sync.mergeKey(key, EMPTY_CONTAINER, theirClock, []);
     }
   }
 

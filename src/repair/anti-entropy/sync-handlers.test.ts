@@ -161,7 +161,7 @@ describe('an owner that is asked whether the clocks are equal', () => {
     const reply = query(SYNC, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }));
     disk.store.apply(p0, key, undefined, [dot('1.4.1')]);
     expect(readSyncReply(await reply).differing).toEqual([]);
-    expect(replicas.of(p0).peer(peer)).toMatchObject({ theirs: dots('2.4.1'), divergedSinceMs: undefined });
+    expect(replicas.of(p0).sync.peer(peer)).toMatchObject({ theirs: dots('2.4.1'), divergedSinceMs: undefined });
   });
 });
 
@@ -175,7 +175,7 @@ it('tells nothing before it has its grant: its folder may be an older copy (agre
   await expect(query(SYNC, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }))).rejects.toMatchObject(
     rejected,
   );
-  expect(replicas.of(p0).peer(peer).theirs).toBeUndefined();
+  expect(replicas.of(p0).sync.peer(peer).theirs).toBeUndefined();
 });
 
 describe('an owner of large values', () => {
@@ -259,9 +259,9 @@ describe('an owner that is compared while it has a delete without the value whic
   it('has begun another life once it has dropped that, because the other one has not asked for long', async () => {
     const { runId } = await queryCompare(undefined);
     take([value], containerOf([value]));
-    expect([replicas.of(p0).strip(10), replicas.unstrippedCount]).toEqual([0, 1]);
+    expect([replicas.of(p0).contexts.strip(10), replicas.unstrippedCount]).toEqual([0, 1]);
     nowMs = 10_000;
-    expect([replicas.of(p0).strip(10), replicas.unstrippedCount]).toEqual([1, 0]);
+    expect([replicas.of(p0).contexts.strip(10), replicas.unstrippedCount]).toEqual([1, 0]);
     const next = await queryCompare(objectKey('b', 'c'));
     expect([next.keys, next.runId === runId]).toEqual([[], false]);
   });

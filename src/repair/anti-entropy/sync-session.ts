@@ -119,8 +119,8 @@ export class SyncSession {
       if (!detector.isUp(peer, clock.monotonicMs())) {
         // An unreachable peer is compared by its last known clock, so that its reported lag keeps growing.
         for (const replica of common.map((partition) => replicas.of(partition))) {
-          const { theirs } = replica.peer(peer);
-          if (theirs !== undefined) replica.peer(peer).compared(replica.causalClock, theirs, clock.monotonicMs());
+          const { theirs } = replica.sync.peer(peer);
+          if (theirs !== undefined) replica.sync.peer(peer).compared(replica.causalClock, theirs, clock.monotonicMs());
         }
         continue;
       }
@@ -152,7 +152,7 @@ export class SyncSession {
       clocks.delete(partition);
       // Never pulls from two peers in parallel (rule adopt-clock-last).
       if (theirs === undefined || isSubset(theirs, replica.causalClock)) continue;
-      if (!view.owns(self, partition) || replica.pull !== undefined) continue;
+      if (!view.owns(self, partition) || replica.sync.pull !== undefined) continue;
       const pull = new PartitionPull(this.deps, view, peer, partition, this.pulled);
       await runOrLog(logger, partition, () => pull.run());
       if (this.isStopped) return false;
@@ -198,7 +198,7 @@ export class SyncSession {
     for (const { partition, causalClock } of mine) {
       if (reply.rejected.includes(partition)) continue;
       const theirs = differing.get(partition) ?? causalClock;
-      const other = replicas.of(partition).peer(peer);
+      const other = replicas.of(partition).sync.peer(peer);
       other.compared(causalClock, theirs, clock.monotonicMs());
       other.latestSync = { startedMs: begunMs, since: view.since(partition), causalClock: theirs };
       clocks.set(partition, theirs);
@@ -227,7 +227,7 @@ export class SyncSession {
     const owner = view.member(peer);
     const open = partitions.filter((partition) => {
       const replica = replicas.of(partition);
-      const other = replica.peer(peer);
+      const other = replica.sync.peer(peer);
       if (other.latestSync === undefined || !isSubset(other.latestSync.causalClock, replica.causalClock)) return false;
       other.completedSync = other.latestSync;
       return catchUp.isPending(partition) && lost.has(partition);

@@ -77,7 +77,7 @@ beforeEach(async () => {
 
 const written = dotSetOf([{ actor, counter: 1 }]);
 const tell = (owner: string, partition: Partition, causalClock: DotSet): void => {
-  replicas.of(partition).peer(nodeId(owner)).latestSync = {
+  replicas.of(partition).sync.peer(nodeId(owner)).latestSync = {
     startedMs: 0,
     since: view.since(partition),
     causalClock,

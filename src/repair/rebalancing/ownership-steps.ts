@@ -57,7 +57,8 @@ export class OwnershipSteps {
     return view
       .readersOf(partition)
       .filter(
-        ({ id, state }) => id !== this.deps.self && state !== 'down' && replica.peer(id).completedSync?.since !== since,
+        ({ id, state }) =>
+          id !== this.deps.self && state !== 'down' && replica.sync.peer(id).completedSync?.since !== since,
       );
   }
 
@@ -134,7 +135,7 @@ export class OwnershipSteps {
     if (causalClock.length > 0) {
       const since = view.since(partition);
       const isCovered = view.allOwnersOf(partition).every(({ id, state }) => {
-        const { latestSync } = replicas.of(partition).peer(id);
+        const { latestSync } = replicas.of(partition).sync.peer(id);
         return state === 'down' || (latestSync?.since === since && isSubset(causalClock, latestSync.causalClock));
       });
       if (!isCovered) return false;
@@ -144,10 +145,7 @@ export class OwnershipSteps {
     const replica = replicas.of(partition);
     const job = this.deps.pacer.job(PACE);
     for (;;) {
-      // Continues after the last removed key: until the next checkpoint, a scan would skip every removed key again.
-      const found = store.scan(partition, replica.droppedThrough, KEYS_PER_STEP);
-      if (found.length === 0) return true;
-      for (const { key } of found) replica.discard(key);
+      if (!replica.discardNext(KEYS_PER_STEP)) return true;
       do await job.rest();
       while (store.isBehind && !this.isStopped);
       if (this.isStopped || clock.monotonicMs() >= endMs) return false;

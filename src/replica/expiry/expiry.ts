@@ -9,7 +9,7 @@ import type { PacedJob, Pacer } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import type { HintStore } from '../hints/hint-store.ts';
 import { rethrowIfBug } from '../partition/damaged-records.ts';
-import type { Dropped, PartitionReplica } from '../partition/partition-replica.ts';
+import type { DropConditions, Dropped, PartitionReplica } from '../partition/partition-replica.ts';
 import type { DueKey, ExpiryIndex } from './expiry-index.ts';
 import type { ReceiptLimits } from './receipt-limits.ts';
 
@@ -41,12 +41,7 @@ interface Sweep {
   readonly isConfirmed: boolean;
 }
 
-/** What decides whether the expired siblings of a key may go. */
-interface Conditions {
-  readonly lwwUntil: Timestamp;
-  readonly hasTouches: boolean;
-  readonly isStable: IsStable;
-}
+type Conditions = Required<DropConditions>;
 
 /** The clocks of two nodes differ by at most this. */
 const CLOCKS_APART_MS = 2 * SKEW_MS_MAX;
@@ -209,11 +204,9 @@ export class Expiry {
 
   private drop({ partition, key }: DueKey, nowMs: number, conditions: Conditions): Omit<Dropped, 'isChanged'> {
     const { replicas, receiptLimits } = this.deps;
-    const { isStable, hasTouches, lwwUntil } = conditions;
+    const { isStable } = conditions;
     try {
-      const { isChanged, blockedSinceMs, hasValue } = replicas
-        .of(partition)
-        .dropExpired(key, nowMs, isStable, hasTouches, lwwUntil);
+      const { isChanged, blockedSinceMs, hasValue } = replicas.of(partition).dropExpired(key, nowMs, conditions);
       if (isChanged) this.dropped++;
       this.reduceHints(key, nowMs, conditions);
       if (blockedSinceMs !== undefined) this.deps.onBlocked?.(partition, key);

@@ -102,9 +102,9 @@ export class ReceiptLimits {
   }
 
   /** In ms since 1970. */
-  private lastSyncsMs({ knownPeers }: PartitionReplica): readonly number[] {
+  private lastSyncsMs({ sync }: PartitionReplica): readonly number[] {
     const offsetMs = this.deps.replicas.nowMs - this.deps.clock.monotonicMs();
-    return [...knownPeers.values()].flatMap(({ completedSync: sync }) => (sync ? sync.startedMs + offsetMs : []));
+    return [...sync.peers.values()].flatMap(({ completedSync: last }) => (last ? last.startedMs + offsetMs : []));
   }
 
   private warn(key: ObjectKey): void {

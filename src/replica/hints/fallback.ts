@@ -80,7 +80,7 @@ export class Fallback {
     const before: Container = hint?.container ?? EMPTY_CONTAINER;
     const dot = this.nextDot(partition, actor);
     const series = this.series.get(key);
-    const isLatest = series !== undefined && series.last.counter > replicas.of(partition).ownDots.lastOperationAsOwner;
+    const isLatest = series !== undefined && !replicas.of(partition).ownDots.hasOperatedSince(series.last);
     // Otherwise the hint with the latest state of the sums was delivered, and the remaining ones have an earlier one.
     const continuesSeries = isLatest && hint !== undefined && hasDot(hint.dots, series.last);
     const firstCounter = continuesSeries ? series.firstCounter : dot.counter;
@@ -92,7 +92,7 @@ export class Fallback {
     const last = dots.at(-1) ?? dot;
     const counter = { key: counterKey(partition), value: encodeCounter(last) };
     const sequence = versions.reserveTimestamps(this.addHint(target, write, filled, dots, [counter]));
-    replicas.of(partition).ownDots.lastOutsideClock = last;
+    replicas.of(partition).ownDots.noteOutsideClock(last);
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
     return {
       dot,
@@ -137,8 +137,8 @@ export class Fallback {
 
   private nextDot(partition: Partition, actor: Actor): Dot {
     const replica = this.deps.replicas.of(partition);
-    replica.ownDots.lastOutsideClock ??= this.storedCounter(partition);
-    return { actor, counter: replica.lastOwnCounter(actor) + 1 };
+    if (!replica.ownDots.hasAnyOutsideClock) replica.ownDots.noteOutsideClock(this.storedCounter(partition));
+    return replica.nextDot(actor);
   }
 
   /** The last dot that a previous incarnation gave as a fallback. Damage is harmless: that was another actor. */

@@ -31,6 +31,16 @@ export function rethrowIfBug(error: unknown): asserts error is StoreError | Deco
   if (!(error instanceof StoreError || error instanceof DecodeError)) throw error;
 }
 
+/** Undefined if the work fails with a `StoreError`. For work that is optional, or is tried again later. */
+export function tryStore<T>(work: () => T): T | undefined {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof StoreError) return undefined;
+    throw error;
+  }
+}
+
 export function tryRead<T>(read: () => T): T | StoreError {
   try {
     return read();
@@ -72,6 +82,16 @@ export class DamagedKeys {
 
   get size(): number {
     return this.findings?.size ?? 0;
+  }
+
+  /** Runs a read of the key, and notes the key as damaged if that fails. */
+  track<T>(key: ObjectKey, read: () => T): T {
+    try {
+      return read();
+    } catch (error) {
+      if (error instanceof StoreError) this.note(key);
+      throw error;
+    }
   }
 
   note(key: ObjectKey): void {

@@ -2,7 +2,16 @@ import { StoreError } from '../../contracts/errors.ts';
 import type { MetaChange, Store } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type Actor, type Dot, readActor, writeActor } from '../../core/causality/dot.ts';
-import { addDot, contiguousUpTo, type DotSet, EMPTY_DOTS, hasDot, subtract } from '../../core/causality/dot-set.ts';
+import {
+  addDot,
+  contiguousUpTo,
+  type DotSet,
+  dotCount,
+  EMPTY_DOTS,
+  hasDot,
+  subtract,
+  withoutFloors,
+} from '../../core/causality/dot-set.ts';
 import { decodedObjectKey, type ObjectKey, type Partition } from '../../core/ids.ts';
 
 /** The keys of one actor's writes, from the counter `first` on. Dots that were never seen have empty slots. */
@@ -19,6 +28,8 @@ const GAP_MAX = 1024;
  * ones, so readers are told only of those within this many dots of its latest.
  */
 const DELETIONS_WINDOW = 64;
+/** Above this many missing writes, their keys are not looked up: a full comparison may leave thousands. */
+const DOTS_LOOKED_UP_MAX = 1000;
 
 /** The logs of all partitions of a node, which share one limit. */
 export class DotLogs {
@@ -94,6 +105,12 @@ export class DotLog {
   keyOf({ actor, counter }: Dot): ObjectKey | undefined {
     const known = this.actors.get(actor);
     return known?.keys[counter - known.first];
+  }
+
+  /** Whether one of these writes may be to the key. */
+  mayConcern(key: ObjectKey, writes: DotSet): boolean {
+    const named = withoutFloors(writes);
+    return dotCount(named) > DOTS_LOOKED_UP_MAX || this.dotsOf(key, named).length > 0;
   }
 
   /** The dots of writes to this key or to an unknown one. Hot path of concurrent writes: others allocate nothing. */

@@ -138,7 +138,7 @@ describe('three nodes', () => {
   it('tell what only a node itself knows: of its data and its disk', async () => {
     await cluster.until(() => [...cluster.node('n2').replicas.all()].length > 0, 'n2 to have copies');
     const [copy] = [...cluster.node('n2').replicas.all()];
-    const other = copy?.peer(cluster.ids[0] ?? nodeId('n1'));
+    const other = copy?.sync.peer(cluster.ids[0] ?? nodeId('n1'));
     await cluster.until(() => other?.completedSync !== undefined, 'n2 to have exchanged with n1');
     if (other?.completedSync === undefined) return;
     const longAgoMs = cluster.clock.monotonicMs() - 600_000;

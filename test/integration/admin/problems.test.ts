@@ -136,7 +136,7 @@ it('what only a node itself can know is no problem of the cluster, and told by i
   hints.damaged.count = 0;
   await cluster.until(() => [...replicas.all()].length > 0, 'n2 to have exchanged with others');
   const [copy] = [...replicas.all()];
-  const other = copy?.peer(nodeId('n1'));
+  const other = copy?.sync.peer(nodeId('n1'));
   if (other !== undefined)
     other.mismatch = {
       sinceMs: 0,

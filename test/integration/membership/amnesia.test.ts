@@ -171,7 +171,7 @@ describe('a process that has forgotten a write of its own', () => {
     await write('n2', 'k', 'v');
     const before = actorOf('n2');
     const { replicas: replica } = cluster.node('n2');
-    replica.of(partitionOf('k')).mergeClock(dotSetOf([{ actor: before, counter: 1000 }]));
+    replica.of(partitionOf('k')).sync.mergeClock(dotSetOf([{ actor: before, counter: 1000 }]));
     expect(membershipOf('n2').catchUp.isPending(partitionOf('k'))).toBe(true);
     await whole('n2');
     await cluster.until(() => actorOf('n2') > before, 'another grant');

@@ -100,7 +100,7 @@ describe('a touch in an eventual bucket (latest-touch-wins)', () => {
       await write(touch('k', UNLIMITED));
       // A node of 0.6.0 does this if it has not heard that the bucket has touches.
       const replica = cluster.node('n3').replicas.of(cluster.node('n3').api.ringOf('b', 'k').partition);
-      replica.dropExpired(objectKey('b', 'k'), END_MS, () => false);
+      replica.dropExpired(objectKey('b', 'k'), END_MS, { isStable: () => false });
       expect(records('k')).toContain(undefined);
       if (way === 'a full comparison') for (const node of ['n1', 'n2']) await cluster.crash(node);
       cluster.loses = (_, to, message) => to === 'n3' && requestMethod(message) === METHOD.replicate;

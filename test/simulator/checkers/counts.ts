@@ -49,7 +49,7 @@ export function missingRecount({ machines }: Simulation): string | undefined {
   for (const { id, store, node, isLost } of machines) {
     if (store === undefined || node === undefined || isLost) continue;
     for (const partition of node.membership.view?.partitionsOf(id) ?? [])
-      if (node.replicas.of(partition).hasAllData && store.needsRecount(partition))
+      if (node.replicas.of(partition).scan.hasAllData && store.needsRecount(partition))
         return `${id} has not recounted partition ${partition}`;
   }
   return undefined;

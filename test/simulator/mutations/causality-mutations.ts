@@ -110,8 +110,8 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'every write is the first of its actor',
     rule: 'unique-dots',
-    file: 'replica/replicas.js',
-    find: 'counter: copy.lastOwnCounter(actor) + 1',
+    file: 'replica/partition/partition-replica.js',
+    find: 'counter: this.lastOwnCounter(actor) + 1',
     replace: 'counter: 1',
     checkers: ['invariant', 'minting', 'crash', 'convergence'],
     seedsMax: 5,

@@ -58,7 +58,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a new owner forgets what it has written as a fallback',
     rule: 'loss-is-noticed',
-    file: 'replica/partition/partition-replica.js',
+    file: 'replica/partition/own-dots.js',
     find: 'return lastOutsideClock?.actor === actor ? Math.max(inClock, lastOutsideClock.counter) : inClock;',
     replace: 'return inClock;',
     checkers: ['contents', 'minting', 'lost folders', ...LOSSES],

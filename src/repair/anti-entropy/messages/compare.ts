@@ -61,10 +61,10 @@ export function compareHandler(deps: SyncHandlerDeps): RequestHandler {
     const { epoch, partition, after, withAllVersions } = readCompareRequest(body);
     admit('compare', { epoch, partition });
     const replica = replicas.of(partition);
-    const shrunkContexts = replica.pinContexts();
+    const shrunkContexts = replica.contexts.pin();
     const { causalClock } = replica;
     const content = contents.hashOf(partition);
-    const seen = withAllVersions ? undefined : replica.peer(request.from).theirs;
+    const seen = withAllVersions ? undefined : replica.sync.peer(request.from).theirs;
     const keys = keysAfter(deps, partition, after, seen ?? EMPTY_DOTS);
     const last = keys.at(-1)?.key;
     const isLast = last === undefined || (keys.length < limits.keys && store.scan(partition, last, 1).length === 0);

@@ -56,7 +56,7 @@ export function missingHandler(deps: SyncHandlerDeps): RequestHandler {
     admit('missing', { epoch, partition });
     const replica = replicas.of(partition);
     const { causalClock } = replica;
-    replica.peer(request.from).compared(causalClock, theirs, clock.monotonicMs());
+    replica.sync.peer(request.from).compared(causalClock, theirs, clock.monotonicMs());
     const out = new ByteWriter();
     // A peer that only has not pruned retired actors yet lacks nothing.
     const missing = subtract(causalClock, union(theirs, adoptableFloors(theirs, partition, retirements())));

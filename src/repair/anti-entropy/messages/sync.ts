@@ -61,7 +61,7 @@ export function syncHandler(deps: SyncHandlerDeps): RequestHandler {
     for (const one of clocks) (digest(one.causalClock) === one.digest ? equal : differing).push(one);
     // The peer equals the clock from before the flush. The current one may have grown meanwhile.
     for (const { partition, causalClock } of equal)
-      replicas.of(partition).peer(request.from).compared(causalClock, causalClock, clock.monotonicMs());
+      replicas.of(partition).sync.peer(request.from).compared(causalClock, causalClock, clock.monotonicMs());
     const isInSync = equal.every(({ content, ownContent }) => content !== undefined && content === ownContent);
     if (isInSync && equal.length === digests.length) {
       if (current.view?.epoch === epoch) inSync.record(request.from, current);
@@ -105,7 +105,7 @@ function mayShareClock(replicas: Replicas, epoch: Epoch, partition: Partition): 
  * If a record of the partition is damaged, or may be, that hint may be what restores it.
  */
 function mayShareWith(replicas: Replicas, peer: NodeId, partition: Partition): boolean {
-  return replicas.ownership.owns(peer, partition) || replicas.of(partition).hasAllData;
+  return replicas.ownership.owns(peer, partition) || replicas.of(partition).scan.hasAllData;
 }
 
 /** Delta encoding: consecutive partitions take 13 bytes each; 64 of them in sync take 835, and the reply 4. */
