@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { allCommands } from '../src/cli/program.ts';
 import { HttpMetrics } from '../src/http/http-metrics.ts';
 import { registerNodeMetrics } from '../src/node/node-metrics.ts';
-import { RedisMetrics, registerPubSubMetrics } from '../src/redis/metrics.ts';
+import { RedisMetrics } from '../src/redis/metrics.ts';
 import { InProcessCluster } from './support/in-process-cluster.ts';
 import { projectFile } from './tidy/project-files.ts';
 
@@ -21,8 +21,7 @@ it('docs/reference/metrics.md has every metric with its help text', async () => 
     withoutToken: 0,
     rejected: { requests: 0, late: 0, bodies: 0 },
   }));
-  new RedisMetrics(registry, () => 0);
-  registerPubSubMetrics(registry, { count: 0, delivered: 0 }, { dropped: 0 });
+  new RedisMetrics(registry, () => 0, { subscriptions: { count: 0, delivered: 0 }, dropped: 0 });
   registerNodeMetrics(registry, cluster.node('n1'), cluster.store('n1'), { lost: 0 });
   const metrics = registry.getMetricsAsArray().filter(({ name }) => name.startsWith('quorate_'));
   metrics.sort((one, other) => (one.name < other.name ? -1 : 1));

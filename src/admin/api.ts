@@ -8,8 +8,6 @@ import type { ClientAddress, ClusterSettings, MemberState, StagedChange } from '
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { ChangeFeeds } from '../features/feeds/change-feed.ts';
 import type { KeyWatch } from '../features/feeds/key-watch.ts';
-import type { Relay } from '../redis/pubsub/relay.ts';
-import type { ScriptExchange } from '../redis/scripts/script-exchange.ts';
 import type { Trouble } from './health/findings.ts';
 import type { HealthView } from './health/health.ts';
 import type { SharedMachines } from './health/shared-machines.ts';
@@ -23,8 +21,6 @@ export interface StoreApi {
   readonly keys: KeyApi;
   readonly feeds: Pick<ChangeFeeds, 'begin' | 'next'>;
   readonly watch: Pick<KeyWatch, 'follow'>;
-  readonly pubsub: Pick<Relay, 'local' | 'dropped' | 'publish' | 'census'>;
-  readonly scripts: Pick<ScriptExchange, 'local' | 'pull' | 'share' | 'flush'>;
   /** A unique id, which differs if the cluster is created again under the same name. Errors: not-ready. */
   clusterId(): string;
   cluster(): ClusterView;

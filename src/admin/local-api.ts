@@ -54,8 +54,6 @@ import { type SyncView, syncView } from './sync-view.ts';
 export class LocalApi implements StoreApi {
   readonly feeds: StoreApi['feeds'];
   readonly watch: StoreApi['watch'];
-  readonly pubsub: StoreApi['pubsub'];
-  readonly scripts: StoreApi['scripts'];
   readonly changes: LocalChanges;
   readonly requests: RequestHistory;
   private readonly sources: StateSources;
@@ -70,14 +68,12 @@ export class LocalApi implements StoreApi {
     private readonly membership: Membership,
     private readonly management: Buckets,
     private readonly incoming: () => readonly IncomingTransfer[],
-    { feeds, watch, pubsub, scripts }: Pick<StoreApi, 'feeds' | 'watch' | 'pubsub' | 'scripts'>,
+    { feeds, watch }: Pick<StoreApi, 'feeds' | 'watch'>,
     private readonly security?: PeerSecurity,
     program?: ProcessPort,
   ) {
     this.feeds = feeds;
     this.watch = watch;
-    this.pubsub = pubsub;
-    this.scripts = scripts;
     this.requests = new RequestHistory(deps.clock);
     const requestsPerS = (): number => this.requests.perSecond();
     this.sources = { node: deps, membership, requestsPerS, startedMs: deps.clock.monotonicMs(), program };

@@ -9,6 +9,7 @@ import type { BackupSource } from '../features/backups/backup-source.ts';
 import type { PromiseStore } from '../features/linearizable/acceptor/promise-store.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { Recovery } from '../recovery/recovery.ts';
+import type { RedisSharing } from '../redis/create-sharing.ts';
 import type { AntiEntropy } from '../repair/anti-entropy/anti-entropy.ts';
 import type { ContentChecks } from '../repair/anti-entropy/content-checks.ts';
 import type { HintedHandoff } from '../repair/hinted-handoff/hinted-handoff.ts';
@@ -42,6 +43,7 @@ export interface Node extends Lifecycle {
   readonly handoff: HintedHandoff;
   readonly recovery: Recovery;
   readonly backups: BackupSource;
+  readonly redis: RedisSharing;
   /** Partitions that this node is fetching to become their owner. */
   readonly incoming: () => readonly IncomingTransfer[];
 }
@@ -103,6 +105,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     handoff: repair.handoff,
     recovery,
     backups: features.backups,
+    redis: features.redis,
     incoming: repair.incoming,
   };
 }
@@ -111,11 +114,11 @@ function createApi(
   { config, ports, membership }: NodeBase,
   { deps, eventual, ownerQueries }: CoordinatorLayer,
   { incoming }: RepairLayer,
-  { linearizable, feeds: { feeds, watch }, buckets, redis }: Features,
+  { linearizable, feeds: { feeds, watch }, buckets }: Features,
 ): LocalApi {
   const { valueBytes } = config.limits;
   const keys = new Keys(eventual, linearizable.deps, { ...deps, ownerQueries, valueBytes });
-  const parts = { feeds, watch, ...redis };
+  const parts = { feeds, watch };
   const api = new LocalApi(keys, deps, membership, buckets, incoming, parts, ports.security, ports.program);
   api.serve();
   return api;

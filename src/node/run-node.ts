@@ -195,7 +195,7 @@ async function serveClients(
       ...(machine && { machine }),
     },
     certificate && { certificate, rejectsPlain },
-    (service) => new RedisServer(service),
+    (service) => new RedisServer(service, node.redis),
   );
   await server.listen(own.bind, own.http);
   machine?.begin();

@@ -23,8 +23,8 @@ import { type Procedure, runProcedure } from './procedures/procedure.ts';
 import { failureOf } from './protocol/errors.ts';
 import { Encoded, encodeReply, Failure, Members, OK, type Reply, Status } from './protocol/reply.ts';
 import { PUBSUB_COMMANDS, PubSubCommands } from './pubsub/pubsub-commands.ts';
+import type { Relay } from './pubsub/relay.ts';
 import type { PushTarget, Subscriber } from './pubsub/subscriber.ts';
-import type { Subscriptions } from './pubsub/subscriptions.ts';
 import { hashesIn, SCRIPT_NAMES, scriptPlan } from './scripts/script-plan.ts';
 import type { Scripts } from './scripts/scripts.ts';
 import type { Sentinel } from './sentinel/sentinel.ts';
@@ -40,7 +40,7 @@ export interface InterpreterDeps {
   readonly scripts: Scripts;
   readonly sentinel: Sentinel;
   readonly waiting: WaitingClients;
-  readonly subscriptions: Subscriptions;
+  readonly relay: Relay;
   readonly metrics: RedisMetrics;
   readonly clients: () => readonly string[];
 }
@@ -97,11 +97,11 @@ export class Interpreter {
     private readonly queue: KeyQueue,
     private readonly origin: Origin,
   ) {
-    const { service, subscriptions } = deps;
+    const { service, relay } = deps;
     const failureOf = (error: unknown): Failure => this.failureOf(error);
     const gate = new CommandGate(queue);
     this.gate = gate;
-    this.pubsub = new PubSubCommands({ service, subscriptions, session, queue, gate, target: origin, failureOf });
+    this.pubsub = new PubSubCommands({ service, relay, session, queue, gate, target: origin, failureOf });
   }
 
   get subscriber(): Subscriber {

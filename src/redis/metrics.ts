@@ -1,6 +1,11 @@
 import type { Registry } from 'prom-client';
 import { liveCounter, liveGauge } from '../system/live-metrics.ts';
 
+interface PubSubCounts {
+  readonly subscriptions: { readonly count: number; readonly delivered: number };
+  readonly dropped: number;
+}
+
 export class RedisMetrics {
   /** Connections closed because of input that is not a command. */
   malformed = 0;
@@ -9,7 +14,24 @@ export class RedisMetrics {
   private readonly commands = new Map<string, number>();
   private readonly errors = new Map<string, number>();
 
-  constructor(registry: Registry, connections: () => number) {
+  constructor(registry: Registry, connections: () => number, relay: PubSubCounts) {
+    const { subscriptions } = relay;
+    liveGauge(
+      registry,
+      'quorate_redis_subscriptions',
+      'Channels and patterns that the clients of this node have subscribed to, counted for each client.',
+      () => subscriptions.count,
+    );
+    liveCounter(
+      registry,
+      'quorate_redis_messages_total',
+      'Pub/sub messages, by outcome: delivered to a subscriber of this node, or dropped on their way to a node that was unreachable or too slow.',
+      ['outcome'],
+      () => [
+        [{ outcome: 'delivered' }, subscriptions.delivered],
+        [{ outcome: 'dropped' }, relay.dropped],
+      ],
+    );
     liveGauge(registry, 'quorate_redis_connections', 'Open connections of Redis clients.', connections);
     liveCounter(
       registry,
@@ -45,27 +67,4 @@ export class RedisMetrics {
     const word = /^[A-Z]+/.exec(text)?.[0] ?? 'ERR';
     this.errors.set(word, (this.errors.get(word) ?? 0) + 1);
   }
-}
-
-export function registerPubSubMetrics(
-  registry: Registry,
-  subscriptions: { readonly count: number; readonly delivered: number },
-  relay: { readonly dropped: number },
-): void {
-  liveGauge(
-    registry,
-    'quorate_redis_subscriptions',
-    'Channels and patterns that the clients of this node have subscribed to, counted for each client.',
-    () => subscriptions.count,
-  );
-  liveCounter(
-    registry,
-    'quorate_redis_messages_total',
-    'Pub/sub messages, by outcome: delivered to a subscriber of this node, or dropped on their way to a node that was unreachable or too slow.',
-    ['outcome'],
-    () => [
-      [{ outcome: 'delivered' }, subscriptions.delivered],
-      [{ outcome: 'dropped' }, relay.dropped],
-    ],
-  );
 }

@@ -5,12 +5,12 @@ import { WaitingClients } from './blocking/waiting-clients.ts';
 import { Buckets } from './buckets.ts';
 import { hasKeys } from './command-list.ts';
 import { Connection, type ConnectionDeps } from './connection.ts';
+import type { RedisSharing } from './create-sharing.ts';
 import { KEYSPACE_COMMANDS } from './keys/key-space.ts';
-import { RedisMetrics, registerPubSubMetrics } from './metrics.ts';
+import { RedisMetrics } from './metrics.ts';
 import { beginsWithCommand } from './protocol/inline-command.ts';
 import { encodeReply, Failure } from './protocol/reply.ts';
 import { PUBSUB_COMMANDS } from './pubsub/pubsub-commands.ts';
-import { Subscriptions } from './pubsub/subscriptions.ts';
 import { Scripts } from './scripts/scripts.ts';
 import { Sentinel } from './sentinel/sentinel.ts';
 import { describeClient, SESSION_COMMANDS } from './session-commands.ts';
@@ -40,14 +40,15 @@ export class RedisServer implements OtherProtocol {
     2,
   );
   private readonly connections = new Set<Connection>();
-  private readonly deps: ConnectionDeps;
+  /** What all connections share. */
+  readonly deps: ConnectionDeps;
   /** Connections whose replies are sent at the end of this event-loop tick. */
   private unsent = new Set<Connection>();
   /** They run while there are connections. */
   private timers: readonly NodeJS.Timeout[] = [];
   private lastId = 0;
 
-  constructor(service: Service) {
+  constructor(service: Service, { relay, scripts }: RedisSharing) {
     const { connections } = this;
     const buckets = new Buckets(service.api, service.options.clock);
     const permits = {
@@ -55,18 +56,15 @@ export class RedisServer implements OtherProtocol {
       writes: new Semaphore(PERMITS),
       longReplies: new Semaphore(LONG_REPLIES_MAX),
     };
-    const subscriptions = new Subscriptions();
-    service.api.pubsub.local = subscriptions;
-    registerPubSubMetrics(service.options.metrics, subscriptions, service.api.pubsub);
     this.deps = {
       service,
       buckets,
       permits,
-      subscriptions,
+      relay,
       sentinel: new Sentinel(service, () => connections),
-      scripts: new Scripts(service),
+      scripts: new Scripts(service, scripts),
       waiting: new WaitingClients({ service, buckets, permits }),
-      metrics: new RedisMetrics(service.options.metrics, () => connections.size),
+      metrics: new RedisMetrics(service.options.metrics, () => connections.size, relay),
       clients: () => Array.from(connections, ({ session }) => describeClient(session)),
       sendSoon: (connection) => this.sendSoon(connection),
     };

@@ -36,12 +36,7 @@ import type { Put, Update } from '../core/key-change.ts';
 import { keyOrder } from '../core/key-order.ts';
 import { keyRange } from '../core/key-range.ts';
 import { ChangeSignal } from '../features/feeds/change-signal.ts';
-import { Relay } from '../redis/pubsub/relay.ts';
-import { ScriptExchange } from '../redis/scripts/script-exchange.ts';
 import { systemClock } from '../system/system-clock.ts';
-import { systemRandom } from '../system/system-random.ts';
-
-const NO_PEERS = { clock: systemClock, calls: { call() {} }, peers: () => [], isUp: () => false };
 
 interface Entry {
   readonly siblings: readonly api.SiblingView[];
@@ -87,8 +82,6 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   readonly watch: admin.StoreApi['watch'] = {
     follow: (bucket, key, wake) => this.signal.follow(objectKey(bucket, key), wake),
   };
-  readonly pubsub = new Relay({ ...NO_PEERS, random: systemRandom() });
-  readonly scripts = new ScriptExchange(NO_PEERS);
   readonly requests = new RequestHistory(systemClock);
   isDraining = false;
   access: ClusterAccess = UNSECURED;

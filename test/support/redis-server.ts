@@ -4,6 +4,8 @@ import type { HttpOptions } from '../../src/http/http-context.ts';
 import type { HttpLimits } from '../../src/http/http-limits.ts';
 import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
 import { writePiece } from '../../src/redis/keys/write-piece.ts';
+import { Relay } from '../../src/redis/pubsub/relay.ts';
+import { ScriptExchange } from '../../src/redis/scripts/script-exchange.ts';
 import { RedisServer } from '../../src/redis/server.ts';
 import { MemoryStore } from '../../src/testing/memory-store.ts';
 import { connectTo, httpOptions } from './http-server.ts';
@@ -16,7 +18,9 @@ export async function startRedis(
   secure?: TlsOptions,
 ): Promise<{ readonly server: HttpServer; readonly port: number; readonly store: MemoryStore }> {
   const options = { ...httpOptions(store, limits), writePiece, ...more };
-  const server = createHttpServer(options, secure, (service) => new RedisServer(service));
+  const alone = { ...options, calls: { call() {} }, peers: () => [], isUp: () => false };
+  const sharing = { relay: new Relay(alone), scripts: new ScriptExchange(alone) };
+  const server = createHttpServer(options, secure, (service) => new RedisServer(service, sharing));
   const { port } = await server.listen('127.0.0.1', 0);
   return { server, port, store };
 }

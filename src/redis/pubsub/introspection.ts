@@ -6,10 +6,12 @@ import { glob } from '../glob.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { type ChannelUser, checkChannel } from './channel-rights.ts';
 import type { CensusQuery, SubscriptionKind } from './messages.ts';
+import type { Relay } from './relay.ts';
 
 /** Checks the command, and returns its work. Errors: {@link CommandError}; `unauthorized`, `forbidden`. */
 export function introspection(
   service: Service,
+  relay: Relay,
   user: ChannelUser,
   [word, ...args]: readonly string[],
 ): () => Promise<Reply> {
@@ -17,7 +19,7 @@ export function introspection(
   const name = word.toUpperCase();
   const kind: SubscriptionKind = name === 'NUMPAT' ? 'pattern' : name.startsWith('SHARD') ? 'shard' : 'channel';
   const census = (query: Partial<CensusQuery>) =>
-    service.api.pubsub.census({ bucket: user.bucket, kind, names: [], pattern: '*', ...query });
+    relay.census({ bucket: user.bucket, kind, names: [], pattern: '*', ...query });
   switch (name) {
     case 'CHANNELS':
     case 'SHARDCHANNELS': {

@@ -3,6 +3,7 @@ import type { KeyQueue } from '../keys/key-queue.ts';
 import { Failure, Publishing, type Reply } from '../protocol/reply.ts';
 import { type ChannelUser, checkChannel } from './channel-rights.ts';
 import type { Publication } from './messages.ts';
+import type { Relay } from './relay.ts';
 
 type Done = (reply: Reply) => void;
 
@@ -25,6 +26,7 @@ export class Publisher {
 
   constructor(
     private readonly service: Service,
+    private readonly relay: Relay,
     private readonly queue: KeyQueue,
     private readonly failureOf: (error: unknown) => Failure,
   ) {}
@@ -52,7 +54,7 @@ export class Publisher {
       const parts = (Array.isArray(reply) ? reply : [reply]).map((one: Reply) => this.permitted(user, one));
       const publications = parts.flatMap((one) => (one instanceof Publishing ? one.publications : []));
       const earlier = this.replied;
-      this.replied = this.service.api.pubsub.publish(user.bucket, publications).then((receivers) => {
+      this.replied = this.relay.publish(user.bucket, publications).then((receivers) => {
         let published = 0;
         const replies = parts.map((one) => {
           if (!(one instanceof Publishing)) return one;
@@ -82,7 +84,7 @@ export class Publisher {
     };
     const work = (): Promise<Reply> => {
       close();
-      return this.service.api.pubsub.publish(bucket, batch.publications);
+      return this.relay.publish(bucket, batch.publications);
     };
     this.queue.addExclusive(work, (reply) => {
       close();

@@ -9,8 +9,8 @@ import { introspection } from './introspection.ts';
 import type { Publication, SubscriptionKind } from './messages.ts';
 import { isPublish, publicationOf } from './publications.ts';
 import { hasPublications, Publisher } from './publisher.ts';
+import type { Relay } from './relay.ts';
 import { type PushTarget, Subscriber } from './subscriber.ts';
-import type { Subscriptions } from './subscriptions.ts';
 
 type Done = (reply: Reply) => void;
 
@@ -29,7 +29,7 @@ const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([...CHANGES.keys(), 'PING'
 
 export interface PubSubDeps {
   readonly service: Service;
-  readonly subscriptions: Subscriptions;
+  readonly relay: Relay;
   readonly session: Session;
   readonly queue: KeyQueue;
   readonly gate: CommandGate;
@@ -43,8 +43,8 @@ export class PubSubCommands {
   private readonly publisher: Publisher;
 
   constructor(private readonly deps: PubSubDeps) {
-    this.subscriber = new Subscriber(deps.service, deps.subscriptions, deps.session, deps.target);
-    this.publisher = new Publisher(deps.service, deps.queue, deps.failureOf);
+    this.subscriber = new Subscriber(deps.service, deps.relay.subscriptions, deps.session, deps.target);
+    this.publisher = new Publisher(deps.service, deps.relay, deps.queue, deps.failureOf);
   }
 
   /** RESP2 cannot tell messages from replies, so it allows few commands while there are subscriptions. */
@@ -70,7 +70,7 @@ export class PubSubCommands {
       return this.change(() => this.subscriber[change](kind, args), done);
     }
     if (isPublish(name)) return this.publisher.publish(session.channelBucket, this.checked(name, args), done);
-    const work = introspection(service, channelUserOf(session), args);
+    const work = introspection(service, this.deps.relay, channelUserOf(session), args);
     queue.addExclusive(() => work().catch(failureOf), done);
   }
 

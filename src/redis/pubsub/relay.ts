@@ -21,26 +21,17 @@ import {
   writePublication,
 } from './messages.ts';
 import { type LinkDeps, PeerLink, WAIT_MS } from './peer-link.ts';
-
-/** The subscribers of this node. */
-export interface LocalSubscribers {
-  /** Returns the number of receivers. */
-  deliver(bucket: string, publication: Publication): number;
-  /** Errors: value-too-large. */
-  census(query: CensusQuery): Census;
-}
+import { Subscriptions } from './subscriptions.ts';
 
 export interface RelayDeps extends LinkDeps {
-  /** The other members that know pub/sub. */
+  /** The other members. */
   readonly peers: () => readonly NodeId[];
 }
 
-const NOBODY: LocalSubscribers = { deliver: () => 0, census: () => new Map() };
 const CENSUS_MS = 1000;
 
 export class Relay {
-  /** Set by the server of the clients. */
-  local = NOBODY;
+  readonly subscriptions = new Subscriptions();
   /** Messages that may not have reached a node, counted once for each such node. */
   dropped = 0;
   private readonly links = new Map<NodeId, PeerLink>();
@@ -54,7 +45,7 @@ export class Relay {
    * each, on this node and on the peers that are not slow. Never rejects.
    */
   publish(bucket: string, publications: readonly Publication[]): Promise<readonly number[]> {
-    const receivers = publications.map((one) => this.local.deliver(bucket, one));
+    const receivers = publications.map((one) => this.subscriptions.deliver(bucket, one));
     const links = this.currentLinks();
     if (links.length === 0) return Promise.resolve(receivers);
     const out = new ByteWriter();
@@ -82,7 +73,7 @@ export class Relay {
   /** Counts subscribers on all nodes that reply in time. Errors: value-too-large. */
   async census(query: CensusQuery): Promise<Census> {
     const { peers, isUp, calls } = this.deps;
-    const total = new Map(this.local.census(query));
+    const total = new Map(this.subscriptions.census(query));
     const out = new ByteWriter();
     writeCensusQuery(out, query);
     const ask = (peer: NodeId) =>
@@ -103,13 +94,13 @@ export class Relay {
     if (latest?.runId === runId && latest.sequence >= sequence) throw new StoreError('conflict', 'overtaken');
     this.received.set(request.from, { runId, sequence });
     const out = new ByteWriter();
-    while (body.remaining > 0) out.varint(this.local.deliver(body.string(), readPublication(body)));
+    while (body.remaining > 0) out.varint(this.subscriptions.deliver(body.string(), readPublication(body)));
     request.reply(out.view());
   };
 
   readonly handleCensus: RequestHandler = (body, request) => {
     const out = new ByteWriter();
-    writeCensus(out, this.local.census(readCensusQuery(body)));
+    writeCensus(out, this.subscriptions.census(readCensusQuery(body)));
     request.reply(out.view());
   };
 

@@ -3,7 +3,6 @@ import { CommandError } from '../commands/command.ts';
 import { type Glob, glob } from '../glob.ts';
 import { encodeReply, Push, type RespVersion } from '../protocol/reply.ts';
 import type { Census, CensusQuery, Publication, SubscriptionKind } from './messages.ts';
-import type { LocalSubscribers } from './relay.ts';
 
 export interface Receiver {
   /** Returns false if it takes no messages any more. */
@@ -22,7 +21,7 @@ const CENSUS_BYTES_MAX = 16 * 1024 * 1024;
 const NO_TOPICS: ReadonlyMap<string, Topic> = new Map();
 
 /** Who on this node has subscribed to what. */
-export class Subscriptions implements LocalSubscribers {
+export class Subscriptions {
   count = 0;
   /** Messages that were passed to subscribers, since the start. */
   delivered = 0;
@@ -49,6 +48,7 @@ export class Subscriptions implements LocalSubscribers {
     if (topics.size === 0) this.namespaces.delete(namespaceOf(bucket, kind));
   }
 
+  /** Returns the number of receivers. */
   deliver(bucket: string, { kind, channel, text }: Publication): number {
     const topic = this.topicsOf(bucket, kind).get(channel);
     let count = topic === undefined ? 0 : push(topic, [kind === 'shard' ? 'smessage' : 'message', channel, text]);
@@ -58,6 +58,7 @@ export class Subscriptions implements LocalSubscribers {
     return count;
   }
 
+  /** Errors: value-too-large. */
   census({ bucket, kind, names, pattern }: CensusQuery): Census {
     const topics = this.topicsOf(bucket, kind);
     const { matches } = glob(pattern);

@@ -2,7 +2,7 @@ import type { Service } from '../../serving/service.ts';
 import { CommandError } from '../commands/command.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { problemOf, runScript, sha1 } from './lua-command.ts';
-import type { LocalScripts } from './script-exchange.ts';
+import type { LocalScripts, ScriptExchange } from './script-exchange.ts';
 
 /** Maximum memory for all texts. Most programs have a few, of some hundred bytes. */
 const BYTES_MAX = 16 * 1024 * 1024;
@@ -24,8 +24,11 @@ export class Scripts implements LocalScripts {
   private readonly entries = new Map<string, { readonly text: string; isShared: boolean }>();
   private bytes = 0;
 
-  constructor(private readonly service: Pick<Service, 'options' | 'api'>) {
-    service.api.scripts.local = this;
+  constructor(
+    private readonly service: Pick<Service, 'options' | 'api'>,
+    private readonly exchange: ScriptExchange,
+  ) {
+    exchange.local = this;
   }
 
   /** Caches the script on all nodes, and returns its hash. Errors: `ERR` if it does not compile. */
@@ -35,7 +38,7 @@ export class Scripts implements LocalScripts {
     const entry = this.entries.get(sha);
     if (entry?.isShared === false) {
       entry.isShared = true;
-      this.shared = this.service.api.scripts.share(text);
+      this.shared = this.exchange.share(text);
     }
     return sha;
   }
@@ -80,13 +83,13 @@ export class Scripts implements LocalScripts {
 
   /** Never rejects. */
   async pull(missing: readonly string[]): Promise<void> {
-    for (const sha of missing.slice(0, FETCHES_MAX)) await this.service.api.scripts.pull(sha);
+    for (const sha of missing.slice(0, FETCHES_MAX)) await this.exchange.pull(sha);
   }
 
   /** Clears the caches of all nodes. */
   flush(): void {
     this.clear();
-    this.shared = this.service.api.scripts.flush();
+    this.shared = this.exchange.flush();
   }
 
   clear(): void {

@@ -3,21 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import { sleep } from '../../../src/contracts/ports.ts';
 import type { ListKeysRequest } from '../../../src/coordinator/api.ts';
-import { Semaphore } from '../../../src/core/semaphore.ts';
 import type { FeedRequest, FeedStep } from '../../../src/features/feeds/change-feed.ts';
-import { WaitingClients } from '../../../src/redis/blocking/waiting-clients.ts';
-import { Buckets } from '../../../src/redis/buckets.ts';
-import { Interpreter } from '../../../src/redis/interpreter.ts';
-import { KeyQueue } from '../../../src/redis/keys/key-queue.ts';
-import { RedisMetrics } from '../../../src/redis/metrics.ts';
-import { encodeReply } from '../../../src/redis/protocol/reply.ts';
-import { Subscriptions } from '../../../src/redis/pubsub/subscriptions.ts';
-import { Scripts } from '../../../src/redis/scripts/scripts.ts';
-import { Sentinel } from '../../../src/redis/sentinel/sentinel.ts';
-import { Session } from '../../../src/redis/session.ts';
-import type { Service } from '../../../src/serving/service.ts';
-import { MemoryStore } from '../../../src/testing/memory-store.ts';
-import { httpOptions } from '../../support/http-server.ts';
+import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get, put } from '../../support/requests.ts';
 import { SICKNESSES, type Sickness } from '../../support/sick-nodes.ts';
@@ -88,28 +75,8 @@ function keyOfSick(cluster: InProcessCluster, bucket: string): string {
 
 /** A Redis connection without a socket. */
 async function redisAt(cluster: InProcessCluster, bucket: string, node = 'n1') {
-  const api = apiOf(cluster, node);
-  const options = { ...httpOptions(new MemoryStore()), clock: cluster.clock };
-  const service = { api, options } as Pick<Service, 'api' | 'options'> as Service;
-  const permits = { reads: new Semaphore(256), writes: new Semaphore(256), longReplies: new Semaphore(1) };
-  const shared = { service, permits, buckets: new Buckets(api, cluster.clock) };
-  const deps = {
-    ...shared,
-    subscriptions: new Subscriptions(),
-    sentinel: new Sentinel(service, () => []),
-    scripts: new Scripts(service),
-    waiting: new WaitingClients(shared),
-    metrics: new RedisMetrics(options.metrics, () => 1),
-    clients: () => [],
-  };
-  const queue = new KeyQueue({ ...shared, written() {}, hasCapacity: () => true });
-  const origin = { waitedMs: () => 0, quit() {}, setBlocked() {}, push: () => false, destroy() {} };
-  const interpreter = new Interpreter(deps, new Session(1), queue, origin);
-  const send = (line: string) =>
-    new Promise<string>((resolve) => {
-      interpreter.take(line.split(' '), (reply) => resolve(encodeReply(reply, 2).replaceAll('\r\n', ' ').trim()));
-      queue.begin();
-    });
+  const connection = connectRedis(cluster, node);
+  const send = async (line: string) => (await connection(...line.split(' '))).replaceAll('\r\n', ' ').trim();
   expect(await send(`AUTH ${bucket} any`)).toBe('+OK');
   return send;
 }

@@ -12,10 +12,9 @@ let received: Record<string, string[]>;
 function subscribe(id: string): void {
   const texts: string[] = [];
   received[id] = texts;
-  cluster.node(id).api.pubsub.local = {
-    deliver: (_bucket, { text }) => texts.push(text) && 1,
-    census: () => new Map([['news', 1]]),
-  };
+  cluster.node(id).redis.relay.subscriptions.add('redis', 'channel', 'news', {
+    receive: (encoded) => texts.push(encoded(2).split('\r\n').at(-2) ?? '') > 0,
+  });
 }
 
 beforeEach(async () => {
@@ -26,9 +25,9 @@ beforeEach(async () => {
   for (const id of cluster.ids) subscribe(id);
 });
 
-const relay = () => cluster.node('n1').api.pubsub;
-const publish = (text: string) => relay().publish('b', [{ kind: 'channel', channel: 'news', text }]);
-const census = () => cluster.settle(relay().census({ bucket: 'b', kind: 'channel', names: [], pattern: '*' }));
+const relay = () => cluster.node('n1').redis.relay;
+const publish = (text: string) => relay().publish('redis', [{ kind: 'channel', channel: 'news', text }]);
+const census = () => cluster.settle(relay().census({ bucket: 'redis', kind: 'channel', names: [], pattern: '*' }));
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => String(i));
 
 /** The virtual time that a message takes. */

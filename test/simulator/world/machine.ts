@@ -55,7 +55,7 @@ export interface MachineObserver extends StoreObserver {
 }
 
 /** A node as its clients reach it. */
-export type Serving = Pick<Node, 'api' | 'membership'> & {
+export type Serving = Pick<Node, 'api' | 'membership' | 'redis'> & {
   readonly keys: KeyApi;
   readonly ports: { readonly clock: Clock; readonly random: Random; readonly logger: Logger };
 };
@@ -284,7 +284,11 @@ export class Machine {
     });
     const { api, membership } = node;
     const ports = { clock, random, logger };
-    this.current = { node, store, serving: { api, membership, ports, keys: observer.serving(this.id, api.keys) } };
+    this.current = {
+      node,
+      store,
+      serving: { api, membership, ports, redis: node.redis, keys: observer.serving(this.id, api.keys) },
+    };
     await node.start();
   }
 

@@ -18,8 +18,7 @@ function startServer({ id, options }: Machine, serving: Serving): ConnectionDeps
   const limits = configuredLimits(options.config, Infinity);
   const service = new HttpContext({ ...ports, api, node: id, limits, version: '', metrics: new Registry() });
   const deps: ConnectionDeps = {
-    // biome-ignore lint/complexity/useLiteralKeys: TypeScript lets private members be read in this form only
-    ...new RedisServer(service)['deps'],
+    ...new RedisServer(service, serving.redis).deps,
     sendSoon: (connection) => ports.clock.after(0, () => connection.send()),
   };
   servers.set(serving, deps);
