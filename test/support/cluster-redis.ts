@@ -1,9 +1,9 @@
 import { HttpContext } from '../../src/http/http-context.ts';
-import { Interpreter } from '../../src/redis/interpreter.ts';
+import { Session } from '../../src/redis/connection/session.ts';
+import { Interpreter } from '../../src/redis/dispatch/interpreter.ts';
 import { KeyQueue } from '../../src/redis/keys/key-queue.ts';
 import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import { RedisServer } from '../../src/redis/server.ts';
-import { Session } from '../../src/redis/session.ts';
 import { MemoryStore } from '../../src/testing/memory-store.ts';
 import { httpOptions } from './http-server.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';

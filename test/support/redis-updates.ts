@@ -1,5 +1,5 @@
 import type { Update } from '../../src/core/key-change.ts';
-import { COMMANDS_ON_KEYS } from '../../src/redis/commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../../src/redis/commands/single-key.ts';
 import { updateOf } from '../../src/redis/keys/update.ts';
 
 /** Its arguments, without the key. */

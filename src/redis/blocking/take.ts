@@ -4,8 +4,8 @@ import { List } from '../../features/collections/types/list.ts';
 import { SortedSet } from '../../features/collections/types/sorted-set.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
 import { ANY_NUMBER, type Call, CommandError, type KeyCommand, type Outcome } from '../commands/command.ts';
+import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { fromSide } from '../commands/sorted-sets.ts';
-import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { Double, Failure, formatDouble, type Reply } from '../protocol/reply.ts';
 
 export interface PopCommand {

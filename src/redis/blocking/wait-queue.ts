@@ -7,7 +7,7 @@ import { type Entry, sizeOf } from '../../features/collections/types/value.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand, Step } from '../commands/command.ts';
-import { COMMANDS_ON_KEYS } from '../commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { bytesOf, type GroupDeps, type Target } from '../keys/key-group.ts';
 import { withEntries } from '../keys/stored-reads.ts';
 import { decodeReplies, repliesFromShortReply, updateOf } from '../keys/update.ts';

@@ -1,8 +1,8 @@
 import { mapWithPages } from '../../core/pages/page.ts';
 import type { Dictionary } from '../../features/collections/types/dictionary.ts';
-import { glob } from '../glob.ts';
 import { LongReply, type Reply } from '../protocol/reply.ts';
 import { type Call, CommandError, numberIn, Options, SYNTAX } from './command.ts';
+import { glob } from './glob.ts';
 
 /** Redis rejects larger counts, since it could not reply to them. */
 const COUNT_MAX = 2 ** 62;

@@ -3,7 +3,7 @@ import { CROSS_SLOT } from '../commands/blocking-call.ts';
 import type { Step } from '../commands/command.ts';
 import { CommandError, type KeyCommand, wrongArity } from '../commands/command.ts';
 import { keyCallOf } from '../commands/key-call.ts';
-import { COMMANDS_ON_KEYS } from '../commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { partlyApplied } from '../protocol/errors.ts';
 import { Encoded, Failure, inOnePiece, LongReply, Members, OK, type Reply } from '../protocol/reply.ts';
 

@@ -3,12 +3,12 @@ import type { ListedEntry } from '../../coordinator/api.ts';
 import { DELETE } from '../../core/key-change.ts';
 import { isAscii } from '../../features/collections/types/json-form.ts';
 import { typeOf } from '../../features/collections/types/stored-value.ts';
-import type { Buckets } from '../buckets.ts';
 import { CommandError, NOT_AN_INTEGER, numberIn, Options, SYNTAX } from '../commands/command.ts';
-import { type Glob, glob } from '../glob.ts';
+import { type Glob, glob } from '../commands/glob.ts';
+import { type InfoSource, info } from '../discovery/server-info.ts';
 import { partlyApplied, wrongBucket } from '../protocol/errors.ts';
 import { OK, type Reply } from '../protocol/reply.ts';
-import { type InfoSource, info } from '../server-info.ts';
+import type { Buckets } from './buckets.ts';
 import { nameOf } from './key-names.ts';
 
 export interface KeySpace extends InfoSource {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { CurrentValue, Update } from '../../core/key-change.ts';
 import type { Step } from '../commands/command.ts';
-import { COMMANDS_ON_KEYS } from '../commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { encodeReply } from '../protocol/reply.ts';
 import { decodeReplies, readUpdate, repliesFromShortReply, shortReplyOf, updateOf } from './update.ts';
 

@@ -8,7 +8,7 @@ import { valueIn } from '../../features/collections/types/stored-value.ts';
 import { type Entry, NEVER } from '../../features/collections/types/value.ts';
 import { TAKE, UNTAKE } from '../blocking/take.ts';
 import { type Call, CommandError, checkMembers, type Step, seedAt, tooLong, withExpiry } from '../commands/command.ts';
-import { COMMANDS_ON_KEYS } from '../commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { Encoded, encodeReply, Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
 import { encodePublications, withPublications } from '../pubsub/publications.ts';
 import { LUA_COMMANDS } from '../scripts/lua-command.ts';

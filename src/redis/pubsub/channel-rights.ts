@@ -2,8 +2,8 @@
 import type { Bearer } from '../../serving/guard.ts';
 import type { Service } from '../../serving/service.ts';
 import { CommandError } from '../commands/command.ts';
+import type { Session } from '../connection/session.ts';
 import { isSentinelChannel } from '../sentinel/events.ts';
-import type { Session } from '../session.ts';
 
 /** A client's identity when it sent a command. Later commands may log in again. */
 export interface ChannelUser extends Bearer {

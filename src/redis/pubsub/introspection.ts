@@ -2,7 +2,7 @@
 
 import type { Service } from '../../serving/service.ts';
 import { CommandError, wrongArity } from '../commands/command.ts';
-import { glob } from '../glob.ts';
+import { glob } from '../commands/glob.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { type ChannelUser, checkChannel } from './channel-rights.ts';
 import type { CensusQuery, SubscriptionKind } from './messages.ts';

@@ -1,9 +1,9 @@
 import type { Service } from '../../serving/service.ts';
-import type { CommandGate } from '../command-gate.ts';
 import { CommandError, wrongArity } from '../commands/command.ts';
+import type { CommandGate } from '../connection/command-gate.ts';
+import type { Session } from '../connection/session.ts';
 import type { KeyQueue } from '../keys/key-queue.ts';
 import { type Failure, Publishing, type Reply } from '../protocol/reply.ts';
-import type { Session } from '../session.ts';
 import { channelUserOf, checkChannel } from './channel-rights.ts';
 import { introspection } from './introspection.ts';
 import type { Publication, SubscriptionKind } from './messages.ts';

@@ -1,10 +1,10 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { Service } from '../../serving/service.ts';
 import { CommandError } from '../commands/command.ts';
-import { glob } from '../glob.ts';
+import { glob } from '../commands/glob.ts';
+import type { Session } from '../connection/session.ts';
 import { Encoded, encodeReply, Push, type Reply, type RespVersion } from '../protocol/reply.ts';
 import { isSentinelChannel } from '../sentinel/events.ts';
-import type { Session } from '../session.ts';
 import { type ChannelUser, channelUserOf, checkChannel } from './channel-rights.ts';
 import { SUBSCRIPTION_KINDS, type SubscriptionKind } from './messages.ts';
 import type { Receiver, Subscriptions } from './subscriptions.ts';

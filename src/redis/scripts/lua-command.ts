@@ -14,12 +14,12 @@ import {
   withExpiry,
   wrongArity,
 } from '../commands/command.ts';
+import { timeReply } from '../commands/time-reply.ts';
 import { applyCommand } from '../keys/hash-expiry.ts';
 import { type KeyStep, planOf } from '../keys/key-plan.ts';
 import { Failure, LongReply, Members, Pairs, Publishing, type Reply, Rows, Status } from '../protocol/reply.ts';
 import type { Publication } from '../pubsub/messages.ts';
 import { isPublish, publicationOf } from '../pubsub/publications.ts';
-import { timeReply } from '../time-reply.ts';
 import { type LuaHost, type LuaMachine, loadLua, OutOfSteps, Panic } from './lua-machine.ts';
 import { RUN } from './lua-prelude.ts';
 import { decodeArgs, decodeFromLua, encodeArgs, encodeForLua, ScriptError } from './lua-values.ts';

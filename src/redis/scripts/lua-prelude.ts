@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { assetUrl } from '../../system/asset-url.ts';
-import { REDIS_VERSION } from '../redis-version.ts';
+import { REDIS_VERSION } from '../discovery/redis-version.ts';
 import { DEPTH_MAX } from './lua-values.ts';
 
 const luaFile = (name: string): Buffer => readFileSync(assetUrl(`redis/scripts/lua/${name}`));

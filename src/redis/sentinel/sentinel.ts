@@ -2,11 +2,11 @@
 import type { ClientNode } from '../../admin/api.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { Service } from '../../serving/service.ts';
-import { addressing, byAddress, nameOf, nodesFor, requireReady } from '../client-nodes.ts';
 import { CommandError } from '../commands/command.ts';
+import type { Session } from '../connection/session.ts';
+import { addressing, byAddress, nameOf, nodesFor, requireReady } from '../discovery/client-nodes.ts';
 import { Pairs, type Reply } from '../protocol/reply.ts';
 import type { Subscriber } from '../pubsub/subscriber.ts';
-import type { Session } from '../session.ts';
 import { failoverEvents } from './events.ts';
 import { MasterChoice } from './master-choice.ts';
 

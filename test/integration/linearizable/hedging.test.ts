@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { HEDGE_MS_MAX } from '../../../src/core/hedging/hedge-delay.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
 import { decodeReplies, updateOf } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

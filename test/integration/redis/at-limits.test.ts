@@ -3,9 +3,9 @@
 import { describe, expect, it } from 'vitest';
 import { Semaphore } from '../../../src/core/semaphore.ts';
 import { WaitingClients } from '../../../src/redis/blocking/waiting-clients.ts';
-import { Buckets } from '../../../src/redis/buckets.ts';
 import type { KeyCommand } from '../../../src/redis/commands/command.ts';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
+import { Buckets } from '../../../src/redis/keys/buckets.ts';
 import type { Task } from '../../../src/redis/keys/key-group.ts';
 import { KeyQueue } from '../../../src/redis/keys/key-queue.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';

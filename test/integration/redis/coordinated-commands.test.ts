@@ -1,6 +1,6 @@
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
 import { decodeReplies, repliesFromShortReply, updateOf } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

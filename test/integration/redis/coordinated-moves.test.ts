@@ -1,6 +1,6 @@
 import { beforeAll, expect, it } from 'vitest';
-import { Buckets } from '../../../src/redis/buckets.ts';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
+import { Buckets } from '../../../src/redis/keys/buckets.ts';
 import { updateOf } from '../../../src/redis/keys/update.ts';
 import { COMBINATIONS } from '../../../src/redis/procedures/combinations.ts';
 import { MOVES } from '../../../src/redis/procedures/moves.ts';

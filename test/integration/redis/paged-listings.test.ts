@@ -4,7 +4,7 @@ import type { ListedEntry, ListKeysRequest } from '../../../src/coordinator/api.
 import { nodeId } from '../../../src/core/ids.ts';
 import { CONTENT_TYPES } from '../../../src/features/collections/types/json-form.ts';
 import type { KeyCommand } from '../../../src/redis/commands/command.ts';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
 import { updateOf } from '../../../src/redis/keys/update.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, get, put } from '../../support/requests.ts';

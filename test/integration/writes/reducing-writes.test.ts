@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
 import type { Step } from '../../../src/core/kinds/crdt/operation.ts';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
 import { decodeReplies, updateOf } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

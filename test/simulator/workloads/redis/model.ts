@@ -15,7 +15,7 @@ import {
 } from '../../../../src/redis/blocking/take.ts';
 import { type BlockingCall, blockingCallOf } from '../../../../src/redis/commands/blocking-call.ts';
 import { CommandError, type Step, WRONG_TYPE } from '../../../../src/redis/commands/command.ts';
-import { COMMANDS_ON_KEYS } from '../../../../src/redis/commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../../../../src/redis/commands/single-key.ts';
 import { type KeyPlan, type KeyStep, planOf } from '../../../../src/redis/keys/key-plan.ts';
 import { encodeReply, Failure, OK, type Reply } from '../../../../src/redis/protocol/reply.ts';
 import { EVAL } from '../../../../src/redis/scripts/lua-command.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { describeCommands } from '../../../../src/redis/command-list.ts';
-import { COMMANDS_ON_KEYS } from '../../../../src/redis/commands/table.ts';
+import { COMMANDS_ON_KEYS } from '../../../../src/redis/commands/single-key.ts';
+import { describeCommands } from '../../../../src/redis/dispatch/command-list.ts';
 import { KEYSPACE_COMMANDS } from '../../../../src/redis/keys/key-space.ts';
 import { COMBINATIONS } from '../../../../src/redis/procedures/combinations.ts';
 import { MOVES } from '../../../../src/redis/procedures/moves.ts';

@@ -3,7 +3,7 @@ import { Duplex } from 'node:stream';
 import { Registry } from 'prom-client';
 import { HttpContext } from '../../../../src/http/http-context.ts';
 import { configuredLimits } from '../../../../src/http/http-limits.ts';
-import { Connection, type ConnectionDeps } from '../../../../src/redis/connection.ts';
+import { Connection, type ConnectionDeps } from '../../../../src/redis/connection/connection.ts';
 import { RedisServer } from '../../../../src/redis/server.ts';
 import { encoded } from '../../../support/redis-server.ts';
 import type { Machine, Serving } from '../../world/machine.ts';

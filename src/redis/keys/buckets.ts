@@ -1,8 +1,8 @@
-import type { StoreApi } from '../admin/api.ts';
-import { StoreError } from '../contracts/errors.ts';
-import { type Clock, sleep } from '../contracts/ports.ts';
-import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
-import { wrongBucket } from './protocol/errors.ts';
+import type { StoreApi } from '../../admin/api.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import { type Clock, sleep } from '../../contracts/ports.ts';
+import type { BucketProperties } from '../../core/cluster/bucket-properties.ts';
+import { wrongBucket } from '../protocol/errors.ts';
 
 /** Poll interval while another node is opening a bucket. */
 const POLL_MS = 30;

@@ -1,11 +1,11 @@
 import { connect } from 'node:tls';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { encoded, startRedis, TestClient } from '../../test/support/redis-server.ts';
-import { parseScope } from '../core/access/access-rules.ts';
-import type { ClusterAccess } from '../core/cluster/access.ts';
-import { newToken } from '../serving/guard.ts';
-import { certificateAuthority } from '../system/certificate-authority.ts';
-import { systemRandom } from '../system/system-random.ts';
+import { encoded, startRedis, TestClient } from '../../../test/support/redis-server.ts';
+import { parseScope } from '../../core/access/access-rules.ts';
+import type { ClusterAccess } from '../../core/cluster/access.ts';
+import { newToken } from '../../serving/guard.ts';
+import { certificateAuthority } from '../../system/certificate-authority.ts';
+import { systemRandom } from '../../system/system-random.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const REJECTED = '-NOAUTH Authentication required.\r\n';

@@ -1,4 +1,4 @@
-import type { Reply } from './protocol/reply.ts';
+import type { Reply } from '../protocol/reply.ts';
 
 /** If the clock is further behind the last reply, it was set back, and replies follow it. */
 const AHEAD_MICROSECONDS_MAX = 1_000_000;

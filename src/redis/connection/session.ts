@@ -1,8 +1,8 @@
-import type { AuthState } from '../serving/guard.ts';
-import type { Caller } from '../serving/internal-clients.ts';
-import { isBucket } from '../serving/names.ts';
-import { CommandError } from './commands/command.ts';
-import type { RespVersion } from './protocol/reply.ts';
+import type { AuthState } from '../../serving/guard.ts';
+import type { Caller } from '../../serving/internal-clients.ts';
+import { isBucket } from '../../serving/names.ts';
+import { CommandError } from '../commands/command.ts';
+import type { RespVersion } from '../protocol/reply.ts';
 
 const DEFAULT_BUCKET = 'redis';
 const DEFAULT_USER = 'default';

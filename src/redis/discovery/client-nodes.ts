@@ -1,10 +1,10 @@
 /** The nodes as Redis clients see them: one for each address. */
 import { createHash } from 'node:crypto';
-import type { ClientNode } from '../admin/api.ts';
-import { StoreError } from '../contracts/errors.ts';
-import { isInternalClient } from '../serving/internal-clients.ts';
-import type { Service } from '../serving/service.ts';
-import type { Session } from './session.ts';
+import type { ClientNode } from '../../admin/api.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import { isInternalClient } from '../../serving/internal-clients.ts';
+import type { Service } from '../../serving/service.ts';
+import type { Session } from '../connection/session.ts';
 
 export interface DiscoveryContext {
   readonly service: Service;

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { startRedis, TestClient } from '../../test/support/redis-server.ts';
-import type { ClientNode } from '../admin/api.ts';
-import { nodeId } from '../core/ids.ts';
-import { MemoryStore } from '../testing/memory-store.ts';
+import { startRedis, TestClient } from '../../../test/support/redis-server.ts';
+import type { ClientNode } from '../../admin/api.ts';
+import { nodeId } from '../../core/ids.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 
 /** Three nodes: this is the first, and the last is unreachable. */
 class ClusterStore extends MemoryStore {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { ClientNode } from '../admin/api.ts';
-import { nodeId } from '../core/ids.ts';
+import type { ClientNode } from '../../admin/api.ts';
+import { nodeId } from '../../core/ids.ts';
 import { SLOTS, slotRanges } from './slots.ts';
 
 const nodesOf = (ready: readonly boolean[]): readonly ClientNode[] =>

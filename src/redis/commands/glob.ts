@@ -1,4 +1,4 @@
-import { CommandError } from './commands/command.ts';
+import { CommandError } from './command.ts';
 
 /** A glob pattern of `KEYS` and `SCAN`: `*`, `?`, `[a-z]`, `[^a-z]`, and `\` to escape a character. */
 export interface Glob {

@@ -1,10 +1,10 @@
 /** Discovery for clients of Redis Cluster. All nodes accept all keys, so each is a lone master. */
-import type { ClientNode } from '../admin/api.ts';
-import { StoreError } from '../contracts/errors.ts';
-import type { Service } from '../serving/service.ts';
+import type { ClientNode } from '../../admin/api.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import type { Service } from '../../serving/service.ts';
+import { CommandError, wrongArity } from '../commands/command.ts';
+import { Pairs, type Reply } from '../protocol/reply.ts';
 import { type DiscoveryContext, nameOf, nodesFor, requireReady } from './client-nodes.ts';
-import { CommandError, wrongArity } from './commands/command.ts';
-import { Pairs, type Reply } from './protocol/reply.ts';
 import { SLOTS, type SlotRange, slotOf, slotRanges } from './slots.ts';
 
 /** For clients that would change their behaviour in a cluster: see `Session.expectsStandalone`. */

@@ -1,7 +1,7 @@
 /** The replies of `COMMAND`, in which some libraries look up which arguments are keys. */
-import { ANY_NUMBER, CommandError } from './commands/command.ts';
-import { COMMANDS_ON_KEYS } from './commands/table.ts';
-import { NULL_ARRAY, Pairs, type Reply, Status } from './protocol/reply.ts';
+import { ANY_NUMBER, CommandError } from '../commands/command.ts';
+import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
+import { NULL_ARRAY, Pairs, type Reply, Status } from '../protocol/reply.ts';
 
 /** Positions of the first and last key after the name, negative from the end, and the step between keys. */
 type KeyPositions = readonly [first: number, last: number, step: number];

@@ -1,5 +1,5 @@
-import type { KeyQueue } from './keys/key-queue.ts';
-import { Failure } from './protocol/reply.ts';
+import type { KeyQueue } from '../keys/key-queue.ts';
+import { Failure } from '../protocol/reply.ts';
 
 /**
  * Holds back a connection's later commands while one waits for something that decides what they mean, such as a

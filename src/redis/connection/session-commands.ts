@@ -1,19 +1,19 @@
 /** Commands on the connection and the node. They have no key, and reply immediately. */
 
-import { StoreError } from '../contracts/errors.ts';
-import type { Service } from '../serving/service.ts';
-import { cluster } from './cluster-commands.ts';
-import { describeCommands } from './command-list.ts';
-import { CommandError, SYNTAX } from './commands/command.ts';
-import { glob } from './glob.ts';
-import { OK, Pairs, type Reply, Status } from './protocol/reply.ts';
-import { PUBSUB_COMMANDS } from './pubsub/pubsub-commands.ts';
-import { REDIS_VERSION } from './redis-version.ts';
-import type { Scripts } from './scripts/scripts.ts';
-import type { Sentinel } from './sentinel/sentinel.ts';
-import { type InfoSource, info } from './server-info.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import type { Service } from '../../serving/service.ts';
+import { CommandError, SYNTAX } from '../commands/command.ts';
+import { glob } from '../commands/glob.ts';
+import { timeReply } from '../commands/time-reply.ts';
+import { cluster } from '../discovery/cluster-commands.ts';
+import { REDIS_VERSION } from '../discovery/redis-version.ts';
+import { type InfoSource, info } from '../discovery/server-info.ts';
+import { describeCommands } from '../dispatch/command-list.ts';
+import { OK, Pairs, type Reply, Status } from '../protocol/reply.ts';
+import { PUBSUB_COMMANDS } from '../pubsub/pubsub-commands.ts';
+import type { Scripts } from '../scripts/scripts.ts';
+import type { Sentinel } from '../sentinel/sentinel.ts';
 import type { Session } from './session.ts';
-import { timeReply } from './time-reply.ts';
 
 export interface SessionContext extends InfoSource {
   readonly session: Session;

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { TestKey } from '../../../test/support/redis-key.ts';
 import { runs } from '../../../test/support/times.ts';
 import { plainValue, valueInPlain } from '../../features/collections/types/json-form.ts';
-import { COMMANDS_ON_KEYS } from './table.ts';
+import { COMMANDS_ON_KEYS } from './single-key.ts';
 
 const SEEDS = [
   'SET 5',

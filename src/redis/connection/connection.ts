@@ -1,14 +1,14 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { StoreError } from '../contracts/errors.ts';
-import type { Waiter } from './blocking/waiter.ts';
-import { Interpreter, type InterpreterDeps } from './interpreter.ts';
-import { bytesOf } from './keys/key-group.ts';
-import { KeyQueue, type QueueDeps } from './keys/key-queue.ts';
-import { REPLY_BYTES_MAX, TOO_LONG } from './keys/stored-reads.ts';
-import { encodeReply, Failure, type Reply, type RespVersion } from './protocol/reply.ts';
-import { ProtocolError, type Request, type RequestLimits, RequestParser } from './protocol/request-parser.ts';
-import type { Subscriber } from './pubsub/subscriber.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import type { Waiter } from '../blocking/waiter.ts';
+import { Interpreter, type InterpreterDeps } from '../dispatch/interpreter.ts';
+import { bytesOf } from '../keys/key-group.ts';
+import { KeyQueue, type QueueDeps } from '../keys/key-queue.ts';
+import { REPLY_BYTES_MAX, TOO_LONG } from '../keys/stored-reads.ts';
+import { encodeReply, Failure, type Reply, type RespVersion } from '../protocol/reply.ts';
+import { ProtocolError, type Request, type RequestLimits, RequestParser } from '../protocol/request-parser.ts';
+import type { Subscriber } from '../pubsub/subscriber.ts';
 import { Session } from './session.ts';
 import { isLoggedIn } from './session-commands.ts';
 

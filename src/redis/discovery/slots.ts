@@ -1,4 +1,4 @@
-import type { ClientNode } from '../admin/api.ts';
+import type { ClientNode } from '../../admin/api.ts';
 
 export const SLOTS = 16_384;
 

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { connectTo, readResponses, requestBytes } from '../../test/support/http-server.ts';
-import { encoded, startRedis, TestClient } from '../../test/support/redis-server.ts';
-import { StoreError } from '../contracts/errors.ts';
-import { MemoryStore } from '../testing/memory-store.ts';
+import { connectTo, readResponses, requestBytes } from '../../../test/support/http-server.ts';
+import { encoded, startRedis, TestClient } from '../../../test/support/redis-server.ts';
+import { StoreError } from '../../contracts/errors.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;

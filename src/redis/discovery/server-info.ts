@@ -1,7 +1,7 @@
-import type { Service } from '../serving/service.ts';
-import type { WaitingClients } from './blocking/waiting-clients.ts';
+import type { Service } from '../../serving/service.ts';
+import type { WaitingClients } from '../blocking/waiting-clients.ts';
+import type { Session } from '../connection/session.ts';
 import { REDIS_VERSION } from './redis-version.ts';
-import type { Session } from './session.ts';
 
 export interface InfoSource {
   readonly service: Service;
