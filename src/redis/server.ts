@@ -3,15 +3,13 @@ import { Semaphore } from '../core/semaphore.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
 import { WaitingClients } from './blocking/waiting-clients.ts';
 import { Connection, type ConnectionDeps } from './connection/connection.ts';
-import { describeClient, SESSION_COMMANDS } from './connection/session-commands.ts';
+import { describeClient } from './connection/session-commands.ts';
 import type { RedisSharing } from './create-sharing.ts';
-import { hasKeys } from './dispatch/command-list.ts';
+import { COMMANDS } from './dispatch/command-table.ts';
 import { Buckets } from './keys/buckets.ts';
-import { KEYSPACE_COMMANDS } from './keys/key-space.ts';
 import { RedisMetrics } from './metrics.ts';
 import { beginsWithCommand } from './protocol/inline-command.ts';
 import { encodeReply, Failure } from './protocol/reply.ts';
-import { PUBSUB_COMMANDS } from './pubsub/pubsub-commands.ts';
 import { Scripts } from './scripts/scripts.ts';
 import { Sentinel } from './sentinel/sentinel.ts';
 
@@ -23,13 +21,7 @@ const PERMITS = 256;
 /** Each takes up to 64 MiB while it is built. */
 const LONG_REPLIES_MAX = 2;
 
-const OTHER_COMMANDS: readonly string[] = ['MULTI', 'QUIT', ...PUBSUB_COMMANDS];
-
-/** Whether a connection may begin with this inline command. `HELLO` may be of any protocol, so HTTP handles it. */
-const isCommand = (word: string): boolean =>
-  (word !== 'HELLO' && [SESSION_COMMANDS, KEYSPACE_COMMANDS].some((commands) => Object.hasOwn(commands, word))) ||
-  hasKeys(word) ||
-  OTHER_COMMANDS.includes(word);
+const isCommand = (word: string): boolean => COMMANDS.get(word)?.flags.includes('not-first-inline') === false;
 
 /** Serves Redis clients on the HTTP port. */
 export class RedisServer implements OtherProtocol {

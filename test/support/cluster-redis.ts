@@ -1,6 +1,7 @@
 import { HttpContext } from '../../src/http/http-context.ts';
 import { Session } from '../../src/redis/connection/session.ts';
-import { Interpreter } from '../../src/redis/dispatch/interpreter.ts';
+import { CommandRunner } from '../../src/redis/dispatch/command-runner.ts';
+import { interpret } from '../../src/redis/dispatch/interpreter.ts';
 import { KeyQueue } from '../../src/redis/keys/key-queue.ts';
 import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import { RedisServer } from '../../src/redis/server.ts';
@@ -17,11 +18,11 @@ export function connectRedis(cluster: InProcessCluster, id: string): RedisConnec
   const { deps } = new RedisServer(service, redis);
   const queue = new KeyQueue({ ...deps, written: () => {}, hasCapacity: () => true });
   const origin = { waitedMs: () => 0, quit: () => {}, setBlocked: () => {}, push: () => false, destroy: () => {} };
-  const interpreter = new Interpreter(deps, new Session(1), queue, origin);
+  const runner = new CommandRunner(deps, new Session(1), queue, origin);
   return (...words) =>
     new Promise((resolve) => {
-      const take = () => interpreter.take(words, (reply) => resolve(encodeReply(reply, 2)));
-      if (interpreter.gate.isClosed) interpreter.gate.defer(take);
+      const take = () => interpret(runner, words, (reply) => resolve(encodeReply(reply, 2)));
+      if (runner.gate.isClosed) runner.gate.defer(take);
       else take();
       queue.begin();
     });

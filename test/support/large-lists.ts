@@ -2,7 +2,7 @@
 
 import { objectKey, partition } from '../../src/core/ids.ts';
 import { isPageKey, ownerKeyOf } from '../../src/core/pages/page-keys.ts';
-import { decodeReplies } from '../../src/redis/keys/update.ts';
+import { decodeReplies } from '../../src/redis/keys/update-replies.ts';
 import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
 import { type RedisCommand, redisUpdate } from './redis-updates.ts';

@@ -1,9 +1,10 @@
 /** Takes previously seen items for blocked clients, with one conditional update at the key's coordinator. */
+
 import { createHash } from 'node:crypto';
 import { List } from '../../features/collections/types/list.ts';
 import { SortedSet } from '../../features/collections/types/sorted-set.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
-import { ANY_NUMBER, type Call, CommandError, type KeyCommand, type Outcome } from '../commands/command.ts';
+import { ANY_NUMBER, type CallEnv, CommandError, type Outcome, write } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { fromSide } from '../commands/sorted-sets.ts';
 import { Double, Failure, formatDouble, type Reply } from '../protocol/reply.ts';
@@ -20,8 +21,6 @@ export interface Item {
   readonly score?: number;
 }
 
-type CallEnv = Omit<Call, 'args'>;
-
 /** Applies the command. An error becomes the reply, and changes nothing. */
 export function attempt({ name, args }: PopCommand, before: Entry | undefined, env: CallEnv): Outcome {
   try {
@@ -33,23 +32,12 @@ export function attempt({ name, args }: PopCommand, before: Entry | undefined, e
 }
 
 /** Returns the end from which the command removes items. Undefined if it only moves them. */
-export function endOf({ name, args }: PopCommand): End | undefined {
-  switch (name) {
-    case 'BLPOP':
-      return 'LEFT';
-    case 'BRPOP':
-      return 'RIGHT';
-    case 'BZPOPMIN':
-      return 'MIN';
-    case 'BZPOPMAX':
-      return 'MAX';
-    case 'LMOVE':
-      return undefined;
-    default:
-      return args[1]?.toUpperCase() as End;
-  }
-}
+export const endOf = ({ name, args }: PopCommand): End | undefined =>
+  isMultiPop(name) ? (args[1]?.toUpperCase() as End) : ENDS[name];
 
+const ENDS: Readonly<Record<string, End>> = { BLPOP: 'LEFT', BRPOP: 'RIGHT', BZPOPMIN: 'MIN', BZPOPMAX: 'MAX' };
+/** Their arguments are `KEY END [COUNT n]`. */
+const isMultiPop = (name: string): boolean => name === 'LMPOP' || name === 'ZMPOP';
 const isOfList = (end: End): boolean => end === 'LEFT' || end === 'RIGHT';
 
 /** Returns up to `most` items, starting from this end. Empty if the key holds another type. */
@@ -63,7 +51,7 @@ export function itemsFrom(entry: Entry | undefined, end: End, most: number): rea
 }
 
 /** The most items that the command takes. */
-export const countOf = ({ name, args }: PopCommand): number => (name.endsWith('MPOP') && Number(args[3])) || 1;
+export const countOf = ({ name, args }: PopCommand): number => (isMultiPop(name) && Number(args[3])) || 1;
 
 /** A small entry of the same type, on which pops of up to `count` items have the same replies. Errors: MissingPages. */
 export function endsOf({ value, expiresMs }: Entry, count: number): Entry {
@@ -79,7 +67,7 @@ export const without = (entry: Entry | undefined, end: End, count: number, env: 
 
 export function replyWith({ name, args: [key = ''] }: PopCommand, items: readonly Item[]): Reply {
   const parts = items.map(({ text, score }) => (score === undefined ? text : [text, new Double(score)]));
-  return name === 'LMPOP' || name === 'ZMPOP' ? [key, parts] : [key, ...parts.flat()];
+  return isMultiPop(name) ? [key, parts] : [key, ...parts.flat()];
 }
 
 /** The command that restores the items of a disconnected client. A member that was added again keeps its score. */
@@ -89,13 +77,9 @@ export function putBack(end: End, items: readonly Item[]): PopCommand {
 }
 
 /** `COMMAND ARGUMENT...` applies the result of {@link putBack}. The size limit of values does not apply to it. */
-export const UNTAKE: KeyCommand = {
-  minArgs: 2,
-  maxArgs: ANY_NUMBER,
-  isWrite: true,
-  isIdempotent: false,
-  apply: (before, { args: [name = '', ...args], ...call }) => attempt({ name, args }, before, call),
-};
+export const UNTAKE = write(2, ANY_NUMBER, (before, { args: [name = '', ...args], ...call }) =>
+  attempt({ name, args }, before, call),
+);
 
 /** Maximum number of items that one {@link TAKE} names, and takes. */
 export const ITEMS_MAX = 2 ** 15 - 1;
@@ -109,21 +93,15 @@ export const takenIn = (reply: number): readonly [start: number, count: number] 
  * `any`, it takes a single seen item wherever it is. The reply encodes which items were taken as a number: unlike the
  * items themselves, that is stored with the key and survives the loss of a coordinator.
  */
-export const TAKE: KeyCommand = {
-  minArgs: 4,
-  maxArgs: ANY_NUMBER,
-  isWrite: true,
-  isIdempotent: false,
-  apply: (before, { args: [word, count, mode, ...seen], ...env }) => {
-    const end = word as End;
-    const there = itemsFrom(before, end, Number(count)).map(fingerprintOf);
-    const start = there[0] === undefined ? -1 : seen.indexOf(there[0]);
-    if (start < 0) return mode === 'any' ? takeAny(before, end, seen, env) : [0, before];
-    const differs = there.findIndex((fingerprint, at) => fingerprint !== seen[start + at]);
-    const taken = differs < 0 ? there.length : differs;
-    return [start * (ITEMS_MAX + 1) + taken, without(before, end, taken, env)];
-  },
-};
+export const TAKE = write(4, ANY_NUMBER, (before, { args: [word, count, mode, ...seen], ...env }) => {
+  const end = word as End;
+  const there = itemsFrom(before, end, Number(count)).map(fingerprintOf);
+  const start = there[0] === undefined ? -1 : seen.indexOf(there[0]);
+  if (start < 0) return mode === 'any' ? takeAny(before, end, seen, env) : [0, before];
+  const differs = there.findIndex((fingerprint, at) => fingerprint !== seen[start + at]);
+  const taken = differs < 0 ? there.length : differs;
+  return [start * (ITEMS_MAX + 1) + taken, without(before, end, taken, env)];
+});
 
 /** How far from its end {@link TAKE} looks for a seen item. */
 const SEARCHED_MAX = 4096;

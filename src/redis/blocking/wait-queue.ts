@@ -7,12 +7,14 @@ import { type Entry, sizeOf } from '../../features/collections/types/value.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand, Step } from '../commands/command.ts';
+import { WRONG_TYPE } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
-import { bytesOf, type GroupDeps, type Target } from '../keys/key-group.ts';
 import { withEntries } from '../keys/stored-reads.ts';
-import { decodeReplies, repliesFromShortReply, updateOf } from '../keys/update.ts';
+import { bytesOf, type GroupDeps, type Target } from '../keys/task.ts';
+import { updateOf } from '../keys/update.ts';
+import { repliesOf } from '../keys/update-replies.ts';
 import { failureOf } from '../protocol/errors.ts';
-import { Encoded, encodeReply, Failure } from '../protocol/reply.ts';
+import { encodeReply, Failure, isWrongType, type Reply } from '../protocol/reply.ts';
 import {
   attempt,
   countOf,
@@ -55,8 +57,6 @@ const HELD_BYTES_MAX = 64 * 1024 * 1024;
 const PAUSE_MS_MAX = 5000;
 /** Approximate overhead of the items of one client. */
 const HELD_ENTRY_BYTES = 4096;
-
-const NOTHING = encodeReply(null, 2);
 
 interface Offer {
   readonly pop: PopCommand;
@@ -168,8 +168,8 @@ export class WaitQueue implements Queue {
     const mode = this.attempts < ATTEMPTS_MAX ? 'first' : 'any';
     const args = [end, String(most), mode, ...seen.map(fingerprintOf)];
     const reply = await this.write({ name: 'TAKE', command: TAKE, args });
-    if (!reply.startsWith(':')) throw new StoreError('internal', reply.trim());
-    const [start, count] = takenIn(Number(reply.slice(1)));
+    if (typeof reply !== 'number') throw new StoreError('internal', encodeReply(reply, 2).trim());
+    const [start, count] = takenIn(reply);
     this.attempts = count === 0 ? this.attempts + 1 : 0;
     if (count > 0 && mode === 'first' && !this.isExcerpt) this.known = without(found, end, start + count, this.env());
     let at = start;
@@ -185,8 +185,8 @@ export class WaitQueue implements Queue {
   private async move(batch: Batch): Promise<void> {
     for (const [waiter, { pop }] of batch) {
       const reply = await this.write({ ...pop, command: COMMANDS_ON_KEYS.get(pop.name) as KeyCommand });
-      if (reply === NOTHING || reply.startsWith('-WRONGTYPE')) waiter.release();
-      else waiter.serve(new Encoded(reply));
+      if (reply === null || isWrongType(reply)) waiter.release();
+      else waiter.serve(reply);
     }
   }
 
@@ -244,10 +244,10 @@ export class WaitQueue implements Queue {
   }
 
   /**
-   * Returns the reply in RESP2. Retries the step until its outcome is known. If a retry finds nothing to take, that is
+   * Retries the step until its outcome is known. If a retry finds nothing to take, that is
    * final: only a later version can have changed what was seen, and an earlier attempt cannot replace that one.
    */
-  private async write(step: Step, readIn?: Epoch): Promise<string> {
+  private async write(step: Step, readIn?: Epoch): Promise<Reply> {
     const { service, newIdempotencyKey } = this.deps;
     const { clock, limits } = service.options;
     const request: WriteRequest = {
@@ -263,10 +263,9 @@ export class WaitQueue implements Queue {
     for (let unknown: StoreError | undefined; ; ) {
       const ageMs = clock.monotonicMs() - beganMs;
       try {
-        const { updated } = await service.api.keys.write(unknown === undefined ? request : { ...request, ageMs });
-        const { reply: encoded, shortReply = 0 } = updated ?? {};
-        const [reply = 0] = encoded === undefined ? repliesFromShortReply(shortReply, 1) : decodeReplies(encoded);
-        return encodeReply(reply, 2);
+        const written = await service.api.keys.write(unknown === undefined ? request : { ...request, ageMs });
+        const [reply = 0] = repliesOf(written, 1);
+        return reply;
       } catch (error) {
         if (!(error instanceof StoreError)) throw error;
         if (unknown === undefined && error.details.outcome === 'not_applied') throw error;
@@ -302,8 +301,8 @@ export class WaitQueue implements Queue {
     const step = { name: 'UNTAKE', command: UNTAKE, args: [name, ...args] };
     try {
       const reply = await this.write(step, takenIn);
-      if (reply.startsWith('-WRONGTYPE')) throw new StoreError('wrong-type', reply.trim());
-      return !reply.startsWith('-');
+      if (isWrongType(reply)) throw new StoreError('wrong-type', WRONG_TYPE);
+      return !(reply instanceof Failure);
     } catch (error) {
       const { outcome, retryable = true } = error instanceof StoreError ? error.details : {};
       if (outcome === 'not_applied' && retryable) return false;
@@ -317,7 +316,7 @@ export class WaitQueue implements Queue {
     // Retry after a delay: some errors return immediately.
     this.isStale = false;
     this.deps.service.options.clock.after(RETRY_MS, () => this.changed());
-    const isTransient = /^(?:TRYAGAIN|LOADING) /.test(failure.text);
+    const isTransient = failure.code === 'TRYAGAIN' || failure.code === 'LOADING';
     for (const waiter of this.waiting.keys())
       if (isTransient ? waiter.isTimedOut : waiter.wantsReports) waiter.end(failure);
   }

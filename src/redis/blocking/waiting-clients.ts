@@ -1,5 +1,5 @@
 import { CommandError } from '../commands/command.ts';
-import { keyIdOf, type Target } from '../keys/key-group.ts';
+import { keyIdOf, type Target } from '../keys/task.ts';
 import type { PopCommand } from './take.ts';
 import { WaitQueue, type WaitQueueDeps } from './wait-queue.ts';
 import { Waiter } from './waiter.ts';

@@ -1,4 +1,4 @@
-import { CommandError, countFrom1, floatIn, SYNTAX, wrongArity } from './command.ts';
+import { CommandError, countFrom1, crossSlot, floatIn, SYNTAX } from './command.ts';
 
 /** A blocking command, as the single-key command to try on each key, in order. */
 export interface BlockingCall {
@@ -9,50 +9,28 @@ export interface BlockingCall {
   readonly timeoutMs: number;
 }
 
-type Form = (words: readonly string[], name: string) => BlockingCall;
+/** `name` is in upper case. Errors: `ERR`, `CROSSSLOT`. */
+export type BlockingCallOf = (args: readonly string[], name: string) => BlockingCall;
 
-const FORMS: ReadonlyMap<string, Form> = new Map<string, Form>([
-  ...['BLPOP', 'BRPOP', 'BZPOPMIN', 'BZPOPMAX'].map((name) => [name, onAll] as const),
-  ['BLMPOP', (words, name) => counted(words, name, 'LMPOP')],
-  ['BZMPOP', (words, name) => counted(words, name, 'ZMPOP')],
-  ['BLMOVE', ([from, to, ...rest], name) => moved(from, to, rest.slice(0, 2), rest.slice(2), name)],
-  ['BRPOPLPUSH', ([from, to, ...rest], name) => moved(from, to, ['RIGHT', 'LEFT'], rest, name)],
-]);
-
-/** `name` is in upper case. Undefined if the command never blocks. Errors: `ERR`, `CROSSSLOT`. */
-export const blockingCallOf = (name: string, words: readonly string[]): BlockingCall | undefined =>
-  FORMS.get(name)?.(words, name);
-
-/** Clients know this error code from Redis Cluster, where all keys of a command must be in one slot. */
-export const CROSS_SLOT = 'CROSSSLOT Atomic operations are limited to a single key, which rules out ';
-
-function onAll(words: readonly string[], name: string): BlockingCall {
-  if (words.length < 2) throw wrongArity(name);
-  // The reply contains the key.
+/** `KEY... TIMEOUT`. The step gets its key as an argument, since the reply contains it. */
+export function blockingPop(words: readonly string[], name: string): BlockingCall {
   return { name, keys: words.slice(0, -1), argsFor: (key) => [key], timeoutMs: timeoutIn(words.at(-1)) };
 }
 
 export const NO_KEYS = 'ERR numkeys should be greater than 0';
 
-/** `TIMEOUT COUNT KEY... ARGUMENT...`. */
-function counted([timeout, count, ...words]: readonly string[], name: string, once: string): BlockingCall {
-  if (words.length < 2) throw wrongArity(name);
+/** `TIMEOUT COUNT KEY... ARGUMENT...` */
+export function blockingMultiPop(name: 'LMPOP' | 'ZMPOP', [timeout, count, ...words]: readonly string[]): BlockingCall {
   const keys = countFrom1(count, NO_KEYS);
   const args = words.slice(keys);
   if (args.length === 0) throw new CommandError(SYNTAX);
-  return { name: once, keys: words.slice(0, keys), argsFor: (key) => [key, ...args], timeoutMs: timeoutIn(timeout) };
+  return { name, keys: words.slice(0, keys), argsFor: (key) => [key, ...args], timeoutMs: timeoutIn(timeout) };
 }
 
-function moved(
-  from: string | undefined,
-  to: string | undefined,
-  sides: readonly string[],
-  [timeout, ...more]: readonly string[],
-  name: string,
-): BlockingCall {
-  if (from === undefined || to === undefined || timeout === undefined || more.length > 0) throw wrongArity(name);
-  if (from !== to) throw new CommandError(`${CROSS_SLOT}${name} from one list to another`);
-  return { name: 'LMOVE', keys: [from], argsFor: () => sides, timeoutMs: timeoutIn(timeout) };
+/** `FROM TO SIDE SIDE TIMEOUT` */
+export function blockingMove([from = '', to, ...rest]: readonly string[], name: string): BlockingCall {
+  if (from !== to) throw crossSlot(`${name} from one list to another`);
+  return { name: 'LMOVE', keys: [from], argsFor: () => rest.slice(0, 2), timeoutMs: timeoutIn(rest[2]) };
 }
 
 /** Timers are limited to 2^31 ms, about 25 days. Longer timeouts count as infinite. */

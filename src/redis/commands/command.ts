@@ -26,6 +26,8 @@ export interface Call {
   readonly defaultExpiresMs?: number | undefined;
 }
 
+export type CallEnv = Omit<Call, 'args'>;
+
 /** Its multiples, modulo 1, are spread evenly. */
 const GOLDEN_RATIO = 0.618_033_988_749_895;
 
@@ -46,11 +48,14 @@ export interface KeyCommand {
   readonly minArgs: number;
   readonly maxArgs: number;
   readonly isWrite: boolean;
-  /** If so, it can be one of several steps that may be retried in part. */
+  /** Only such commands may form a transaction on several keys, which can fail halfway and must then be retried. */
   readonly isIdempotent: boolean;
+  /** A read that may return a whole collection, as a `LongReply`. */
+  readonly hasLongReply: boolean;
   readonly apply: Apply;
 }
 
+/** A call of a single-key command. Its name and arguments are sent to the coordinator of the key. */
 export interface Step {
   readonly name: string;
   readonly command: KeyCommand;
@@ -68,8 +73,18 @@ export class CommandError extends Error {
   }
 }
 
-export const wrongArity = (name: string): CommandError =>
-  new CommandError(`ERR wrong number of arguments for '${name.toLowerCase()}' command`);
+export class WrongArity extends CommandError {
+  constructor(command: string) {
+    super(`ERR wrong number of arguments for '${command.toLowerCase()}' command`);
+  }
+}
+
+export const unknownCommand = (name: string) => new CommandError(`ERR unknown command '${name.slice(0, 64)}'`);
+export const notInMulti = (name: string) => new CommandError(`ERR ${name} is not supported within MULTI`);
+
+/** Clients know this error code from Redis Cluster, where all keys of a command must be in one slot. */
+export const crossSlot = (operation: string) =>
+  new CommandError(`CROSSSLOT Atomic operations are limited to a single key, which rules out ${operation}`);
 
 export const SYNTAX = 'ERR syntax error';
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range';
@@ -78,24 +93,21 @@ export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong k
 
 export const ANY_NUMBER = Number.POSITIVE_INFINITY;
 
-export function read(
-  minArgs: number,
-  maxArgs: number,
-  replyOf: (before: Entry | undefined, call: Call) => Reply,
-): KeyCommand {
-  return {
-    minArgs,
-    maxArgs,
-    isWrite: false,
-    isIdempotent: true,
-    apply: (before, call) => [replyOf(before, call), before],
-  };
+type Read = (before: Entry | undefined, call: Call) => Reply;
+
+export function read(minArgs: number, maxArgs: number, replyOf: Read): KeyCommand {
+  return { ...put(minArgs, maxArgs, (before, call) => [replyOf(before, call), before]), isWrite: false };
+}
+
+export function longRead(minArgs: number, maxArgs: number, replyOf: Read): KeyCommand {
+  return { ...read(minArgs, maxArgs, replyOf), hasLongReply: true };
 }
 
 export function write(minArgs: number, maxArgs: number, apply: Apply): KeyCommand {
-  return { minArgs, maxArgs, isWrite: true, isIdempotent: false, apply };
+  return { minArgs, maxArgs, isWrite: true, isIdempotent: false, hasLongReply: false, apply };
 }
 
+/** Defines an idempotent write. */
 export function put(minArgs: number, maxArgs: number, apply: Apply): KeyCommand {
   return { ...write(minArgs, maxArgs, apply), isIdempotent: true };
 }

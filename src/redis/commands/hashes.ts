@@ -11,14 +11,15 @@ import {
   type Apply,
   asType,
   type Call,
-  CommandError,
   floatSum,
   inRange,
   integerIn,
   type KeyCommand,
   type KeyCommands,
+  longRead,
   put,
   read,
+  WrongArity,
   withCollection,
   write,
 } from './command.ts';
@@ -46,7 +47,7 @@ export const pairsIn = (args: readonly string[]): readonly Named<string>[] =>
   Array.from({ length: args.length / 2 }, (_, at) => [args[2 * at] ?? '', args[2 * at + 1] ?? '']);
 
 function readAll(show: (fields: readonly Named<string>[]) => Reply): KeyCommand {
-  return read(0, 0, (before, { nowMs }) => {
+  return longRead(0, 0, (before, { nowMs }) => {
     const hash = hashIn(before);
     const isLive = ([field]: Named<string>): boolean => !isExpiredIn(hash, field, nowMs);
     return rangeReply(hash.fields, hash.fields.size, (from, to) => show(hash.fields.slice(from, to).filter(isLive)));
@@ -102,7 +103,7 @@ export const HASH_COMMANDS: KeyCommands = {
 /** Replies with the number of new fields. */
 function set(before: Entry | undefined, call: Call, command: string): ReturnType<Apply> {
   const { args } = call;
-  if (args.length % 2 !== 0) throw new CommandError(`ERR wrong number of arguments for '${command}' command`);
+  if (args.length % 2 !== 0) throw new WrongArity(command);
   const current = fieldsOf(before);
   const pairs = pairsIn(args);
   const fields = current.with(pairs);

@@ -1,4 +1,5 @@
 /** Commands on lists. A list without items does not exist. */
+
 import { List, type ListEnd } from '../../features/collections/types/list.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
 import { NULL_ARRAY, OK, type Reply } from '../protocol/reply.ts';
@@ -11,6 +12,7 @@ import {
   CommandError,
   countIn,
   type KeyCommands,
+  longRead,
   numberIn,
   Options,
   put,
@@ -41,7 +43,7 @@ export const LIST_COMMANDS: KeyCommands = {
   /** The first argument is the key, which the reply contains. */
   LMPOP: write(2, 4, multiPop),
   LLEN: read(0, 0, (before) => itemsOf(before).size),
-  LRANGE: read(2, 2, (before, { args: [start, stop] }) => {
+  LRANGE: longRead(2, 2, (before, { args: [start, stop] }) => {
     const items = itemsOf(before);
     const [first, end] = rangeOf(items.size, numberIn(start), numberIn(stop));
     return rangeReply(items, end - first, (from, to) => items.slice(first + from, first + to));

@@ -10,6 +10,7 @@ import {
   asType,
   CommandError,
   type KeyCommands,
+  longRead,
   numberIn,
   type Outcome,
   put,
@@ -38,7 +39,7 @@ export const SET_COMMANDS: KeyCommands = {
     const reply: Reply = count === undefined ? (found[0] ?? null) : new Members(found);
     return [reply, changeTo(before, members.without(found))[1]];
   }),
-  SMEMBERS: read(0, 0, (before) => {
+  SMEMBERS: longRead(0, 0, (before) => {
     const members = membersOf(before);
     return rangeReply(members, members.size, (from, to) => new Members(members.names(from, to)));
   }),

@@ -13,6 +13,7 @@ import {
   CommandError,
   countIn,
   type KeyCommands,
+  longRead,
   numberIn,
   put,
   read,
@@ -54,12 +55,12 @@ export const SORTED_SET_COMMANDS: KeyCommands = {
   ZLEXCOUNT: read(2, 2, countWhere(byLex)),
   ZRANK: read(1, 2, rank(false)),
   ZREVRANK: read(1, 2, rank(true)),
-  ZRANGE: read(2, ANY_NUMBER, (before, { args }) => range(before, args)),
-  ZREVRANGE: read(2, ANY_NUMBER, rangeAs('REV')),
-  ZRANGEBYSCORE: read(2, ANY_NUMBER, rangeAs('BYSCORE')),
-  ZREVRANGEBYSCORE: read(2, ANY_NUMBER, rangeAs('BYSCORE', 'REV')),
-  ZRANGEBYLEX: read(2, ANY_NUMBER, rangeAs('BYLEX')),
-  ZREVRANGEBYLEX: read(2, ANY_NUMBER, rangeAs('BYLEX', 'REV')),
+  ZRANGE: longRead(2, ANY_NUMBER, (before, { args }) => range(before, args)),
+  ZREVRANGE: longRead(2, ANY_NUMBER, rangeAs('REV')),
+  ZRANGEBYSCORE: longRead(2, ANY_NUMBER, rangeAs('BYSCORE')),
+  ZREVRANGEBYSCORE: longRead(2, ANY_NUMBER, rangeAs('BYSCORE', 'REV')),
+  ZRANGEBYLEX: longRead(2, ANY_NUMBER, rangeAs('BYLEX')),
+  ZREVRANGEBYLEX: longRead(2, ANY_NUMBER, rangeAs('BYLEX', 'REV')),
   ZRANDMEMBER: read(0, 2, (before, { args: [count, option], seed }) => {
     if (option !== undefined && option.toUpperCase() !== 'WITHSCORES') throw new CommandError(SYNTAX);
     const found = sample(scoresOf(before), count, seed);

@@ -2,17 +2,18 @@ import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { StoreError } from '../../contracts/errors.ts';
 import type { Waiter } from '../blocking/waiter.ts';
-import { Interpreter, type InterpreterDeps } from '../dispatch/interpreter.ts';
-import { bytesOf } from '../keys/key-group.ts';
+import { CommandRunner, type RunnerDeps } from '../dispatch/command-runner.ts';
+import { interpret } from '../dispatch/interpreter.ts';
 import { KeyQueue, type QueueDeps } from '../keys/key-queue.ts';
 import { REPLY_BYTES_MAX, TOO_LONG } from '../keys/stored-reads.ts';
+import { bytesOf } from '../keys/task.ts';
 import { encodeReply, Failure, type Reply, type RespVersion } from '../protocol/reply.ts';
 import { ProtocolError, type Request, type RequestLimits, RequestParser } from '../protocol/request-parser.ts';
 import type { Subscriber } from '../pubsub/subscriber.ts';
 import { Session } from './session.ts';
 import { isLoggedIn } from './session-commands.ts';
 
-export interface ConnectionDeps extends InterpreterDeps {
+export interface ConnectionDeps extends RunnerDeps {
   readonly permits: QueueDeps['permits'];
   /** Schedules {@link Connection.send}, once for all replies that are ready until then. */
   readonly sendSoon: (connection: Connection) => void;
@@ -54,7 +55,7 @@ export class Connection {
   heldBytes = 0;
   private readonly parser: RequestParser;
   private readonly queue: KeyQueue;
-  private readonly interpreter: Interpreter;
+  private readonly runner: CommandRunner;
   private readonly pending: PendingReply[] = [];
   /** So many of the first pending replies are known to be complete. */
   private complete = 0;
@@ -105,7 +106,7 @@ export class Connection {
       destroy: () => this.destroy(),
       setBlocked: (waiter: Waiter | undefined) => this.setBlocked(waiter),
     };
-    this.interpreter = new Interpreter(deps, this.session, this.queue, origin);
+    this.runner = new CommandRunner(deps, this.session, this.queue, origin);
     service.backlog.opened(this);
     socket.on('data', (chunk: Buffer) => this.read(chunk));
     socket.on('drain', () => {
@@ -121,7 +122,7 @@ export class Connection {
   }
 
   get subscriber(): Subscriber {
-    return this.interpreter.subscriber;
+    return this.runner.pubsub.subscriber;
   }
 
   get bytesRead(): number {
@@ -207,7 +208,7 @@ export class Connection {
     this.silentMs = socket.bytesRead === this.seenBytes ? this.silentMs + everyMs : 0;
     this.seenBytes = socket.bytesRead;
     this.count();
-    this.interpreter.subscriber.checkRights();
+    this.subscriber.checkRights();
     if (this.unreadMs > UNREAD_FACTOR * progressMs) return this.disconnect('it does not take its answers');
     const mayBeSilentMs = isLoggedIn(deps.service, this.session) ? Number.POSITIVE_INFINITY : idleMs;
     const isIncomplete = parser.heldBytes > 0 && !this.isPaused;
@@ -261,7 +262,8 @@ export class Connection {
     this.isEnding = true;
     this.hasQuit = true;
     this.isDisconnected = true;
-    this.interpreter.close();
+    this.runner.hasQuit = true;
+    this.subscriber.clear();
     this.queue.reject(GONE);
     this.send();
     this.stopWaiting();
@@ -302,7 +304,8 @@ export class Connection {
   /** Updates the memory budget, if the connection holds much. */
   private count(): void {
     const { budget } = this.deps.service;
-    const requestBytes = this.parser.heldBytes + this.requestBytes + this.interpreter.heldBytes;
+    const queuedBytes = this.runner.transaction?.heldBytes ?? 0;
+    const requestBytes = this.parser.heldBytes + this.requestBytes + this.subscriber.heldBytes + queuedBytes;
     const bytes = requestBytes + this.replyBytes + this.socket.writableLength;
     const counted = bytes > SMALL_BYTES && !this.socket.destroyed ? bytes : 0;
     if (counted === this.heldBytes) return;
@@ -395,7 +398,7 @@ export class Connection {
   private take(request: Request): void {
     if (this.hasQuit) return;
     const pendingReply = this.reserveReply(bytesOf(request ?? []));
-    const { gate } = this.interpreter;
+    const { gate } = this.runner;
     if (gate.isClosed) gate.defer(() => this.interpret(request, pendingReply));
     else this.interpret(request, pendingReply);
   }
@@ -403,8 +406,8 @@ export class Connection {
   private interpret(request: Request, pendingReply: PendingReply): void {
     const done = this.replyTo(pendingReply);
     if (request === undefined)
-      this.interpreter.reject(`ERR the command has more than ${this.parser.limits.bytes} bytes`, done);
-    else this.interpreter.take(request, done);
+      this.runner.reject(new Failure(`ERR the command has more than ${this.parser.limits.bytes} bytes`), done);
+    else interpret(this.runner, request, done);
     this.setLimits();
   }
 }

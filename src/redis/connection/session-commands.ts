@@ -2,15 +2,11 @@
 
 import { StoreError } from '../../contracts/errors.ts';
 import type { Service } from '../../serving/service.ts';
-import { CommandError, SYNTAX } from '../commands/command.ts';
+import { CommandError, SYNTAX, WrongArity } from '../commands/command.ts';
 import { glob } from '../commands/glob.ts';
-import { timeReply } from '../commands/time-reply.ts';
-import { cluster } from '../discovery/cluster-commands.ts';
 import { REDIS_VERSION } from '../discovery/redis-version.ts';
-import { type InfoSource, info } from '../discovery/server-info.ts';
-import { describeCommands } from '../dispatch/command-list.ts';
-import { OK, Pairs, type Reply, Status } from '../protocol/reply.ts';
-import { PUBSUB_COMMANDS } from '../pubsub/pubsub-commands.ts';
+import type { InfoSource } from '../discovery/server-info.ts';
+import { OK, Pairs, type Reply } from '../protocol/reply.ts';
 import type { Scripts } from '../scripts/scripts.ts';
 import type { Sentinel } from '../sentinel/sentinel.ts';
 import type { Session } from './session.ts';
@@ -21,74 +17,38 @@ export interface SessionContext extends InfoSource {
   readonly sentinel: Sentinel;
 }
 
-interface SessionCommand {
-  readonly minArgs: number;
-  readonly maxArgs: number;
-  readonly run: (context: SessionContext, args: readonly string[]) => Reply;
-}
+export type SessionCommand = (context: SessionContext, args: readonly string[]) => Reply;
 
-const MANY = Number.POSITIVE_INFINITY;
 const TOKEN_CHARS_MAX = 1024;
 
-const command = (minArgs: number, maxArgs: number, run: SessionCommand['run']): SessionCommand => ({
-  minArgs,
-  maxArgs,
-  run,
-});
+export const auth: SessionCommand = ({ service, session }, args) => {
+  logIn(service, session, args.at(-2) ?? '', args.at(-1) ?? '');
+  return OK;
+};
 
-export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
-  PING: command(0, 1, (_, [text]) => text ?? new Status('PONG')),
-  ECHO: command(1, 1, (_, [text = '']) => text),
-  HELLO: command(0, MANY, hello),
-  AUTH: command(1, 2, ({ service, session }, args) => {
-    const [password = ''] = args.slice(-1);
-    logIn(service, session, args.length === 2 ? (args[0] ?? '') : '', password);
+export const select: SessionCommand = ({ session }, [database]) => {
+  session.select(database);
+  return OK;
+};
+
+export function allowReads(reads: 'stale' | 'current'): SessionCommand {
+  return ({ session }) => {
+    session.isReadOnly = reads === 'stale';
     return OK;
-  }),
-  SELECT: command(1, 1, ({ session }, [database]) => {
-    session.select(database);
-    return OK;
-  }),
-  RESET: command(0, 0, ({ session }) => {
-    session.reset();
-    return new Status('RESET');
-  }),
-  READONLY: command(0, 0, ({ session }) => {
-    session.isReadOnly = true;
-    return OK;
-  }),
-  READWRITE: command(0, 0, ({ session }) => {
-    session.isReadOnly = false;
-    return OK;
-  }),
-  CLIENT: command(1, MANY, client),
-  COMMAND: command(0, MANY, (_, args) =>
-    describeCommands([...Object.keys(SESSION_COMMANDS), ...PUBSUB_COMMANDS], args),
-  ),
-  CONFIG: command(1, MANY, ({ session }, [word, ...patterns]) => {
-    const name = word?.toUpperCase();
-    session.hasSentServerCommand = true;
-    if (patterns.some((pattern) => pattern.toLowerCase() === 'databases')) {
-      session.expectsStandalone = true;
-      session.hasAskedForDatabases = true;
-    }
-    if (name === 'GET')
-      return new Pairs(
-        patterns.flatMap((pattern) =>
-          SETTINGS.filter(([setting]) => glob(pattern.toLowerCase()).matches(setting)).flat(),
-        ),
-      );
-    if (name === 'RESETSTAT') return OK;
-    throw unknownSubcommand('CONFIG', word);
-  }),
-  INFO: command(0, MANY, info),
-  ROLE: command(0, 0, () => ['master', 0, []]),
-  TIME: command(0, 0, ({ service }) => timeReply(service.api.nowMs())),
-  SCRIPT: command(1, MANY, script),
-  CLUSTER: command(1, MANY, cluster),
-  SENTINEL: command(1, MANY, ({ sentinel, session }, args) => sentinel.run(session, args)),
-  /** Clients of a cluster send it before a redirected command. */
-  ASKING: command(0, 0, () => OK),
+  };
+}
+
+export const config: SessionCommand = ({ session }, [word, ...patterns]) => {
+  const name = word?.toUpperCase();
+  session.hasSentServerCommand = true;
+  if (patterns.some((pattern) => pattern.toLowerCase() === 'databases')) {
+    session.expectsStandalone = true;
+    session.hasAskedForDatabases = true;
+  }
+  const matching = (pattern: string) => SETTINGS.filter(([setting]) => glob(pattern.toLowerCase()).matches(setting));
+  if (name === 'GET') return new Pairs(patterns.flatMap(matching).flat());
+  if (name === 'RESETSTAT') return OK;
+  throw unknownSubcommand('CONFIG', word);
 };
 
 /** Settings that tools query. Every write is on disk before its reply. */
@@ -107,7 +67,7 @@ const unknownSubcommand = (name: string, word: string | undefined): CommandError
   new CommandError(`ERR unknown subcommand '${word}' of ${name}`);
 
 /** `HELLO 3 AUTH user password SETNAME name`. A malformed option changes nothing. */
-function hello({ service, session }: SessionContext, [version, ...args]: readonly string[]): Reply {
+export function hello({ service, session }: SessionContext, [version, ...args]: readonly string[]): Reply {
   if (version !== undefined && version !== '2' && version !== '3')
     throw new CommandError(
       /^\d+$/.test(version)
@@ -174,7 +134,7 @@ function mayAdminister({ guard }: Service, session: Session): boolean {
   }
 }
 
-function client({ service, session, clients }: SessionContext, [word, ...args]: readonly string[]): Reply {
+export function client({ service, session, clients }: SessionContext, [word, ...args]: readonly string[]): Reply {
   session.hasSentServerCommand = true;
   switch (word?.toUpperCase()) {
     case 'SETNAME':
@@ -216,10 +176,10 @@ export function describeClient({ id, name, version, bucket, database, subscribed
   return `id=${id} name=${name} resp=${version} db=${database} bucket=${bucket} ${subscriptions} ${ZERO_STATS}`;
 }
 
-function script({ scripts }: SessionContext, [word, ...args]: readonly string[]): Reply {
+export function script({ scripts }: SessionContext, [word, ...args]: readonly string[]): Reply {
   switch (word?.toUpperCase()) {
     case 'LOAD':
-      if (args[0] === undefined) throw new CommandError("ERR wrong number of arguments for 'script|load' command");
+      if (args[0] === undefined) throw new WrongArity('script|load');
       return scripts.load(args[0]);
     case 'EXISTS':
       return args.map((sha) => (scripts.get(sha) === undefined ? 0 : 1));

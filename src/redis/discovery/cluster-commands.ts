@@ -2,7 +2,7 @@
 import type { ClientNode } from '../../admin/api.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { Service } from '../../serving/service.ts';
-import { CommandError, wrongArity } from '../commands/command.ts';
+import { CommandError, WrongArity } from '../commands/command.ts';
 import { Pairs, type Reply } from '../protocol/reply.ts';
 import { type DiscoveryContext, nameOf, nodesFor, requireReady } from './client-nodes.ts';
 import { SLOTS, type SlotRange, slotOf, slotRanges } from './slots.ts';
@@ -26,7 +26,7 @@ export function cluster(context: DiscoveryContext, [word = '', key]: readonly st
     case 'NODES':
       return nodes.map((node) => `${line(service, node, rangesOf(node, ranges))}\n`).join('');
     case 'KEYSLOT':
-      if (key === undefined) throw wrongArity('cluster|keyslot');
+      if (key === undefined) throw new WrongArity('cluster|keyslot');
       return slotOf(key);
     case 'MYID':
       return nameOf(service, ownNode(service, nodes));

@@ -4,6 +4,10 @@
  * A small hash loses its expired fields when it is read. A large one may have too many of them for that. So each command
  * removes those that it names, and each write some more. Commands on the whole hash must skip the rest.
  */
+
+import type { CurrentValue } from '../../core/key-change.ts';
+import type { PageSource } from '../../core/pages/page.ts';
+import { valueIn } from '../../features/collections/types/stored-value.ts';
 import { type Entry, type Hash, NEVER, type Value } from '../../features/collections/types/value.ts';
 import type { Call, KeyCommand, Outcome } from '../commands/command.ts';
 
@@ -58,3 +62,7 @@ export function toStore(entry: Entry): Entry {
   const lastMs = value.expiries.slice(value.expiries.size - 1)[0]?.[1] ?? NEVER;
   return lastMs < expiresMs ? { value: { ...value, keyExpiresMs: expiresMs }, expiresMs: lastMs } : entry;
 }
+
+/** Returns undefined for a hash whose fields have all expired. Errors: MissingPages. */
+export const entryOf = (current: CurrentValue, nowMs: number, pages?: PageSource): Entry | undefined =>
+  entryAt(nowMs, { value: valueIn(current, pages), expiresMs: current.expiresMs ?? NEVER });

@@ -3,40 +3,16 @@ import { type ErrorCode, StoreError } from '../../contracts/errors.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import type { Semaphore, Work } from '../../core/semaphore.ts';
 import { shortLived } from '../../core/short-lived.ts';
-import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
-import type { Step } from '../commands/command.ts';
+import type { KeyCommand } from '../commands/command.ts';
 import { failureOf, wrongBucket } from '../protocol/errors.ts';
-import { type Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
-import type { Buckets } from './buckets.ts';
+import { type Failure, LongReply, type Reply } from '../protocol/reply.ts';
+import { entryOf } from './hash-expiry.ts';
 import { paced } from './stored-reads.ts';
-import { applySteps, areRejectedTogether, decodeReplies, entryOf, repliesFromShortReply, updateOf } from './update.ts';
+import { bytesOf, type GroupDeps, type Target, type Task } from './task.ts';
+import { applySteps, updateOf } from './update.ts';
+import { areRejectedTogether, repliesOf } from './update-replies.ts';
 import type { WatchedKey } from './watched-key.ts';
-
-export interface Task extends Step {
-  readonly target: Target;
-  onReply(reply: Reply): void;
-}
-
-export interface Target {
-  readonly bucket: string;
-  readonly key: string;
-  readonly version: RespVersion;
-  /** Reads query only one owner, and may be stale. */
-  readonly isReadOnly: boolean;
-  /** How long the client may have waited already because the process was paused. */
-  readonly waitedMs: number;
-}
-
-export const keyIdOf = ({ bucket, key }: Target): string => `${bucket}\0${key}`;
-
-export interface GroupDeps {
-  readonly service: Service;
-  readonly buckets: Buckets;
-  /** Shared by all connections. Pipelines may have more keys than Paxos can handle in time: the rest waits here. */
-  readonly permits: Readonly<Record<'reads' | 'writes' | 'longReplies', Semaphore>>;
-  readonly written: (owners: number) => void;
-}
 
 interface Queue {
   readonly deps: GroupDeps;
@@ -50,9 +26,8 @@ const TASKS_MAX = 64;
 const BYTES_MAX = 256 * 1024;
 /** Maximum number of reads in a group with writes. Each reply crosses the network, and may be as long as the value. */
 const READS_MAX = 4;
-/** These may have long replies. They stay apart from writes, whose replies are computed in one step. */
-const RANGE_READS = /^(?:HGETALL|HKEYS|HVALS|SMEMBERS|LRANGE|Z(?:REV)?RANGE(?:BY[A-Z]+)?)$/;
-const weightOfRead = (name: string): number => (RANGE_READS.test(name) ? READS_MAX + 1 : 1);
+/** A long reply never joins writes: the coordinator would compute it in one step, instead of in parts. */
+const weightOfRead = ({ hasLongReply }: KeyCommand): number => (hasLongReply ? READS_MAX + 1 : 1);
 /** Maximum age of a command when it starts, unless the client receives replies meanwhile. */
 const WAIT_MS_MAX = 60_000;
 
@@ -91,9 +66,9 @@ export class KeyGroup implements Work {
     this.addedMs = queue.deps.service.options.clock.monotonicMs();
   }
 
-  accepts({ name, command, args, target: { version, isReadOnly } }: Task): boolean {
+  accepts({ command, args, target: { version, isReadOnly } }: Task): boolean {
     if (version !== this.target.version || isReadOnly !== this.target.isReadOnly) return false;
-    const reads = this.reads + (command.isWrite ? 0 : weightOfRead(name));
+    const reads = this.reads + (command.isWrite ? 0 : weightOfRead(command));
     const isMixed = (this.isWrite || command.isWrite) && reads > READS_MAX;
     const isFull = isMixed || this.tasks.length >= TASKS_MAX || this.bytes + bytesOf(args) > BYTES_MAX;
     return !(this.isBegun || this.watch !== undefined || isFull);
@@ -103,7 +78,7 @@ export class KeyGroup implements Work {
     this.tasks.push(task);
     this.bytes += bytesOf(task.args);
     if (task.command.isWrite) this.isWrite = true;
-    else this.reads += weightOfRead(task.name);
+    else this.reads += weightOfRead(task.command);
   }
 
   /** Waits for the semaphore. Reads have their own: they need not wait for the disk, as writes do. */
@@ -176,11 +151,9 @@ export class KeyGroup implements Work {
 
   awaitWrite(result: Promise<WriteResult>): void {
     result
-      .then(({ updated, quorum }) => {
-        this.queue.deps.written(quorum.owners);
-        const { reply: encoded, shortReply = 0 } = updated ?? {};
-        const replies =
-          encoded === undefined ? repliesFromShortReply(shortReply, this.tasks.length) : decodeReplies(encoded);
+      .then((written) => {
+        this.queue.deps.written(written.quorum.owners);
+        const replies = repliesOf(written, this.tasks.length);
         if (this.isDivisible && areRejectedTogether(this.tasks, replies)) this.divide();
         else this.reply(replies);
       })
@@ -301,12 +274,6 @@ const MISSED: readonly ErrorCode[] = ['overloaded', 'quorum-not-met', 'deadline-
 function outcomeOf({ code }: StoreError): RequestOutcome {
   if (CLIENT_ERRORS.includes(code)) return 'served';
   return MISSED.includes(code) ? 'missed' : 'failed';
-}
-
-export function bytesOf(args: readonly string[]): number {
-  let bytes = 0;
-  for (const arg of args) bytes += arg.length;
-  return bytes;
 }
 
 const CHANGED = new StoreError('precondition-failed', 'a watched key may have changed');

@@ -2,7 +2,8 @@ import type { StoreError } from '../../contracts/errors.ts';
 import type { WriteRequest } from '../../coordinator/api.ts';
 import { failureOf } from '../protocol/errors.ts';
 import { Failure, type Reply } from '../protocol/reply.ts';
-import { type GroupDeps, KeyGroup, keyIdOf, type Target, type Task, type WatchOptions } from './key-group.ts';
+import { KeyGroup, type WatchOptions } from './key-group.ts';
+import { type GroupDeps, keyIdOf, type Target, type Task } from './task.ts';
 import type { WatchedKey } from './watched-key.ts';
 
 export interface QueueDeps extends GroupDeps {

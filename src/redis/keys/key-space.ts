@@ -11,6 +11,7 @@ import { OK, type Reply } from '../protocol/reply.ts';
 import type { Buckets } from './buckets.ts';
 import { nameOf } from './key-names.ts';
 
+/** What the commands on a whole database need, such as `SCAN` and `FLUSHDB`. */
 export interface KeySpace extends InfoSource {
   readonly buckets: Buckets;
   readonly bucket: string;
@@ -18,28 +19,7 @@ export interface KeySpace extends InfoSource {
   readonly used: ReadonlyMap<number, string>;
 }
 
-type SpaceCommand = (space: KeySpace, args: readonly string[]) => Promise<Reply>;
-
-export const KEYSPACE_COMMANDS: Readonly<
-  Record<
-    string,
-    {
-      readonly minArgs: number;
-      readonly maxArgs: number;
-      readonly isWrite: boolean;
-      readonly isForAll?: boolean;
-      readonly run: SpaceCommand;
-    }
-  >
-> = {
-  SCAN: { minArgs: 1, maxArgs: Number.POSITIVE_INFINITY, isWrite: false, run: scan },
-  KEYS: { minArgs: 1, maxArgs: 1, isWrite: false, run: keys },
-  DBSIZE: { minArgs: 0, maxArgs: 0, isWrite: false, run: countKeys },
-  RANDOMKEY: { minArgs: 0, maxArgs: 0, isWrite: false, run: randomKey },
-  FLUSHDB: { minArgs: 0, maxArgs: 1, isWrite: true, run: flush },
-  INFO: { minArgs: 1, maxArgs: Number.POSITIVE_INFINITY, isWrite: false, isForAll: true, run: infoWithKeys },
-  FLUSHALL: { minArgs: 0, maxArgs: 1, isWrite: true, isForAll: true, run: flush },
-};
+export type SpaceCommand = (space: KeySpace, args: readonly string[]) => Promise<Reply>;
 
 const PAGE_KEYS = 1000;
 const DELETES_AT_ONCE = 100;
@@ -53,7 +33,7 @@ const SCAN_SHARE = 0.25;
  * A stateless scan: the cursor is the next partition's number, so any node can continue, and no key is skipped. A reply
  * has whole partitions: `COUNT` says how many keys are enough. A database with few keys fits into one reply.
  */
-async function scan(space: KeySpace, [cursor = '', ...args]: readonly string[]): Promise<Reply> {
+export async function scan(space: KeySpace, [cursor = '', ...args]: readonly string[]): Promise<Reply> {
   const { clock, limits } = space.service.options;
   const { pattern, count, type } = scanOptions(args);
   const { partitions } = space.service.api.cluster();
@@ -136,7 +116,7 @@ function matching(entries: readonly ListedEntry[], pattern: Glob, type?: string)
 }
 
 /** Takes the owners' counts where they are exact, and lists the other partitions. */
-async function countKeys(space: KeySpace): Promise<number> {
+export async function countKeys(space: KeySpace): Promise<number> {
   const { service, buckets, bucket } = space;
   const { api, options } = service;
   await buckets.whenReadable(bucket);
@@ -158,7 +138,7 @@ async function countListed(space: KeySpace, where: Pick<Wanted, 'partition'>): P
   return count;
 }
 
-async function infoWithKeys(space: KeySpace, requested: readonly string[]): Promise<Reply> {
+export async function infoWithKeys(space: KeySpace, requested: readonly string[]): Promise<Reply> {
   const counts = new Map<number, number>();
   for (const [database, bucket] of space.used) {
     const count = await countKeys({ ...space, bucket });
@@ -167,7 +147,7 @@ async function infoWithKeys(space: KeySpace, requested: readonly string[]): Prom
   return info(space, requested, counts);
 }
 
-async function keys(space: KeySpace, [text = '']: readonly string[]): Promise<Reply> {
+export async function keys(space: KeySpace, [text = '']: readonly string[]): Promise<Reply> {
   const pattern = glob(text);
   const names: string[] = [];
   let bytes = 0;
@@ -180,7 +160,7 @@ async function keys(space: KeySpace, [text = '']: readonly string[]): Promise<Re
   return names;
 }
 
-async function randomKey(space: KeySpace): Promise<Reply> {
+export async function randomKey(space: KeySpace): Promise<Reply> {
   const { random } = space.service.options;
   const { partitions } = space.service.api.cluster();
   const first = Math.floor(random.next() * partitions);
@@ -193,7 +173,7 @@ async function randomKey(space: KeySpace): Promise<Reply> {
 }
 
 /** Deletes the keys one by one. Concurrent writes may survive. */
-async function flush(space: KeySpace): Promise<Reply> {
+export async function flush(space: KeySpace): Promise<Reply> {
   const { api, options } = space.service;
   const timeoutMs = options.limits.requestTimeoutMs;
   const common = { timeoutMs, change: DELETE, context: undefined, returnValue: false };

@@ -8,7 +8,7 @@ import type { Semaphore } from '../../core/semaphore.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
 import { PART_BYTES } from '../commands/collections.ts';
 import { Encoded, encodeReply, Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
-import { entryOf } from './update.ts';
+import { entryOf } from './hash-expiry.ts';
 
 export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 export const TOO_LONG = new Failure(

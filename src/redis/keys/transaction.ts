@@ -1,9 +1,8 @@
-import { CROSS_SLOT } from '../commands/blocking-call.ts';
-import { CommandError } from '../commands/command.ts';
-import { type Failure, NULL_ARRAY, type Reply } from '../protocol/reply.ts';
-import { bytesOf, keyIdOf, type Target, type Task } from './key-group.ts';
+import { CommandError, crossSlot } from '../commands/command.ts';
+import { type Done, type Failure, NULL_ARRAY, type Reply } from '../protocol/reply.ts';
 import type { KeyPlan, KeyStep } from './key-plan.ts';
 import type { AtomicPart } from './key-queue.ts';
+import { bytesOf, keyIdOf, type Target, type Task } from './task.ts';
 import type { WatchedKey } from './watched-key.ts';
 
 export interface Watch {
@@ -17,6 +16,7 @@ export type Watches = ReadonlyMap<string, Watch>;
 /** Approximate overhead of a step. */
 const STEP_BYTES = 100;
 
+/** The commands that a connection has queued between `MULTI` and `EXEC`. */
 export class Transaction {
   private readonly plans: KeyPlan[] = [];
   /** A command was rejected, so `EXEC` must apply none. */
@@ -43,8 +43,8 @@ export class Transaction {
    */
   parts(
     watches: Watches,
-    targetOf: (key: string, isWrite: boolean) => Target,
-    done: (reply: Reply) => void,
+    targetOf: (key: string, access: 'read' | 'write') => Target,
+    done: Done,
   ): readonly AtomicPart[] {
     if (this.isAborted) throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
     const steps = this.plans.flatMap((plan) => plan.steps);
@@ -56,16 +56,12 @@ export class Transaction {
       else own.push(step);
     }
     const mayBeSplit = watches.size === 0 && steps.every(({ command }) => command.isIdempotent);
-    if (keys.size > 1 && !mayBeSplit) throw new CommandError(`${CROSS_SLOT}this MULTI`);
+    if (keys.size > 1 && !mayBeSplit) throw crossSlot('this MULTI');
     const replies = new Map<KeyStep, Reply>();
     return Array.from(keys, ([key, own]) => {
-      const target = targetOf(
-        key,
-        own.some(({ command }) => command.isWrite),
-      );
+      const target = targetOf(key, own.some(({ command }) => command.isWrite) ? 'write' : 'read');
       const watched = watches.get(keyIdOf(target))?.watched;
-      if (watches.size > (watched === undefined ? 0 : 1))
-        throw new CommandError(`${CROSS_SLOT}WATCH and MULTI on different keys`);
+      if (watches.size > (watched === undefined ? 0 : 1)) throw crossSlot('WATCH and MULTI on different keys');
       const taskOf = (step: KeyStep): Task => ({
         ...step,
         target,
@@ -78,7 +74,7 @@ export class Transaction {
   }
 
   /** Only reads the watched keys. If each is unchanged at its read, all were unchanged when the first read began. */
-  private checks(watches: Watches, done: (reply: Reply) => void): readonly AtomicPart[] {
+  private checks(watches: Watches, done: Done): readonly AtomicPart[] {
     let left = watches.size;
     let rejection: Reply | undefined;
     const checked = (problem: Failure | typeof NULL_ARRAY | undefined): void => {

@@ -3,7 +3,8 @@ import type { CurrentValue, Update } from '../../core/key-change.ts';
 import type { Step } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { encodeReply } from '../protocol/reply.ts';
-import { decodeReplies, readUpdate, repliesFromShortReply, shortReplyOf, updateOf } from './update.ts';
+import { readUpdate, updateOf } from './update.ts';
+import { decodeReplies, repliesFromShortReply, shortReplyOf } from './update-replies.ts';
 
 const NOW_MS = 1_700_000_000_000;
 const VALUE_BYTES_MAX = 20;

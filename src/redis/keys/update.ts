@@ -3,17 +3,25 @@ import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import { invariant } from '../../core/invariant.ts';
 import type { CurrentValue, Paging, Update, Updated } from '../../core/key-change.ts';
-import { MissingPages, type PageSource } from '../../core/pages/page.ts';
-import { valueIn } from '../../features/collections/types/stored-value.ts';
+import { MissingPages } from '../../core/pages/page.ts';
 import { type Entry, NEVER } from '../../features/collections/types/value.ts';
 import { TAKE, UNTAKE } from '../blocking/take.ts';
-import { type Call, CommandError, checkMembers, type Step, seedAt, tooLong, withExpiry } from '../commands/command.ts';
+import {
+  type CallEnv,
+  CommandError,
+  checkMembers,
+  type Step,
+  seedAt,
+  tooLong,
+  withExpiry,
+} from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
-import { Encoded, encodeReply, Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
-import { encodePublications, withPublications } from '../pubsub/publications.ts';
+import { encodeReply, Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
+import { encodePublications } from '../pubsub/publications.ts';
 import { LUA_COMMANDS } from '../scripts/lua-command.ts';
 import { ADDPIECE } from './add-piece.ts';
-import { applyCommand, entryAt, toStore } from './hash-expiry.ts';
+import { applyCommand, entryOf, toStore } from './hash-expiry.ts';
+import { encodeReplies, rejectedTogether, shortReplyOf } from './update-replies.ts';
 import { ValueEncoder } from './value-encoder.ts';
 
 export interface StepsOptions {
@@ -27,7 +35,6 @@ const INTERNAL_COMMANDS = new Map(Object.entries({ TAKE, UNTAKE, ADDPIECE }));
 const UINT32_RANGE = 2 ** 32;
 /** Maximum number of steps that are checked one by one for an oversized value: each check encodes all of it. */
 const CHECKED_MAX = 8;
-const REJECTED_TOGETHER = ' after all these commands: nothing was changed';
 /** Maximum size of all replies to one update. They go to the client's node in one message. */
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 const TOO_LONG = new Failure('ERR the command was applied, but its reply and those before it are too long');
@@ -127,7 +134,7 @@ class RedisUpdate implements Update {
   }
 
   private readsAlone(entry: Entry | undefined, call: CallEnv, problem: string): readonly Reply[] {
-    const rejected = new Failure(`${problem}${REJECTED_TOGETHER}`);
+    const rejected = rejectedTogether(problem);
     return this.steps.map((step) =>
       step.command.isWrite ? rejected : (applySteps([step], entry, call)[0][0] ?? null),
     );
@@ -146,19 +153,6 @@ function encodeWithin(reply: Reply, bytesMax: number, version: RespVersion): str
     throw error;
   }
 }
-
-/** Whether all writes were rejected because the value or their replies would be too large, although some of them may fit alone. */
-export function areRejectedTogether(steps: readonly Step[], replies: readonly Reply[]): boolean {
-  const isRejected = (reply: Reply | undefined): boolean =>
-    reply instanceof Encoded && reply.text.startsWith('-') && reply.text.endsWith(`${REJECTED_TOGETHER}\r\n`);
-  return replies.some(isRejected) && steps.every(({ command }, at) => !command.isWrite || isRejected(replies[at]));
-}
-
-/** Returns undefined for a hash whose fields have all expired. Errors: MissingPages. */
-export const entryOf = (current: CurrentValue, nowMs: number, pages?: PageSource): Entry | undefined =>
-  entryAt(nowMs, { value: valueIn(current, pages), expiresMs: current.expiresMs ?? NEVER });
-
-export type CallEnv = Omit<Call, 'args'>;
 
 /**
  * Applies the steps in order. A step that fails does not affect the others, as in Redis. With an `encoder`, the size of the
@@ -193,47 +187,4 @@ export function applySteps(
     }
   });
   return [replies, entry, isChanged];
-}
-
-/** No reply is empty. So an empty one marks the end, and the messages of scripts follow. */
-function encodeReplies(texts: readonly string[], publications: Uint8Array | undefined): Uint8Array {
-  const out = new ByteWriter();
-  for (const text of texts) out.latin1(text);
-  if (publications !== undefined) out.varint(0).bytes(publications);
-  return out.copy();
-}
-
-export function decodeReplies(encoded: Uint8Array): readonly Reply[] {
-  const source = new ByteReader(encoded);
-  const replies: Reply[] = [];
-  while (source.remaining > 0) {
-    const text = source.latin1();
-    if (text === '') return withPublications(replies, source.bytes());
-    replies.push(new Encoded(text));
-  }
-  return replies;
-}
-
-const UNKNOWN = 0;
-const ALL_OK = 1;
-const NULL = 2;
-const FIRST_NUMBER = 16;
-
-/** Encodes `OK`, null or a small number in 32 bits. They are stored with the write, and give a retry its reply. */
-export function shortReplyOf(texts: readonly string[]): number {
-  if (texts.every((text) => text === '+OK\r\n')) return ALL_OK;
-  const [text = ''] = texts;
-  if (texts.length > 1) return UNKNOWN;
-  if (text === '$-1\r\n' || text === '_\r\n') return NULL;
-  const number = /^:(\d{1,10})\r\n$/.exec(text)?.[1];
-  const shortReply = number === undefined ? UNKNOWN : Number(number) + FIRST_NUMBER;
-  return shortReply < UINT32_RANGE ? shortReply : UNKNOWN;
-}
-
-const REPLY_LOST = new Failure('ERR the command was applied, but its reply was lost with a node: do not retry it');
-
-export function repliesFromShortReply(shortReply: number, count: number): readonly Reply[] {
-  if (shortReply === ALL_OK) return Array.from({ length: count }, () => new Encoded('+OK\r\n'));
-  if (shortReply === NULL) return [null];
-  return shortReply < FIRST_NUMBER ? Array.from({ length: count }, () => REPLY_LOST) : [shortReply - FIRST_NUMBER];
 }

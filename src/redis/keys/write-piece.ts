@@ -2,9 +2,10 @@ import { createHash } from 'node:crypto';
 import { StoreError } from '../../contracts/errors.ts';
 import type { WritePiece } from '../../serving/piece-write.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
-import { Encoded } from '../protocol/reply.ts';
+import { Failure, isWrongType } from '../protocol/reply.ts';
 import { ADDPIECE, argumentsOf } from './add-piece.ts';
-import { decodeReplies, updateOf } from './update.ts';
+import { updateOf } from './update.ts';
+import { decodeReplies, isTooLarge } from './update-replies.ts';
 
 const NOT_APPLIED = { outcome: 'not_applied', retryable: false } as const;
 
@@ -17,7 +18,7 @@ export const writePiece: WritePiece = async (service, { piece, replaces, ttlMs, 
   const result = await service.api.keys.write({ ...request, change, idempotencyKey });
   // Only a write that was applied can have lost its reply.
   const [reply] = result.updated?.reply === undefined ? [] : decodeReplies(result.updated.reply);
-  if (reply instanceof Encoded && reply.text.startsWith('-')) throw errorOf(reply.text.slice(1).trim());
+  if (reply instanceof Failure) throw errorOf(reply);
   return result;
 };
 
@@ -25,9 +26,9 @@ export const writePiece: WritePiece = async (service, { piece, replaces, ttlMs, 
 const keyOfUpdate = (idempotencyKey: string, input: Uint8Array): string =>
   createHash('sha256').update(input).update(idempotencyKey, 'latin1').digest().subarray(0, 16).toString('base64url');
 
-function errorOf(reply: string): StoreError {
-  if (reply.startsWith('WRONGTYPE'))
+function errorOf(reply: Failure): StoreError {
+  if (isWrongType(reply))
     return new StoreError('wrong-type', 'the key holds a value of another type than the piece', NOT_APPLIED);
-  const detail = reply.replace(/^ERR /, '');
-  return new StoreError(detail.includes('would have more than') ? 'value-too-large' : 'internal', detail, NOT_APPLIED);
+  const detail = reply.text.replace(/^ERR /, '');
+  return new StoreError(isTooLarge(reply) ? 'value-too-large' : 'internal', detail, NOT_APPLIED);
 }

@@ -5,7 +5,7 @@ import { Dictionary, SMALL_MEMBERS_MAX } from '../../features/collections/types/
 import { List } from '../../features/collections/types/list.ts';
 import { type Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';
 import { type Entry, sizeOf, type Value } from '../../features/collections/types/value.ts';
-import { asType, CommandError, floatIn, numberIn, Options, SYNTAX, wrongArity } from '../commands/command.ts';
+import { asType, CommandError, floatIn, numberIn, Options, SYNTAX } from '../commands/command.ts';
 import { inRange } from '../commands/score-ranges.ts';
 import { sort } from '../commands/sort.ts';
 import { rankedReply, scoresOf as sortedSetOf } from '../commands/sorted-sets.ts';
@@ -16,47 +16,24 @@ import type { Procedure, ProcedureOf } from './procedure.ts';
 
 type Combine = (entries: readonly (Entry | undefined)[]) => Value | undefined;
 
-export const COMBINATIONS: Readonly<Record<string, ProcedureOf>> = {
-  SINTERSTORE: storeSets('INTER'),
-  SUNIONSTORE: storeSets('UNION'),
-  SDIFFSTORE: storeSets('DIFF'),
-  SINTERCARD: countCommon(setOf),
-  ZINTERCARD: countCommon(scoresOf),
-  ZINTER: returnScores('INTER'),
-  ZUNION: returnScores('UNION'),
-  ZDIFF: returnScores('DIFF'),
-  ZINTERSTORE: storeScores('INTER'),
-  ZUNIONSTORE: storeScores('UNION'),
-  ZDIFFSTORE: storeScores('DIFF'),
-  ZRANGESTORE: ([target, source, ...args], name) => {
-    if (target === undefined || source === undefined || args.length < 2) throw wrongArity(name);
-    return storing(target, [source], ([entry]) => {
-      const { count, part, hasScores } = inRange(sortedSetOf(entry), args);
-      if (hasScores) throw new CommandError(SYNTAX);
-      return { type: 'zset', scores: SortedSet.of(part(0, count)) };
-    });
-  },
-  SORT: storeSorted,
-  BITOP: ([operation = '', target, ...sources], name) => {
-    if (target === undefined || sources.length === 0) throw wrongArity(name);
-    const word = operation.toUpperCase();
-    if (!Object.hasOwn(BIT_OPERATIONS, word)) throw new CommandError(SYNTAX);
-    if (word === 'NOT' && sources.length > 1)
-      throw new CommandError('ERR BITOP NOT must be called with a single source key.');
-    return storing(target, sources, (entries) => ({ type: 'string', text: bitsOf(entries, word) }));
-  },
-};
+export function storeRange([target = '', source = '', ...args]: readonly string[]): Procedure {
+  return storing(target, [source], ([entry]) => {
+    const { count, part, hasScores } = inRange(sortedSetOf(entry), args);
+    if (hasScores) throw new CommandError(SYNTAX);
+    return { type: 'zset', scores: SortedSet.of(part(0, count)) };
+  });
+}
 
-/**
- * These read only what they need of large sets. In transactions and scripts, and for a union, `key-plan.ts` reads each
- * set in full.
- */
-export const SET_QUERIES: Readonly<Record<string, ProcedureOf>> = {
-  SINTER: returnSet('INTER'),
-  SDIFF: returnSet('DIFF'),
-};
+export function storeBits([operation = '', target = '', ...sources]: readonly string[]): Procedure {
+  const word = operation.toUpperCase();
+  if (!Object.hasOwn(BIT_OPERATIONS, word)) throw new CommandError(SYNTAX);
+  if (word === 'NOT' && sources.length > 1)
+    throw new CommandError('ERR BITOP NOT must be called with a single source key.');
+  return storing(target, sources, (entries) => ({ type: 'string', text: bitsOf(entries, word) }));
+}
 
-function returnSet(operation: Operation): ProcedureOf {
+/** Reads only what it needs of large sets. Transactions and scripts run no procedures, and read each set in full. */
+export function returnSet(operation: Operation): ProcedureOf {
   return (keys) =>
     keys.length < 2
       ? undefined
@@ -171,21 +148,18 @@ function combined(
   return result;
 }
 
-function storeSets(operation: Operation): ProcedureOf {
-  return ([target, ...sources], name) => {
-    if (target === undefined || sources.length === 0) throw wrongArity(name);
-    return storing(target, sources, (entries) => ({
+export function storeSets(operation: Operation): ProcedureOf {
+  return ([target = '', ...sources]) =>
+    storing(target, sources, (entries) => ({
       type: 'set',
       members: Dictionary.ofNames(combined(operation, entries.map(setOf)).keys()),
     }));
-  };
 }
 
-function storeScores(operation: Operation): ProcedureOf {
-  return ([target, ...words], name) => {
+export function storeScores(operation: Operation): ProcedureOf {
+  return ([target = '', ...words], name) => {
     const { keys, options } = countedKeys(words, name);
-    const { weighting } = weightingIn(options, keys.length, operation, false);
-    if (target === undefined) throw wrongArity(name);
+    const { weighting } = weightingIn(options, keys.length, operation, 'stored');
     return storing(target, keys, (entries) => ({
       type: 'zset',
       scores: SortedSet.of(combined(operation, entries.map(scoresOf), weighting)),
@@ -193,10 +167,10 @@ function storeScores(operation: Operation): ProcedureOf {
   };
 }
 
-function returnScores(operation: Operation): ProcedureOf {
+export function returnScores(operation: Operation): ProcedureOf {
   return (words, name) => {
     const { keys, options } = countedKeys(words, name);
-    const { weighting, hasScores } = weightingIn(options, keys.length, operation, true);
+    const { weighting, hasScores } = weightingIn(options, keys.length, operation, 'returned');
     return returning(keys, (entries) => {
       const scores = combined(operation, entries.map(scoresOf), weighting);
       return rankedReply(SortedSet.of(scores).slice(), hasScores);
@@ -204,7 +178,8 @@ function returnScores(operation: Operation): ProcedureOf {
   };
 }
 
-function countCommon(membersOf: typeof setOf): ProcedureOf {
+export function countCommon(type: 'set' | 'zset'): ProcedureOf {
+  const membersOf = type === 'set' ? setOf : scoresOf;
   return (words, name) => {
     const { keys, options } = countedKeys(words, name);
     const [word, text, ...more] = options;
@@ -221,7 +196,6 @@ function countCommon(membersOf: typeof setOf): ProcedureOf {
 
 /** `COUNT KEY... OPTION...` */
 function countedKeys([count, ...words]: readonly string[], name: string) {
-  if (count === undefined || words.length === 0) throw wrongArity(name);
   const number = numberIn(count);
   if (number < 1) throw new CommandError(`ERR at least 1 input key is needed for '${name.toLowerCase()}' command`);
   if (number > words.length) throw new CommandError(SYNTAX);
@@ -234,11 +208,11 @@ const AGGREGATES: ReadonlyMap<string, Weighting['aggregate']> = new Map([
   ['MAX', Math.max],
 ]);
 
-function weightingIn(words: readonly string[], keys: number, operation: Operation, isReturned: boolean) {
+function weightingIn(words: readonly string[], keys: number, operation: Operation, result: 'stored' | 'returned') {
   const options = new Options(words);
   let [{ weights, aggregate }, hasScores] = [PLAIN, false];
   for (let option = options.next(); option !== undefined; option = options.next()) {
-    if (option === 'WITHSCORES' && isReturned) hasScores = true;
+    if (option === 'WITHSCORES' && result === 'returned') hasScores = true;
     else if (option === 'WEIGHTS' && operation !== 'DIFF')
       weights = Array.from({ length: keys }, () => floatIn(options.value(), 'ERR weight value is not a float'));
     else if (option === 'AGGREGATE' && operation !== 'DIFF') {
@@ -250,7 +224,7 @@ function weightingIn(words: readonly string[], keys: number, operation: Operatio
   return { weighting: { weights, aggregate }, hasScores };
 }
 
-function storeSorted([source, ...args]: readonly string[]): Procedure | undefined {
+export function storeSorted([source, ...args]: readonly string[]): Procedure | undefined {
   const at = args.findIndex(
     (word, index) => word.toUpperCase() === 'STORE' && !/^(?:BY|GET)$/i.test(args[index - 1] ?? ''),
   );

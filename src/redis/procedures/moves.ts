@@ -1,47 +1,41 @@
 /** Commands that move or copy a value or member between keys. A moving one is briefly in both, never in neither. */
+
 import type { SiblingView } from '../../coordinator/api.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
 import type { Condition } from '../../core/condition.ts';
 import { Dictionary } from '../../features/collections/types/dictionary.ts';
-import { asType, CommandError, SYNTAX, wrongArity } from '../commands/command.ts';
+import { asType, CommandError, SYNTAX } from '../commands/command.ts';
 import { withEntries } from '../keys/stored-reads.ts';
 import { sameValue } from '../keys/watched-key.ts';
 import { Failure, OK, type Reply } from '../protocol/reply.ts';
 import type { Content, Contents } from './contents.ts';
-import type { KeyAccess, ProcedureOf } from './procedure.ts';
-
-export const MOVES: Readonly<Record<string, ProcedureOf>> = {
-  RENAME: ([from, to, ...more], name) => {
-    const keys = named(from, to, more, name);
-    return { ...keys, run: (access) => move(access, keys.writes, OK, renamed(keys.writes, false)) };
-  },
-  RENAMENX: ([from, to, ...more], name) => {
-    const keys = named(from, to, more, name);
-    return { ...keys, run: (access) => move(access, keys.writes, 1, renamed(keys.writes, true)) };
-  },
-  SMOVE: ([from, to, member, ...more], name) => {
-    if (member === undefined) throw wrongArity(name);
-    const keys = named(from, to, more, name);
-    return { ...keys, run: (access) => move(access, keys.writes, 1, withMember(keys.writes, member)) };
-  },
-  COPY: ([from, to, ...options], name) => {
-    const { writes: both } = named(from, to, [], name);
-    const isReplacing = options.length === 1 && options[0]?.toUpperCase() === 'REPLACE';
-    if (options.length > 0 && !isReplacing)
-      throw new CommandError(
-        options[0]?.toUpperCase() === 'DB' ? 'ERR COPY to another database is not supported' : SYNTAX,
-      );
-    if (from === to) throw new CommandError('ERR source and destination objects are the same');
-    return { reads: both.slice(0, 1), writes: both.slice(1), run: (access) => copy(access, both, isReplacing) };
-  },
-};
+import type { KeyAccess, Procedure, ProcedureOf } from './procedure.ts';
 
 type KeyPair = readonly [from: string, to: string];
 
-function named(from: string | undefined, to: string | undefined, more: readonly string[], name: string) {
-  if (from === undefined || to === undefined || more.length > 0) throw wrongArity(name);
-  const both: KeyPair = [from, to];
-  return { reads: both, writes: both };
+export const renameKey: ProcedureOf = ([from = '', to = '']) => moving([from, to], OK, renamed([from, to], 'replace'));
+export const renameIfMissing: ProcedureOf = ([from = '', to = '']) =>
+  moving([from, to], 1, renamed([from, to], 'keep'));
+export const moveMember: ProcedureOf = ([from = '', to = '', member = '']) =>
+  moving([from, to], 1, withMember([from, to], member));
+
+export const copyKey: ProcedureOf = ([from = '', to = '', ...options]) => {
+  const option = options[0]?.toUpperCase();
+  const isReplacing = options.length === 1 && option === 'REPLACE';
+  if (option === 'DB') throw new CommandError('ERR COPY to another database is not supported');
+  if (option !== undefined && !isReplacing) throw new CommandError(SYNTAX);
+  if (from === to) throw new CommandError('ERR source and destination objects are the same');
+  const run = async (keys: KeyAccess): Promise<Reply> => {
+    const source = await keys.read(from);
+    if (source === undefined) return 0;
+    const written = await keys.write(to, keys.contents.copyOf(source), isReplacing ? undefined : { kind: 'absent' });
+    return written === undefined ? 0 : 1;
+  };
+  return { reads: [from], writes: [to], run };
+};
+
+function moving(both: KeyPair, done: Reply, next: Next): Procedure {
+  return { reads: both, writes: both, run: (keys) => move(keys, both, done, next) };
 }
 
 type Found = SiblingView | undefined;
@@ -150,10 +144,10 @@ class Destination {
   }
 }
 
-function renamed([from, to]: KeyPair, isNew: boolean): Next {
+function renamed([from, to]: KeyPair, existing: 'replace' | 'keep'): Next {
   return (contents, source, replaced) => {
     if (source === undefined) return { reply: new Failure('ERR no such key') };
-    if (isNew && replaced !== undefined) return { reply: 0 };
+    if (existing === 'keep' && replaced !== undefined) return { reply: 0 };
     return from === to ? { reply: OK } : { source: undefined, target: contents.copyOf(source) };
   };
 }
@@ -172,11 +166,4 @@ function withMember([from, to]: KeyPair, member: string): Next {
         isThere: joined.has(member),
       };
     });
-}
-
-async function copy(keys: KeyAccess, [from, to]: KeyPair, isReplacing: boolean): Promise<Reply> {
-  const source = await keys.read(from);
-  if (source === undefined) return 0;
-  const written = await keys.write(to, keys.contents.copyOf(source), isReplacing ? undefined : { kind: 'absent' });
-  return written === undefined ? 0 : 1;
 }

@@ -14,7 +14,7 @@ import { acquirePermit } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import { CommandError, tooLong } from '../commands/command.ts';
-import type { GroupDeps, Target } from '../keys/key-group.ts';
+import type { GroupDeps, Target } from '../keys/task.ts';
 import { failureOf, wrongBucket } from '../protocol/errors.ts';
 import type { Failure, Reply } from '../protocol/reply.ts';
 import { type Content, Contents } from './contents.ts';

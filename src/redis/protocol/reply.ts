@@ -26,6 +26,9 @@ export type Reply =
   | LongReply
   | typeof NULL_ARRAY;
 
+/** Receives the reply to a command. */
+export type Done = (reply: Reply) => void;
+
 /** A simple string, such as `OK`. */
 export class Status {
   constructor(readonly text: string) {}
@@ -33,10 +36,16 @@ export class Status {
 
 export const OK = new Status('OK');
 
-/** An error. Clients choose their exception by its first word. */
 export class Failure {
   constructor(readonly text: string) {}
+
+  /** The error code of RESP: the first word, by which clients choose their exception. */
+  get code(): string {
+    return this.text.split(' ', 1)[0] ?? '';
+  }
 }
+
+export const isWrongType = (reply: Reply): boolean => reply instanceof Failure && reply.code === 'WRONGTYPE';
 
 export class Double {
   constructor(readonly value: number) {}
@@ -82,6 +91,7 @@ export class Publishing {
   ) {}
 }
 
+/** A reply that is RESP already, in the protocol version of its connection. */
 export class Encoded {
   constructor(readonly text: string) {}
 }

@@ -1,7 +1,7 @@
 /** `PUBSUB`. It counts the subscribers of all nodes, which together act as one Redis. */
 
 import type { Service } from '../../serving/service.ts';
-import { CommandError, wrongArity } from '../commands/command.ts';
+import { CommandError, WrongArity } from '../commands/command.ts';
 import { glob } from '../commands/glob.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { type ChannelUser, checkChannel } from './channel-rights.ts';
@@ -13,9 +13,8 @@ export function introspection(
   service: Service,
   relay: Relay,
   user: ChannelUser,
-  [word, ...args]: readonly string[],
+  [word = '', ...args]: readonly string[],
 ): () => Promise<Reply> {
-  if (word === undefined) throw wrongArity('PUBSUB');
   const name = word.toUpperCase();
   const kind: SubscriptionKind = name === 'NUMPAT' ? 'pattern' : name.startsWith('SHARD') ? 'shard' : 'channel';
   const census = (query: Partial<CensusQuery>) =>
@@ -24,7 +23,7 @@ export function introspection(
     case 'CHANNELS':
     case 'SHARDCHANNELS': {
       const [pattern = '*', more] = args;
-      if (more !== undefined) throw wrongArity(`pubsub|${name}`);
+      if (more !== undefined) throw new WrongArity(`pubsub|${name}`);
       checkChannel(service, user, 'read', glob(pattern).prefix);
       return async () => [...(await census({ pattern })).keys()];
     }
@@ -36,7 +35,7 @@ export function introspection(
         return args.flatMap((channel) => [channel, counts?.get(channel) ?? 0]);
       };
     case 'NUMPAT':
-      if (args.length > 0) throw wrongArity('pubsub|numpat');
+      if (args.length > 0) throw new WrongArity('pubsub|numpat');
       checkChannel(service, user, 'read', '');
       return async () => (await census({})).size;
     default:

@@ -1,6 +1,6 @@
 /** Messages that are published once a script or a transaction has taken effect. */
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
-import { CommandError, wrongArity } from '../commands/command.ts';
+import { CommandError, WrongArity } from '../commands/command.ts';
 import { Publishing, type Reply } from '../protocol/reply.ts';
 import { type Publication, readPublication, writePublication } from './messages.ts';
 
@@ -14,7 +14,7 @@ export const isPublish = (name: string): boolean => KINDS.has(name);
 /** The message of a command that {@link isPublish}. Errors: {@link CommandError}. */
 export function publicationOf(name: string, args: readonly string[], bytesMax: number): Publication {
   const [channel, text, more] = args;
-  if (channel === undefined || text === undefined || more !== undefined) throw wrongArity(name);
+  if (channel === undefined || text === undefined || more !== undefined) throw new WrongArity(name);
   if (text.length > bytesMax) throw new CommandError(`ERR a message can have at most ${bytesMax} bytes`);
   return { kind: KINDS.get(name) ?? 'channel', channel, text };
 }

@@ -1,11 +1,9 @@
 import type { Service } from '../../serving/service.ts';
 import type { KeyQueue } from '../keys/key-queue.ts';
-import { Failure, Publishing, type Reply } from '../protocol/reply.ts';
+import { type Done, Failure, Publishing, type Reply } from '../protocol/reply.ts';
 import { type ChannelUser, checkChannel } from './channel-rights.ts';
 import type { Publication } from './messages.ts';
 import type { Relay } from './relay.ts';
-
-type Done = (reply: Reply) => void;
 
 /** Successive commands that travel together. */
 interface Batch {

@@ -6,17 +6,21 @@ import { RuntimeError } from '../../system/web-assembly.ts';
 import { randomFrom } from '../commands/collections.ts';
 import {
   ANY_NUMBER,
-  type Call,
+  type CallEnv,
   CommandError,
   checkMembers,
   type KeyCommand,
   type Outcome,
+  read,
+  tooLong,
+  WrongArity,
   withExpiry,
-  wrongArity,
+  write,
 } from '../commands/command.ts';
 import { timeReply } from '../commands/time-reply.ts';
+import { planOf } from '../dispatch/key-rows.ts';
 import { applyCommand } from '../keys/hash-expiry.ts';
-import { type KeyStep, planOf } from '../keys/key-plan.ts';
+import type { KeyStep } from '../keys/key-plan.ts';
 import { Failure, LongReply, Members, Pairs, Publishing, type Reply, Rows, Status } from '../protocol/reply.ts';
 import type { Publication } from '../pubsub/messages.ts';
 import { isPublish, publicationOf } from '../pubsub/publications.ts';
@@ -51,25 +55,16 @@ const OUT_OF_MEMORY = 'ERR the script was stopped at its memory or recursion lim
 const PANIC = 'ERR the script was stopped by an error of the interpreter: nothing was changed';
 
 /** Arguments: the script, its key, and what the script gets as `ARGV`. */
-const ARGS = { minArgs: 2, maxArgs: ANY_NUMBER };
-export const EVAL: KeyCommand = {
-  ...ARGS,
-  isWrite: true,
-  isIdempotent: false,
-  apply: (before, call) => run(before, call, false),
-};
-export const EVAL_RO: KeyCommand = {
-  ...ARGS,
-  isWrite: false,
-  isIdempotent: true,
-  apply: (before, call) => run(before, call, true),
-};
+export const EVAL = write(2, ANY_NUMBER, (before, { args: [text = '', key, ...args], ...env }) =>
+  runScript({ text, key, args, isReadOnly: false }, before, env),
+);
+export const EVAL_RO = read(
+  2,
+  ANY_NUMBER,
+  (before, { args: [text = '', key, ...args], ...env }) =>
+    runScript({ text, key, args, isReadOnly: true }, before, env)[0],
+);
 export const LUA_COMMANDS: ReadonlyMap<string, KeyCommand> = new Map(Object.entries({ EVAL, EVAL_RO }));
-
-const run = (before: Entry | undefined, { args: [text = '', key, ...args], ...call }: Call, isReadOnly: boolean) =>
-  runScript({ text, key, args, isReadOnly }, before, call);
-
-type CallEnv = Omit<Call, 'args'>;
 
 export interface Script {
   readonly text: string;
@@ -196,7 +191,7 @@ class ScriptHost implements LuaHost {
       reply = this.dispatch(name?.toUpperCase(), args);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
-      reply = error.message === wrongArity(name ?? '').message ? WRONG_NUMBER : error.reply;
+      reply = error instanceof WrongArity ? WRONG_NUMBER : error.reply;
     }
     return Buffer.from(encodeForLua(reply, this.version), 'latin1');
   }
@@ -262,7 +257,7 @@ class ScriptHost implements LuaHost {
     if (after !== undefined && name !== 'LTRIM')
       this.machine.charge(STEPS_PER_REPLY_ITEM * Math.abs(membersIn(after) - membersIn(this.entry)));
     if (after !== this.entry && after?.value.type === 'string' && after.value.text.length > bytesMax)
-      throw new CommandError(`ERR the value would have more than ${bytesMax} bytes`);
+      throw new CommandError(tooLong(bytesMax));
     this.isChanged ||= isChanged;
     this.entry = withExpiry(after, this.env.defaultExpiresMs ?? NEVER);
     return reply;

@@ -5,8 +5,8 @@
 import {
   BigNumber,
   Double,
-  encodeReply,
   Failure,
+  formatDouble,
   inOnePiece,
   LongReply,
   Members,
@@ -70,7 +70,7 @@ export function encodeForLua(reply: Reply, version: number): string {
   if (reply instanceof Status) return text(KIND.status, reply.text);
   if (reply instanceof Failure) return text(KIND.error, reply.text);
   if (reply instanceof Double) {
-    if (version === 2) return text(KIND.string, encodeReply(reply, 2).split('\r\n')[1] ?? '');
+    if (version === 2) return text(KIND.string, formatDouble(reply.value));
     scratch.writeDoubleLE(reply.value);
     return text(KIND.double, scratch.toString('latin1', 0, 8));
   }

@@ -1,7 +1,8 @@
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
-import { decodeReplies, repliesFromShortReply, updateOf } from '../../../src/redis/keys/update.ts';
+import { updateOf } from '../../../src/redis/keys/update.ts';
+import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update-replies.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply, requestMethod } from '../../support/messages.ts';

@@ -1,9 +1,8 @@
 import { beforeAll, expect, it } from 'vitest';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
+import { KEY_ROWS } from '../../../src/redis/dispatch/key-rows.ts';
 import { Buckets } from '../../../src/redis/keys/buckets.ts';
 import { updateOf } from '../../../src/redis/keys/update.ts';
-import { COMBINATIONS } from '../../../src/redis/procedures/combinations.ts';
-import { MOVES } from '../../../src/redis/procedures/moves.ts';
 import { KeyAccess } from '../../../src/redis/procedures/procedure.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { MemoryStore } from '../../../src/testing/memory-store.ts';
@@ -24,7 +23,7 @@ beforeAll(async () => {
 async function run(line: string, id: string = 'n1'): Promise<string> {
   const [name = '', ...args] = line.split(' ');
   const { api } = cluster.node(id);
-  const procedure = (MOVES[name] ?? COMBINATIONS[name])?.(args, name);
+  const procedure = KEY_ROWS[name]?.procedure?.(args, name);
   if (procedure === undefined) {
     const [key = '', ...rest] = args;
     const command = COMMANDS_ON_KEYS.get(name);

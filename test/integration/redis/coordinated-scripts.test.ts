@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { decodeReplies, repliesFromShortReply, updateOf } from '../../../src/redis/keys/update.ts';
+import { updateOf } from '../../../src/redis/keys/update.ts';
+import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update-replies.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { EVAL } from '../../../src/redis/scripts/lua-command.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

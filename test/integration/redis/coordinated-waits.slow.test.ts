@@ -2,8 +2,8 @@ import { beforeAll, beforeEach, expect, it } from 'vitest';
 import { Semaphore } from '../../../src/core/semaphore.ts';
 import type { Waiter } from '../../../src/redis/blocking/waiter.ts';
 import { WaitingClients } from '../../../src/redis/blocking/waiting-clients.ts';
-import { blockingCallOf } from '../../../src/redis/commands/blocking-call.ts';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
+import { KEY_ROWS } from '../../../src/redis/dispatch/key-rows.ts';
 import { Buckets } from '../../../src/redis/keys/buckets.ts';
 import { updateOf } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
@@ -39,7 +39,7 @@ function clientsOf(id: string): WaitingClients {
 /** Starts a blocking command on this node. */
 function begin(id: string, line: string): Waiter {
   const [name = '', ...words] = line.split(' ');
-  const call = blockingCallOf(name, words);
+  const call = KEY_ROWS[name]?.blocking?.(words, name);
   const all = clients.get(id);
   if (call === undefined || all === undefined) throw new Error(line);
   const target = { bucket: 'redis', version: 2, isReadOnly: false, waitedMs: 0 } as const;

@@ -8,7 +8,7 @@ import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
 import { isPageKey, ownerKeyOf, pageKeyOf } from '../../../src/core/pages/page-keys.ts';
 import { wholeValue } from '../../../src/features/collections/pages/whole-value.ts';
 import { referencesOfHead } from '../../../src/features/collections/tree/page-format.ts';
-import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update.ts';
+import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update-replies.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { type RedisCommand, redisUpdate, VALUE_BYTES_MAX } from '../../support/redis-updates.ts';
 import type { WriteEvent } from '../history.ts';

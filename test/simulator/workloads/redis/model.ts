@@ -13,10 +13,11 @@ import {
   TAKE,
   takenIn,
 } from '../../../../src/redis/blocking/take.ts';
-import { type BlockingCall, blockingCallOf } from '../../../../src/redis/commands/blocking-call.ts';
+import type { BlockingCall } from '../../../../src/redis/commands/blocking-call.ts';
 import { CommandError, type Step, WRONG_TYPE } from '../../../../src/redis/commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../../../../src/redis/commands/single-key.ts';
-import { type KeyPlan, type KeyStep, planOf } from '../../../../src/redis/keys/key-plan.ts';
+import { KEY_ROWS, planOf } from '../../../../src/redis/dispatch/key-rows.ts';
+import type { KeyPlan, KeyStep } from '../../../../src/redis/keys/key-plan.ts';
 import { encodeReply, Failure, OK, type Reply } from '../../../../src/redis/protocol/reply.ts';
 import { EVAL } from '../../../../src/redis/scripts/lua-command.ts';
 import { areReads, SCRIPT } from './command-templates.ts';
@@ -106,7 +107,7 @@ class Behaviour {
     if (name === 'WATCH') return phase('', (keys) => this.watch(keys, key));
     if (name === 'SPOP') return phase('', (keys) => this.popAny(keys, key));
     if (name.startsWith('FLUSH')) return this.keyByKey(keyPlanOf(['DEL', ...names]).steps, () => OK);
-    const blocking = blockingCallOf(name, args);
+    const blocking = KEY_ROWS[name]?.blocking?.(args, name);
     if (blocking !== undefined) return replies[0] === null ? DONE : phase('', (keys) => this.pop(keys, blocking));
     const store = storeOf(this.words);
     if (store !== undefined) return phase('', (keys) => this.readSource(keys, store));

@@ -1,10 +1,7 @@
 import { expect, it } from 'vitest';
 import { COMMANDS_ON_KEYS } from '../../../../src/redis/commands/single-key.ts';
-import { describeCommands } from '../../../../src/redis/dispatch/command-list.ts';
-import { KEYSPACE_COMMANDS } from '../../../../src/redis/keys/key-space.ts';
-import { COMBINATIONS } from '../../../../src/redis/procedures/combinations.ts';
-import { MOVES } from '../../../../src/redis/procedures/moves.ts';
-import { SCRIPT_NAMES } from '../../../../src/redis/scripts/script-plan.ts';
+import { COMMANDS } from '../../../../src/redis/dispatch/command-table.ts';
+import { KEY_ROWS } from '../../../../src/redis/dispatch/key-rows.ts';
 import { drawPlan } from '../../planning/draw-plan.ts';
 import { drawFeatures } from '../../planning/swarm.ts';
 
@@ -16,13 +13,10 @@ const NOT_DRAWN = {
 
 /** A command on keys counts as a write unless its table says that it is none. */
 function possibleWrites(): readonly string[] {
-  const listed = (describeCommands(Object.keys(KEYSPACE_COMMANDS), ['LIST']) as string[]).map((one) =>
-    one.toUpperCase(),
-  );
-  const writes = [...listed, ...COMMANDS_ON_KEYS.keys()].filter(
-    (name) => (COMMANDS_ON_KEYS.get(name) ?? KEYSPACE_COMMANDS[name])?.isWrite !== false,
-  );
-  return [...writes, ...Object.keys({ ...MOVES, ...COMBINATIONS }), ...SCRIPT_NAMES];
+  return [...COMMANDS].flatMap(([name, { keys, access }]) => {
+    const isRead = COMMANDS_ON_KEYS.get(name)?.isWrite === false && KEY_ROWS[name]?.procedure === undefined;
+    return access === 'write' || (keys !== undefined && !isRead) ? name : [];
+  });
 }
 
 it('draws every Redis command that may write in ordinary seeds, or says why not', () => {
