@@ -33,7 +33,7 @@ const PRECONDITIONS = {
   readPartial: { role: 'holder' },
   list: { role: 'owner' },
   replicate: { role: 'owner', readiness: 'acceptsWrites', isWrite: true },
-  // A fallback gives no dot here, but needs an incarnation because its acknowledgement counts towards the quorum.
+  // Keeping a hint creates no dot, but needs an incarnation because its acknowledgement counts towards the quorum.
   hint: { role: 'fallback', readiness: 'hasIncarnation', isWrite: true },
   readHint: { role: 'fallback', readiness: 'mayRead' },
   missing: { role: 'holder', readiness: 'hasIncarnation' },
@@ -55,6 +55,7 @@ export type Admit = <K extends keyof typeof PRECONDITIONS>(
   address: (typeof PRECONDITIONS)[K] extends { isWrite: true } ? ReplicateRequest : Omit<KeyAddress, 'key'>,
 ) => void;
 
+/** Creates the check that precedes the handling of every message about a partition. */
 export function admission({ ownership, permissions, store, checkIncarnation, currentView }: AdmissionDeps): Admit {
   const isReady = {
     acceptsWrites: permissions.acceptsWrites.bind(permissions),

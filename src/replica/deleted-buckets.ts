@@ -11,21 +11,21 @@ import { ownerKeyOf, PAGES_BUCKET } from '../core/pages/page-keys.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { KeyAddress } from './messages/key-address.ts';
 
-type Origin = Pick<KeyAddress, 'epoch' | 'key'>;
+type SentKey = Pick<KeyAddress, 'epoch' | 'key'>;
 
 /**
  * Whether data that was sent or requested in that epoch may belong to a deleted bucket. Such data is rejected, never
  * dropped: a sender that knows the end of the deletion already has the data of a new bucket.
  */
-export function mayBeDeleted(view: MembershipView | undefined, { epoch, key }: Origin): boolean {
+export function mayBeDeleted(view: MembershipView | undefined, { epoch, key }: SentKey): boolean {
   if (view === undefined || !hasDeletionsSince(view.state, epoch)) return false;
   const bucket = bucketOf(ownerKeyOf(key));
   return deletionOf(view.state, bucket) !== undefined || wasDeletedSince(view.state, bucket, epoch);
 }
 
 /** Errors: conflict, if {@link mayBeDeleted}. */
-export function checkNotDeleted(view: MembershipView | undefined, origin: Origin): void {
-  if (mayBeDeleted(view, origin)) throw new StoreError('conflict', 'the bucket is being deleted, or was meanwhile');
+export function checkNotDeleted(view: MembershipView | undefined, sent: SentKey): void {
+  if (mayBeDeleted(view, sent)) throw new StoreError('conflict', 'the bucket is being deleted, or was meanwhile');
 }
 
 /** Rejects a client's request. Errors: conflict. */

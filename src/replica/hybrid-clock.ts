@@ -36,9 +36,8 @@ export class HybridClock {
   }
 
   /**
-   * Call it when a write is stored, whose last change is `sequence`, or a promise is given. The returned sequence must
-   * be durable before the acknowledgement: then later starts only give later timestamps (rules monotonic-timestamps,
-   * keep-promises).
+   * Call it after storing anything with a timestamp of this clock, as the change `sequence`. The returned sequence must
+   * be durable before the acknowledgement: then later starts only give later timestamps (rule monotonic-timestamps).
    */
   reserve(sequence: Sequence): Sequence {
     if (this.last > this.reserved) this.reserveMore();
@@ -57,7 +56,10 @@ export class HybridClock {
     this.store.durable(sequence, 'flush').then(flushed, () => {});
   }
 
-  /** The limit also counts from `last`: after all clocks were set back, nodes must still accept each other's values. */
+  /**
+   * Advances the clock to a received timestamp, unless that is far ahead of both the wall clock and `last`. The wall
+   * clock alone would not do: after all clocks were set back, nodes must still accept each other's timestamps.
+   */
   observe(timestamp: Timestamp): void {
     if (timestamp <= this.last) return;
     const currentMs = Math.max(this.nowMs(), timestampMs(this.last));

@@ -21,8 +21,8 @@ interface PreviousStage {
  *
  * A partition changes its owners in *stages*, each with its own quorums. Requests of one stage may meet replicas in the
  * next. Neighbouring stages have intersecting quorums, so a replica continues to serve the earlier one for
- * {@link GRACE_MS}. After that it is *fenced*: it rejects whatever is older than the current stage. The next stage
- * begins only once the owners are fenced (rule staged-handover).
+ * {@link GRACE_MS}. After that it rejects whatever is older than the current stage. The next stage begins only once
+ * the owners do so (rule staged-handover).
  */
 export class Ownership {
   private view: MembershipView | undefined;
@@ -61,7 +61,7 @@ export class Ownership {
   }
 
   /** Whether this node rejects all views of the partition from before its stage in this epoch. */
-  isFenced(partition: Partition, epoch: Epoch): boolean {
+  rejectsEarlierStages(partition: Partition, epoch: Epoch): boolean {
     const view = this.latestView();
     return view !== undefined && view.epoch >= epoch && this.previousStage(partition) === undefined;
   }

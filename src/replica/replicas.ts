@@ -3,6 +3,7 @@ import { type Container, type CoordinatedWrite, fill } from '../core/causality/c
 import type { Actor, Dot } from '../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { checkReplaced, restoreVersions } from '../core/causality/partial-container.ts';
+import type { Siblings } from '../core/causality/sibling-list.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
@@ -50,7 +51,7 @@ export interface LocalWrite extends Pick<CoordinatedWrite, 'covered'> {
   readonly sums: readonly SumState[];
   /** The container that this node holds now. */
   readonly filled: Container;
-  /** Enough for owners that have applied every earlier write to the key. Undefined: they need the container. */
+  /** The change alone, for owners that have all earlier writes to the key. Undefined if they need `filled`. */
   readonly delta: Container | undefined;
   /** The dots that the other owners' clocks gain: those above, and those with which this owner has deleted losers. */
   readonly sentDots: readonly Dot[];
@@ -142,7 +143,7 @@ export class Replicas {
     if (write.change.kind === 'operate') replica.ownDots.noteOperationAsOwner(dot);
     const filled = fill(stored, replica.causalClock);
     const { covered, visibleDots: dots, sums, timestamp } = made;
-    // A delta lacks the deletes of losers.
+    // If this owner has also deleted the losers of a race, the others need the whole container: a delta lacks that.
     const delta = added === made.dots ? made.delta : undefined;
     const deletes = delta === undefined ? [...added.slice(made.dots.length), ...replica.unsentDeletes.take(key)] : [];
     const sentDots = deletes.length === 0 ? dots : [...dots, ...deletes];
@@ -189,12 +190,8 @@ export class Replicas {
     return replica.merge(key, mine, theirs, dots, writeBack ? 'catchUp' : 'growing');
   }
 
-  /** The time by which values expire. */
-  get nowMs(): number {
-    return this.deps.nowMs();
-  }
-
-  visible(key: ObjectKey, siblings: Container['siblings']): Container['siblings'] {
+  /** The siblings that a client sees: no tombstones, expired values or losers. */
+  visible(key: ObjectKey, siblings: Siblings): Siblings {
     return visible(siblings, this.deps.lwwUntil(key), this.deps.nowMs());
   }
 
@@ -234,7 +231,7 @@ export class Replicas {
     return count;
   }
 
-  /** The peer may come back without its folder. */
+  /** Forgets what the peer had at its last sync, because it may come back without its data folder. */
   onDisconnect(peer: NodeId): void {
     for (const { sync } of this.all()) {
       const known = sync.peers.get(peer);

@@ -9,7 +9,6 @@ import {
   isEmptyContainer,
   merge,
   mergeRemote,
-  nextDot,
   strip,
 } from '../../src/core/causality/container.ts';
 import { type Actor, actorIncarnation, actorMember, type Dot, formatDot } from '../../src/core/causality/dot.ts';
@@ -27,7 +26,7 @@ import {
 } from '../../src/core/causality/dot-set.ts';
 import { adoptableFloors, isStray, mergeRetirements, type Retirement } from '../../src/core/causality/retirement.ts';
 import { logIndex, partition } from '../../src/core/ids.ts';
-import { actor, bytesOf } from './causality.ts';
+import { actor, bytesOf, nextDot } from './causality.ts';
 
 /**
  * A model of the owners of one partition and a few keys, under any schedule of writes, reads, repairs, lost, late and

@@ -7,7 +7,6 @@ import {
   fill,
   type MergedWrite,
   mergeRemote,
-  nextDot,
 } from '../../src/core/causality/container.ts';
 import { type Actor, actorOf, compareDots, type Dot, formatDot, parseDot } from '../../src/core/causality/dot.ts';
 import {
@@ -17,6 +16,7 @@ import {
   dotSetOf,
   EMPTY_DOTS,
   floorOf,
+  lastCounter,
   union,
 } from '../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
@@ -139,4 +139,8 @@ export function damaged(encodings: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8
       return Uint8Array.from([...before, ...(middles[how] ?? []), ...(how === 4 ? [] : after)]);
     });
   return fc.oneof({ weight: 4, arbitrary: near }, { weight: 1, arbitrary: fc.uint8Array({ maxLength: 40 }) });
+}
+
+export function nextDot(causalClock: DotSet, actor: Actor): Dot {
+  return { actor, counter: lastCounter(causalClock, actor) + 1 };
 }

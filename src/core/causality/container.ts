@@ -25,14 +25,13 @@
  */
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { invariant } from '../invariant.ts';
-import { type Actor, compareDots, type Dot, readDot, sameDot, writeDot } from './dot.ts';
+import { compareDots, type Dot, readDot, sameDot, writeDot } from './dot.ts';
 import {
   addDots,
   type DotSet,
   EMPTY_DOTS,
   equalDotSets,
   hasDot,
-  lastCounter,
   readDotSet,
   runCount,
   subtract,
@@ -78,10 +77,6 @@ function withLaterCopies(siblings: Siblings, others: Siblings): Siblings {
       list = replaced(list, [own], [other]);
   }
   return list;
-}
-
-export function nextDot(causalClock: DotSet, actor: Actor): Dot {
-  return { actor, counter: lastCounter(causalClock, actor) + 1 };
 }
 
 export interface CoordinatedWrite {

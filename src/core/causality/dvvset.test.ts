@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { actor, bytesOf, ReplicaCopy } from '../../../test/support/causality.ts';
+import { actor, bytesOf, nextDot, ReplicaCopy } from '../../../test/support/causality.ts';
 import { vectorsFolder } from '../../../test/support/vectors.ts';
-import { type Container, coordinateWrite, EMPTY_CONTAINER, fill, merge, nextDot, strip } from './container.ts';
+import { type Container, coordinateWrite, EMPTY_CONTAINER, fill, merge, strip } from './container.ts';
 import { type Actor, compareDots } from './dot.ts';
 import { addDot, type DotSet, EMPTY_DOTS, equalDotSets, isSubset, union } from './dot-set.ts';
 

@@ -40,9 +40,9 @@ interface ReplicaReply<N> {
  * Why report deletions: if one replica has seen a delete and the next has never seen the value, both show nothing. A
  * third one that still has the value would show it again (rule monotonic-reads). `K` is reported for the same reason.
  *
- * The dots of `D` may be named to a replica that merges `m`, because `m` shows their siblings or covers them (invariant
- * 3). Those of `K` are not named, since there may be thousands. `m` covers them, so they reach the key's context now
- * and the clock with the hint.
+ * The dots of `D` may be named to a replica that merges `m`, because `m` shows their siblings or covers them (rule
+ * clock-matches-data). Those of `K` are not named, since there may be thousands. `m` covers them, so they reach the
+ * key's context now and the clock with the hint.
  */
 export class MergedReplies<N> {
   private replies: readonly ReplicaReply<N>[] = [];

@@ -118,6 +118,7 @@ export function isValidRetirement({ member, floor, entries }: Retirement, partit
   return true;
 }
 
+/** The dots that one member has of the actors that are to be retired. */
 export interface RetiringDots {
   /** In its flushed clocks. */
   readonly inClocks: PartitionDots;

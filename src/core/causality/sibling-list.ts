@@ -16,7 +16,7 @@ export interface Sibling {
 
 export type Siblings = readonly Sibling[];
 
-const NO_SIBLINGS: Siblings = [];
+export const NO_SIBLINGS: Siblings = [];
 /** Lists from this length on are kept in memory, together with their indexes. */
 export const LONG_LIST = 64;
 /** Up to this many changes are spliced in one by one. */

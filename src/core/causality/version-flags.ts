@@ -15,7 +15,7 @@ export const IS_LINEARIZABLE = 16;
 export const HAS_TIMESTAMPS = 32;
 /** The put has read a majority. Without `HAS_RANK`, that was one of all owners. */
 export const HAS_READ_MAJORITY = 64;
-/** The rank and the zone of the check come last in the head. */
+/** The rank and the zone of that majority come last in the head. */
 export const HAS_RANK = 128;
 /** Only in linearizable versions: their `Origins` come last in the head. */
 export const HAS_ORIGINS = 128;

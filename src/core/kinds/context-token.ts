@@ -10,7 +10,7 @@
  * oldest sums, exceptions that are not siblings', and whole actors and floors from the oldest incarnation up. Covering
  * less is always safe; it can only leave siblings, and sums that have grown.
  */
-import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
+import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../bytes.ts';
 import { type Actor, actorIncarnation, sameDot } from '../causality/dot.ts';
 import { type DotSet, dotSetOf, hasDot, readDotSet, union, writeDotSet } from '../causality/dot-set.ts';
 import { isAll } from '../causality/runs.ts';
@@ -37,7 +37,10 @@ const FORMAT_1 = 1;
 /** Four characters carry three bytes. */
 const BODY_BYTES_MAX = (TOKEN_CHARACTERS_MAX / 4) * 3 - TOKEN_MAC_BYTES;
 
-/** Each takes some 70 characters of every response. An owner rarely lacks more writes, and then reads them first. */
+/**
+ * How many receipts a token carries. Each adds some 70 characters to every response. The coordinator of the next write
+ * rarely lacks more writes than this, and then reads their receipts from the other owners.
+ */
 export const TOKEN_LATEST_RECEIPTS = 2;
 /** The timestamp with the longest encoding. */
 const TIMESTAMP_MAX = Number.MAX_SAFE_INTEGER as Timestamp;
@@ -57,7 +60,7 @@ export function sealContext(
 ): string {
   const covered = coverable(context, siblings);
   const { receipts, sums } = facts;
-  // A node's clock ignores timestamps that are far ahead of it.
+  // A receipt may be later than `latestKnown`, because a node's clock ignores timestamps that are far ahead of it.
   const timestamp = Math.max(latestKnown, receipts[0]?.timestamp ?? NO_TIMESTAMP) as Timestamp;
   encodeBody(covered, timestamp, { receipts: receiptsToCarry(receipts, siblings), sums });
   if (scratch.length > BODY_BYTES_MAX) encodeBody(covered, timestamp, { ...NO_FACTS, sums: fewerSums(covered, sums) });
@@ -101,12 +104,7 @@ export function openContext(key: ObjectKey, token: string, macOf: TokenMac): Ope
   const body = bytes.subarray(0, -TOKEN_MAC_BYTES);
   if (body.length < 2 || bytes.toString('base64url') !== token) return undefined;
   if (!equalInConstantTime(macOf(key, body), bytes.toString('latin1', body.length))) return undefined;
-  try {
-    return decodeBody(body);
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
+  return tryDecode(() => decodeBody(body));
 }
 
 function encodeBody(context: DotSet, timestamp: Timestamp, facts = NO_FACTS): void {

@@ -1,13 +1,8 @@
-/** Reads single fields of encoded versions: a busy node needs them of every version, and a whole head takes 0.4 us. */
-import { type Dot, dotOf } from '../causality/dot.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import {
   EXPIRES,
-  FORMAT,
   FORMAT_1,
   HAS_READ_MAJORITY,
-  HAS_RECEIPTS,
-  HAS_TIMESTAMPS,
   hasAnyFlag,
   IS_CRDT_ENTRY,
   IS_LINEARIZABLE,
@@ -15,9 +10,9 @@ import {
 } from '../causality/version-flags.ts';
 
 /** In a linearizable version, the write's timestamp comes next. Then follows the expiry time, if any. */
-const TIMESTAMP_AT = 2;
+export const TIMESTAMP_AT = 2;
 /** Varint continuation bit. */
-const CONTINUED = 0x80;
+export const CONTINUED = 0x80;
 
 /** The CRDT tag of a page of receipts. */
 export const RECEIPTS = 0;
@@ -82,73 +77,15 @@ export const ballotTimestampOf = (version: Uint8Array): Timestamp => varintAt(ve
 export const writtenTimestampOf = (version: Uint8Array): Timestamp =>
   isLinearizable(version) ? (varintAt(version, afterVarint(version, TIMESTAMP_AT)) as Timestamp) : NO_TIMESTAMP;
 
-function varintAt(version: Uint8Array, first: number): number {
+export function varintAt(version: Uint8Array, first: number): number {
   let number = 0;
   for (let at = afterVarint(version, first) - 1; at >= first; at--)
     number = number * CONTINUED + ((version[at] ?? 0) % CONTINUED);
   return number;
 }
 
-function afterVarint(version: Uint8Array, start: number): number {
+export function afterVarint(version: Uint8Array, start: number): number {
   let at = start;
   while ((version[at] ?? 0) >= CONTINUED) at++;
   return at + 1;
 }
-
-/** The offset of the round size, which the receipt count follows. 0 without receipts, or with legacy ones. */
-export const roundOffset = (version: Uint8Array): number =>
-  ((version[1] ?? 0) & HAS_TIMESTAMPS) === 0 ? 0 : afterTimes(version);
-
-/** 0 if the version is not linearizable, or has no receipts. */
-function afterTimes(version: Uint8Array): number {
-  if (version[0] !== FORMAT || ((version[1] ?? 0) & LINEARIZABLE_RECEIPTS) !== LINEARIZABLE_RECEIPTS) return 0;
-  const next = afterVarint(version, afterVarint(version, TIMESTAMP_AT));
-  return mayExpire(version) ? afterVarint(version, next) : next;
-}
-const LINEARIZABLE_RECEIPTS = IS_LINEARIZABLE | HAS_RECEIPTS;
-
-export const roundSizeIn = (version: Uint8Array): number => varintAt(version, roundOffset(version));
-
-/** Of a linearizable version, also a legacy one. For a malformed one, at most its length. */
-export function receiptCountIn(version: Uint8Array): number {
-  const offset = afterTimes(version);
-  if (offset === 0) return 0;
-  return Math.min(
-    varintAt(version, roundOffset(version) === 0 ? offset : afterVarint(version, offset)),
-    version.length,
-  );
-}
-
-export const firstReceiptIn = (version: Uint8Array): number =>
-  afterVarint(version, afterVarint(version, roundOffset(version)));
-
-export function dotInReceipt(version: Uint8Array, receipt: number): Dot {
-  const member = dotOffset(version, receipt);
-  const incarnation = afterVarint(version, member);
-  return dotOf(
-    varintAt(version, member),
-    varintAt(version, incarnation),
-    varintAt(version, afterVarint(version, incarnation)),
-  );
-}
-
-/** The timestamp of the receipt that ends at this offset. */
-export function timestampBefore(version: Uint8Array, end: number): Timestamp {
-  let start = end - 1;
-  while ((version[start - 1] ?? 0) >= CONTINUED) start--;
-  return varintAt(version, start) as Timestamp;
-}
-
-export function afterReceipts(version: Uint8Array, first: number, count: number): number {
-  let offset = first;
-  for (let left = count; left > 0; left--) {
-    offset = dotOffset(version, offset);
-    for (let numbers = 4; numbers > 0; numbers--) offset = afterVarint(version, offset);
-  }
-  return offset;
-}
-
-/** The offset of the dot, after the `Idempotency-Key` and the tag. */
-const dotOffset = (version: Uint8Array, receipt: number): number =>
-  afterVarint(version, receipt) + varintAt(version, receipt) + TAG_BYTES;
-const TAG_BYTES = 4;

@@ -45,5 +45,7 @@ export function tombstonesOfOrphans(gone: Siblings, kept: Siblings, nowMs: numbe
 const isValue = ({ version }: Sibling): boolean => !isCrdtEntry(version) && !isLinearizable(version);
 const withHead = (sibling: Sibling) => Object.assign({ sibling }, headWithReceipts(sibling.version));
 
-/** It counts from the write, so that a tombstone which has expired at another owner is not made again. */
+/**
+ * When a receipt may go. That counts from its write and not from now, or owners would renew each other's tombstones.
+ */
 const endMsOf = (receipt: Receipt): number => timestampMs(receipt.timestamp) + receiptsLifeMs([receipt]);

@@ -43,10 +43,6 @@ function placeholderOf(entries: Siblings): Siblings {
   const [first] = entries;
   if (first === undefined) return entries;
   const untilMs = visibleUntilMs(entries);
-  const head = {
-    timestamp: NO_TIMESTAMP,
-    expiresMs: Number.isFinite(untilMs) ? untilMs : undefined,
-    sinceMs: undefined,
-  };
+  const head = { timestamp: NO_TIMESTAMP, expiresMs: Number.isFinite(untilMs) ? untilMs : undefined };
   return [{ dot: first.dot, version: encodeEntry('set', { kind: 'member', field: '', member: '' }, head) }];
 }

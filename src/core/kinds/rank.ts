@@ -7,15 +7,17 @@
  *
  * A value *loses* to a higher version if
  * 1. that version has the value's receipt: it is another copy of the write, or has replaced one; or
- * 2. both are puts that were checked in the same zones, and the value lacks that version's receipt.
+ * 2. both are blind puts that have read a majority of the same zones, and the value lacks that version's receipt.
  *
  * So concurrent writes with a context stay siblings, and the highest version never loses.
  *
  * Readers hide losers, and owners delete them with a write of their own. Why not just drop them? Another owner
  * may get the loser only after its winner was deleted. It would keep it, and both would have the same clock.
  */
+
 import { compareDots, type Dot } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
+import { NO_SIBLINGS } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import type { Receipt } from './receipt.ts';
 import { hasReceipt, receiptsLifeMs, receiptsStillDue } from './receipts.ts';
@@ -34,11 +36,9 @@ export interface LosersDelete {
   readonly tombstones: readonly Uint8Array[];
 }
 
-const NO_LOSERS: Siblings = [];
-
 /** `values` are plain values and tombstones of one key. */
 export function losersAmong(values: Siblings): Siblings {
-  if (values.length < 2) return NO_LOSERS;
+  if (values.length < 2) return NO_SIBLINGS;
   const all = inRankOrder(values);
   return all.filter((one) => winnerOver(one, all) !== undefined).map(({ sibling }) => sibling);
 }
@@ -114,5 +114,8 @@ function compareRanks(a: Ranked, b: Ranked): number {
   return Number(isLosersTombstone(a)) - Number(isLosersTombstone(b)) || compareDots(a.sibling.dot, b.sibling.dot);
 }
 
-/** A value that has become a tombstone under its own dot, by expiry or under LWW, must keep its place. */
+/**
+ * Whether {@link tombstoneBetween} made it. Such a tombstone outranks its equals. A value that has become a tombstone
+ * by expiry or under LWW still has its own receipt, and keeps its place in the order.
+ */
 const isLosersTombstone = (one: Ranked): boolean => one.isTombstone && ownReceipt(one, one.sibling.dot) === undefined;

@@ -30,7 +30,9 @@ const RECEIPTS_KEPT = 8;
 /** How long receipts outlive a deleted or expired value: clients may still retry the writes. */
 export const RECEIPTS_MS = 600_000;
 
-/** No client can send this character. */
+/**
+ * The prefix of generated names. No client can send this character, so they never collide with an `Idempotency-Key`.
+ */
 const FORWARDED = '\0';
 
 /** The name of a forwarded put. No copy of it is stored after its timeout, so it is needed only for that long. */

@@ -13,6 +13,7 @@
  *    causality, and three writes in a circle would erase each other.
  */
 
+import type { Container } from '../causality/container.ts';
 import {
   areSame,
   type Difference,
@@ -36,6 +37,16 @@ export function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   const kept = joined(byKind(siblings).map(([kind, own]) => kind.reduce(own, lwwUntil)));
   return areSame(siblings, kept) ? siblings : kept;
 }
+
+/** The container itself if no sibling loses. */
+export function reducedUntil(container: Container, lwwUntil: Timestamp): Container {
+  const siblings = reduce(container.siblings, lwwUntil);
+  return siblings === container.siblings ? container : { ...container, siblings };
+}
+
+/** Whether a reduction has dropped a plain value, and not only tombstones or linearizable versions. */
+export const lacksValueOf = (before: Container, after: Container): boolean =>
+  rankedValuesIn(before.siblings).some((one) => !isTombstone(one.version) && !after.siblings.includes(one));
 
 /** The siblings to which the order of {@link ./rank.ts} applies. */
 export function rankedValuesIn(siblings: Siblings): Siblings {

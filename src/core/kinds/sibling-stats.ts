@@ -1,5 +1,12 @@
 import { versionBytes } from '../causality/container.ts';
-import { LONG_LIST, onListReplaced, type Sibling, type Siblings, spliced } from '../causality/sibling-list.ts';
+import {
+  LONG_LIST,
+  NO_SIBLINGS,
+  onListReplaced,
+  type Sibling,
+  type Siblings,
+  spliced,
+} from '../causality/sibling-list.ts';
 import { hasCrdtEntries, isCollectable, isCrdtEntry, isReceiptPage, isRemoval } from './encoded-version.ts';
 import { contentBytesOf } from './version.ts';
 
@@ -80,5 +87,3 @@ function computeStats(siblings: Siblings): SiblingStats {
   }
   return { values, collectable: collectable ?? NO_SIBLINGS, bookkeeping: bookkeeping ?? NO_SIBLINGS, bytes };
 }
-
-const NO_SIBLINGS: Siblings = [];

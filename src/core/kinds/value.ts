@@ -28,17 +28,10 @@ type CandidateWithReceipts = Candidate & HeadWithReceipts;
 function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   if (siblings.length < 2 || lwwUntil === NO_TIMESTAMP) return siblings;
   const losers = losersAmong(siblings);
-  return dropReplaced(siblings, (_, later) => later.timestamp <= lwwUntil && !losers.includes(later.sibling));
-}
-
-/** Drops each sibling that `isReplaced` by one with a later timestamp. */
-export function dropReplaced(
-  siblings: Siblings,
-  isReplaced: (one: CandidateWithReceipts, later: CandidateWithReceipts) => boolean,
-): Siblings {
   const all = siblings.map((sibling) => ({ sibling, ...headWithReceipts(sibling.version) }));
+  const mayWin = (later: Candidate): boolean => later.timestamp <= lwwUntil && !losers.includes(later.sibling);
   return all.flatMap((one) => {
-    const later = all.filter((other) => isEarlier(one, other) && isReplaced(one, other));
+    const later = all.filter((other) => isEarlier(one, other) && mayWin(other));
     return later.length === 0 ? [one.sibling] : tombstoneOfLoser(one, later);
   });
 }
@@ -48,7 +41,7 @@ function tombstoneOfLoser(lost: CandidateWithReceipts, later: readonly Candidate
   const { sibling, timestamp, isTombstone, touch, receipts } = lost;
   if (areReceiptsInherited(lost, later)) return [];
   const expiresMs = timestampMs(timestamp) + receiptsLifeMs(receipts);
-  // Without a touch, the tombstone is final.
+  // The tombstone must have no touch, or a later touch could restore the value (see ../causality/touch.ts).
   return [isTombstone && touch === undefined ? sibling : tombstoneOf(sibling, undefined, expiresMs)];
 }
 

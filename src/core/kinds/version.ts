@@ -20,7 +20,7 @@ import { PAGED_TYPE, totalsOfHead } from '../pages/head.ts';
 import { withTimestamps } from './legacy-receipts.ts';
 import { type Receipt, type ReceiptBytes, readReceipts, writeReceipts } from './receipt.ts';
 
-/** CRDTs, whose CRDT entries are siblings of their own ({@link ./crdt/entries.ts}). */
+/** CRDTs, whose entries are siblings of their own ({@link ./crdt/entries.ts}). */
 export const CRDT_TYPES = ['counter', 'set', 'map'] as const;
 
 export type CrdtType = (typeof CRDT_TYPES)[number];
@@ -98,22 +98,8 @@ export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'receipts' | 'r
 
 /** Encodes in the newest format. An encoded version is never empty. */
 export function encodeVersion(version: NewVersion): Uint8Array {
-  const {
-    timestamp,
-    written,
-    expiresMs,
-    touch,
-    isTombstone,
-    crdtTag,
-    receipts,
-    roundSize = 1,
-    origins,
-    rank = timestamp,
-    majorityZone,
-    contentType,
-    meta,
-    value,
-  } = version;
+  const { timestamp, written, expiresMs, touch, isTombstone, crdtTag, rank = timestamp, majorityZone } = version;
+  const { receipts, roundSize = 1, origins, contentType, meta, value } = version;
   const hasRank = written === undefined && (rank !== timestamp || (majorityZone ?? ALL_ZONES) !== ALL_ZONES);
   const out = scratch.reset().u8(touch === undefined ? FORMAT : FORMAT_WITH_TOUCH);
   out.u8(
@@ -181,7 +167,9 @@ export function contentBytesOf(version: Uint8Array): number {
   }
 }
 
-/** So a value that shrinks until it fits into one piece again never counts as growing. */
+/**
+ * Added to the size of a paged value, so that one that shrinks until it fits into one record never counts as growing.
+ */
 const PAGED_BYTES_MIN = 64 * 1024;
 
 /** The head of a paged value, as a view into its version. Undefined for any other version, readable or not. */
@@ -203,13 +191,10 @@ export function openCrdtEntry(version: Uint8Array): { readonly head: VersionHead
 }
 
 /** Never fails: a version that cannot be read has no timestamp and no expiry, so that nothing drops it. */
-export const headOf = (version: Uint8Array): VersionHead => readableHead(version, 0);
+export const headOf = (version: Uint8Array): VersionHead => headWithReceipts(version, 0);
 
-/** The head with at most `max` receipts. Never fails, like {@link headOf}. */
-export const headWithReceipts = (version: Uint8Array, max = Number.POSITIVE_INFINITY): HeadWithReceipts =>
-  readableHead(version, max);
-
-function readableHead(version: Uint8Array, receiptsMax: number): HeadWithReceipts {
+/** The head with at most `receiptsMax` receipts. Never fails, like {@link headOf}. */
+export function headWithReceipts(version: Uint8Array, receiptsMax = Number.POSITIVE_INFINITY): HeadWithReceipts {
   try {
     return readHead(new ByteReader(version), receiptsMax);
   } catch (error) {

@@ -133,10 +133,11 @@ class ExpiredKeys {
 
   /** Undefined if the expiry index does not show all of them. Errors: storage-failed. */
   countIn(partition: Partition): number | undefined {
-    const { replicas } = this.deps;
+    const { replicas, peerClocks } = this.deps;
     const replica = replicas.of(partition);
     // The scan after a start completes the index.
-    if (!replica.scan.isDone || replicas.expiryIndex.hasPostponedValues(partition, replicas.nowMs)) return undefined;
+    if (!replica.scan.isDone || replicas.expiryIndex.hasPostponedValues(partition, peerClocks.nowMs()))
+      return undefined;
     this.due ??= this.dueKeys();
     if (this.due === 'too many') return undefined;
     let count = 0;
@@ -149,10 +150,10 @@ class ExpiredKeys {
   }
 
   private dueKeys(): Map<Partition, Set<ObjectKey>> | 'too many' {
-    const { replicas } = this.deps;
+    const { replicas, peerClocks } = this.deps;
     const due = new Map<Partition, Set<ObjectKey>>();
     let entries = 0;
-    for (const { partition, key } of replicas.expiryIndex.dueBy(replicas.nowMs)) {
+    for (const { partition, key } of replicas.expiryIndex.dueBy(peerClocks.nowMs())) {
       if (++entries > DUE_MAX) return 'too many';
       if (bucketOf(key) === this.bucket) due.set(partition, (due.get(partition) ?? new Set<ObjectKey>()).add(key));
     }

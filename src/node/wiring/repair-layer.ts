@@ -62,7 +62,7 @@ export function createRepairLayer(
     lwwUntil: lwwUntilOf,
     hasTouches: (key) => membership.view?.state.buckets.get(bucketOf(key))?.touchedSince !== undefined,
     confirmView: (done) => void common.confirmView().then(done),
-    receiptLimits: new ReceiptLimits({ ...common, replicas, objectBytes: config.limits.objectBytes }),
+    receiptLimits: new ReceiptLimits({ ...common, nowMs, replicas, objectBytes: config.limits.objectBytes }),
     nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
     onBlocked: hooks.onBlockedExpiry,

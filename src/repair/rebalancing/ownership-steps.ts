@@ -99,7 +99,7 @@ export class OwnershipSteps {
   ): Promise<boolean> {
     if (former.includes(number)) return this.hasDropped(view, partition, endMs);
     if (change === undefined || change.done.includes(number)) return false;
-    if (change.stage === 'switched') return this.deps.replicas.ownership.isFenced(partition, view.epoch);
+    if (change.stage === 'switched') return this.deps.replicas.ownership.rejectsEarlierStages(partition, view.epoch);
     return change.others.includes(number) && this.waitsFor(view, partition).length === 0;
   }
 
@@ -130,7 +130,7 @@ export class OwnershipSteps {
 
   private async hasDropped(view: MembershipView, partition: Partition, endMs: number): Promise<boolean> {
     const { replicas, store, clock, logger } = this.deps;
-    if (!replicas.ownership.isFenced(partition, view.epoch)) return false;
+    if (!replicas.ownership.rejectsEarlierStages(partition, view.epoch)) return false;
     const { causalClock } = replicas.of(partition);
     if (causalClock.length > 0) {
       const since = view.since(partition);

@@ -1,6 +1,6 @@
 import type { Store } from '../../contracts/ports.ts';
 import type { Container } from '../../core/causality/container.ts';
-import { difference, type Sibling } from '../../core/causality/sibling-list.ts';
+import { difference, NO_SIBLINGS, type Sibling } from '../../core/causality/sibling-list.ts';
 import {
   compareKeys,
   decodedObjectKey,
@@ -47,7 +47,7 @@ export class ExpiryIndex {
   /** A queue of its own: while a node is unreachable, tombstones pile up, and expired values must not wait for them. */
   readonly tombstoneCursor: IndexCursor = { prefix: KEPT, lastRecord: KEPT, nextMs: 0 };
 
-  /** Entries of the latest returned keys that are to be removed. */
+  /** The entries that {@link ExpiryIndex.remove} may delete: returned by the last `next`, and unchanged since. */
   private returned = new Set<string>();
 
   /** For each partition, the time by which all postponed entries of expired values are due again. */
@@ -136,7 +136,7 @@ export class ExpiryIndex {
     if (left.length > 0) this.store.applyMeta(left.map(({ record }) => ({ key: record, value: undefined })));
   }
 
-  /** A value may have expired before it arrives: clocks differ, and a TTL may be as short as 1 ms. */
+  /** Moves the cursors back for a new entry that they have passed: a value may have expired before it arrives. */
   private rewindTo(dueMs: number, prefix = DUE): void {
     const before = prefix + timeOf(dueMs);
     for (const cursor of prefix === DUE ? [this.dueCursor, this.retryCursor] : [this.tombstoneCursor]) {
@@ -153,7 +153,6 @@ function dueTimesOf(siblings: readonly Sibling[]): readonly number[] {
 }
 
 const NO_TIMES: readonly number[] = [];
-const NO_SIBLINGS: readonly Sibling[] = [];
 
 const NO_VALUE = new Uint8Array(0);
 

@@ -1,4 +1,3 @@
-import { StoreError } from '../../contracts/errors.ts';
 import type { Clock } from '../../contracts/ports.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
@@ -8,7 +7,7 @@ import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
 import type { PacedJob, Pacer } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import type { HintStore } from '../hints/hint-store.ts';
-import { rethrowIfBug } from '../partition/damaged-records.ts';
+import { rethrowIfBug, tryStore } from '../partition/damaged-records.ts';
 import type { DropConditions, Dropped, PartitionReplica } from '../partition/partition-replica.ts';
 import type { DueKey, ExpiryIndex } from './expiry-index.ts';
 import type { ReceiptLimits } from './receipt-limits.ts';
@@ -22,7 +21,7 @@ export interface ExpiryDeps {
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   /** Whether the key's bucket has touches (rule latest-touch-wins). */
   readonly hasTouches: (key: ObjectKey) => boolean;
-  /** Updates the view, from which those two come, by a read of the metadata that a majority confirms. */
+  /** Updates the bucket settings in the view, by a read of the metadata that a majority confirms. */
   readonly confirmView: (done: (isConfirmed: boolean) => void) => void;
   readonly receiptLimits: Pick<ReceiptLimits, 'enforce'>;
   readonly pacer: Pacer;
@@ -52,11 +51,11 @@ const KEYS_PER_MS = 13;
 /** A batch of this size takes 4 ms. */
 const BATCH_KEYS_MAX = 256;
 /**
- * Limits blocked keys to a tenth of the time. An expired linearizable value stays until Paxos has chosen its delete:
- * polling a large backlog would leave no time for that, nor for clients.
+ * Limits the work on keys that cannot be dropped yet to a tenth of the time. Polling a large backlog of them would
+ * leave no time for clients, nor for the work that they wait for.
  */
 const PAUSE_PER_WASTED_MS = 9;
-/** A batch also takes long if the process is paused during it. */
+/** Limits that pause, because a batch also seems slow if the process was paused during it. */
 const PAUSE_MS_MAX = 2000;
 /**
  * Exponential backoff: what cannot be dropped yet is retried after the shorter time, and then after half the time that
@@ -109,18 +108,9 @@ export class Expiry {
     const keys = Math.ceil((this.deps.clock.monotonicMs() - this.scheduledAtMs) * KEYS_PER_MS);
     this.job.beginStep();
     this.wastedMs = 0;
-    const nextMs = this.tryPoll(Math.min(BATCH_KEYS_MAX, keys)) ? NEXT_BATCH_MS : POLL_MS;
+    // If the disk cannot be read at the moment, the next poll tries again.
+    const nextMs = tryStore(() => this.poll(Math.min(BATCH_KEYS_MAX, keys))) ? NEXT_BATCH_MS : POLL_MS;
     this.schedulePoll(this.job.endStep(Math.max(nextMs, pauseFor(this.wastedMs))));
-  }
-
-  private tryPoll(keysMax: number): boolean {
-    try {
-      return this.poll(keysMax);
-    } catch (error) {
-      // The disk cannot be read at the moment.
-      if (!(error instanceof StoreError)) throw error;
-      return false;
-    }
   }
 
   /** Returns true if more than `keysMax` keys may be due. */
@@ -151,9 +141,9 @@ export class Expiry {
   private continueSweep(sweep: Sweep, keysMax: number): boolean {
     const { expiryIndex } = this;
     const first = expiryIndex.next(expiryIndex.dueCursor, sweep.untilMs, keysMax);
-    this.wastedMs += this.dropAll(first, sweep, true);
+    this.wastedMs += this.dropAll(first, sweep, 'first');
     const retries = expiryIndex.next(expiryIndex.retryCursor, sweep.untilMs - RETRY_MS_MIN, keysMax);
-    this.wastedMs += this.dropAll(retries, sweep, false);
+    this.wastedMs += this.dropAll(retries, sweep, 'retry');
     return this.pollTombstones(sweep, keysMax) || Math.max(first.length, retries.length) === keysMax;
   }
 
@@ -163,16 +153,16 @@ export class Expiry {
     const { expiryIndex } = this;
     if (clock.monotonicMs() < this.tombstonesPausedUntilMs) return true;
     const keys = expiryIndex.next(expiryIndex.tombstoneCursor, sweep.untilMs, keysMax);
-    const wastedMs = this.dropAll(keys, sweep, false);
+    const wastedMs = this.dropAll(keys, sweep, 'retry');
     this.tombstonesPausedUntilMs = clock.monotonicMs() + pauseFor(wastedMs);
     return keys.length === keysMax;
   }
 
   /**
-   * Returns the time spent on keys of which nothing could be dropped. `isFirstTry`: a blocked key that has only just
+   * Returns the time spent on keys of which nothing could be dropped. At first, a blocked key that has only just
    * become due keeps its entry, for `retryCursor`.
    */
-  private dropAll(keys: readonly DueKey[], sweep: Sweep, isFirstTry: boolean): number {
+  private dropAll(keys: readonly DueKey[], sweep: Sweep, attempt: 'first' | 'retry'): number {
     const { untilMs: nowMs } = sweep;
     const { clock } = this.deps;
     let wastedMs = 0;
@@ -184,7 +174,7 @@ export class Expiry {
       const { blockedSinceMs: sinceMs, hasValue } = this.drop(one, nowMs, this.conditionsOf(one, sweep));
       if (sinceMs === undefined) continue;
       const retryMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, (nowMs - sinceMs) / 2));
-      if (isFirstTry && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
+      if (attempt === 'first' && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
       else this.expiryIndex.postpone(one, Math.floor(nowMs + retryMs), hasValue);
       if (this.dropped === dropped) wastedMs += clock.monotonicMs() - begunMs;
     }
@@ -192,7 +182,10 @@ export class Expiry {
     return wastedMs;
   }
 
-  /** An unconfirmed view is taken to lack the worst. Expired values then leave tombstones until they are stable. */
+  /**
+   * Without a confirmed view, the bucket may use LWW or touches by now. Both are then assumed, so that expired values
+   * leave tombstones until they are stable.
+   */
   private conditionsOf({ partition, key }: DueKey, { isConfirmed }: Sweep): Conditions {
     const { lwwUntil, hasTouches, isStable } = this.deps;
     return {

@@ -16,7 +16,8 @@ import type { Replicas } from '../replicas.ts';
 
 export interface ReceiptLimitsDeps {
   readonly self: NodeId;
-  readonly replicas: Pick<Replicas, 'of' | 'nowMs'>;
+  readonly replicas: Pick<Replicas, 'of'>;
+  readonly nowMs: () => number;
   readonly currentView: () => MembershipView | undefined;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Logger;
@@ -27,7 +28,7 @@ export interface ReceiptLimitsDeps {
 /** Shares of `objectBytes`: for the receipts of duplicates, and for a whole key whose receipts wait for a node. */
 const DUPLICATES_SHARE = 1 / 64;
 const OUTAGE_SHARE = 1 / 4;
-/** Above this share, a key keeps the receipts around the first loss only. */
+/** Above this share, a key keeps only the receipts from the beginning of the outage. */
 const NEARLY_FULL_SHARE = 3 / 4;
 /** Nodes of earlier protocol versions append to pages that have expired, which would bring a folded page back. */
 const FIRST_WITH_FOLDS = 18;
@@ -103,7 +104,7 @@ export class ReceiptLimits {
 
   /** In ms since 1970. */
   private lastSyncsMs({ sync }: PartitionReplica): readonly number[] {
-    const offsetMs = this.deps.replicas.nowMs - this.deps.clock.monotonicMs();
+    const offsetMs = this.deps.nowMs() - this.deps.clock.monotonicMs();
     return [...sync.peers.values()].flatMap(({ completedSync: last }) => (last ? last.startedMs + offsetMs : []));
   }
 

@@ -70,7 +70,6 @@ describe('a fallback', () => {
     expect(hints.totals()).toMatchObject([{ target: 1, count: 1 }]);
     const own = { partition: partition(1) };
     expect(() => fallback.storeHint(hintFor(2, own))).toThrow(rejected('conflict'));
-    expect(() => fallback.check({ ...address, ...own })).toThrow(rejected('conflict'));
     expect(() => fallback.storeHint(hintFor(3))).toThrow(rejected('conflict'));
     expect(() => fallback.storeHint(hintFor(1, { epoch: epoch(0) }))).toThrow(rejected('conflict'));
     expect(hints.count).toBe(1);

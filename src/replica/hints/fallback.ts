@@ -1,6 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { MetaChange, Sequence, Store } from '../../contracts/ports.ts';
-import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER, fill, merge } from '../../core/causality/container.ts';
 import { type Actor, type Dot, readDot, writeDot } from '../../core/causality/dot.ts';
 import { dotSetOf, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
@@ -8,6 +8,7 @@ import { hintedWrites } from '../../core/causality/hinted-writes.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
 import { statsOf } from '../../core/kinds/sibling-stats.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
+import { tryStore } from '../partition/damaged-records.ts';
 import { type LocalWrite, type Replicas, repeatedWrite } from '../replicas.ts';
 import type { MayContinue, WriteToStore } from '../writes/client-write.ts';
 import type { NewVersions } from '../writes/new-versions.ts';
@@ -40,19 +41,14 @@ export class Fallback {
 
   constructor(private readonly deps: FallbackDeps) {}
 
-  /** Errors: conflict (this node has no view yet, the sender's is outdated, or this node is an owner). */
-  check(address: KeyAddress): void {
-    this.deps.replicas.ownership.check(address, 'fallback');
-  }
-
   /**
    * Stores a write as a hint for its unreachable owner. The returned sequence must be durable before this is
-   * acknowledged. Errors: as for {@link Fallback.check}, overloaded (no space), disk-full.
+   * acknowledged. Errors: conflict (the views of the owners differ), overloaded (no space), disk-full.
    */
   storeHint(request: HintRequest): Sequence {
-    this.check(request);
     const { target, container, dots } = request;
     const { ownership, capacity } = this.deps.replicas;
+    ownership.check(request, 'fallback');
     ownership.checkOwner(request, target);
     capacity.checkDisk(EMPTY_CONTAINER, container);
     return this.addHint(target, request, container, dots);
@@ -81,7 +77,8 @@ export class Fallback {
     const dot = this.nextDot(partition, actor);
     const series = this.series.get(key);
     const isLatest = series !== undefined && !replicas.of(partition).ownDots.hasOperatedSince(series.last);
-    // Otherwise the hint with the latest state of the sums was delivered, and the remaining ones have an earlier one.
+    // If the hints lack the last operation, it was delivered. The remaining hints then have outdated sums, which must
+    // not be continued.
     const continuesSeries = isLatest && hint !== undefined && hasDot(hint.dots, series.last);
     const firstCounter = continuesSeries ? series.firstCounter : dot.counter;
     const mayContinue: MayContinue = (_, next, sum) => sum.actor === next.actor && sum.counter >= firstCounter;
@@ -94,36 +91,21 @@ export class Fallback {
     const sequence = versions.reserveTimestamps(this.addHint(target, write, filled, dots, [counter]));
     replicas.of(partition).ownDots.noteOutsideClock(last);
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
-    return {
-      dot,
-      dots: visibleDots,
-      sentDots: visibleDots,
-      sums,
-      filled,
-      delta: undefined,
-      covered,
-      timestamp,
-      sequence,
-    };
+    const sentDots = visibleDots;
+    return { dot, dots: visibleDots, sentDots, sums, filled, delta: undefined, covered, timestamp, sequence };
   }
 
   /** Call it with every change of a hint, so that the expiry index keeps no entries of delivered values for years. */
   hintChanged: HintChanged = ({ target, partition, key }, before, after) => {
     const { hints, replicas } = this.deps;
     if (![before, after].some(({ siblings }) => statsOf(siblings).collectable.length > 0)) return;
-    try {
+    // A failure is harmless: it only leaves a missing or stale entry.
+    tryStore(() => {
       const others = hints.hintsOf(key, target).map(({ container }) => container);
       const containers = [replicas.of(partition).container(key), ...others];
-      replicas.expiryIndex.changed(
-        partition,
-        key,
-        unionOfSiblings([...containers, before]),
-        unionOfSiblings([...containers, after]),
-      );
-    } catch (error) {
-      // A missing or stale entry is harmless.
-      if (!(error instanceof StoreError)) throw error;
-    }
+      const allWith = (hint: Container): Container => unionOfSiblings([...containers, hint]);
+      replicas.expiryIndex.changed(partition, key, allWith(before), allWith(after));
+    });
   };
 
   private remember(key: ObjectKey, series: OperationSeries): void {
@@ -143,13 +125,8 @@ export class Fallback {
 
   /** The last dot that a previous incarnation gave as a fallback. Damage is harmless: that was another actor. */
   private storedCounter(partition: Partition): Dot | undefined {
-    try {
-      const record = this.deps.store.meta(counterKey(partition));
-      return record === undefined ? undefined : decodeCounter(record);
-    } catch (error) {
-      if (error instanceof StoreError || error instanceof DecodeError) return undefined;
-      throw error;
-    }
+    const record = tryStore(() => this.deps.store.meta(counterKey(partition)));
+    return record && tryDecode(() => decodeCounter(record));
   }
 
   /** Errors: overloaded if there is no space. */

@@ -11,11 +11,45 @@ import { ACK, readReplicateRequest, writeReplicateRequest } from '../messages/re
 import type { HintRequest } from '../writes/replicated-write.ts';
 import type { Fallback, FallbackDeps } from './fallback.ts';
 
+/** Makes a fallback keep a write for an unreachable owner. Request and reply extend those of `REPLICATE`. */
 export const KEEP_HINT = defineMethod('hint', 16, { batchId: 9, hasEpoch: true });
+/** Asks a fallback for what its hints hold of a key. The request is that of `READ_KEY`. */
 export const READ_HINT = defineMethod('readHint', 17, { hasEpoch: true });
 
+export interface HintHandlerDeps extends FallbackDeps {
+  readonly fallback: Fallback;
+  readonly admit: Admit;
+}
+
+export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDeps): RequestHandler {
+  return (body, request) => {
+    const hint = readHintRequest(body);
+    admit('hint', hint);
+    const sequence = fallback.storeHint(hint);
+    const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
+    return request.replyAfter(flush, ACK);
+  };
+}
+
+/**
+ * Returns what the hints hold of a key, once that is durable. An empty reply does not mean that the key is absent. A
+ * node that has just started rejects the read: its hints may be from an outdated folder (rule agreed-retirement).
+ */
+export function readHintHandler({ hints, store, admit, replicas }: HintHandlerDeps): RequestHandler {
+  const out = new ByteWriter();
+  return async (body, request) => {
+    const address = readReadRequest(body);
+    admit('readHint', address);
+    const hint = hints.mergedHint(address.key);
+    if (hint !== undefined && hint.sequence !== 0)
+      await store.durable(hint.sequence, replicas.ownership.durability(address.epoch));
+    writeHintReply(out.reset(), hint);
+    request.reply(out.view());
+  };
+}
+
 export function writeHintRequest(out: ByteWriter, request: HintRequest): void {
-  // The epoch comes first in every message about a partition.
+  // The epoch is sent twice, because the receiver reads it from the start of a message, before any handler runs.
   writeReplicateRequest(out.varint(request.epoch).varint(request.target), request);
 }
 
@@ -35,36 +69,4 @@ export function readHintReply(source: ByteReader): HintedWrites | undefined {
   const hint = readHinted(source);
   source.end();
   return hint;
-}
-
-export interface HintHandlerDeps extends FallbackDeps {
-  readonly fallback: Fallback;
-  readonly admit: Admit;
-}
-
-export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDeps): RequestHandler {
-  return (body, request) => {
-    const hint = readHintRequest(body);
-    admit('hint', hint);
-    const sequence = fallback.storeHint(hint);
-    const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
-    return request.replyAfter(flush, ACK);
-  };
-}
-
-/**
- * Returns what the hints hold of a key, once that is durable. An empty reply proves nothing. It waits like other reads,
- * because the hints of an outdated data folder must be checked first (rule agreed-retirement).
- */
-export function readHintHandler({ hints, store, admit, replicas }: HintHandlerDeps): RequestHandler {
-  const out = new ByteWriter();
-  return async (body, request) => {
-    const address = readReadRequest(body);
-    admit('readHint', address);
-    const hint = hints.mergedHint(address.key);
-    if (hint !== undefined && hint.sequence !== 0)
-      await store.durable(hint.sequence, replicas.ownership.durability(address.epoch));
-    writeHintReply(out.reset(), hint);
-    request.reply(out.view());
-  };
 }

@@ -156,7 +156,10 @@ export class HintStore {
     return sequence;
   }
 
-  /** The hint must have been read in this tick. Its dots and context stay, so the owner learns what is gone. */
+  /**
+   * Replaces the siblings of a hint after some have expired. Its dots and context stay, so the owner learns what is
+   * gone. The hint must have been read in this tick, or a change since then would be overwritten.
+   */
   reduce({ target, key, dots, container, partition, createdMs, kind }: StoredHint, siblings: readonly Sibling[]): void {
     if (this.isClosed) return;
     const header = { partition, createdMs, kind };

@@ -31,7 +31,9 @@ const PURPOSES = ['put', 'delete', 'operate', 'remove field'] as const;
 
 export interface SummaryRequest extends KeyAddress {
   readonly purpose: (typeof PURPOSES)[number];
-  /** The name in the write's receipt. */
+  /**
+   * The write's `Idempotency-Key`, or the name that it was given instead. The summary says whether it has a receipt.
+   */
   readonly name: string | undefined;
   /** Asks a fallback for what its hints hold. */
   readonly ofHints: boolean;
@@ -49,8 +51,8 @@ export interface KeySummariesDeps {
 }
 
 /**
- * Serves the read before a write (rule read-before-write). It waits for no flush: a dot that a crash takes back names
- * nothing.
+ * Serves the read before a write (rule read-before-write). Unlike other reads, it waits for no flush: if a crash loses
+ * a write that the summary has covered, its dot is never used again, so covering it removes nothing.
  */
 export class KeySummaries {
   constructor(private readonly deps: KeySummariesDeps) {}
@@ -65,12 +67,15 @@ export class KeySummaries {
     admit(ofHints ? 'readHint' : 'read', request);
     if (ofHints) return this.summarize(request, hints.mergedHint(key)?.container ?? EMPTY_CONTAINER, false);
     const replica = replicas.of(partition);
-    // A folder that is yet to be examined may be an older copy.
+    // Until the data folder has been examined after a start, it may be an older copy that lacks writes.
     const isPartial = permissions.isCatchingUp(partition) || !permissions.mayRead;
     return this.summarize(request, fill(replica.container(key), replica.causalClock), isPartial);
   }
 
-  /** A timestamp for a write to the key. Under LWW, a node whose clock is ahead leaves the time to others. */
+  /**
+   * A timestamp for a write to the key. Under LWW, a node whose clock is ahead proposes the lowest possible one, so
+   * that the other summaries decide. Its own time would let the write win over later ones.
+   */
   timestampAfter(key: ObjectKey, latest: Timestamp): Timestamp {
     const { hlc, peerClocks, lwwUntilOf } = this.deps;
     return peerClocks.isAhead && lwwUntilOf(key) === LWW_FOREVER ? ((latest + 1) as Timestamp) : hlc.next(latest);
@@ -81,7 +86,8 @@ export class KeySummaries {
     const isOperation = purpose !== 'put' && purpose !== 'delete';
     const values = valuesIn(siblings);
     const needsSums = values !== siblings && (purpose === 'delete' || purpose === 'remove field');
-    // Decoding every entry of a large set would cost more than the operation. This node's clock has seen them.
+    // Decoding every entry of a large set would cost more than the operation. The hybrid clock is past their timestamps
+    // anyway.
     const latest = siblings.length > ENTRIES_READ_MAX ? NO_TIMESTAMP : lastTimestamp(siblings);
     return {
       context: replaceableBy(purpose, filled),

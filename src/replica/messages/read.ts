@@ -2,7 +2,7 @@ import type { Clock, Store } from '../../contracts/ports.ts';
 import { type ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { type Container, decodeContainer, readContainer } from '../../core/causality/container.ts';
 import { compareDots, readDot, writeDot } from '../../core/causality/dot.ts';
-import { type DotSet, EMPTY_DOTS, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
+import { EMPTY_DOTS, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import { NO_VERSION } from '../../core/causality/partial-container.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { hasTouch } from '../../core/causality/touch.ts';
@@ -10,7 +10,7 @@ import type { Permissions } from '../../membership/permissions.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import type { Admit } from '../admission.ts';
-import type { Replicas } from '../replicas.ts';
+import type { ReadSnapshot, Replicas } from '../replicas.ts';
 import { type KeyAddress, readAddress, writeAddress } from './key-address.ts';
 
 /** Asks an owner for what it stores of a key. */
@@ -26,6 +26,63 @@ export const READ_MODES = ['values', 'dots only', 'even if catching up'] as cons
 
 interface ReadRequest extends KeyAddress {
   readonly mode: (typeof READ_MODES)[number];
+}
+
+export interface ReadHandlerDeps {
+  readonly replicas: Replicas;
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly admit: Admit;
+  readonly permissions: Permissions;
+  readonly fullReplyBytes?: number | undefined;
+}
+
+/** Containers up to this size are sent in full even to a dots-only read: a second request would cost more. */
+const FULL_REPLY_BYTES = 1024;
+
+/**
+ * Serves another node's read with this replica's clock and stored container, once both are durable (rule
+ * reply-after-flush).
+ */
+export function readHandler(deps: ReadHandlerDeps): RequestHandler {
+  const { replicas, store, clock, admit, permissions, fullReplyBytes = FULL_REPLY_BYTES } = deps;
+  const out = new ByteWriter();
+  return (body, request) => {
+    const address = readReadRequest(body);
+    const { partition, mode } = address;
+    const acceptsPartial = mode === 'even if catching up';
+    admit(acceptsPartial ? 'readPartial' : 'read', address);
+    const servesPartial = acceptsPartial && permissions.isCatchingUp(partition) && permissions.acceptsWrites(partition);
+    return servesPartial || permissions.isReadable(partition) ? respond() : respondWhenReadable();
+
+    async function respond(): Promise<void> {
+      const snapshot = replicas.read(address);
+      if (snapshot.sequence !== 0) await store.durable(snapshot.sequence, replicas.ownership.durability(address.epoch));
+      const { stored } = snapshot;
+      const large =
+        mode === 'dots only' && stored !== undefined && stored.length > fullReplyBytes
+          ? decodeContainer(stored)
+          : undefined;
+      // A touch changes a version without changing its dot, so the dot alone could hide a difference.
+      if (large?.siblings.every(({ version }) => !hasTouch(version))) writeDotsOnlyReply(out.reset(), snapshot, large);
+      else writeReadReply(out.reset(), snapshot, stored);
+      request.reply(out.view());
+    }
+
+    /** A node that has just started holds the read until it has checked its data folder, or the request times out. */
+    function respondWhenReadable(): Promise<void> {
+      return new Promise((resolve, reject) => {
+        const cancel = permissions.whenReadable(partition, () => {
+          timer.cancel();
+          respond().then(resolve, reject);
+        });
+        const timer = clock.after(request.deadlineMs - clock.monotonicMs(), () => {
+          cancel();
+          resolve();
+        });
+      });
+    }
+  };
 }
 
 export function writeReadRequest(out: ByteWriter, address: KeyAddress, mode: ReadRequest['mode']): void {
@@ -45,12 +102,7 @@ export function readReadRequest(source: ByteReader): ReadRequest {
 const DOTS_ONLY = 1;
 const DELETIONS = 4;
 
-/** What a replica returns in addition to a key's container. */
-export interface ReadMetadata {
-  readonly causalClock: DotSet;
-  /** The dots of late writes to the key that left no sibling; usually empty. */
-  readonly deletions: DotSet;
-}
+type ReadMetadata = Pick<ReadSnapshot, 'causalClock' | 'deletions'>;
 
 /** The replica's causal clock and the stored container, which together form the filled container. */
 export function writeReadReply(out: ByteWriter, metadata: ReadMetadata, stored: Uint8Array | undefined): void {
@@ -83,7 +135,7 @@ export function readReadReply(source: ByteReader): ReadReply {
   if ((flags & ~(DOTS_ONLY | DELETIONS)) !== 0) throw new DecodeError(`a read answer with the flags ${flags}`);
   const causalClock = readDotSet(source);
   const deletions = (flags & DELETIONS) === 0 ? EMPTY_DOTS : readDotSet(source);
-  if (flags >= DELETIONS && deletions.length === 0) throw new DecodeError('no deletions after all');
+  if ((flags & DELETIONS) !== 0 && deletions.length === 0) throw new DecodeError('no deletions after all');
   const isDotsOnly = (flags & DOTS_ONLY) !== 0;
   if (!isDotsOnly && source.remaining === 0) return { causalClock, deletions, stored: undefined };
   const stored = isDotsOnly ? readDotsOnly(source) : readContainer(source);
@@ -103,60 +155,4 @@ function readDotsOnly(source: ByteReader): Container {
     siblings.push({ dot, version: NO_VERSION });
   }
   return { siblings, context };
-}
-
-export interface ReadHandlerDeps {
-  readonly replicas: Replicas;
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly admit: Admit;
-  readonly permissions: Permissions;
-  readonly fullReplyBytes?: number | undefined;
-}
-
-/** Containers up to this size are sent in full even to a dots-only read: a second request would cost more. */
-const FULL_REPLY_BYTES = 1024;
-
-/**
- * Serves another node's read with this replica's clock and stored container, once both are durable (rule
- * reply-after-flush).
- */
-export function readHandler(deps: ReadHandlerDeps): RequestHandler {
-  const { replicas, store, clock, admit, permissions, fullReplyBytes = FULL_REPLY_BYTES } = deps;
-  const out = new ByteWriter();
-  return (body, request) => {
-    const address = readReadRequest(body);
-    const { partition, mode } = address;
-    const partial = mode === 'even if catching up';
-    admit(partial ? 'readPartial' : 'read', address);
-    const servesPartial = partial && permissions.isCatchingUp(partition) && permissions.acceptsWrites(partition);
-    return servesPartial || permissions.isReadable(partition) ? respond() : respondWhenReadable();
-
-    async function respond(): Promise<void> {
-      const snapshot = replicas.read(address);
-      if (snapshot.sequence !== 0) await store.durable(snapshot.sequence, replicas.ownership.durability(address.epoch));
-      const { stored } = snapshot;
-      const large =
-        mode === 'dots only' && stored !== undefined && stored.length > fullReplyBytes
-          ? decodeContainer(stored)
-          : undefined;
-      if (large?.siblings.every(({ version }) => !hasTouch(version))) writeDotsOnlyReply(out.reset(), snapshot, large);
-      else writeReadReply(out.reset(), snapshot, stored);
-      request.reply(out.view());
-    }
-
-    /** Times out with the request. */
-    function respondWhenReadable(): Promise<void> {
-      return new Promise((resolve, reject) => {
-        const cancel = permissions.whenReadable(partition, () => {
-          timer.cancel();
-          respond().then(resolve, reject);
-        });
-        const timer = clock.after(request.deadlineMs - clock.monotonicMs(), () => {
-          cancel();
-          resolve();
-        });
-      });
-    }
-  };
 }

@@ -1,4 +1,4 @@
-import { messageOf, StoreError } from '../../contracts/errors.ts';
+import { messageOf } from '../../contracts/errors.ts';
 import type { Store } from '../../contracts/ports.ts';
 import { type ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { readContainer, writeContainer } from '../../core/causality/container.ts';
@@ -10,6 +10,7 @@ import type { Calls } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import type { Admit } from '../admission.ts';
+import { rethrowIfBug } from '../partition/damaged-records.ts';
 import type { Replicas } from '../replicas.ts';
 import type { ReplicateRequest } from '../writes/replicated-write.ts';
 import { readAddress, writeAddress } from './key-address.ts';
@@ -18,47 +19,14 @@ import { rejectLegacyWrite } from './legacy-write.ts';
 /** Makes an owner merge a write: from its coordinator, a read repair or a hint. */
 export const REPLICATE = defineMethod('replicate', 5, { batchId: 7, hasEpoch: true, latencyOf: 'writes' });
 
-const HINT_DELIVERY = 1;
-const WRITE_BACK = 2;
-const LEGACY_BLIND = 4;
-const DELTA = 16;
-
-export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest): void {
-  writeAddress(out, request);
-  out.u8(
-    (request.isHintDelivery === true ? HINT_DELIVERY : 0) |
-      (request.writeBack === true ? WRITE_BACK : 0) |
-      (request.deltaClock === undefined ? 0 : DELTA),
-  );
-  if (request.deltaClock !== undefined) writeDotSet(out, request.deltaClock);
-  out.varint(request.dots.length);
-  for (const dot of request.dots) writeDot(out, dot);
-  writeContainer(out, request.container);
-}
-
-export function readReplicateRequest(source: ByteReader): ReplicateRequest {
-  const { epoch, partition, key } = readAddress(source);
-  const flags = source.u8();
-  if ((flags & LEGACY_BLIND) !== 0) rejectLegacyWrite();
-  if ((flags & ~(HINT_DELIVERY | WRITE_BACK | DELTA)) !== 0) throw new DecodeError('an unknown flag');
-  const deltaClock = (flags & DELTA) === 0 ? undefined : readDotSet(source);
-  const count = source.varint();
-  if (count > source.remaining) throw new DecodeError('more dots than bytes');
-  // Almost always one.
-  const dots: Dot[] = count === 0 ? [] : [readDot(source)];
-  for (let i = 1; i < count; i++) dots.push(readDot(source));
-  const container = readContainer(source);
-  source.end();
-  // No spread: it takes microseconds, and this runs for every write.
-  const [isHintDelivery, writeBack] = [(flags & HINT_DELIVERY) !== 0, (flags & WRITE_BACK) !== 0];
-  return { epoch, partition, key, dots, container, isHintDelivery, writeBack, deltaClock };
-}
-
 /** The reply to a replicate request once the write is durable. */
 export const ACK: Uint8Array = new Uint8Array(0);
 
-/** The reply to a delta if the owner lacks these writes. */
-export function lackingWritesReply(dots: DotSet): Uint8Array {
+/**
+ * The reply to a delta, if the owner lacks writes that its coordinator has. If one of them may be to the same key, the
+ * coordinator then sends the whole container.
+ */
+function lackingWritesReply(dots: DotSet): Uint8Array {
   const out = new ByteWriter();
   writeDotSet(out, dots);
   return out.view();
@@ -90,10 +58,8 @@ export function writeIngester({ replicas, store, admit }: IngestDeps): IngestWri
     if (sequence === 0) return undefined;
     // The sender then deletes its hint, so the write must be on disk, whatever the durability setting (rule
     // hint-until-durable).
-    return store.durable(
-      sequence,
-      write.isHintDelivery === true ? 'flush' : replicas.ownership.durability(write.epoch),
-    );
+    const durability = write.isHintDelivery ? 'flush' : replicas.ownership.durability(write.epoch);
+    return store.durable(sequence, durability);
   };
 }
 
@@ -102,20 +68,13 @@ export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causal
     try {
       const write = readReplicateRequest(body);
       const flush = ingest(write);
-      const reply =
-        write.deltaClock === undefined ? ACK : lackingReply(write.deltaClock, store.causalClock(write.partition));
-      return request.replyAfter(flush, reply);
+      const lacking = write.deltaClock && subtract(write.deltaClock, store.causalClock(write.partition));
+      return request.replyAfter(flush, lacking?.length ? lackingWritesReply(lacking) : ACK);
     } catch (error) {
       if (!(error instanceof MissingVersions)) throw error;
       request.reply(lackingWritesReply(error.dots));
     }
   };
-}
-
-/** Names the writes that this owner lacks. The coordinator knows whether one is to the same key. */
-function lackingReply(theirClock: DotSet, causalClock: DotSet): Uint8Array {
-  const dots = subtract(theirClock, causalClock);
-  return dots.length === 0 ? ACK : lackingWritesReply(dots);
 }
 
 export interface ReplicateDeps {
@@ -158,7 +117,44 @@ function replicateLocally(calls: Calls, ingest: IngestWrite, write: ReplicateReq
       (error: unknown) => done(messageOf(error)),
     );
   } catch (error) {
-    if (!(error instanceof StoreError || error instanceof DecodeError)) throw error;
+    rethrowIfBug(error);
     done(error.message);
   }
+}
+
+/** The flags of a request. */
+const HINT_DELIVERY = 1;
+const WRITE_BACK = 2;
+const LEGACY_BLIND = 4;
+const DELTA = 16;
+
+export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest): void {
+  writeAddress(out, request);
+  out.u8(
+    (request.isHintDelivery === true ? HINT_DELIVERY : 0) |
+      (request.writeBack === true ? WRITE_BACK : 0) |
+      (request.deltaClock === undefined ? 0 : DELTA),
+  );
+  if (request.deltaClock !== undefined) writeDotSet(out, request.deltaClock);
+  out.varint(request.dots.length);
+  for (const dot of request.dots) writeDot(out, dot);
+  writeContainer(out, request.container);
+}
+
+export function readReplicateRequest(source: ByteReader): ReplicateRequest {
+  const { epoch, partition, key } = readAddress(source);
+  const flags = source.u8();
+  if ((flags & LEGACY_BLIND) !== 0) rejectLegacyWrite();
+  if ((flags & ~(HINT_DELIVERY | WRITE_BACK | DELTA)) !== 0) throw new DecodeError('an unknown flag');
+  const deltaClock = (flags & DELTA) === 0 ? undefined : readDotSet(source);
+  const count = source.varint();
+  if (count > source.remaining) throw new DecodeError('more dots than bytes');
+  // Nearly all requests have one dot. An array literal allocates one slot, where `push` would reserve 17.
+  const dots: Dot[] = count === 0 ? [] : [readDot(source)];
+  for (let i = 1; i < count; i++) dots.push(readDot(source));
+  const container = readContainer(source);
+  source.end();
+  // No spread: it takes microseconds, and this runs for every write.
+  const [isHintDelivery, writeBack] = [(flags & HINT_DELIVERY) !== 0, (flags & WRITE_BACK) !== 0];
+  return { epoch, partition, key, dots, container, isHintDelivery, writeBack, deltaClock };
 }

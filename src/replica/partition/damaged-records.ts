@@ -49,7 +49,7 @@ export function tryRead<T>(read: () => T): T | StoreError {
   }
 }
 
-/** One finding. If the key is written again and damaged again, that is another one. */
+/** A key that was found unreadable. If it is written and then damaged again, that is a new finding. */
 export interface DamagedKey {
   readonly partition: Partition;
   readonly key: ObjectKey;
@@ -62,6 +62,7 @@ export interface DamagedKey {
 /** The maximum number of findings. More are found once these are repaired. */
 const KEYS_MAX = 10_000;
 
+/** The damage in all partitions of a node. */
 export class DamageTotals {
   count = 0;
   /** Owners that an operator has declared lost, so repair does not wait for them. Reset once nothing is damaged. */

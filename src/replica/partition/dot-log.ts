@@ -1,4 +1,3 @@
-import { StoreError } from '../../contracts/errors.ts';
 import type { MetaChange, Store } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type Actor, type Dot, readActor, writeActor } from '../../core/causality/dot.ts';
@@ -13,6 +12,7 @@ import {
   withoutFloors,
 } from '../../core/causality/dot-set.ts';
 import { decodedObjectKey, type ObjectKey, type Partition } from '../../core/ids.ts';
+import { tryStore } from './damaged-records.ts';
 
 /** The keys of one actor's writes, from the counter `first` on. Dots that were never seen have empty slots. */
 interface ActorKeys {
@@ -24,8 +24,8 @@ const SLOTS_MAX = 262_144;
 /** A dot that is further ahead drops the others: that costs less than the empty slots in between. */
 const GAP_MAX = 1024;
 /**
- * A busy key loses thousands of racing puts a second. An actor's later deletion travels with the effect of its earlier
- * ones, so readers are told only of those within this many dots of its latest.
+ * A busy key may delete thousands of racing puts a second, too many to report with each read. So only those within this
+ * many dots of an actor's latest are reported: a replica that gets the latest also gets the effect of the others.
  */
 const DELETIONS_WINDOW = 64;
 /** Above this many missing writes, their keys are not looked up: a full comparison may leave thousands. */
@@ -50,7 +50,7 @@ export class DotLogs {
     this.logs.delete(log);
   }
 
-  /** Writes that all owners have are kept for change feeds until then. */
+  /** Until then, even writes that all owners have stay in the logs, for readers that ask what has changed. */
   get isHalfFull(): boolean {
     return this.size > this.slotsMax / 2;
   }
@@ -62,8 +62,7 @@ export class DotLogs {
 
 /**
  * The keys of a partition's recent writes: the dot-key map of DottedDB. With it this owner can send another one the
- * writes that it lacks without scanning the partition, report deletions, which leave no sibling, to readers, and serve
- * change feeds.
+ * writes that it lacks without scanning the partition, and can tell readers of deletes, which leave no sibling.
  *
  * It is in memory and may forget any write at any time. Then the partition is compared in full. It never names a wrong
  * key. A node that is stopped stores it for the next start ({@link storeDotLogs}).
@@ -113,7 +112,7 @@ export class DotLog {
     return dotCount(named) > DOTS_LOOKED_UP_MAX || this.dotsOf(key, named).length > 0;
   }
 
-  /** The dots of writes to this key or to an unknown one. Hot path of concurrent writes: others allocate nothing. */
+  /** Those of the dots that are writes to this key, or whose key is forgotten. Hot path: others allocate nothing. */
   dotsOf(key: ObjectKey, among: DotSet): readonly Dot[] {
     const found: Dot[] = [];
     for (const { actor, runs } of among) {
@@ -193,7 +192,7 @@ const DELETION = 2;
 const recordOf = (partition: Partition): string => `dot-log/${partition}`;
 
 /**
- * Stores the dot logs, so that change feeds survive a restart of all nodes. Does nothing if the disk is full or failed.
+ * Stores the dot logs, so that the next start knows the recent writes. Does nothing if the disk is full or failed.
  *
  * A record may be older than the replica: a dot names one write for ever, so what the record says stays true. After a
  * crash, the last writes come from the write-ahead log.
@@ -207,22 +206,13 @@ export function storeDotLogs(
     return { key: recordOf(partition), value };
   });
   const bytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
-  if (changes.length === 0 || !store.hasSpaceFor(bytes)) return;
-  try {
-    store.applyMeta(changes);
-  } catch (error) {
-    if (!(error instanceof StoreError)) throw error;
-  }
+  if (changes.length > 0 && store.hasSpaceFor(bytes)) tryStore(() => store.applyMeta(changes));
 }
 
 /** Adds the writes of the stored record to the log, if it is readable. */
 export function restoreDotLog(store: Pick<Store, 'meta'>, partition: Partition, dotLog: DotLog): void {
-  try {
-    const record = store.meta(recordOf(partition));
-    if (record !== undefined) tryDecode(() => readLog(new ByteReader(record), dotLog));
-  } catch (error) {
-    if (!(error instanceof StoreError)) throw error;
-  }
+  const record = tryStore(() => store.meta(recordOf(partition)));
+  if (record !== undefined) tryDecode(() => readLog(new ByteReader(record), dotLog));
 }
 
 /** The latest writes that fit. For each actor `[actor][first counter][count]`, then per slot `[u8 kind][key]?`. */

@@ -3,19 +3,14 @@
  * but its siblings must not be lost. This file can go once data folders of 0.1.0 need not be opened.
  */
 
-import { StoreError } from '../../contracts/errors.ts';
 import type { Store } from '../../contracts/ports.ts';
-import { ByteReader, DecodeError } from '../../core/bytes.ts';
+import { ByteReader, tryDecode } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER, readContainer } from '../../core/causality/container.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
+import { tryStore } from './damaged-records.ts';
 
 /** Reads the container at the start of a damaged record. Empty if that is unreadable too. */
 export function salvageContainer(store: Pick<Store, 'read'>, partition: Partition, key: ObjectKey): Container {
-  try {
-    const bytes = store.read(partition, key);
-    return bytes === undefined ? EMPTY_CONTAINER : readContainer(new ByteReader(bytes));
-  } catch (error) {
-    if (error instanceof StoreError || error instanceof DecodeError) return EMPTY_CONTAINER;
-    throw error;
-  }
+  const bytes = tryStore(() => store.read(partition, key));
+  return (bytes && tryDecode(() => readContainer(new ByteReader(bytes)))) ?? EMPTY_CONTAINER;
 }

@@ -20,8 +20,14 @@ import { isTombstone } from '../../core/kinds/encoded-version.ts';
 import { type IsStable, LWW_FOREVER } from '../../core/kinds/kind.ts';
 import { tombstonesOfOrphans } from '../../core/kinds/orphaned-receipts.ts';
 import { deleteOfLosers } from '../../core/kinds/rank.ts';
-import { lacksValueOf, reducedUntil } from '../../core/kinds/reduced-container.ts';
-import { hasLosers, rankedValuesIn, reduce, withoutExpired } from '../../core/kinds/reduction.ts';
+import {
+  hasLosers,
+  lacksValueOf,
+  rankedValuesIn,
+  reduce,
+  reducedUntil,
+  withoutExpired,
+} from '../../core/kinds/reduction.ts';
 import { withSharedTouches } from '../../core/kinds/shared-touches.ts';
 import { valuesIn } from '../../core/kinds/sibling-stats.ts';
 import type { ExpiryIndex } from '../expiry/expiry-index.ts';

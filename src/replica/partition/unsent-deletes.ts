@@ -5,9 +5,9 @@ const DOTS_MAX = 256;
 const NO_DOTS: readonly Dot[] = [];
 
 /**
- * The dots with which an owner has deleted losers in one partition, until its next write to their key names them to the
- * other owners. Anti-entropy would bring them too, but until then a busy key would leave a gap in those owners' clocks
- * for each. So they may be forgotten at any time.
+ * The dots of the writes with which this owner has deleted the losers of races. They travel with its next write to the
+ * same key, because each is a gap in the other owners' clocks until then. Anti-entropy brings them too, so they may be
+ * forgotten at any time.
  */
 export class UnsentDeletes {
   private byKey: Map<ObjectKey, Dot[]> | undefined;

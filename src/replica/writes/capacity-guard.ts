@@ -18,7 +18,7 @@ export interface ObjectLimits {
   readonly objectBytes: number;
   /** For one value, plain or CRDT. */
   readonly valueBytes: number;
-  /** For a paged value. Default: as `valueBytes`. */
+  /** For a value that spans several records. Default: as `valueBytes`. */
   readonly collectionBytes?: number;
 }
 
@@ -43,7 +43,7 @@ export class CapacityGuard {
     return Math.min(this.limits.valueBytes, this.bucketLimitOf(key));
   }
 
-  /** The same for a paged value. */
+  /** The same for a value that spans several records. */
   collectionBytesOf(key: ObjectKey): number {
     return Math.min(this.limits.collectionBytes ?? this.limits.valueBytes, this.bucketLimitOf(key));
   }
@@ -82,7 +82,7 @@ export class CapacityGuard {
     const bytes = statsOf(after.siblings).bytes + SIBLING_BYTES * after.siblings.length;
     if ((!addsVersion && bytes <= SMALL_RECORD_BYTES) || this.store.hasSpaceFor(bytes)) return;
     const claim = reducingClaim(before.siblings, after.siblings);
-    // Deleting a counter leaves a record of its sums.
+    // A delete must succeed on a full disk, even that of a counter, which adds a record of the removed sums.
     if ((claim !== undefined || !addsVersion) && contentBytes(after.siblings) === 0) return;
     this.requireSpace(bytes, claim ?? growth);
   }
@@ -137,11 +137,11 @@ const SIBLING_BYTES = 6;
 /** Such a record shares a block with others, so rewriting it takes no more space than deleting it. */
 const SMALL_RECORD_BYTES = 1024;
 
-/** A head is the only sibling of its key. */
+/** The size that quotas count. A value that spans several records is the only sibling of its key. */
 const countedBytes = (siblings: Siblings): number =>
   statsOf(siblings).bytes + (siblings[0] === undefined ? 0 : pagedBytesOf(siblings[0].version));
 
-/** No client sees tombstones, so none could merge them. */
+/** The siblings that count towards the limit. Tombstones do not, since no client could see and merge them. */
 export const valueCount = (siblings: Siblings): number =>
   siblings.filter(({ version }) => !isTombstone(version)).length;
 

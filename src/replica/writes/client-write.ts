@@ -19,7 +19,7 @@ export interface ForwardedWrite extends KeyAddress {
   /** Undefined for a blind write. */
   readonly context: DotSet | undefined;
   readonly change: KeyChange;
-  /** The TTL from the time when the coordinator accepts the value, or an absolute expiry time: see `endMs`. */
+  /** The TTL from the time when the coordinator accepts the value, or an absolute expiry time: see `expiryTimeMs`. */
   readonly ttlMs?: number | undefined;
   readonly idempotencyKey?: string | undefined;
   /** Receipts of earlier writes, from the client's context. */
@@ -28,7 +28,10 @@ export interface ForwardedWrite extends KeyAddress {
   readonly sums?: readonly SumState[] | undefined;
 }
 
-/** A write as its coordinator stores it. The node that received it may have fixed its place among the key's writes. */
+/**
+ * A write as its coordinator stores it. The node that received it from the client may have chosen its context,
+ * timestamp and rank, so that all attempts are ordered alike.
+ */
 export interface WriteToStore extends ForwardedWrite {
   /** Default: a new one, later than all siblings. A CRDT operation also gets one if its entries are later than this. */
   readonly timestamp?: Timestamp | undefined;

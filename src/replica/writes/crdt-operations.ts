@@ -2,10 +2,16 @@ import { StoreError } from '../../contracts/errors.ts';
 import { type Container, dotsOf, replaceCovered } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot } from '../../core/causality/dot-set.ts';
-import { type Sibling, siblingsIn } from '../../core/causality/sibling-list.ts';
+import { type Sibling, type Siblings, siblingsIn } from '../../core/causality/sibling-list.ts';
 import { expiryTimeMs, type Timestamp } from '../../core/causality/timestamp.ts';
 import type { ObjectKey } from '../../core/ids.ts';
-import { applyOperation, type OperationDelta, OperationRejection } from '../../core/kinds/crdt/apply-operation.ts';
+import {
+  applyOperation,
+  type NewReceipt,
+  type OperationContext,
+  type OperationDelta,
+  OperationRejection,
+} from '../../core/kinds/crdt/apply-operation.ts';
 import {
   contextWithout,
   coverable,
@@ -65,7 +71,7 @@ export class CrdtOperations {
     dot: Dot,
     { container, causalClock, mayContinue }: KeyBefore,
   ): NewWrite {
-    const { key, ttlMs, context, idempotencyKey, sums: seen = NO_STATES } = write;
+    const { key, ttlMs, context, sums: seen = NO_STATES } = write;
     const { type } = operation;
     const { hlc, receiptMs } = this.deps;
     const nowMs = Math.floor(this.deps.nowMs());
@@ -84,22 +90,14 @@ export class CrdtOperations {
       sums: seen,
       expiresMs: ttlMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, ttlMs),
       continues: (earlier) => mayContinue(causalClock, dot, earlier),
-      receipt:
-        idempotencyKey === undefined
-          ? undefined
-          : {
-              fingerprint: this.fingerprint(idempotencyKey),
-              digest: this.digest(write),
-              expiresMs:
-                Math.ceil(expiryTimeMs(timestamp, nowMs, receiptMs) / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS,
-            },
+      receipt: this.newReceipt(write, expiryTimeMs(timestamp, nowMs, receiptMs)),
     });
     const dots = added.length === 0 ? [dot] : added.map((sibling) => sibling.dot);
     const replaced = siblingsIn(container.siblings, covered);
     const isCoverable = (one: Sibling): boolean => !outlivesValue(one) && !hasDot(unseen, one.dot);
     return {
       stored: replaceCovered(container, causalClock, covered, added),
-      // The client has not seen what was read for a blind operation.
+      // The context of a blind operation was read by a node. Its client has not seen it, so must not get it back.
       covered: context === undefined || write.isBlind ? coverable(covered, replaced) : context,
       dots,
       visibleDots: added.length === 0 ? dots : added.filter(isCoverable).map((sibling) => sibling.dot),
@@ -107,6 +105,12 @@ export class CrdtOperations {
       timestamp,
       delta: { siblings: added, context: addDots(covered, dots) },
     };
+  }
+
+  private newReceipt(write: ClientWrite, neededUntilMs: number): NewReceipt | undefined {
+    if (write.idempotencyKey === undefined) return undefined;
+    const expiresMs = Math.ceil(neededUntilMs / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS;
+    return { fingerprint: this.fingerprint(write.idempotencyKey), digest: this.digest(write), expiresMs };
   }
 
   /** Adds to a delete the counter sums that it removes: they may have grown at owners that have not seen it yet. */
@@ -123,11 +127,7 @@ export class CrdtOperations {
     const states = statesRemoved(entries, { causalClock, context, sums, continues }, () => true);
     if (states.length === 0) return deleted;
     const { entry, replaced } = removedSums(entries, states);
-    const head = {
-      timestamp: hlc.next(lastTimestamp(deleted.stored.siblings)),
-      expiresMs: undefined,
-      sinceMs: undefined,
-    };
+    const head = { timestamp: hlc.next(lastTimestamp(deleted.stored.siblings)) };
     const added = { dot: { ...dot, counter: dot.counter + 1 }, version: encodeEntry('counter', entry, head) };
     const stored = replaceCovered(deleted.stored, causalClock, dotSetOf(replaced), [added]);
     return { ...deleted, stored, dots: [dot, added.dot] };
@@ -144,10 +144,7 @@ export class CrdtOperations {
     return contextWithout(context ?? dotsOf(container), container.siblings, staying);
   }
 
-  receiptWith(
-    siblings: readonly Sibling[],
-    idempotencyKey: string,
-  ): { dots: readonly Dot[]; digest: number } | undefined {
+  receiptWith(siblings: Siblings, idempotencyKey: string): { dots: readonly Dot[]; digest: number } | undefined {
     const fingerprint = this.fingerprint(idempotencyKey);
     for (const { sibling, list } of receiptPagesIn(statsOf(siblings).bookkeeping)) {
       const [receipt] = list.with(fingerprint);
@@ -194,11 +191,7 @@ function withoutStates(states: readonly SumState[], others: readonly SumState[])
   return states.filter((state) => !known.has(state));
 }
 
-function applyOrReject(
-  siblings: readonly Sibling[],
-  operation: Operation,
-  ctx: Parameters<typeof applyOperation>[2],
-): OperationDelta {
+function applyOrReject(siblings: Siblings, operation: Operation, ctx: OperationContext): OperationDelta {
   try {
     return applyOperation(siblings, operation, ctx);
   } catch (error) {

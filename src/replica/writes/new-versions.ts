@@ -52,7 +52,8 @@ export class NewVersions {
     const timestamp = write.timestamp ?? this.deps.hlc.next(latest);
     const isOvertaken = write.timestamp !== undefined && timestamp <= latest;
     let seen = write.context ?? (isOvertaken ? earlierThan(timestamp, container) : undefined);
-    // A blind put may replace the writes that race it under any setting. So these need not wait for an LWW proof.
+    // A blind put may replace earlier writes that race it, whether or not the bucket still uses LWW. Covering them here
+    // removes them at once, where LWW would have to wait for an `LwwProof`.
     if (seen !== undefined && write.isBlind && change.kind === 'put' && this.deps.lwwUntil(write.key) === LWW_FOREVER)
       seen = union(seen, earlierThan(timestamp, container));
     const context = hasCrdtEntries(container.siblings) ? this.operations.coveredByValue(write, seen, container) : seen;
@@ -141,7 +142,7 @@ export class NewVersions {
 
   /** The hash for receipts, which must stay stable. It omits the TTL: a bucket's may change before a retry. */
   digest({ change, idempotencyKey = '' }: Pick<ClientWrite, 'change' | 'idempotencyKey'>): number {
-    // No other write has this name.
+    // The digest detects a client that reuses a name. A generated name is never reused, so it needs none.
     if (isForwardedName(idempotencyKey)) return 0;
     const { checksum32 } = this.deps;
     const out = this.scratch.reset();
@@ -154,6 +155,6 @@ export class NewVersions {
   }
 }
 
-/** What an LWW put without a context replaces. Later writes may have overtaken it. */
+/** What an LWW put without a context replaces: not all siblings, since later writes may have arrived before it. */
 const earlierThan = (timestamp: Timestamp, { siblings }: Container): DotSet =>
   dotsOf({ siblings: siblings.filter(({ version }) => headOf(version).timestamp < timestamp) });

@@ -22,7 +22,7 @@ interface Size {
 
 /**
  * Enforces the quotas of buckets, at the node that coordinates a write. It knows a bucket's bytes in its own partitions
- * at all times, and `QuotaPolls` fetches the rest. So no write waits for another node.
+ * at all times, and the rest is polled in the background. So no write waits for another node.
  *
  * A share of the quota for each partition would need no polls, but one large key would exhaust its share long before
  * the bucket is full.

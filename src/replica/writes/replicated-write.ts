@@ -3,6 +3,7 @@ import type { Dot } from '../../core/causality/dot.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { MemberNumber } from '../../core/ids.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
+
 /** Replicates a write to another owner: the coordinator's filled container, and the dots of the writes. */
 export interface ReplicateRequest extends KeyAddress {
   /** Hinted handoff. Only such a message may bring writes of previous incarnations (rule agreed-retirement). */

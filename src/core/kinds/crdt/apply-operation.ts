@@ -2,6 +2,7 @@ import type { Dot } from '../../causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
 import type { Timestamp } from '../../causality/timestamp.ts';
+import { groupedBy } from '../../lists.ts';
 import type { CrdtType } from '../version.ts';
 import {
   type CrdtEntry,
@@ -67,11 +68,8 @@ export function applyOperation(
   ctx: OperationContext,
 ): OperationDelta {
   const { entries, receipts } = decodeEntries(siblings);
-  const change = new DeltaBuilder(
-    type,
-    { entries: entries.filter((one) => one.type === type && isValueEntry(one)), receipts },
-    ctx,
-  );
+  const ofValue = entries.filter((one) => one.type === type && isValueEntry(one));
+  const change = new DeltaBuilder(type, { entries: ofValue, receipts }, ctx);
   for (const step of steps) change.applyStep(step);
   change.noteExpiry(steps.every(({ kind }) => kind === 'remove'));
   change.noteReceipts();
@@ -80,6 +78,7 @@ export function applyOperation(
   return { covered: dotSetOf(change.covered), added: change.added, sums, unseen: dotSetOf(change.unseen) };
 }
 
+/** Collects the entries that the steps of one operation replace and add. */
 class DeltaBuilder {
   readonly covered: Dot[] = [];
   readonly added: Sibling[] = [];
@@ -305,7 +304,7 @@ class FieldEntries {
   readonly entries: DecodedEntry[] = [];
   readonly gone = new Set<DecodedEntry>();
   private searches = 0;
-  private byMember: Map<string, DecodedEntry[]> | undefined;
+  private byMember: ReadonlyMap<string | undefined, DecodedEntry[]> | undefined;
   private kind: { readonly left: CrdtEntry['kind'] | undefined } | undefined;
 
   /** The entries that the operation has not covered. */
@@ -322,15 +321,7 @@ class FieldEntries {
   withMember(member: string): readonly DecodedEntry[] {
     if (this.searches++ < SEARCHES_MAX)
       return this.entries.filter(({ entry }) => entry.kind === 'member' && entry.member === member);
-    if (this.byMember === undefined) {
-      this.byMember = new Map();
-      for (const one of this.entries) {
-        if (one.entry.kind !== 'member') continue;
-        const same = this.byMember.get(one.entry.member);
-        if (same === undefined) this.byMember.set(one.entry.member, [one]);
-        else same.push(one);
-      }
-    }
+    this.byMember ??= groupedBy(this.entries, ({ entry }) => (entry.kind === 'member' ? entry.member : undefined));
     return this.byMember.get(member) ?? [];
   }
 }

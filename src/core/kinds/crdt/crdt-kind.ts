@@ -22,7 +22,7 @@ import {
   valuesOf,
 } from './entries.ts';
 
-/** No CRDT entry is the whole value, so LWW does not apply. */
+/** LWW does not apply to CRDTs: each entry is only a part of the value, so the latest cannot replace the others. */
 export const crdtKind: SiblingKind = {
   reduce: withoutRemoved,
   visible: (siblings, _lwwUntil, nowMs) => visibleEntries(siblings, nowMs),

@@ -1,3 +1,4 @@
+import { groupedBy } from '../../lists.ts';
 import type { CrdtType } from '../version.ts';
 import { type AppliedIncrement, totalOf } from './duplicate-increments.ts';
 import { type DecodedEntry, latestOf } from './entries.ts';
@@ -50,12 +51,7 @@ function renderFields(
   latest: DecodedEntry,
   duplicates: readonly AppliedIncrement[],
 ): Rendered {
-  const fields = new Map<string, DecodedEntry[]>();
-  for (const one of all) {
-    const ofField = fields.get(one.entry.field);
-    if (ofField === undefined) fields.set(one.entry.field, [one]);
-    else ofField.push(one);
-  }
+  const fields = groupedBy(all, ({ entry }) => entry.field);
   const values: string[] = [];
   const updates: string[] = [];
   for (const [field, entries] of [...fields].sort(([a], [b]) => (a < b ? -1 : 1))) {

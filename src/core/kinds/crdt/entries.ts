@@ -11,7 +11,7 @@
  * A sum that has grown since, or may have at an owner that has yet to hear of the removal, loses what its client had
  * seen of it: the removal keeps that for a while, as an entry of its own ({@link ./sum-states.ts}).
  *
- * Only its own actor continues a sum. Two that did would both hand on what it held, and it would count twice.
+ * Only its own actor continues a sum. If two actors did, both new sums would include its total, which would count twice.
  */
 import { type ByteReader, ByteWriter, DecodeError } from '../../bytes.ts';
 import type { Dot } from '../../causality/dot.ts';
@@ -19,7 +19,7 @@ import { addDots, type DotSet, dotSetOf, hasDot, readDotSet, without, writeDotSe
 import type { Sibling } from '../../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../../causality/timestamp.ts';
 import { isCollectable, isCrdtEntry, isReceiptPage, isRemoval } from '../encoded-version.ts';
-import { CRDT_TYPES, type CrdtTag, type CrdtType, encodeVersion, headOf, openCrdtEntry } from '../version.ts';
+import { CRDT_TYPES, type CrdtType, encodeVersion, headOf, openCrdtEntry } from '../version.ts';
 import { fieldHash, ReceiptList } from './receipt-list.ts';
 import { LatestStates, NO_STATES, readSumStates, type SumState, writeSumStates } from './sum-states.ts';
 
@@ -281,24 +281,25 @@ function kindOf(entry: CrdtEntry): (typeof KINDS)[number] {
   return entry.kind === 'sum' && entry.others.length > 0 ? 'sum of several' : entry.kind;
 }
 
-/** `sinceMs` is undefined if the value begins with this entry. */
-export function encodeEntry(
-  type: CrdtType,
-  entry: CrdtEntry,
-  {
-    timestamp,
-    expiresMs,
-    sinceMs,
-  }: Pick<DecodedEntry, 'timestamp' | 'expiresMs'> & { readonly sinceMs: number | undefined },
-): Uint8Array {
+interface EntryTimes {
+  readonly timestamp: Timestamp;
+  readonly expiresMs?: number | undefined;
+  /** Undefined if the value begins with this entry. */
+  readonly sinceMs?: number | undefined;
+}
+
+export function encodeEntry(crdtTag: CrdtType, entry: CrdtEntry, times: EntryTimes): Uint8Array {
+  const { timestamp, sinceMs = 0 } = times;
   const isTombstone = entry.kind === 'removal' || entry.kind === 'removed sums';
   const out = scratch
     .reset()
-    .varint(sinceMs ?? 0)
+    .varint(sinceMs)
     .u8(KINDS.indexOf(kindOf(entry)))
     .string(entry.field);
   writeRest(out, entry);
-  return entryVersion(type, out.view(), timestamp, isTombstone ? undefined : expiresMs, isTombstone);
+  const expiresMs = isTombstone ? undefined : times.expiresMs;
+  const value = out.view();
+  return encodeVersion({ timestamp, expiresMs, isTombstone, crdtTag, receipts: [], contentType: '', meta: [], value });
 }
 
 function writeRest(out: ByteWriter, entry: CrdtEntry): void {
@@ -322,17 +323,9 @@ function writeRest(out: ByteWriter, entry: CrdtEntry): void {
   }
 }
 
-export function receiptsVersion(list: Uint8Array, timestamp: Timestamp, expiresMs: number): Uint8Array {
-  return entryVersion('receipts', list, timestamp, expiresMs, false);
-}
-
-function entryVersion(
-  crdtTag: CrdtTag,
-  value: Uint8Array,
-  timestamp: Timestamp,
-  expiresMs: number | undefined,
-  isTombstone: boolean,
-): Uint8Array {
+export function receiptsVersion(value: Uint8Array, timestamp: Timestamp, expiresMs: number): Uint8Array {
+  const isTombstone = false;
+  const crdtTag = 'receipts';
   return encodeVersion({ timestamp, expiresMs, isTombstone, crdtTag, receipts: [], contentType: '', meta: [], value });
 }
 

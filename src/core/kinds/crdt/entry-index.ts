@@ -3,8 +3,16 @@
  *
  * Law: `applyOperation` makes the same change of what {@link affectedBy} finds as of the whole list.
  */
+
 import { compareDots } from '../../causality/dot.ts';
-import { type Difference, inOrder, LONG_LIST, type Sibling, type Siblings } from '../../causality/sibling-list.ts';
+import {
+  type Difference,
+  inOrder,
+  LONG_LIST,
+  NO_SIBLINGS,
+  type Sibling,
+  type Siblings,
+} from '../../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../causality/timestamp.ts';
 import { type CrdtType, headOf } from '../version.ts';
 import {
@@ -47,6 +55,7 @@ export function affectedBy(
   return index.affectedBy(siblings, operation, nowMs, setsExpiry);
 }
 
+/** Hands the index of a list on to the list that replaces it. */
 export function moveIndex(before: Siblings, after: Siblings, changed: Difference): void {
   const index = before === after || before.length < LONG_LIST ? undefined : indexes.get(before);
   if (index === undefined) return;
@@ -58,11 +67,11 @@ export function moveIndex(before: Siblings, after: Siblings, changed: Difference
 
 class EntryIndex {
   private readonly byName = new Map<string, readonly Sibling[]>();
-  /** By field. */
+  /** The number of set members in each field. */
   private readonly members = new Map<string, number>();
   /** Receipts, removals and entries that say when the value expires. They matter to every operation. */
   private readonly alwaysAffected = new Set<Sibling>();
-  /** That of the first entry. */
+  /** The type of the first entry. `foreignCount` counts the siblings of other types. */
   private type: CrdtType | undefined;
   private foreignCount = 0;
   private expiring = 0;
@@ -115,10 +124,8 @@ class EntryIndex {
 
   private count(sibling: Sibling, by: 1 | -1): void {
     const [decoded] = decodeEntries([sibling]).entries;
-    this.lastTimestamp = Math.max(
-      this.lastTimestamp,
-      decoded?.timestamp ?? headOf(sibling.version).timestamp,
-    ) as Timestamp;
+    const { timestamp } = decoded ?? headOf(sibling.version);
+    if (timestamp > this.lastTimestamp) this.lastTimestamp = timestamp;
     if (decoded !== undefined && isValueEntry(decoded)) this.type ??= decoded.type;
     if (decoded !== undefined && isValueEntry(decoded) && decoded.type === this.type) {
       this.sinceMs ??= decoded.sinceMs;
@@ -151,8 +158,6 @@ class EntryIndex {
     }
   }
 }
-
-const NO_SIBLINGS: Siblings = [];
 
 const isFieldEntry = (decoded: DecodedEntry): boolean => isValueEntry(decoded) && decoded.entry.kind !== 'expiry';
 

@@ -43,7 +43,7 @@ export function foldDuplicates(
   if (first === undefined) return undefined;
   const states = decoded.entries.flatMap((sum) => stateWithout(sum, folded) ?? []);
   const { entry, replaced } = removedSums(decoded.entries, states);
-  const version = encodeEntry('counter', entry, { timestamp, expiresMs: undefined, sinceMs: FOLD_MARK });
+  const version = encodeEntry('counter', entry, { timestamp, sinceMs: FOLD_MARK });
   // Receipts of 0.5.0 do not say which of two fields with one hash they belong to. A fold could then break law 1.
   const after = [...siblings.filter((one) => !pages.has(one)), { dot: first.page.dot, version }];
   if (totalsOf(after).join() !== totalsOf(siblings).join()) return undefined;

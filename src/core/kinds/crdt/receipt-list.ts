@@ -32,6 +32,7 @@ const BYTES = 44;
 const LEGACY_BYTES = 36;
 /** The first byte of a page. */
 const FORMAT = 1;
+/** The offsets of the fields in a record, after the fingerprint. */
 const COUNTER = 8;
 const BY = 16;
 const DIGEST = 24;
@@ -112,10 +113,15 @@ export class ReceiptList {
     const end = at + receipts.length * this.recordBytes;
     const longer = Buffer.allocUnsafe(this.bytes.length + end - at);
     this.bytes.copy(longer, 0, 0, at);
-    for (const [i, receipt] of receipts.entries()) {
+    for (const [i, { fingerprint, counter, by, digest, field, dots, since }] of receipts.entries()) {
       const start = at + i * this.recordBytes;
-      write(longer, start, receipt);
-      longer.writeDoubleLE(receipt.since, start + SINCE);
+      longer.writeDoubleLE(fingerprint, start);
+      longer.writeDoubleLE(counter, start + COUNTER);
+      longer.writeDoubleLE(by, start + BY);
+      longer.writeUInt32LE(digest, start + DIGEST);
+      longer.writeUInt32LE(field, start + FIELD);
+      longer.writeUInt32LE(dots, start + DOTS);
+      longer.writeDoubleLE(since, start + SINCE);
     }
     this.bytes.copy(longer, end, at);
     return longer;
@@ -130,19 +136,6 @@ export class ReceiptList {
     }
     return low;
   }
-}
-
-function write(
-  bytes: Buffer,
-  start: number,
-  { fingerprint, counter, by, digest, field, dots }: OperationReceipt,
-): void {
-  bytes.writeDoubleLE(fingerprint, start);
-  bytes.writeDoubleLE(counter, start + COUNTER);
-  bytes.writeDoubleLE(by, start + BY);
-  bytes.writeUInt32LE(digest, start + DIGEST);
-  bytes.writeUInt32LE(field, start + FIELD);
-  bytes.writeUInt32LE(dots, start + DOTS);
 }
 
 /** Fingerprints in several lists. Hot path of counter reads: sorting 50,000 takes 7 ms, a map 26 ms. */

@@ -33,6 +33,7 @@ export interface SumState {
 
 export const NO_STATES: readonly SumState[] = [];
 
+/** The latest known state of each sum. */
 export class LatestStates {
   private readonly byName = new Map<string, SumState>();
 

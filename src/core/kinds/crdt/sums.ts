@@ -23,8 +23,8 @@ export function mayContinue(causalClock: DotSet, { actor, counter }: Dot, earlie
 }
 
 /**
- * How many earlier sums of an actor and its node are kept apart. Older ones are added to the new sum. Then a removal by
- * a client that had seen them before leaves them.
+ * How many earlier sums of an actor and its node are kept apart. Older ones are added to the new sum, so that entries
+ * stay small. The price: a removal whose client read them before that no longer finds them, and they stay.
  */
 const OTHERS_MAX = 8;
 
@@ -36,14 +36,15 @@ export function incrementedSum(
 ): SumEntry {
   const latest = mine.toSorted((a, b) => compareDots(lastDot(b), lastDot(a)));
   const own = latest[0]?.state;
-  // If one node only adds and another one only subtracts, their sums outgrow the total.
+  // A sum can overflow although the counter is small, if one node only adds and another only subtracts. Then a new one
+  // begins.
   const earlier = own?.actor === dot.actor && Number.isSafeInteger(own.total + by) ? own : undefined;
   let sum = (earlier?.total ?? 0) + by;
   const others: SumState[] = [];
   for (const one of latest) {
     if (one.state === undefined || one.state === earlier || isRemovedSum(one)) continue;
     const both = sumOf([one], field) + sum;
-    // A receipt says which sum of its actor has the increment.
+    // Receipts name the sum that has their increment, so that sum must stay apart while its actor has any.
     const hasReceipts = receipts.some(({ sibling }) => sibling.dot.actor === one.state?.actor);
     if (others.length < OTHERS_MAX || hasReceipts || !Number.isSafeInteger(both)) others.push(one.state);
     else sum = both;

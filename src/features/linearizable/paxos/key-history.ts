@@ -2,6 +2,7 @@ import { ByteReader, bufferOf } from '../../../core/bytes.ts';
 import { type Dot, sameDot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../../core/causality/timestamp.ts';
+import { type Receipt, readReceipt, readReceipts } from '../../../core/kinds/receipt.ts';
 import {
   afterReceipts,
   dotInReceipt,
@@ -9,8 +10,7 @@ import {
   receiptCountIn,
   roundOffset,
   timestampBefore,
-} from '../../../core/kinds/encoded-version.ts';
-import { type Receipt, readReceipt, readReceipts } from '../../../core/kinds/receipt.ts';
+} from '../../../core/kinds/receipt-offsets.ts';
 import { RECEIPTS_MS } from '../../../core/kinds/receipts.ts';
 import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import { RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';

@@ -2,18 +2,19 @@
  * A linearizable version has a receipt for each of its latest writes, so that a retry gets the original response. The
  * timestamp of a receipt is the write's fencing token.
  */
+
 import { ByteWriter } from '../../../core/bytes.ts';
 import { type Dot, sameDot } from '../../../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../../core/causality/dot-set.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import { type Receipt, type ReceiptBytes, writeReceipt } from '../../../core/kinds/receipt.ts';
 import {
   afterReceipts,
   firstReceiptIn,
   receiptCountIn,
   roundOffset,
   roundSizeIn,
-} from '../../../core/kinds/encoded-version.ts';
-import { type Receipt, type ReceiptBytes, writeReceipt } from '../../../core/kinds/receipt.ts';
+} from '../../../core/kinds/receipt-offsets.ts';
 import { type HeadWithReceipts, headWithReceipts } from '../../../core/kinds/version.ts';
 
 /** How many earlier writes a version remembers beside those of its own round. */

@@ -94,7 +94,7 @@ interface ComparedPartition extends PartitionDigest {
 function mayShareClock(replicas: Replicas, epoch: Epoch, partition: Partition): boolean {
   try {
     replicas.ownership.check({ epoch, partition }, 'holder');
-    return replicas.ownership.isFenced(partition, epoch);
+    return replicas.ownership.rejectsEarlierStages(partition, epoch);
   } catch (error) {
     if (error instanceof StoreError) return false;
     throw error;
