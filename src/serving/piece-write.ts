@@ -4,7 +4,7 @@ import type { Service } from './service.ts';
 
 export interface PieceWrite extends Omit<WriteRequest, 'change'> {
   readonly piece: Collection;
-  /** If not, the piece is added to the key's collection, which keeps its expiry unless there is a `ttlMs`. */
+  /** If false, the piece is added to the key's collection, which keeps its expiry unless there is a `ttlMs`. */
   readonly replaces: boolean;
 }
 

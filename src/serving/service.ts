@@ -38,6 +38,7 @@ export interface ServiceLimits {
   readonly idleMs: number;
 }
 
+/** A server that shares the HTTP port. It takes over the connections whose first bytes it recognises. */
 export interface OtherProtocol {
   matches(first: Uint8Array): boolean;
   take(socket: Socket, first: Buffer): void;

@@ -136,10 +136,10 @@ export class WaitQueue implements Queue {
   private async serveFirst(): Promise<void> {
     const { known } = this;
     this.known = undefined;
-    let [found, batch] = [known, this.offer(known, true)];
+    let [found, batch] = [known, this.offer(known, { mayBeStale: true })];
     if (batch.size === 0) {
       found = await this.read();
-      batch = this.offer(found, false);
+      batch = this.offer(found, { mayBeStale: false });
     }
     const [first] = batch.values();
     if (first === undefined) {
@@ -205,7 +205,7 @@ export class WaitQueue implements Queue {
     );
   }
 
-  /** No batch takes more items. */
+  /** An upper bound for the items that the next batch takes, and so for how much of a paged value is read. */
   private get wantedMax(): number {
     let [sum, largest] = [0, 0];
     for (const pop of this.waiting.values()) {
@@ -219,12 +219,12 @@ export class WaitQueue implements Queue {
    * Selects clients that take from the same end, with the number of items that each would get if no other node took
    * any. With `mayBeStale`, errors that result from `found` are ignored.
    */
-  private offer(found: Entry | undefined, mayBeStale: boolean): Batch {
+  private offer(found: Entry | undefined, { mayBeStale }: { readonly mayBeStale: boolean }): Batch {
     const batch = new Map<Waiter, Offer>();
     let end: End | undefined;
     let entry = found;
     for (const [waiter, pop] of this.waiting) {
-      if (entry === undefined && (mayBeStale || !waiter.wantsReports)) continue;
+      if (entry === undefined && (mayBeStale || !waiter.needsEmptyOffers)) continue;
       const own = endOf(pop);
       if (batch.size === BATCH_MAX || (batch.size > 0 && (own === undefined || own !== end))) {
         this.isStale = true;
@@ -318,7 +318,7 @@ export class WaitQueue implements Queue {
     this.deps.service.options.clock.after(RETRY_MS, () => this.changed());
     const isTransient = failure.code === 'TRYAGAIN' || failure.code === 'LOADING';
     for (const waiter of this.waiting.keys())
-      if (isTransient ? waiter.isTimedOut : waiter.wantsReports) waiter.end(failure);
+      if (isTransient ? waiter.isTimedOut : waiter.needsEmptyOffers) waiter.end(failure);
   }
 
   private failureOf(error: unknown, isWrite: boolean): Failure {

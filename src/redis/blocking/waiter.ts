@@ -44,7 +44,8 @@ export class Waiter {
     });
   }
 
-  get wantsReports(): boolean {
+  /** Whether it must also hear that a key has no item: to choose among its keys at first, or to end at its timeout. */
+  get needsEmptyOffers(): boolean {
     return this.first !== undefined || this.chosen !== undefined || this.isTimedOut;
   }
 

@@ -9,6 +9,7 @@ const KEYS_MAX = 1000;
 /** Maximum number of keys on which this node's clients block, counted per client. */
 const WAITS_MAX = 20_000;
 
+/** This node's blocked clients, in one queue for each key. */
 export class WaitingClients {
   private readonly queues = new Map<string, WaitQueue>();
   private readonly deps: WaitQueueDeps;

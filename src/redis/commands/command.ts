@@ -40,6 +40,7 @@ export const seedAt = (seed: number, index: number): number => (seed + index * G
  * MissingPages.
  */
 export type Outcome = readonly [reply: Reply, after: Entry | undefined, isChanged?: boolean];
+export const COUNTS_AS_CHANGE = true;
 
 export type Apply = (before: Entry | undefined, call: Call) => Outcome;
 

@@ -34,10 +34,10 @@ export const EXPIRY_COMMANDS: KeyCommands = {
     if (before === undefined || before.expiresMs === NEVER) return [0, before];
     return [1, { ...before, expiresMs: NEVER }];
   }),
-  TTL: read(0, 0, ttlReply(1000, true)),
-  PTTL: read(0, 0, ttlReply(1, true)),
-  EXPIRETIME: read(0, 0, ttlReply(1000, false)),
-  PEXPIRETIME: read(0, 0, ttlReply(1, false)),
+  TTL: read(0, 0, ttlReply(1000, 'relative')),
+  PTTL: read(0, 0, ttlReply(1, 'relative')),
+  EXPIRETIME: read(0, 0, ttlReply(1000, 'absolute')),
+  PEXPIRETIME: read(0, 0, ttlReply(1, 'absolute')),
 };
 
 function expire(unit: TimeUnit, command: string): Apply {
@@ -68,11 +68,11 @@ export function conditionOf(options: readonly string[]): (current: number, next:
 }
 
 /** -2 if there is no key, and -1 if it does not expire. A visible key has time left, whatever the clock skew. */
-function ttlReply(unitMs: number, isFromNow: boolean): (before: Entry | undefined, call: Call) => Reply {
+function ttlReply(unitMs: number, time: 'relative' | 'absolute'): (before: Entry | undefined, call: Call) => Reply {
   return (before, { nowMs }) => {
     if (before === undefined) return -2;
     const { expiresMs = NEVER } = before;
     if (expiresMs === NEVER) return -1;
-    return isFromNow ? Math.max(1, Math.round((expiresMs - nowMs) / unitMs)) : Math.round(expiresMs / unitMs);
+    return time === 'relative' ? Math.max(1, Math.round((expiresMs - nowMs) / unitMs)) : Math.round(expiresMs / unitMs);
   };
 }

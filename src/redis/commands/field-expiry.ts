@@ -27,10 +27,10 @@ export const FIELD_EXPIRY_COMMANDS: KeyCommands = {
     const after = withFields(before, fieldsOf(before), expiriesWithout(before, namesIn(args)));
     return [replies, replies.includes(1) ? after : before];
   }),
-  HTTL: ttlCommand(1000, true),
-  HPTTL: ttlCommand(1, true),
-  HEXPIRETIME: ttlCommand(1000, false),
-  HPEXPIRETIME: ttlCommand(1, false),
+  HTTL: ttlCommand(1000, 'relative'),
+  HPTTL: ttlCommand(1, 'relative'),
+  HEXPIRETIME: ttlCommand(1000, 'absolute'),
+  HPEXPIRETIME: ttlCommand(1, 'absolute'),
   HGETDEL: write(3, ANY_NUMBER, (before, call) => {
     const names = namesIn(call.args);
     const values = valuesOf(before, names);
@@ -63,9 +63,9 @@ function states(before: Entry | undefined, args: readonly string[], show: (expir
   });
 }
 
-function ttlCommand(unitMs: number, isFromNow: boolean): KeyCommand {
+function ttlCommand(unitMs: number, time: 'relative' | 'absolute'): KeyCommand {
   const replyOf = (before: Entry | undefined, { args, nowMs }: Call): Reply =>
-    states(before, args, (expiresMs) => Math.ceil((isFromNow ? expiresMs - nowMs : expiresMs) / unitMs));
+    states(before, args, (expiresMs) => Math.ceil((time === 'relative' ? expiresMs - nowMs : expiresMs) / unitMs));
   return read(3, ANY_NUMBER, replyOf);
 }
 

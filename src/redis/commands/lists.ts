@@ -9,6 +9,7 @@ import {
   type Apply,
   asType,
   type Call,
+  COUNTS_AS_CHANGE,
   CommandError,
   countIn,
   type KeyCommands,
@@ -31,8 +32,8 @@ const withItems = (before: Entry | undefined, items: List): Entry | undefined =>
 export const LIST_COMMANDS: KeyCommands = {
   LPUSH: write(1, ANY_NUMBER, push('first')),
   RPUSH: write(1, ANY_NUMBER, push('last')),
-  LPUSHX: write(1, ANY_NUMBER, push('first', true)),
-  RPUSHX: write(1, ANY_NUMBER, push('last', true)),
+  LPUSHX: write(1, ANY_NUMBER, push('first', 'skip')),
+  RPUSHX: write(1, ANY_NUMBER, push('last', 'skip')),
   LPOP: write(0, 1, pop('first')),
   RPOP: write(0, 1, pop('last')),
   /** Non-blocking, with the replies of the blocking commands. */
@@ -77,10 +78,10 @@ function indexIn({ size }: List, position: string | undefined): number | undefin
   return index < 0 || index >= size ? undefined : index;
 }
 
-function push(end: ListEnd, isOnlyIfThere = false): Apply {
+function push(end: ListEnd, ifMissing: 'create' | 'skip' = 'create'): Apply {
   return (before, { args }) => {
     const current = itemsOf(before);
-    if (isOnlyIfThere && before === undefined) return [0, before];
+    if (ifMissing === 'skip' && before === undefined) return [0, before];
     const items = current.pushed(end, args);
     return [items.size, withItems(before, items)];
   };
@@ -126,7 +127,7 @@ function rotate(before: Entry | undefined, { args }: Call): ReturnType<Apply> {
   const items = itemsOf(before);
   const [item] = items.fromEnd(from, 1);
   if (item === undefined) return [null, before];
-  if (from === to || items.size === 1) return [item, before, true];
+  if (from === to || items.size === 1) return [item, before, COUNTS_AS_CHANGE];
   return [item, withItems(before, items.withoutEnd(from, 1).pushed(to, [item]))];
 }
 

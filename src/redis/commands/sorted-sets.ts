@@ -53,8 +53,8 @@ export const SORTED_SET_COMMANDS: KeyCommands = {
   ZCARD: read(0, 0, (before) => scoresOf(before).size),
   ZCOUNT: read(2, 2, countWhere(byScore)),
   ZLEXCOUNT: read(2, 2, countWhere(byLex)),
-  ZRANK: read(1, 2, rank(false)),
-  ZREVRANK: read(1, 2, rank(true)),
+  ZRANK: read(1, 2, rank('MIN')),
+  ZREVRANK: read(1, 2, rank('MAX')),
   ZRANGE: longRead(2, ANY_NUMBER, (before, { args }) => range(before, args)),
   ZREVRANGE: longRead(2, ANY_NUMBER, rangeAs('REV')),
   ZRANGEBYSCORE: longRead(2, ANY_NUMBER, rangeAs('BYSCORE')),
@@ -185,14 +185,14 @@ function taken(before: Entry | undefined, side: Side, count: number) {
   return [withDoubles(found).all, without(before, membersIn(found))[1]] as const;
 }
 
-function rank(isReversed: boolean) {
+function rank(from: Side) {
   return (before: Entry | undefined, { args: [member = '', option] }: Call): Reply => {
     if (option !== undefined && option.toUpperCase() !== 'WITHSCORE') throw new CommandError(SYNTAX);
     const scores = scoresOf(before);
     const score = scores.get(member);
     if (score === undefined) return option === undefined ? null : NULL_ARRAY;
     const ascending = scores.rankOf(score, member);
-    const index = isReversed ? scores.size - 1 - ascending : ascending;
+    const index = from === 'MAX' ? scores.size - 1 - ascending : ascending;
     return option === undefined ? index : [index, new Double(score)];
   };
 }

@@ -50,6 +50,7 @@ interface PendingReply {
 
 const GONE = new StoreError('overloaded', 'the client has gone');
 
+/** A client's socket: parses its commands, sends their replies in order, and limits the memory that both take. */
 export class Connection {
   readonly session: Session;
   heldBytes = 0;
@@ -57,7 +58,7 @@ export class Connection {
   private readonly queue: KeyQueue;
   private readonly runner: CommandRunner;
   private readonly pending: PendingReply[] = [];
-  /** So many of the first pending replies are known to be complete. */
+  /** The number of pending replies, from the first on, that are known to be complete. */
   private complete = 0;
   /** Messages for a subscriber that precede all pending replies. */
   private pushed = '';
@@ -97,7 +98,7 @@ export class Connection {
       buckets,
       permits,
       written,
-      hasCapacity: (isFirst) => this.hasCapacity(isFirst),
+      hasCapacity: (command) => this.hasCapacity(command),
     });
     const origin = {
       waitedMs: () => this.waitedMs,
@@ -162,7 +163,7 @@ export class Connection {
     if (!this.socket.destroyed && this.socket.writableLength >= UNSENT_BYTES_MAX) return;
     let [text, count] = [this.pushed, 0];
     for (const pendingReply of this.pending) {
-      // Strings have a maximum length, pipelines do not.
+      // The replies of a long pipeline could together exceed the maximum length of a string.
       if (pendingReply.text === undefined || text.length > WRITE_CHARS) break;
       text += pendingReply.text;
       this.requestBytes -= pendingReply.requestBytes;
@@ -295,9 +296,9 @@ export class Connection {
     this.parser.limits = { arguments: ARGUMENTS_MAX, bytes: Math.max(REQUEST_BYTES_MIN, 2 * valueBytes) };
   }
 
-  private hasCapacity(isFirst: boolean): boolean {
+  private hasCapacity(command: 'any' | 'oldest'): boolean {
     const { socket, pending } = this;
-    const heldBack = isFirst && pending[0]?.text === undefined ? 0 : this.replyBytes;
+    const heldBack = command === 'oldest' && pending[0]?.text === undefined ? 0 : this.replyBytes;
     return socket.destroyed || heldBack + socket.writableLength < UNSENT_BYTES_MAX;
   }
 

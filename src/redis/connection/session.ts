@@ -9,6 +9,7 @@ const DEFAULT_USER = 'default';
 /** The default of Redis. */
 const DATABASES = 16;
 
+/** What a client has set on its connection: login, database, protocol version and subscriptions. */
 export class Session {
   version: RespVersion = 2;
   name = '';

@@ -213,7 +213,7 @@ export class CommandRunner {
     check(bucket);
     const work = async (): Promise<Reply> => {
       try {
-        // Earlier commands may have created some of them.
+        // Chosen only now, because earlier commands of the pipeline may have created buckets.
         const used = allBuckets
           .map((one, database) => [database, one] as const)
           .filter(([, one]) => one === bucket || (isForAll && buckets.isLinearizable(one)));

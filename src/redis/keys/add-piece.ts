@@ -6,7 +6,7 @@ import { List } from '../../features/collections/types/list.ts';
 import { withPiece } from '../../features/collections/types/pieces.ts';
 import { SortedSet } from '../../features/collections/types/sorted-set.ts';
 import { type Collection, NEVER, sizeOf } from '../../features/collections/types/value.ts';
-import { ANY_NUMBER, asType, CommandError, SYNTAX, write } from '../commands/command.ts';
+import { ANY_NUMBER, asType, COUNTS_AS_CHANGE, CommandError, SYNTAX, write } from '../commands/command.ts';
 import { OK } from '../protocol/reply.ts';
 import { hashOf } from './hash-expiry.ts';
 
@@ -18,7 +18,7 @@ export const ADDPIECE = write(4, ANY_NUMBER, (entry, { args: [mode, ttl = '', ..
   const expiresMs = ttl === '' ? before?.expiresMs : expiryOf(Number(ttl), nowMs);
   const isGone = sizeOf(value) === 0 || (expiresMs ?? NEVER) <= nowMs;
   // It always counts as a change: without a receipt, a late duplicate could be applied.
-  return [OK, isGone ? undefined : { value, expiresMs }, true];
+  return [OK, isGone ? undefined : { value, expiresMs }, COUNTS_AS_CHANGE];
 });
 
 function expiryOf(ttlMs: number, nowMs: number): number {

@@ -7,8 +7,8 @@ import { type GroupDeps, keyIdOf, type Target, type Task } from './task.ts';
 import type { WatchedKey } from './watched-key.ts';
 
 export interface QueueDeps extends GroupDeps {
-  /** Backpressure: false while too many reply bytes are unsent. With `isFirst`, only a slow client counts. */
-  readonly hasCapacity: (isFirst: boolean) => boolean;
+  /** Backpressure: false while too many reply bytes are unsent. Replies that wait for the `oldest` do not delay it. */
+  readonly hasCapacity: (command: 'any' | 'oldest') => boolean;
 }
 
 /** The commands of a transaction on one key, applied atomically, and only if a watched key is unchanged. */
@@ -56,14 +56,15 @@ export class KeyQueue {
     const isWrite = tasks.some(({ command }) => command.isWrite);
     const last = this.stages.at(-1);
     const isReading = !isWrite && last?.isWrite === false;
-    let stage = last !== undefined && (isReading || continues(last, tasks)) ? last : this.newStage(isWrite);
+    let stage =
+      last !== undefined && (isReading || continues(last, tasks)) ? last : this.newStage(isWrite ? 'write' : 'read');
     stage.isWrite ||= isWrite;
     for (const task of tasks) {
       const keyId = keyIdOf(task.target);
       let group = stage.groups.get(keyId);
       if (group?.accepts(task) !== true) {
-        // If one `MSET` names a key very often, its last value must win.
-        if (isWrite && group !== undefined) stage = this.newStage(true);
+        // One `MSET` can overflow the group of a key. The next group must run later, so that the last value wins.
+        if (isWrite && group !== undefined) stage = this.newStage('write');
         group = this.addGroup(stage, keyId, task.target);
       }
       group.add(task);
@@ -71,7 +72,7 @@ export class KeyQueue {
   }
 
   addAtomic(parts: readonly AtomicPart[]): void {
-    const stage = this.newStage(true);
+    const stage = this.newStage('write');
     for (const { target, tasks, watch } of parts) {
       const group = this.addGroup(stage, keyIdOf(target), target, watch);
       for (const task of tasks) group.add(task);
@@ -81,7 +82,7 @@ export class KeyQueue {
   /** Stores the key's state after all earlier commands in `watched`. */
   watch(target: Target, watched: WatchedKey, done: (failure: Failure | undefined) => void): void {
     const last = this.stages.at(-1);
-    const stage = last?.isWrite === false ? last : this.newStage(false);
+    const stage = last?.isWrite === false ? last : this.newStage('read');
     this.addGroup(stage, keyIdOf(target), target, { watched, onRead: done });
   }
 
@@ -93,7 +94,7 @@ export class KeyQueue {
         this.ended(undefined, true);
       });
     };
-    const stage = this.newStage(true);
+    const stage = this.newStage('write');
     stage.open = stage.waiting.push({ wait, reject: (error) => done(failureOf(error, false)) });
   }
 
@@ -111,9 +112,9 @@ export class KeyQueue {
     while (this.stages[0]?.open === 0) this.stages.shift();
     const waiting = this.stages[0]?.waiting ?? [];
     if (waiting.length === 0 || this.running >= GROUPS_MAX) return;
-    const hasCapacity = deps.hasCapacity(false);
+    const hasCapacity = deps.hasCapacity('any');
     // All unsent replies may be waiting for the oldest command, so they must not delay it.
-    if (!hasCapacity && !(this.running === 0 && deps.hasCapacity(true))) return;
+    if (!hasCapacity && !(this.running === 0 && deps.hasCapacity('oldest'))) return;
     const next = waiting.splice(0, hasCapacity ? GROUPS_MAX - this.running : 1);
     this.running += next.length;
     for (const one of next) one.wait(deps.permits);
@@ -149,8 +150,8 @@ export class KeyQueue {
     for (const [index, result] of results.entries()) pendingWrites[index]?.group.awaitWrite(result);
   }
 
-  private newStage(isWrite: boolean): Stage {
-    const stage = { isWrite, groups: new Map(), waiting: [], open: 0 };
+  private newStage(kind: 'read' | 'write'): Stage {
+    const stage = { isWrite: kind === 'write', groups: new Map(), waiting: [], open: 0 };
     this.stages.push(stage);
     return stage;
   }

@@ -77,7 +77,7 @@ interface Wanted {
 
 /** Lists one page of keys. Errors: `quorum-impossible` if keys may be missing. */
 async function page({ service, buckets, bucket }: KeySpace, { pattern, type, partition, cursor }: Wanted) {
-  // Other prefixes may end within a UTF-8 character.
+  // The store takes a prefix as text, and one that is not ASCII may end within a UTF-8 character.
   const prefix = isAscii(pattern.prefix) ? pattern.prefix : undefined;
   const timeoutMs = service.options.limits.requestTimeoutMs;
   await buckets.whenReadable(bucket);
@@ -121,7 +121,7 @@ export async function countKeys(space: KeySpace): Promise<number> {
   const { api, options } = service;
   await buckets.whenReadable(bucket);
   const { keys, uncounted } = await api.keys.countKeys(bucket, options.limits.requestTimeoutMs);
-  // The listing rejects a bucket with eventual keys.
+  // Keys in a bucket that is not linearizable are an error, which the listing reports.
   const isUsable = keys === 0 || buckets.isLinearizable(bucket);
   if (!isUsable || uncounted.length > api.cluster().partitions / 2) return countListed(space, {});
   let count = keys;

@@ -74,7 +74,7 @@ async function encodeInParts(
   pages: SiblingView['pages'],
   { clock, version }: Pacing,
 ): Promise<Reply> {
-  // The estimate allows a few bytes too many for each member.
+  // The estimate can be up to three times the real size, if members are short. Beyond that, encoding is pointless.
   if (bytes > 3 * bytesMax) return TOO_LONG;
   const step = Math.max(1, Math.floor((count * PART_BYTES) / bytes));
   let [mark, length, body] = ['', 0, ''];

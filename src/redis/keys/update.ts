@@ -73,6 +73,7 @@ function countIn(source: ByteReader): number {
   return count;
 }
 
+/** Commands on one key as one change. The key's coordinator applies it to the version that its Paxos round finds. */
 class RedisUpdate implements Update {
   readonly kind = 'update';
 
@@ -109,7 +110,7 @@ class RedisUpdate implements Update {
     );
     let leftBytes = REPLY_BYTES_MAX - written.reduce((bytes, text) => bytes + (text?.length ?? Infinity), 0);
     leftBytes -= encodePublications(replies)?.length ?? 0;
-    // The items of a pop are only in its reply.
+    // Popped items exist only in the reply. If that cannot be sent, no write is applied, or they would be lost.
     if (leftBytes < 0) {
       const problem = `ERR the reply would have more than ${REPLY_BYTES_MAX} bytes`;
       [replies, after, change, leftBytes] = [this.readsAlone(entry, call, problem), entry, undefined, REPLY_BYTES_MAX];

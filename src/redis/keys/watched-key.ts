@@ -9,6 +9,7 @@ import { REQUEST_MS_MAX } from '../../features/linearizable/paxos/linearizable-w
 /** The owners remember a delete for this long, plus the maximum clock skew (rule floor-before-forgetting). */
 const MISSING_KEY_MS_MAX = REQUEST_MS_MAX;
 
+/** What `WATCH` has seen of a key. `EXEC` sends it to the coordinator as the condition of its write. */
 export class WatchedKey {
   /** If the read fails, the key counts as changed. */
   private state: WatchedState = { hasValue: false, lastWrite: undefined, untilMs: 0 };

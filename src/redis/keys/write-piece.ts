@@ -22,7 +22,7 @@ export const writePiece: WritePiece = async (service, { piece, replaces, ttlMs, 
   return result;
 };
 
-/** The receipt of an update has no digest. So another piece with the same key must not look like a retry. */
+/** An update's receipt has no hash of the request. Without this one, another piece could pass for a retry. */
 const keyOfUpdate = (idempotencyKey: string, input: Uint8Array): string =>
   createHash('sha256').update(input).update(idempotencyKey, 'latin1').digest().subarray(0, 16).toString('base64url');
 

@@ -52,6 +52,7 @@ export async function runProcedure(
 const READS_AT_ONCE = 64;
 const READ_BYTES_MAX = 64 * 1024 * 1024;
 
+/** The reads and writes of one procedure, under a common deadline. */
 export class KeyAccess {
   /** Since the first write, an error no longer means that nothing was changed. */
   private hasWritten = false;
@@ -143,7 +144,7 @@ export class KeyAccess {
     return this.largest.get(name) ?? 0;
   }
 
-  /** A large value takes as long as its size requires. Retries do not: each would write it again. */
+  /** Extends the deadline by the time that writing a key's pages took. Only once, or retries could go on for ever. */
   private extendOnce(name: string, startedMs: number): void {
     if (this.endMs === undefined || this.extended.has(name)) return;
     this.extended.add(name);

@@ -21,14 +21,14 @@ export interface Parcel {
 
 /** A publisher waits for no peer longer than this, and not at all for one that has been silent for as long. */
 export const WAIT_MS = 100;
-/** Nor for a peer whose latest replies all took longer than this, unless its backlog grows. */
+/** Publishers do not wait for a peer whose latest replies all took longer than this, unless its backlog grows. */
 const SLOW_MS = 20;
 const SLOW_REPLIES = 3;
 const CALL_MS = 5000;
 /** Pub/sub shares the connection with reads and writes, and must fill neither its queue nor its calls. */
 const CALLS_MAX = 4;
 const CALL_BYTES = 256 * 1024;
-/** Further messages for the peer are dropped. */
+/** While more than this waits for a peer, further messages for it are dropped. */
 const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 const PARCEL_BYTES = 200;
 

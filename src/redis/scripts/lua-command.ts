@@ -32,7 +32,7 @@ import { STEPS_MAX, StepBudget } from './step-budget.ts';
 
 /** Cost of a command that a script calls, besides that of reading the value. */
 const STEPS_PER_CALL = 1000;
-/** Arguments and replies of these commands. */
+/** The arguments and replies of the commands that a script calls cost a step per this many bytes. */
 const BYTES_PER_STEP = 16;
 const STEPS_PER_REPLY_ITEM = 16;
 /** A command may read a whole string, or copy a small collection. That costs a step per member, or per these bytes. */
@@ -225,7 +225,7 @@ class ScriptHost implements LuaHost {
     return join(steps.map((step) => this.replyTo(step)));
   }
 
-  /** The receivers are not known yet. */
+  /** Replies with 0 receivers, because the message is published only after the script has ended. */
   private publish(publication: Publication): 0 {
     if (this.isReadOnly) throw new CommandError(READ_ONLY);
     const bytes = this.publishedBytes + publication.channel.length + publication.text.length;

@@ -16,8 +16,10 @@ const OP = {
   extend: 0xad,
 } as const;
 const STORE = [0x37, 3, 0];
+/** Where the vendored build keeps the state of `rand`. It identifies the code of `srand`, which has no name there. */
+const STATE_ADDRESS = 28_672n;
 /** Pushes the address of the state, and the seed. */
-const STATE_AND_SEED = [OP.i32, ...signedLeb(28_672n), 0x20, 0];
+const STATE_AND_SEED = [OP.i32, ...signedLeb(STATE_ADDRESS), 0x20, 0];
 
 const constant = (value: bigint): readonly number[] => [OP.i64, ...signedLeb(value)];
 const advance = (factor: bigint, increment: bigint): Buffer =>
