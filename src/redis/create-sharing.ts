@@ -1,4 +1,5 @@
 import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
+import { askNodes } from '../coordinator/driver/ask-nodes.ts';
 import type { NodeId } from '../core/ids.ts';
 import { COUNT_SUBSCRIBERS, PUBLISH_MESSAGES } from './pubsub/messages.ts';
 import { Relay } from './pubsub/relay.ts';
@@ -10,20 +11,19 @@ export interface RedisSharing {
   readonly scripts: ScriptExchange;
 }
 
-export function createRedisSharing({
-  self,
-  clock,
-  random,
-  calls,
-  detector,
-  currentView,
-}: CoordinatorDeps): RedisSharing {
+export function createRedisSharing(node: CoordinatorDeps): RedisSharing {
+  const { self, clock, random, calls, detector, currentView } = node;
   const peers = () =>
     (currentView()?.state.members ?? [])
       .filter(({ id, state, grant }) => id !== self && state !== 'down' && grant > 0)
       .map(({ id }) => id);
   const deps = { clock, random, calls, peers, isUp: (peer: NodeId) => detector.isUp(peer, clock.monotonicMs()) };
-  const [relay, scripts] = [new Relay(deps), new ScriptExchange(deps)];
+  // A peer whose disk alone is slow replies to these messages in time.
+  const latenessMs = (peer: NodeId): number =>
+    detector.ranking.slowPeers(clock.monotonicMs()).find(({ id, sign }) => id === peer && sign !== 'writes')
+      ?.latenessMs ?? 0;
+  const relay = new Relay(deps);
+  const scripts = new ScriptExchange({ ...deps, latenessMs, askNodes: (request) => askNodes(node, request) });
   calls.serve(PUBLISH_MESSAGES, relay.handlePublish);
   calls.serve(COUNT_SUBSCRIBERS, relay.handleCensus);
   calls.serve(FETCH_SCRIPT, scripts.handleFetch);

@@ -10,7 +10,6 @@ import { Buckets } from './keys/buckets.ts';
 import { RedisMetrics } from './metrics.ts';
 import { beginsWithCommand } from './protocol/inline-command.ts';
 import { encodeReply, Failure } from './protocol/reply.ts';
-import { Scripts } from './scripts/scripts.ts';
 import { Sentinel } from './sentinel/sentinel.ts';
 
 const POLL_MS = 1000;
@@ -54,7 +53,7 @@ export class RedisServer implements OtherProtocol {
       permits,
       relay,
       sentinel: new Sentinel(service, () => connections),
-      scripts: new Scripts(service, scripts),
+      scripts,
       waiting: new WaitingClients({ service, buckets, permits }),
       metrics: new RedisMetrics(service.options.metrics, () => connections.size, relay),
       clients: () => Array.from(connections, ({ session }) => describeClient(session)),

@@ -7,7 +7,7 @@ import { type Entry, sizeOf } from '../../features/collections/types/value.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand, Step } from '../commands/command.ts';
-import { WRONG_TYPE } from '../commands/command.ts';
+import { envOf, WRONG_TYPE } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { withEntries } from '../keys/stored-reads.ts';
 import { bytesOf, type GroupDeps, type Target } from '../keys/task.ts';
@@ -171,7 +171,8 @@ export class WaitQueue implements Queue {
     if (typeof reply !== 'number') throw new StoreError('internal', encodeReply(reply, 2).trim());
     const [start, count] = takenIn(reply);
     this.attempts = count === 0 ? this.attempts + 1 : 0;
-    if (count > 0 && mode === 'first' && !this.isExcerpt) this.known = without(found, end, start + count, this.env());
+    if (count > 0 && mode === 'first' && !this.isExcerpt)
+      this.known = without(found, end, start + count, envOf(this.deps.service, 0));
     let at = start;
     for (const [waiter, one] of batch) {
       const items = seen.slice(at, Math.min(at + one.count, start + count));
@@ -230,17 +231,12 @@ export class WaitQueue implements Queue {
         this.isStale = true;
         break;
       }
-      const [reply, after] = attempt(pop, entry, this.env());
+      const [reply, after] = attempt(pop, entry, envOf(this.deps.service, 0));
       if ((mayBeStale && reply instanceof Failure) || !waiter.offer(this, reply)) continue;
       batch.set(waiter, { pop, count: sizeIn(entry) - sizeIn(after) });
       [end, entry] = [own, after];
     }
     return batch;
-  }
-
-  private env() {
-    const { api, options } = this.deps.service;
-    return { nowMs: api.nowMs(), seed: 0, bytesMax: options.limits.valueBytes };
   }
 
   /**

@@ -11,6 +11,7 @@ import {
   type Value,
   type ValueType,
 } from '../../features/collections/types/value.ts';
+import type { Service } from '../../serving/service.ts';
 import { Failure, type Reply } from '../protocol/reply.ts';
 
 export interface Call {
@@ -27,6 +28,11 @@ export interface Call {
 }
 
 export type CallEnv = Omit<Call, 'args'>;
+
+/** For commands that run on the client's node. */
+export function envOf({ api, options }: Service, seed = options.random.next()): CallEnv {
+  return { nowMs: api.nowMs(), seed, bytesMax: options.limits.valueBytes };
+}
 
 /** Its multiples, modulo 1, are spread evenly. */
 const GOLDEN_RATIO = 0.618_033_988_749_895;
@@ -71,6 +77,16 @@ export class CommandError extends Error {
 
   get reply(): Failure {
     return new Failure(this.message);
+  }
+}
+
+/** Turns a {@link CommandError} into its reply. */
+export function orFailure(compute: () => Reply): Reply {
+  try {
+    return compute();
+  } catch (error) {
+    if (error instanceof CommandError) return error.reply;
+    throw error;
   }
 }
 

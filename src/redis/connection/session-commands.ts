@@ -7,13 +7,14 @@ import { glob } from '../commands/glob.ts';
 import { REDIS_VERSION } from '../discovery/redis-version.ts';
 import type { InfoSource } from '../discovery/server-info.ts';
 import { OK, Pairs, type Reply } from '../protocol/reply.ts';
-import type { Scripts } from '../scripts/scripts.ts';
+import type { ScriptExchange } from '../scripts/script-exchange.ts';
+import { compile } from '../scripts/script-plan.ts';
 import type { Sentinel } from '../sentinel/sentinel.ts';
 import type { Session } from './session.ts';
 
 export interface SessionContext extends InfoSource {
   readonly session: Session;
-  readonly scripts: Scripts;
+  readonly scripts: ScriptExchange;
   readonly sentinel: Sentinel;
 }
 
@@ -176,11 +177,14 @@ export function describeClient({ id, name, version, bucket, database, subscribed
   return `id=${id} name=${name} resp=${version} db=${database} bucket=${bucket} ${subscriptions} ${ZERO_STATS}`;
 }
 
-export function script({ scripts }: SessionContext, [word, ...args]: readonly string[]): Reply {
+export function script({ service, scripts }: SessionContext, [word, ...args]: readonly string[]): Reply {
   switch (word?.toUpperCase()) {
-    case 'LOAD':
+    case 'LOAD': {
       if (args[0] === undefined) throw new WrongArity('script|load');
-      return scripts.load(args[0]);
+      const sha = compile({ service, scripts }, args[0]);
+      scripts.share(sha);
+      return sha;
+    }
     case 'EXISTS':
       return args.map((sha) => (scripts.get(sha) === undefined ? 0 : 1));
     case 'FLUSH':

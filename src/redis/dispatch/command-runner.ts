@@ -34,14 +34,14 @@ import {
 import { PubSubCommands } from '../pubsub/pubsub-commands.ts';
 import type { Relay } from '../pubsub/relay.ts';
 import type { PushTarget } from '../pubsub/subscriber.ts';
-import type { Scripts } from '../scripts/scripts.ts';
+import type { ScriptExchange } from '../scripts/script-exchange.ts';
 import type { Sentinel } from '../sentinel/sentinel.ts';
 import type { KeyRow } from './key-rows.ts';
 
 export interface RunnerDeps {
   readonly service: Service;
   readonly buckets: Buckets;
-  readonly scripts: Scripts;
+  readonly scripts: ScriptExchange;
   readonly sentinel: Sentinel;
   readonly waiting: WaitingClients;
   readonly relay: Relay;

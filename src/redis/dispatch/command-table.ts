@@ -56,7 +56,7 @@ function onDatabase(arity: Arity, command: space.SpaceCommand, scope: DatabaseSc
 
 function evaluate(form: ScriptForm): Command {
   const run: Handler = (runner, args, done) =>
-    runner.runPlan(scriptPlan(args, form, runner.deps.scripts), runner.pubsub.publishing(done));
+    runner.runPlan(scriptPlan(args, form, runner.deps), runner.pubsub.publishing(done));
   return {
     ...row([2, ANY], run),
     keys: COUNTED_AT_SECOND,

@@ -5,6 +5,7 @@ import type { Semaphore, Work } from '../../core/semaphore.ts';
 import { shortLived } from '../../core/short-lived.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand } from '../commands/command.ts';
+import { envOf } from '../commands/command.ts';
 import { failureOf, wrongBucket } from '../protocol/errors.ts';
 import { type Failure, LongReply, type Reply } from '../protocol/reply.ts';
 import { entryOf } from './hash-expiry.ts';
@@ -196,8 +197,7 @@ export class KeyGroup implements Work {
   }
 
   private replyToReads(found: GetResult, readMs: number): Promise<void> | void {
-    const { api, options } = this.queue.deps.service;
-    const env = { nowMs: api.nowMs(), seed: options.random.next(), bytesMax: options.limits.valueBytes };
+    const env = envOf(this.queue.deps.service);
     const { watch } = this;
     if (
       watch?.onChanged !== undefined &&

@@ -11,6 +11,7 @@ import {
   checkMembers,
   type KeyCommand,
   type Outcome,
+  orFailure,
   read,
   tooLong,
   WrongArity,
@@ -222,7 +223,7 @@ class ScriptHost implements LuaHost {
       if (key !== this.key)
         throw new CommandError(`ERR scripts can only access the one key that they declare, not '${key.slice(0, 64)}'`);
     }
-    return join(steps.map((step) => this.replyTo(step)));
+    return join(steps.map((step) => orFailure(() => this.apply(step))));
   }
 
   /** Replies with 0 receivers, because the message is published only after the script has ended. */
@@ -234,18 +235,6 @@ class ScriptHost implements LuaHost {
     this.publishedBytes = bytes;
     this.publications.push(publication);
     return 0;
-  }
-
-  private replyTo(step: KeyStep): Reply {
-    try {
-      const reply = this.apply(step);
-      // Charged before it is encoded: a reply may name a long field thousands of times.
-      this.machine.charge(stepsOfReply(reply));
-      return reply;
-    } catch (error) {
-      if (error instanceof CommandError) return error.reply;
-      throw error;
-    }
   }
 
   private apply({ name, command, args }: KeyStep): Reply {
@@ -260,6 +249,8 @@ class ScriptHost implements LuaHost {
       throw new CommandError(tooLong(bytesMax));
     this.isChanged ||= isChanged;
     this.entry = withExpiry(after, this.env.defaultExpiresMs ?? NEVER);
+    // Charged before it is encoded: a reply may name a long field thousands of times.
+    this.machine.charge(stepsOfReply(reply));
     return reply;
   }
 }

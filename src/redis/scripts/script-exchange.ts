@@ -1,122 +1,140 @@
-/**
- * Shares the Lua scripts of Redis clients between nodes, so that their caches act as one. Like a cache, it promises
- * nothing: a node that is down or slow is left out, and clients send a script again if no other node has it.
- */
-
 import type { Clock } from '../../contracts/ports.ts';
-import { type ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
+import type { AskResult } from '../../coordinator/driver/ask-machine.ts';
+import type { AskRequest } from '../../coordinator/driver/ask-nodes.ts';
+import { ByteWriter } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
-import type { Calls } from '../../rpc/calls.ts';
+import { type CacheEntry, SecondChanceCache } from '../../core/second-chance-cache.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod, type Method } from '../../rpc/method.ts';
+import { sha1 } from './lua-command.ts';
 
-export const FETCH_SCRIPT = defineMethod('fetchScript', 62);
-export const KEEP_SCRIPT = defineMethod('keepScript', 63);
-export const FLUSH_SCRIPTS = defineMethod('flushScripts', 64);
-
-/** The cache of this node. Texts are byte strings: one character per byte. */
-export interface LocalScripts {
-  get(sha: string): string | undefined;
-  keep(text: string): void;
-  clear(): void;
-}
+export const FETCH_SCRIPT = defineMethod('fetchScript', 62, { latencyOf: 'reads' });
+export const KEEP_SCRIPT = defineMethod('keepScript', 63, { latencyOf: 'reads' });
+export const FLUSH_SCRIPTS = defineMethod('flushScripts', 64, { latencyOf: 'reads' });
 
 export interface ExchangeDeps {
   readonly clock: Clock;
-  readonly calls: Pick<Calls, 'call'>;
-  /** The other members that share scripts. */
+  /** The other members. */
   readonly peers: () => readonly NodeId[];
   readonly isUp: (peer: NodeId) => boolean;
+  /** By how much the peer has lately been slower than the others. */
+  readonly latenessMs: (peer: NodeId) => number;
+  readonly askNodes: <Reply>(request: AskRequest<Reply>) => Promise<AskResult<Reply>>;
 }
 
-/** A client waits no longer for a peer. One that takes longer is then left out for {@link LATE_MS}. */
+interface CachedScript extends CacheEntry {
+  /** A byte string: one character per byte. */
+  readonly text: string;
+  isShared: boolean;
+}
+
+/** A client waits no longer for other nodes. The calls go on, so that the node learns which peer is slow. */
 export const WAIT_MS = 250;
-const LATE_MS = 2000;
 const CALL_MS = 1000;
 /** Longer scripts stay on their node: the connection also serves reads and writes. */
 const TEXT_BYTES_MAX = 1024 * 1024;
-
-const NO_SCRIPTS: LocalScripts = { get: () => undefined, keep() {}, clear() {} };
+/** Maximum memory for all texts. Most programs have a few, of some hundred bytes. */
+const BYTES_MAX = 16 * 1024 * 1024;
+/** Approximate overhead of an entry. */
+const ENTRY_BYTES = 200;
+/** One `SCRIPT EXISTS` asks other nodes for at most this many scripts. */
+const FETCHES_MAX = 1000;
+const SHA = /^[0-9a-f]{40}$/;
 const EMPTY = new Uint8Array();
 
-/** The promises of its methods never reject. */
+/**
+ * The script cache of a node, and the messages that make the caches of all nodes act as one. Clients send a text once,
+ * and then only its hash, to any node. So a node fetches a script that it lacks from the others. Like any cache, it
+ * promises nothing: a node that is down or slow is left out, and clients send a script again after `NOSCRIPT`.
+ */
 export class ScriptExchange {
-  /** Set by the server of the clients. */
-  local = NO_SCRIPTS;
-  private readonly lateUntilMs = new Map<NodeId, number>();
+  /** Resolves when the other nodes have followed the latest {@link share} or {@link flush}. */
+  shared: Promise<unknown> = Promise.resolve();
+  private readonly cache = new SecondChanceCache<string, CachedScript>({ sizeMax: BYTES_MAX, evictedSize: 0 });
 
   constructor(private readonly deps: ExchangeDeps) {}
 
-  /** Copies a script from the first peer that has it, if any. */
-  pull(sha: string): Promise<void> {
-    return this.ask(this.promptPeers(), FETCH_SCRIPT, new ByteWriter().string(sha).view(), (reply) => {
-      const text = reply.remaining > 0 ? tryDecode(() => reply.latin1()) : undefined;
-      if (text !== undefined) this.local.keep(text);
-      return text !== undefined;
-    });
+  get(sha: string): string | undefined {
+    return this.cache.get(sha.toLowerCase())?.text;
   }
 
-  /** Copies a script to the peers, so that it outlives this process. */
-  async share(text: string): Promise<void> {
-    if (text.length <= TEXT_BYTES_MAX) await this.ask(this.promptPeers(), KEEP_SCRIPT, encodeText(text));
+  /** Caches the script on this node. None is marked as used, so the oldest goes first, and never the one just loaded. */
+  keep(text: string): void {
+    const sha = sha1(text);
+    if (this.get(sha) === undefined)
+      this.cache.add(sha, { text, size: ENTRY_BYTES + text.length, wasUsed: false, isShared: false });
   }
 
-  /** Clears the caches of the peers. Late ones are told too, or their scripts would come back. */
-  flush(): Promise<void> {
-    const { peers, isUp, calls } = this.deps;
+  /** Those of the hashes that another node may know, but this one does not. */
+  missing(hashes: readonly string[]): readonly string[] {
+    return hashes.map((sha) => sha.toLowerCase()).filter((sha) => this.get(sha) === undefined && SHA.test(sha));
+  }
+
+  /** Copies each script from the first peer that has it, if any. */
+  async pull(missing: readonly string[]): Promise<void> {
+    let timeouts = 0;
+    for (const sha of missing.slice(0, FETCHES_MAX)) {
+      const result = await this.ask(this.promptPeers(), FETCH_SCRIPT, (out) => out.string(sha));
+      for (const text of result?.replies.values() ?? []) if (text !== undefined) this.keep(text);
+      // A single slow peer is left out after the first timeout. If all are slow, every further script would time out.
+      if (result === undefined && ++timeouts > 1) return;
+    }
+  }
+
+  /**
+   * Copies a cached script to the peers, so that it outlives this process. `SCRIPT LOAD` does that, since its client
+   * may not keep the text. `EVAL` does not: some programs generate a new script for each call.
+   */
+  share(sha: string): void {
+    const entry = this.cache.get(sha);
+    if (entry === undefined || entry.isShared || entry.text.length > TEXT_BYTES_MAX) return;
+    entry.isShared = true;
+    this.shared = this.ask(this.promptPeers(), KEEP_SCRIPT, (out) => out.latin1(entry.text));
+  }
+
+  /** Clears the caches of all nodes. Slow ones are told too, or their scripts would come back, but are not awaited. */
+  flush(): void {
     const prompt = this.promptPeers();
-    for (const peer of peers())
-      if (isUp(peer) && !prompt.includes(peer)) calls.call(peer, FLUSH_SCRIPTS, EMPTY, CALL_MS, () => {});
-    return this.ask(prompt, FLUSH_SCRIPTS, EMPTY);
+    const slow = this.deps.peers().filter((peer) => this.deps.isUp(peer) && !prompt.includes(peer));
+    this.cache.deleteIf(() => true);
+    void this.ask(slow, FLUSH_SCRIPTS, () => {});
+    this.shared = this.ask(prompt, FLUSH_SCRIPTS, () => {});
   }
 
   readonly handleFetch: RequestHandler = (body, request) => {
-    const text = this.local.get(body.string());
-    request.reply(text === undefined || text.length > TEXT_BYTES_MAX ? EMPTY : encodeText(text));
+    const text = this.get(body.string());
+    request.reply(text === undefined || text.length > TEXT_BYTES_MAX ? EMPTY : new ByteWriter().latin1(text).view());
   };
 
   readonly handleKeep: RequestHandler = (body, request) => {
-    this.local.keep(body.latin1());
+    this.keep(body.latin1());
     request.reply(EMPTY);
   };
 
   readonly handleFlush: RequestHandler = (_body, request) => {
-    this.local.clear();
+    this.cache.deleteIf(() => true);
     request.reply(EMPTY);
   };
 
   private promptPeers(): readonly NodeId[] {
-    const { peers, isUp, clock } = this.deps;
-    return peers().filter((peer) => isUp(peer) && (this.lateUntilMs.get(peer) ?? -Infinity) <= clock.monotonicMs());
+    const { peers, isUp, latenessMs } = this.deps;
+    return peers().filter((peer) => isUp(peer) && latenessMs(peer) < WAIT_MS / 2);
   }
 
-  /** Resolves when all have replied, a reply suffices, or the time is over. Later replies are ignored. */
-  private ask(
-    peers: readonly NodeId[],
-    method: Method,
-    body: Uint8Array,
-    suffices: (reply: ByteReader) => boolean = () => false,
-  ): Promise<void> {
-    const { clock, calls } = this.deps;
-    const awaited = new Set(peers);
-    if (awaited.size === 0) return Promise.resolve();
-    return new Promise((resolve) => {
-      const end = (): void => {
-        timer.cancel();
-        awaited.clear();
-        resolve();
-      };
-      const timer = clock.after(WAIT_MS, () => {
-        for (const peer of awaited) this.lateUntilMs.set(peer, clock.monotonicMs() + LATE_MS);
-        end();
-      });
-      for (const peer of peers)
-        calls.call(peer, method, body, CALL_MS, (outcome) => {
-          if (!awaited.delete(peer)) return;
-          if ((outcome.kind === 'reply' && suffices(outcome.body)) || awaited.size === 0) end();
-        });
+  /** Resolves when all have replied, or one has sent a script. Undefined after {@link WAIT_MS}, or without nodes. */
+  private async ask(nodes: readonly NodeId[], method: Method, encode: (out: ByteWriter) => void) {
+    if (nodes.length === 0) return undefined;
+    const result = this.deps.askNodes({
+      nodes,
+      method,
+      encode,
+      timeoutMs: CALL_MS,
+      decode: (reply) => (reply.remaining > 0 ? reply.latin1() : undefined),
+      isEnough: (texts) => [...texts.values()].some((text) => text !== undefined),
+    });
+    return new Promise<Awaited<typeof result> | undefined>((resolve, reject) => {
+      const timer = this.deps.clock.after(WAIT_MS, () => resolve(undefined));
+      result.finally(() => timer.cancel()).then(resolve, reject);
     });
   }
 }
-
-const encodeText = (text: string): Uint8Array => new ByteWriter().latin1(text).view();
