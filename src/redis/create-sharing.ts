@@ -1,8 +1,8 @@
 import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import { askNodes } from '../coordinator/driver/ask-nodes.ts';
 import type { NodeId } from '../core/ids.ts';
-import { COUNT_SUBSCRIBERS, PUBLISH_MESSAGES } from './pubsub/messages.ts';
-import { Relay } from './pubsub/relay.ts';
+import { PUBLISH_MESSAGES, publishHandler } from './pubsub/peer-link.ts';
+import { COUNT_SUBSCRIBERS, Relay } from './pubsub/relay.ts';
 import { FETCH_SCRIPT, FLUSH_SCRIPTS, KEEP_SCRIPT, ScriptExchange } from './scripts/script-exchange.ts';
 
 /** What the Redis clients of all nodes share beside keys: published messages, and scripts. */
@@ -24,7 +24,7 @@ export function createRedisSharing(node: CoordinatorDeps): RedisSharing {
       ?.latenessMs ?? 0;
   const relay = new Relay(deps);
   const scripts = new ScriptExchange({ ...deps, latenessMs, askNodes: (request) => askNodes(node, request) });
-  calls.serve(PUBLISH_MESSAGES, relay.handlePublish);
+  calls.serve(PUBLISH_MESSAGES, publishHandler(relay.subscriptions));
   calls.serve(COUNT_SUBSCRIBERS, relay.handleCensus);
   calls.serve(FETCH_SCRIPT, scripts.handleFetch);
   calls.serve(KEEP_SCRIPT, scripts.handleKeep);

@@ -1,7 +1,7 @@
 import { plainValue } from '../../src/features/collections/types/json-form.ts';
 import { valueIn } from '../../src/features/collections/types/stored-value.ts';
 import { type Entry, NEVER } from '../../src/features/collections/types/value.ts';
-import { CommandError } from '../../src/redis/commands/command.ts';
+import { CommandError } from '../../src/redis/commands/command-error.ts';
 import { COMMANDS_ON_KEYS } from '../../src/redis/commands/single-key.ts';
 import { entryAt, toStore } from '../../src/redis/keys/hash-expiry.ts';
 import {

@@ -1,4 +1,4 @@
-import { CommandError } from '../commands/command.ts';
+import { CommandError } from '../commands/command-error.ts';
 import { keyIdOf, type Target } from '../keys/task.ts';
 import type { PopCommand } from './take.ts';
 import { WaitQueue, type WaitQueueDeps } from './wait-queue.ts';

@@ -2,21 +2,9 @@
 
 import type { Entry } from '../../features/collections/types/value.ts';
 import { Failure } from '../protocol/reply.ts';
-import {
-  ANY_NUMBER,
-  type Call,
-  CommandError,
-  integerIn,
-  type KeyCommands,
-  numberIn,
-  Options,
-  type Outcome,
-  put,
-  read,
-  SYNTAX,
-  stringRangeOf,
-  write,
-} from './command.ts';
+import { integerIn, numberIn, Options, stringRangeOf } from './arguments.ts';
+import { ANY_NUMBER, type Call, type KeyCommands, type Outcome, put, read, write } from './command.ts';
+import { CommandError, SYNTAX } from './command-error.ts';
 import { textOf, tooLong, withText } from './strings.ts';
 
 export const BIT_COMMANDS: KeyCommands = {

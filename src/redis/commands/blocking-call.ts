@@ -1,4 +1,5 @@
-import { CommandError, countFrom1, crossSlot, floatIn, SYNTAX } from './command.ts';
+import { countFrom1, floatIn } from './arguments.ts';
+import { CommandError, crossSlot, SYNTAX } from './command-error.ts';
 
 /** A blocking command, as the single-key command to try on each key, in order. */
 export interface BlockingCall {

@@ -1,7 +1,9 @@
 import { mapWithPages } from '../../core/pages/page.ts';
 import type { Dictionary } from '../../features/collections/types/dictionary.ts';
 import { LongReply, type Reply } from '../protocol/reply.ts';
-import { type Call, CommandError, numberIn, Options, SYNTAX } from './command.ts';
+import { numberIn, Options } from './arguments.ts';
+import type { Call } from './command.ts';
+import { CommandError, SYNTAX } from './command-error.ts';
 import { glob } from './glob.ts';
 
 /** Redis rejects larger counts, since it could not reply to them. */

@@ -1,6 +1,8 @@
 import { type Entry, NEVER } from '../../features/collections/types/value.ts';
 import type { Reply } from '../protocol/reply.ts';
-import { type Apply, type Call, CommandError, inRange, integerIn, type KeyCommands, put, read } from './command.ts';
+import { asInt64, integerIn } from './arguments.ts';
+import { type Apply, type Call, type KeyCommands, put, read } from './command.ts';
+import { CommandError } from './command-error.ts';
 
 export type TimeUnit = 'EX' | 'PX' | 'EXAT' | 'PXAT';
 
@@ -19,8 +21,8 @@ const FARTHEST_MS = 8_640_000_000_000_000n;
 
 export function expiryOf(unit: TimeUnit, text: string | undefined, nowMs: number, command: string): number {
   const time = integerIn(text);
-  const ms = inRange(unit === 'EX' || unit === 'EXAT' ? time * 1000n : time, invalidTime(command));
-  const end = inRange(unit === 'EX' || unit === 'PX' ? BigInt(Math.floor(nowMs)) + ms : ms, invalidTime(command));
+  const ms = asInt64(unit === 'EX' || unit === 'EXAT' ? time * 1000n : time, invalidTime(command));
+  const end = asInt64(unit === 'EX' || unit === 'PX' ? BigInt(Math.floor(nowMs)) + ms : ms, invalidTime(command));
   if (end > FARTHEST_MS) return Number(FARTHEST_MS);
   return end < 0n ? 0 : Number(end);
 }

@@ -1,19 +1,19 @@
 import { SortedSet } from '../../features/collections/types/sorted-set.ts';
 import { type Entry, NEVER } from '../../features/collections/types/value.ts';
 import type { Reply } from '../protocol/reply.ts';
+import { countFrom1 } from './arguments.ts';
 import {
   ANY_NUMBER,
   type Apply,
   type Call,
-  CommandError,
-  countFrom1,
   type KeyCommand,
   type KeyCommands,
+  type Outcome,
   put,
   read,
-  SYNTAX,
   write,
 } from './command.ts';
+import { CommandError, SYNTAX } from './command-error.ts';
 import { conditionOf, expiryOf, isTimeUnit, type TimeUnit, timeIn } from './expiry.ts';
 import { expiriesOf, expiriesWithout, fieldsOf, pairsIn, withFields } from './hashes.ts';
 
@@ -90,7 +90,7 @@ function expire(unit: TimeUnit, command: string): Apply {
   };
 }
 
-function getAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> {
+function getAndExpire(before: Entry | undefined, call: Call): Outcome {
   const [first = '', time = ''] = call.args;
   const unit = first.toUpperCase();
   const skipped = isTimeUnit(unit) ? 2 : unit === 'PERSIST' ? 1 : 0;
@@ -112,7 +112,7 @@ function withExpiry(before: Entry | undefined, call: Call, names: readonly strin
   );
 }
 
-function setAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> {
+function setAndExpire(before: Entry | undefined, call: Call): Outcome {
   const rest = [...call.args];
   let [condition, unit, expiresMs]: [string, string, number] = ['', '', NEVER];
   for (let word = rest[0]?.toUpperCase(); word !== undefined && word !== 'FIELDS'; word = rest[0]?.toUpperCase()) {

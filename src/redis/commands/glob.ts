@@ -1,4 +1,4 @@
-import { CommandError } from './command.ts';
+import { CommandError } from './command-error.ts';
 
 /** A glob pattern of `KEYS` and `SCAN`: `*`, `?`, `[a-z]`, `[^a-z]`, and `\` to escape a character. */
 export interface Glob {

@@ -5,24 +5,22 @@ import { Dictionary, type Named } from '../../features/collections/types/diction
 import type { Entry, Hash } from '../../features/collections/types/value.ts';
 import { expiredIn, hashOf, isExpiredIn, liveCountOf } from '../keys/hash-expiry.ts';
 import { Failure, OK, Pairs, type Reply, Rows } from '../protocol/reply.ts';
+import { asInt64, floatSum, integerIn } from './arguments.ts';
 import { rangeReply, sample, scanReply } from './collections.ts';
 import {
   ANY_NUMBER,
-  type Apply,
   asType,
   type Call,
-  floatSum,
-  inRange,
-  integerIn,
   type KeyCommand,
   type KeyCommands,
   longRead,
+  type Outcome,
   put,
   read,
-  WrongArity,
   withCollection,
   write,
 } from './command.ts';
+import { WrongArity } from './command-error.ts';
 
 const NO_FIELDS: Hash = { type: 'hash', fields: Dictionary.EMPTY };
 
@@ -90,7 +88,7 @@ export const HASH_COMMANDS: KeyCommands = {
   HINCRBY: write(2, 2, (before, call) => {
     const [field = '', by] = call.args;
     const current = integerIn(fieldsOf(before).get(field) ?? '0', 'ERR hash value is not an integer');
-    const sum = inRange(current + integerIn(by), 'ERR increment or decrement would overflow');
+    const sum = asInt64(current + integerIn(by), 'ERR increment or decrement would overflow');
     return [sum, withFields(before, fieldsOf(before).with([[field, String(sum)]]), expiriesOf(before))];
   }),
   HINCRBYFLOAT: write(2, 2, (before, call) => {
@@ -101,7 +99,7 @@ export const HASH_COMMANDS: KeyCommands = {
 };
 
 /** Replies with the number of new fields. */
-function set(before: Entry | undefined, call: Call, command: string): ReturnType<Apply> {
+function set(before: Entry | undefined, call: Call, command: string): Outcome {
   const { args } = call;
   if (args.length % 2 !== 0) throw new WrongArity(command);
   const current = fieldsOf(before);

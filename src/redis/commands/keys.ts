@@ -2,7 +2,8 @@ import { plainValue } from '../../features/collections/types/json-form.ts';
 import { isLarge } from '../../features/collections/types/stored-value.ts';
 import { contentBytesOfValue, type Entry, type Value } from '../../features/collections/types/value.ts';
 import { Status } from '../protocol/reply.ts';
-import { type Apply, asType, type Call, CommandError, type KeyCommands, put, read, SYNTAX, write } from './command.ts';
+import { type Apply, asType, type Call, type KeyCommands, type Outcome, put, read, write } from './command.ts';
+import { CommandError, SYNTAX } from './command-error.ts';
 
 const remove: Apply = (before) => [before === undefined ? 0 : 1, undefined];
 const isThere = (before: Entry | undefined): number => (before === undefined ? 0 : 1);
@@ -25,7 +26,7 @@ export const KEY_COMMANDS: KeyCommands = {
 const storedBytesOf = (value: Value): number =>
   value.type !== 'string' && isLarge(value, false) ? contentBytesOfValue(value) : plainValue(value).value.length;
 
-function removeIf(before: Entry | undefined, { args }: Call): ReturnType<Apply> {
+function removeIf(before: Entry | undefined, { args }: Call): Outcome {
   const [option, text] = args;
   if (option === undefined) return [isThere(before), undefined];
   const isSame = asType(before, 'string')?.text === text;

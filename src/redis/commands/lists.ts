@@ -3,6 +3,7 @@
 import { List, type ListEnd } from '../../features/collections/types/list.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
 import { NULL_ARRAY, OK, type Reply } from '../protocol/reply.ts';
+import { countIn, numberIn, Options, rangeOf } from './arguments.ts';
 import { rangeReply } from './collections.ts';
 import {
   ANY_NUMBER,
@@ -10,19 +11,15 @@ import {
   asType,
   type Call,
   COUNTS_AS_CHANGE,
-  CommandError,
-  countIn,
   type KeyCommands,
   longRead,
-  numberIn,
-  Options,
+  type Outcome,
   put,
-  rangeOf,
   read,
-  SYNTAX,
   withCollection,
   write,
 } from './command.ts';
+import { CommandError, SYNTAX } from './command-error.ts';
 
 const itemsOf = (entry: Entry | undefined): List => asType(entry, 'list')?.items ?? List.EMPTY;
 
@@ -111,7 +108,7 @@ function popNamed(end: ListEnd): Apply {
   };
 }
 
-function multiPop(before: Entry | undefined, { args: [key = '', side, ...options] }: Call): ReturnType<Apply> {
+function multiPop(before: Entry | undefined, { args: [key = '', side, ...options] }: Call): Outcome {
   const [taken, after] = take(before, endIn(side), countIn(options));
   return [before === undefined ? NULL_ARRAY : [key, taken], after];
 }
@@ -122,7 +119,7 @@ function endIn(side = ''): ListEnd {
   return word === 'LEFT' ? 'first' : 'last';
 }
 
-function rotate(before: Entry | undefined, { args }: Call): ReturnType<Apply> {
+function rotate(before: Entry | undefined, { args }: Call): Outcome {
   const [from, to] = [endIn(args[0]), endIn(args[1])];
   const items = itemsOf(before);
   const [item] = items.fromEnd(from, 1);
@@ -132,14 +129,14 @@ function rotate(before: Entry | undefined, { args }: Call): ReturnType<Apply> {
 }
 
 /** Removes the first `count` equal items, the last ones if `count` is negative, or all if it is 0. */
-function remove(before: Entry | undefined, { args: [count, item = ''] }: Call): ReturnType<Apply> {
+function remove(before: Entry | undefined, { args: [count, item = ''] }: Call): Outcome {
   const items = itemsOf(before);
   const many = numberIn(count);
   const found = firstOf(items.positionsOf(item, many < 0 ? 'last' : 'first'), Math.abs(many) || ANY_NUMBER);
   return [found.length, found.length === 0 ? before : withItems(before, items.without(found))];
 }
 
-function insert(before: Entry | undefined, { args: [side = '', pivot = '', item = ''] }: Call): ReturnType<Apply> {
+function insert(before: Entry | undefined, { args: [side = '', pivot = '', item = ''] }: Call): Outcome {
   const word = side.toUpperCase();
   if (word !== 'BEFORE' && word !== 'AFTER') throw new CommandError(SYNTAX);
   const items = itemsOf(before);

@@ -1,6 +1,8 @@
 /** The ranges of a sorted set that commands name by rank, score or text. */
+
 import type { Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';
-import { CommandError, floatIn, numberIn, Options, rangeOf, SYNTAX } from './command.ts';
+import { floatIn, numberIn, Options, rangeOf } from './arguments.ts';
+import { CommandError, SYNTAX } from './command-error.ts';
 
 type Ranks = readonly [from: number, to: number];
 

@@ -4,20 +4,20 @@ import { mapWithPages } from '../../core/pages/page.ts';
 import { Dictionary } from '../../features/collections/types/dictionary.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
 import { Members, type Reply } from '../protocol/reply.ts';
+import { numberIn } from './arguments.ts';
 import { rangeReply, sample, scanReply } from './collections.ts';
 import {
   ANY_NUMBER,
   asType,
-  CommandError,
   type KeyCommands,
   longRead,
-  numberIn,
   type Outcome,
   put,
   read,
   withCollection,
   write,
 } from './command.ts';
+import { CommandError } from './command-error.ts';
 
 const membersOf = (entry: Entry | undefined): Dictionary => asType(entry, 'set')?.members ?? Dictionary.EMPTY;
 

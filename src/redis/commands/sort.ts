@@ -1,17 +1,10 @@
 /** `SORT`, without patterns that refer to other keys. */
+
 import { contentBytesOfValue, type Entry } from '../../features/collections/types/value.ts';
+import { floatIn, numberIn, Options } from './arguments.ts';
 import { REPEATED_BYTES_MAX } from './collections.ts';
-import {
-  ANY_NUMBER,
-  CommandError,
-  floatIn,
-  type KeyCommands,
-  numberIn,
-  Options,
-  read,
-  SYNTAX,
-  WRONG_TYPE,
-} from './command.ts';
+import { ANY_NUMBER, type KeyCommands, read } from './command.ts';
+import { CommandError, SYNTAX, WRONG_TYPE } from './command-error.ts';
 
 export const SORT_COMMANDS: KeyCommands = {
   SORT: read(0, ANY_NUMBER, (before, { args }) => sort(before, args)),

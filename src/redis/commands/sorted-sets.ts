@@ -4,24 +4,22 @@ import { mapWithPages } from '../../core/pages/page.ts';
 import { type Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
 import { Double, formatDouble, NULL_ARRAY, type Reply, Rows } from '../protocol/reply.ts';
+import { countIn, numberIn, storableFloatIn } from './arguments.ts';
 import { rangeReply, sample, scanReply } from './collections.ts';
 import {
   ANY_NUMBER,
   type Apply,
   asType,
   type Call,
-  CommandError,
-  countIn,
   type KeyCommands,
   longRead,
-  numberIn,
+  type Outcome,
   put,
   read,
-  SYNTAX,
-  storableFloatIn,
   withCollection,
   write,
 } from './command.ts';
+import { CommandError, SYNTAX } from './command-error.ts';
 import { byLex, byRank, byScore, type Choose, inRange } from './score-ranges.ts';
 
 export const scoresOf = (entry: Entry | undefined): SortedSet => asType(entry, 'zset')?.scores ?? SortedSet.EMPTY;
@@ -91,7 +89,7 @@ function sumOf(score: number, by: number): number {
 
 const ADD_OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'];
 
-function add(before: Entry | undefined, call: Call): ReturnType<Apply> {
+function add(before: Entry | undefined, call: Call): Outcome {
   const { args } = call;
   const first = args.findIndex((arg) => !ADD_OPTIONS.includes(arg.toUpperCase()));
   const options = new Set(args.slice(0, first).map((option) => option.toUpperCase()));
@@ -128,7 +126,7 @@ function add(before: Entry | undefined, call: Call): ReturnType<Apply> {
 const isSkipped = (options: ReadonlySet<string>, current: number, next: number): boolean =>
   options.has('NX') || (options.has('GT') && next <= current) || (options.has('LT') && next >= current);
 
-function without(before: Entry | undefined, members: readonly string[]): ReturnType<Apply> {
+function without(before: Entry | undefined, members: readonly string[]): Outcome {
   const scores = scoresOf(before).without(members);
   const removed = scoresOf(before).size - scores.size;
   return [removed, removed === 0 ? before : withScores(before, scores)];
@@ -161,7 +159,7 @@ function pop(side: Side): Apply {
   };
 }
 
-function multiPop(before: Entry | undefined, call: Call): ReturnType<Apply> {
+function multiPop(before: Entry | undefined, call: Call): Outcome {
   const [key = '', side = '', ...options] = call.args;
   const word = side.toUpperCase();
   if (word !== 'MIN' && word !== 'MAX') throw new CommandError(SYNTAX);

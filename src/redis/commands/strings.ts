@@ -1,24 +1,19 @@
 import { type Entry, NEVER } from '../../features/collections/types/value.ts';
 import { OK } from '../protocol/reply.ts';
+import { asInt64, floatSum, integerIn, numberIn, Options, stringRangeOf } from './arguments.ts';
 import {
   ANY_NUMBER,
   type Apply,
   asType,
   type Call,
-  CommandError,
   changed,
-  floatSum,
-  inRange,
-  integerIn,
   type KeyCommands,
-  numberIn,
-  Options,
+  type Outcome,
   put,
   read,
-  SYNTAX,
-  stringRangeOf,
   write,
 } from './command.ts';
+import { CommandError, SYNTAX } from './command-error.ts';
 import { isTimeUnit, type TimeUnit, timeIn } from './expiry.ts';
 
 export const textOf = (entry: Entry | undefined): string | undefined => asType(entry, 'string')?.text;
@@ -53,12 +48,12 @@ export const STRING_COMMANDS: KeyCommands = {
   }),
 };
 
-function add(before: Entry | undefined, by: bigint): ReturnType<Apply> {
-  const sum = inRange(integerIn(textOf(before) ?? '0') + by, 'ERR increment or decrement would overflow');
+function add(before: Entry | undefined, by: bigint): Outcome {
+  const sum = asInt64(integerIn(textOf(before) ?? '0') + by, 'ERR increment or decrement would overflow');
   return [sum, withText(before, String(sum))];
 }
 
-function set(before: Entry | undefined, { args, nowMs }: Call): ReturnType<Apply> {
+function set(before: Entry | undefined, { args, nowMs }: Call): Outcome {
   const [text = ''] = args;
   const options = new Options(args.slice(1));
   let expiresMs: number | undefined;
@@ -98,7 +93,7 @@ function setFor(unit: TimeUnit, command: string): Apply {
   return (_, { args: [time = '', text = ''], nowMs }) => [OK, entryOf(text, timeIn(unit, time, nowMs, command))];
 }
 
-function getAndExpire(before: Entry | undefined, { args: [option, time], nowMs }: Call): ReturnType<Apply> {
+function getAndExpire(before: Entry | undefined, { args: [option, time], nowMs }: Call): Outcome {
   const text = textOf(before) ?? null;
   const unit = option?.toUpperCase();
   const isTimed = unit !== undefined && isTimeUnit(unit) && time !== undefined;
@@ -115,7 +110,7 @@ function getRange(before: Entry | undefined, { args: [start, stop] }: Call): str
   return text.slice(...stringRangeOf(text.length, numberIn(start), numberIn(stop)));
 }
 
-function setRange(before: Entry | undefined, { args: [offset, part = ''], bytesMax }: Call): ReturnType<Apply> {
+function setRange(before: Entry | undefined, { args: [offset, part = ''], bytesMax }: Call): Outcome {
   const at = numberIn(offset);
   if (at < 0) throw new CommandError('ERR offset is out of range');
   const text = textOf(before) ?? '';

@@ -2,7 +2,7 @@
 
 import { StoreError } from '../../contracts/errors.ts';
 import type { Service } from '../../serving/service.ts';
-import { CommandError, SYNTAX, WrongArity } from '../commands/command.ts';
+import { CommandError, SYNTAX, unknownSubcommand, WrongArity } from '../commands/command-error.ts';
 import { glob } from '../commands/glob.ts';
 import { REDIS_VERSION } from '../discovery/redis-version.ts';
 import type { InfoSource } from '../discovery/server-info.ts';
@@ -63,9 +63,6 @@ const SETTINGS: readonly (readonly [name: string, value: string])[] = [
 
 /** Libraries that detect clusters by themselves, by the names that they report. */
 const CLUSTER_AWARE_LIBRARIES: readonly string[] = ['rueidis', 'valkey'];
-
-const unknownSubcommand = (name: string, word: string | undefined): CommandError =>
-  new CommandError(`ERR unknown subcommand '${word}' of ${name}`);
 
 /** `HELLO 3 AUTH user password SETNAME name`. A malformed option changes nothing. */
 export function hello({ service, session }: SessionContext, [version, ...args]: readonly string[]): Reply {

@@ -1,7 +1,7 @@
 import type { AuthState } from '../../serving/guard.ts';
 import type { Caller } from '../../serving/internal-clients.ts';
 import { isBucket } from '../../serving/names.ts';
-import { CommandError } from '../commands/command.ts';
+import { CommandError } from '../commands/command-error.ts';
 import type { RespVersion } from '../protocol/reply.ts';
 
 const DEFAULT_BUCKET = 'redis';

@@ -1,8 +1,9 @@
 /** Discovery for clients of Redis Cluster. All nodes accept all keys, so each is a lone master. */
+
 import type { ClientNode } from '../../admin/api.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { Service } from '../../serving/service.ts';
-import { CommandError, WrongArity } from '../commands/command.ts';
+import { CommandError, unknownSubcommand, WrongArity } from '../commands/command-error.ts';
 import { Pairs, type Reply } from '../protocol/reply.ts';
 import { type DiscoveryContext, nameOf, nodesFor, requireReady } from './client-nodes.ts';
 import { SLOTS, type SlotRange, slotOf, slotRanges } from './slots.ts';
@@ -43,7 +44,7 @@ export function cluster(context: DiscoveryContext, [word = '', key]: readonly st
         .map(([field, value]) => `${field}:${value}\r\n`)
         .join('');
     default:
-      throw new CommandError(`ERR unknown subcommand '${word}' of CLUSTER`);
+      throw unknownSubcommand('CLUSTER', word);
   }
 }
 

@@ -1,6 +1,7 @@
 /** The replies of `COMMAND`, in which some libraries look up which arguments are keys. */
 
-import { ANY_NUMBER, CommandError } from '../commands/command.ts';
+import { ANY_NUMBER } from '../commands/command.ts';
+import { CommandError } from '../commands/command-error.ts';
 import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { NULL_ARRAY, Pairs, type Reply, Status } from '../protocol/reply.ts';
 import type { KeyPositions, KeyRow } from './key-rows.ts';

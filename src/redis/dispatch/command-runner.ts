@@ -4,7 +4,7 @@ import type { Service } from '../../serving/service.ts';
 import type { Waiter } from '../blocking/waiter.ts';
 import type { WaitingClients } from '../blocking/waiting-clients.ts';
 import type { BlockingCall } from '../commands/blocking-call.ts';
-import { CommandError, notInMulti, unknownCommand } from '../commands/command.ts';
+import { CommandError, notInMulti, unknownCommand } from '../commands/command-error.ts';
 import { CommandGate } from '../connection/command-gate.ts';
 import type { Session } from '../connection/session.ts';
 import type { SessionCommand } from '../connection/session-commands.ts';

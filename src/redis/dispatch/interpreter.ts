@@ -1,4 +1,4 @@
-import { CommandError, notInMulti, unknownCommand } from '../commands/command.ts';
+import { CommandError, notInMulti, unknownCommand } from '../commands/command-error.ts';
 import { isLoggedIn } from '../connection/session-commands.ts';
 import type { Done } from '../protocol/reply.ts';
 import { Encoded } from '../protocol/reply.ts';

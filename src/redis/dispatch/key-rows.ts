@@ -4,7 +4,8 @@
  */
 
 import { type BlockingCallOf, blockingMove, blockingMultiPop, blockingPop } from '../commands/blocking-call.ts';
-import { ANY_NUMBER as ANY, type KeyCommand, WrongArity } from '../commands/command.ts';
+import { ANY_NUMBER as ANY, type KeyCommand } from '../commands/command.ts';
+import { WrongArity } from '../commands/command-error.ts';
 import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import * as plans from '../keys/key-plan.ts';
 import * as combinations from '../procedures/combinations.ts';

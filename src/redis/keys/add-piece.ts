@@ -1,4 +1,5 @@
 /** The write of a piece of a collection, for HTTP clients. It is one internal command, so that it is atomic. */
+
 import { isAbsoluteExpiry } from '../../core/causality/timestamp.ts';
 import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import { Dictionary } from '../../features/collections/types/dictionary.ts';
@@ -6,7 +7,8 @@ import { List } from '../../features/collections/types/list.ts';
 import { withPiece } from '../../features/collections/types/pieces.ts';
 import { SortedSet } from '../../features/collections/types/sorted-set.ts';
 import { type Collection, NEVER, sizeOf } from '../../features/collections/types/value.ts';
-import { ANY_NUMBER, asType, COUNTS_AS_CHANGE, CommandError, SYNTAX, write } from '../commands/command.ts';
+import { ANY_NUMBER, asType, COUNTS_AS_CHANGE, write } from '../commands/command.ts';
+import { CommandError, SYNTAX } from '../commands/command-error.ts';
 import { OK } from '../protocol/reply.ts';
 import { hashOf } from './hash-expiry.ts';
 

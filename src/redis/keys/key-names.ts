@@ -1,9 +1,10 @@
 /** Names of keys and buckets: byte strings for Redis clients, text in the store. */
+
 import { isUtf8 } from 'node:buffer';
 import { StoreError } from '../../contracts/errors.ts';
 import { isAscii } from '../../features/collections/types/json-form.ts';
 import { checkKey } from '../../serving/names.ts';
-import { CommandError } from '../commands/command.ts';
+import { CommandError } from '../commands/command-error.ts';
 
 /** Errors: {@link CommandError} if the name is not UTF-8 of up to 1,024 bytes. */
 export function keyOf(name: string): string {

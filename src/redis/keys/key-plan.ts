@@ -1,8 +1,9 @@
 /** Plans a command as one step per key. Commands on several keys are not atomic. */
 
+import { countFrom1 } from '../commands/arguments.ts';
 import { type BlockingCall, NO_KEYS } from '../commands/blocking-call.ts';
-import type { Step } from '../commands/command.ts';
-import { countFrom1, crossSlot, type KeyCommand, WrongArity } from '../commands/command.ts';
+import type { KeyCommand, Step } from '../commands/command.ts';
+import { crossSlot, WrongArity } from '../commands/command-error.ts';
 import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { partlyApplied } from '../protocol/errors.ts';
 import { Failure, isWrongType, Members, OK, type Reply } from '../protocol/reply.ts';

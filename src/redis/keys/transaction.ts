@@ -1,4 +1,4 @@
-import { CommandError, crossSlot } from '../commands/command.ts';
+import { CommandError, crossSlot } from '../commands/command-error.ts';
 import { type Done, type Failure, NULL_ARRAY, type Reply } from '../protocol/reply.ts';
 import type { KeyPlan, KeyStep } from './key-plan.ts';
 import type { AtomicPart } from './key-queue.ts';

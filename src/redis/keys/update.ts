@@ -6,15 +6,8 @@ import type { CurrentValue, Paging, Update, Updated } from '../../core/key-chang
 import { MissingPages } from '../../core/pages/page.ts';
 import { type Entry, NEVER } from '../../features/collections/types/value.ts';
 import { TAKE, UNTAKE } from '../blocking/take.ts';
-import {
-  type CallEnv,
-  CommandError,
-  checkMembers,
-  type Step,
-  seedAt,
-  tooLong,
-  withExpiry,
-} from '../commands/command.ts';
+import { type CallEnv, checkMembers, type Step, seedAt, tooLong, withExpiry } from '../commands/command.ts';
+import { CommandError } from '../commands/command-error.ts';
 import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { encodeReply, Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
 import { encodePublications } from '../pubsub/publications.ts';

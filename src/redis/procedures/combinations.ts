@@ -5,7 +5,9 @@ import { Dictionary, SMALL_MEMBERS_MAX } from '../../features/collections/types/
 import { List } from '../../features/collections/types/list.ts';
 import { type Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';
 import { type Entry, sizeOf, type Value } from '../../features/collections/types/value.ts';
-import { asType, CommandError, floatIn, numberIn, Options, SYNTAX } from '../commands/command.ts';
+import { floatIn, numberIn, Options } from '../commands/arguments.ts';
+import { asType } from '../commands/command.ts';
+import { CommandError, SYNTAX } from '../commands/command-error.ts';
 import { inRange } from '../commands/score-ranges.ts';
 import { sort } from '../commands/sort.ts';
 import { rankedReply, scoresOf as sortedSetOf } from '../commands/sorted-sets.ts';

@@ -13,7 +13,8 @@ import { pageIdGenerator } from '../../features/collections/tree/page-format.ts'
 import { acquirePermit } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
-import { CommandError, tooLong } from '../commands/command.ts';
+import { tooLong } from '../commands/command.ts';
+import { CommandError } from '../commands/command-error.ts';
 import type { GroupDeps, Target } from '../keys/task.ts';
 import { failureOf, wrongBucket } from '../protocol/errors.ts';
 import type { Failure, Reply } from '../protocol/reply.ts';

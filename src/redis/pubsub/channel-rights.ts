@@ -1,7 +1,8 @@
 /** Channels belong to a bucket, and follow its rights as if they were its keys. */
+
 import type { Bearer } from '../../serving/guard.ts';
 import type { Service } from '../../serving/service.ts';
-import { CommandError } from '../commands/command.ts';
+import { CommandError } from '../commands/command-error.ts';
 import type { Session } from '../connection/session.ts';
 import { isSentinelChannel } from '../sentinel/events.ts';
 

@@ -1,7 +1,7 @@
 /** `PUBSUB`. It counts the subscribers of all nodes, which together act as one Redis. */
 
 import type { Service } from '../../serving/service.ts';
-import { CommandError, WrongArity } from '../commands/command.ts';
+import { CommandError, unknownSubcommand, WrongArity } from '../commands/command-error.ts';
 import { glob } from '../commands/glob.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { type ChannelUser, checkChannel } from './channel-rights.ts';
@@ -39,6 +39,6 @@ export function introspection(
       checkChannel(service, user, 'read', '');
       return async () => (await census({})).size;
     default:
-      throw new CommandError(`ERR unknown subcommand '${word.slice(0, 64)}' of PUBSUB`);
+      throw unknownSubcommand('PUBSUB', word.slice(0, 64));
   }
 }

@@ -1,8 +1,14 @@
+import { StoreError } from '../../contracts/errors.ts';
 import type { Clock, Random } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Calls } from '../../rpc/calls.ts';
-import { PUBLISH_MESSAGES } from './messages.ts';
+import type { RequestHandler } from '../../rpc/incoming.ts';
+import { defineMethod } from '../../rpc/method.ts';
+import { readPublication } from './messages.ts';
+import type { Subscriptions } from './subscriptions.ts';
+
+export const PUBLISH_MESSAGES = defineMethod('publish', 60);
 
 export interface LinkDeps {
   readonly clock: Clock;
@@ -102,3 +108,18 @@ export class PeerLink {
 }
 
 const sizeOf = ({ bytes }: Parcel): number => PARCEL_BYTES + bytes.length;
+
+/** The receiving end of all links. Replies with the number of receivers of each message. */
+export function publishHandler(subscriptions: Subscriptions): RequestHandler {
+  const latestCalls = new Map<NodeId, { readonly runId: number; readonly sequence: number }>();
+  return (body, request) => {
+    const [runId, sequence] = [body.u32(), body.varint()];
+    const latest = latestCalls.get(request.from);
+    // After a reconnection, the old connection may still have calls. They would break the order.
+    if (latest?.runId === runId && latest.sequence >= sequence) throw new StoreError('conflict', 'overtaken');
+    latestCalls.set(request.from, { runId, sequence });
+    const out = new ByteWriter();
+    while (body.remaining > 0) out.varint(subscriptions.deliver(body.string(), readPublication(body)));
+    request.reply(out.view());
+  };
+}

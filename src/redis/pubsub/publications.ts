@@ -1,6 +1,7 @@
 /** Messages that are published once a script or a transaction has taken effect. */
+
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
-import { CommandError, WrongArity } from '../commands/command.ts';
+import { CommandError, WrongArity } from '../commands/command-error.ts';
 import { Publishing, type Reply } from '../protocol/reply.ts';
 import { type Publication, readPublication, writePublication } from './messages.ts';
 

@@ -1,5 +1,5 @@
 import type { Service } from '../../serving/service.ts';
-import { CommandError } from '../commands/command.ts';
+import { CommandError } from '../commands/command-error.ts';
 import type { CommandGate } from '../connection/command-gate.ts';
 import type { Session } from '../connection/session.ts';
 import type { KeyQueue } from '../keys/key-queue.ts';

@@ -4,20 +4,17 @@
  */
 
 import { StoreError } from '../../contracts/errors.ts';
-import { ByteWriter, tryDecode } from '../../core/bytes.ts';
+import { type ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
+import { defineMethod } from '../../rpc/method.ts';
 import {
   type Census,
   type CensusQuery,
-  COUNT_SUBSCRIBERS,
   type Publication,
-  readCensus,
-  readCensusQuery,
-  readPublication,
-  writeCensus,
-  writeCensusQuery,
+  readKind,
+  SUBSCRIPTION_KINDS,
   writePublication,
 } from './messages.ts';
 import { type LinkDeps, PeerLink, WAIT_MS } from './peer-link.ts';
@@ -28,6 +25,7 @@ export interface RelayDeps extends LinkDeps {
   readonly peers: () => readonly NodeId[];
 }
 
+export const COUNT_SUBSCRIBERS = defineMethod('subscribers', 61);
 const CENSUS_MS = 1000;
 
 export class Relay {
@@ -35,8 +33,6 @@ export class Relay {
   /** Messages that may not have reached a node, counted once for each such node. */
   dropped = 0;
   private readonly links = new Map<NodeId, PeerLink>();
-  /** The latest call of each peer. */
-  private readonly received = new Map<NodeId, { readonly runId: number; readonly sequence: number }>();
 
   constructor(private readonly deps: RelayDeps) {}
 
@@ -74,8 +70,8 @@ export class Relay {
   async census(query: CensusQuery): Promise<Census> {
     const { peers, isUp, calls } = this.deps;
     const total = new Map(this.subscriptions.census(query));
-    const out = new ByteWriter();
-    writeCensusQuery(out, query);
+    const out = new ByteWriter().string(query.bucket).u8(SUBSCRIPTION_KINDS.indexOf(query.kind)).latin1(query.pattern);
+    for (const name of query.names) out.latin1(name);
     const ask = (peer: NodeId) =>
       new Promise<CallOutcome>((done) => calls.call(peer, COUNT_SUBSCRIBERS, out.view(), CENSUS_MS, done));
     for (const outcome of await Promise.all(peers().filter(isUp).map(ask))) {
@@ -87,20 +83,13 @@ export class Relay {
     return total;
   }
 
-  readonly handlePublish: RequestHandler = (body, request) => {
-    const [runId, sequence] = [body.u32(), body.varint()];
-    const latest = this.received.get(request.from);
-    // After a reconnection, the old connection may still have calls. They would break the order.
-    if (latest?.runId === runId && latest.sequence >= sequence) throw new StoreError('conflict', 'overtaken');
-    this.received.set(request.from, { runId, sequence });
-    const out = new ByteWriter();
-    while (body.remaining > 0) out.varint(this.subscriptions.deliver(body.string(), readPublication(body)));
-    request.reply(out.view());
-  };
-
   readonly handleCensus: RequestHandler = (body, request) => {
+    const [bucket, kind, pattern] = [body.string(), readKind(body), body.latin1()];
+    const names: string[] = [];
+    while (body.remaining > 0) names.push(body.latin1());
     const out = new ByteWriter();
-    writeCensus(out, this.subscriptions.census(readCensusQuery(body)));
+    for (const [name, count] of this.subscriptions.census({ bucket, kind, names, pattern }))
+      out.latin1(name).varint(count);
     request.reply(out.view());
   };
 
@@ -112,4 +101,10 @@ export class Relay {
       return link;
     });
   }
+}
+
+function readCensus(source: ByteReader): Census {
+  const census = new Map<string, number>();
+  while (source.remaining > 0) census.set(source.latin1(), source.varint());
+  return census;
 }

@@ -1,6 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { Service } from '../../serving/service.ts';
-import { CommandError } from '../commands/command.ts';
+import { CommandError } from '../commands/command-error.ts';
 import { glob } from '../commands/glob.ts';
 import type { Session } from '../connection/session.ts';
 import { Encoded, encodeReply, Push, type Reply, type RespVersion } from '../protocol/reply.ts';

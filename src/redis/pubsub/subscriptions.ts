@@ -1,5 +1,5 @@
 import { StoreError } from '../../contracts/errors.ts';
-import { CommandError } from '../commands/command.ts';
+import { CommandError } from '../commands/command-error.ts';
 import { type Glob, glob } from '../commands/glob.ts';
 import { encodeReply, Push, type RespVersion } from '../protocol/reply.ts';
 import type { Census, CensusQuery, Publication, SubscriptionKind } from './messages.ts';

@@ -7,17 +7,15 @@ import { randomFrom } from '../commands/collections.ts';
 import {
   ANY_NUMBER,
   type CallEnv,
-  CommandError,
   checkMembers,
   type KeyCommand,
   type Outcome,
-  orFailure,
   read,
   tooLong,
-  WrongArity,
   withExpiry,
   write,
 } from '../commands/command.ts';
+import { CommandError, orFailure, WrongArity } from '../commands/command-error.ts';
 import { timeReply } from '../commands/time-reply.ts';
 import { planOf } from '../dispatch/key-rows.ts';
 import { applyCommand } from '../keys/hash-expiry.ts';

@@ -1,5 +1,7 @@
 import type { Service } from '../../serving/service.ts';
-import { CommandError, crossSlot, envOf, numberIn, orFailure } from '../commands/command.ts';
+import { numberIn } from '../commands/arguments.ts';
+import { envOf } from '../commands/command.ts';
+import { CommandError, crossSlot, orFailure } from '../commands/command-error.ts';
 import type { KeyPlan } from '../keys/key-plan.ts';
 import { EVAL, EVAL_RO, problemOf, runScript, sha1 } from './lua-command.ts';
 import type { ScriptExchange } from './script-exchange.ts';

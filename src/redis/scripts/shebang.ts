@@ -1,4 +1,4 @@
-import { CommandError } from '../commands/command.ts';
+import { CommandError } from '../commands/command-error.ts';
 
 /** Only `no-writes` has an effect here. */
 const FLAGS: readonly string[] = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'];

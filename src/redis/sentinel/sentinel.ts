@@ -1,8 +1,9 @@
 /** Every node acts as a Redis Sentinel: it names the master, and tells its own subscribers when that changes. */
+
 import type { ClientNode } from '../../admin/api.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { Service } from '../../serving/service.ts';
-import { CommandError } from '../commands/command.ts';
+import { CommandError, unknownSubcommand } from '../commands/command-error.ts';
 import type { Session } from '../connection/session.ts';
 import { addressing, byAddress, nameOf, nodesFor, requireReady } from '../discovery/client-nodes.ts';
 import { Pairs, type Reply } from '../protocol/reply.ts';
@@ -61,7 +62,7 @@ export class Sentinel {
       case 'SLAVES':
         return [];
       default:
-        throw new CommandError(`ERR unknown subcommand '${word}' of SENTINEL`);
+        throw unknownSubcommand('SENTINEL', word);
     }
   }
 

@@ -14,7 +14,8 @@ import {
   takenIn,
 } from '../../../../src/redis/blocking/take.ts';
 import type { BlockingCall } from '../../../../src/redis/commands/blocking-call.ts';
-import { CommandError, type Step, WRONG_TYPE } from '../../../../src/redis/commands/command.ts';
+import type { Step } from '../../../../src/redis/commands/command.ts';
+import { CommandError, WRONG_TYPE } from '../../../../src/redis/commands/command-error.ts';
 import { COMMANDS_ON_KEYS } from '../../../../src/redis/commands/single-key.ts';
 import { KEY_ROWS, planOf } from '../../../../src/redis/dispatch/key-rows.ts';
 import type { KeyPlan, KeyStep } from '../../../../src/redis/keys/key-plan.ts';
