@@ -190,6 +190,13 @@ export class ByteReader {
     throw new DecodeError('varint too long');
   }
 
+  /** The length of a list of `items`. Each takes at least a byte, so a damaged length cannot exhaust the memory. */
+  count(items: string): number {
+    const count = this.varint();
+    if (count > this.remaining) throw new DecodeError(`more ${items} than bytes`);
+    return count;
+  }
+
   skipVarints(count: number): void {
     for (let left = count; left > 0; ) if (this.u8() < 0x80) left--;
   }
@@ -260,7 +267,6 @@ export const isWellFormed = (text: string): boolean => text.isWellFormed();
 
 /** Reads a count, and that many items of at least one byte each. Errors: DecodeError. */
 export function readList<Item>(source: ByteReader, read: () => Item): Item[] {
-  const length = source.varint();
-  if (length > source.remaining) throw new DecodeError('a list longer than the message');
+  const length = source.count('items');
   return Array.from({ length }, read);
 }

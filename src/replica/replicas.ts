@@ -226,9 +226,7 @@ export class Replicas {
   }
 
   get unstrippedCount(): number {
-    let count = 0;
-    for (const replica of this.all()) count += replica.contexts.count;
-    return count;
+    return [...this.all()].reduce((count, { contexts }) => count + contexts.count, 0);
   }
 
   /** Forgets what the peer had at its last sync, because it may come back without its data folder. */

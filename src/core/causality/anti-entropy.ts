@@ -7,13 +7,12 @@
  *
  * Source: Goncalves et al., "DottedDB: Anti-Entropy without Merkle Trees, Deletes without Tombstones" (SRDS 2017), 4.3.
  */
+
 import { type Container, hasSibling, versionOf } from './container.ts';
 import type { Dot } from './dot.ts';
 import { addDots, type DotSet, hasDot } from './dot-set.ts';
-import { inOrder, type Sibling } from './sibling-list.ts';
+import { dotsOfSiblings, inOrder, type Sibling } from './sibling-list.ts';
 import { compareCopies } from './touch.ts';
-
-const dotOf = ({ dot }: Sibling): Dot => dot;
 
 /**
  * The other owner's container of a key, filled with only those dots of its clock that concern the key: `dots`, which it
@@ -24,8 +23,8 @@ const dotOf = ({ dot }: Sibling): Dot => dot;
  * the whole filled containers, and then of the clocks, would leave.
  */
 export function fillForKey(theirs: Container, theirClock: DotSet, mine: Container, dots: readonly Dot[]): Container {
-  const shared = mine.siblings.map(dotOf).filter((dot) => hasDot(theirClock, dot));
-  return { ...theirs, context: addDots(theirs.context, [...dots, ...theirs.siblings.map(dotOf), ...shared]) };
+  const shared = dotsOfSiblings(mine.siblings).filter((dot) => hasDot(theirClock, dot));
+  return { ...theirs, context: addDots(theirs.context, [...dots, ...dotsOfSiblings(theirs.siblings), ...shared]) };
 }
 
 /**

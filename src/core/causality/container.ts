@@ -23,6 +23,7 @@
  * Sources: Goncalves et al., "DottedDB: Anti-Entropy without Merkle Trees, Deletes without Tombstones" (SRDS 2017), 4;
  * "Concise Server-Wide Causality Management for Eventually Consistent Data Stores" (DAIS 2015), 4.
  */
+
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { invariant } from '../invariant.ts';
 import { compareDots, type Dot, readDot, sameDot, writeDot } from './dot.ts';
@@ -38,12 +39,12 @@ import {
   union,
   writeDotSet,
 } from './dot-set.ts';
-import { lowerBound, replaced, type Sibling, type Siblings, siblingsIn } from './sibling-list.ts';
+import { dotsOfSiblings, lowerBound, replaced, type Sibling, type Siblings, siblingsIn } from './sibling-list.ts';
 import { compareCopies, mayBeLaterCopy } from './touch.ts';
 
 export interface Container {
   /** Ascending by dot. */
-  readonly siblings: readonly Sibling[];
+  readonly siblings: Siblings;
   readonly context: DotSet;
 }
 
@@ -105,12 +106,7 @@ export function coordinateWrite(
 }
 
 /** Replaces the siblings that `covered` has by new ones, which ascend. */
-export function replaceCovered(
-  stored: Container,
-  causalClock: DotSet,
-  covered: DotSet,
-  added: readonly Sibling[],
-): Container {
+export function replaceCovered(stored: Container, causalClock: DotSet, covered: DotSet, added: Siblings): Container {
   const siblings = replaced(stored.siblings, siblingsIn(stored.siblings, covered), added);
   return strip({ siblings, context: union(stored.context, covered) }, causalClock);
 }
@@ -130,24 +126,21 @@ export function mergeRemote(
 ): MergedWrite | undefined {
   const named = dots.filter((dot) => !hasDot(causalClock, dot));
   const withNamed = addDots(causalClock, named);
-  const others = remote.siblings.map(({ dot }) => dot).filter((dot) => !hasDot(withNamed, dot));
+  const others = dotsOfSiblings(remote.siblings).filter((dot) => !hasDot(withNamed, dot));
   const added = others.length === 0 ? named : [...named, ...others];
   const merged = strip(merge(fill(stored, causalClock), remote), addDots(withNamed, others));
   const isSame = sameSiblings(stored, merged) && equalDotSets(stored.context, merged.context);
   return isSame && added.length === 0 ? undefined : { stored: merged, added };
 }
 
-export function versionBytes(siblings: readonly Sibling[]): number {
+export function versionBytes(siblings: Siblings): number {
   let bytes = 0;
   for (const { version } of siblings) bytes += version.length;
   return bytes;
 }
 
 export function dotsOf({ siblings }: Pick<Container, 'siblings'>): DotSet {
-  return addDots(
-    EMPTY_DOTS,
-    siblings.map(({ dot }) => dot),
-  );
+  return addDots(EMPTY_DOTS, dotsOfSiblings(siblings));
 }
 
 /** Whether a stripped container adds nothing to the clock. Then no record is stored. */
@@ -192,8 +185,7 @@ export function writeSibling(out: ByteWriter, { dot, version }: Sibling): void {
 /** Versions are views into the source. Errors: DecodeError. */
 export function readContainer(source: ByteReader): Container {
   const context = readDotSet(source);
-  const count = source.varint();
-  if (count > source.remaining) throw new DecodeError('more siblings than bytes');
+  const count = source.count('siblings');
   // Nearly all containers have one sibling. An array literal allocates one slot; `push` would reserve 17.
   const siblings = count === 0 ? [] : [readSibling(source)];
   for (let i = 1; i < count; i++) siblings.push(readSibling(source, siblings[i - 1]));

@@ -243,8 +243,7 @@ export function writeDotSet(out: ByteWriter, set: DotSet): void {
 
 /** Errors: DecodeError, also if the encoding is not canonical. */
 export function readDotSet(source: ByteReader): DotSet {
-  const length = source.varint();
-  if (length > source.remaining) throw new DecodeError('a dot set longer than its message');
+  const length = source.count('actors');
   if (length === 0) return EMPTY_DOTS;
   const set: ActorDots[] = [];
   let last: Actor | undefined;

@@ -4,6 +4,7 @@ import { type Container, EMPTY_CONTAINER, hasSibling, merge, sameSiblings } from
 import type { Dot } from './dot.ts';
 import { type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, hasDot, isSubset, union } from './dot-set.ts';
 import { addVersions, omittedDot } from './partial-container.ts';
+import { dotsOfSiblings } from './sibling-list.ts';
 
 /** Writes that a reply's context covers but its siblings do not show, and that other replicas may lack. */
 export interface HiddenWrites {
@@ -110,8 +111,8 @@ export class MergedReplies<N> {
   private mergedWith(reply: Container): Container {
     const { merged } = this;
     if (!sameSiblings(merged, reply)) {
-      this.noteDots(dotsOfSiblings(merged));
-      this.noteDots(dotsOfSiblings(reply));
+      this.noteDots(dotsOfSiblings(merged.siblings));
+      this.noteDots(dotsOfSiblings(reply.siblings));
       return addVersions(merge(merged, reply), reply);
     }
     // The siblings are equal, so only the context can grow.
@@ -129,8 +130,6 @@ export class MergedReplies<N> {
     return this.dots.some((dot) => !hasDot(container.context, dot));
   }
 }
-
-const dotsOfSiblings = ({ siblings }: Container): readonly Dot[] => siblings.map(({ dot }) => dot);
 
 const NO_DOTS: readonly Dot[] = [];
 const NOBODY: readonly never[] = [];

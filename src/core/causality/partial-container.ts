@@ -20,10 +20,12 @@
  * replaced. That is enough for an owner that has applied all of the replaced writes ({@link checkReplaced}). Otherwise
  * it might lack the second of three increments, and keep the first, which is in the third as well.
  */
+
 import { type Container, fill, versionOf } from './container.ts';
 import type { Dot } from './dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, subtract } from './dot-set.ts';
 import type { Sibling } from './sibling-list.ts';
+import { dotsOfSiblings } from './sibling-list.ts';
 
 /** Placeholder for an omitted version. No encoded version is empty. */
 export const NO_VERSION = new Uint8Array(0);
@@ -69,14 +71,14 @@ export function restoreVersions(partial: Container, mine: Container, causalClock
   const seen = fill(mine, causalClock).context;
   const { siblings, context } = addVersions(partial, mine);
   const missing = siblings.filter((sibling) => !hasVersion(sibling) && !hasDot(seen, sibling.dot));
-  if (missing.length > 0) throw new MissingVersions(dotSetOf(missing.map(({ dot }) => dot)));
+  if (missing.length > 0) throw new MissingVersions(dotSetOf(dotsOfSiblings(missing)));
   return { siblings: siblings.filter(hasVersion), context };
 }
 
 /** Checks that a CRDT operation's delta can be merged alone. `dots` are its own. Errors: MissingVersions. */
 export function checkReplaced({ siblings, context }: Container, dots: readonly Dot[], causalClock: DotSet): void {
   // It also brings receipts and removals, whose dots the client does not get.
-  const brought = [...dots, ...siblings.map(({ dot }) => dot)];
+  const brought = [...dots, ...dotsOfSiblings(siblings)];
   const unseen = subtract(context, addDots(causalClock, brought));
   if (unseen.length > 0) throw new MissingVersions(unseen);
 }

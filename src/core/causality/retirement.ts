@@ -183,8 +183,7 @@ export function writePartitionDots(out: ByteWriter, dots: PartitionDots): void {
 
 /** Errors: DecodeError. */
 export function readPartitionDots(source: ByteReader): PartitionDots {
-  const count = source.varint();
-  if (count > source.remaining) throw new DecodeError('more partitions than bytes');
+  const count = source.count('partitions');
   const dots = new Map<Partition, DotSet>();
   let last = -1;
   for (let i = 0; i < count; i++) {

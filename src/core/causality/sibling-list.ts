@@ -124,6 +124,8 @@ function siblingsExcept(siblings: Siblings, others: Siblings): Siblings {
   });
 }
 
+export const dotsOfSiblings = (siblings: readonly Pick<Sibling, 'dot'>[]): Dot[] => siblings.map(({ dot }) => dot);
+
 /** Whether both lists have the same objects. */
 export const areSame = (some: Siblings, others: Siblings): boolean =>
   some === others || (some.length === others.length && some.every((one, i) => one === others[i]));

@@ -10,6 +10,7 @@
  * oldest sums, exceptions that are not siblings', and whole actors and floors from the oldest incarnation up. Covering
  * less is always safe; it can only leave siblings, and sums that have grown.
  */
+
 import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../bytes.ts';
 import { type Actor, actorIncarnation, sameDot } from '../causality/dot.ts';
 import { type DotSet, dotSetOf, hasDot, readDotSet, union, writeDotSet } from '../causality/dot-set.ts';
@@ -18,7 +19,7 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import type { ObjectKey } from '../ids.ts';
 import { type ContextFacts, NO_FACTS, readFacts, writeFacts } from './context-facts.ts';
-import { coverable } from './crdt/entries.ts';
+import { coverable, type MaybeVersion } from './crdt/entries.ts';
 import type { SumState } from './crdt/sum-states.ts';
 import { isCrdtEntry, isPlain } from './encoded-version.ts';
 import type { Receipt } from './receipt.ts';
@@ -44,8 +45,6 @@ const BODY_BYTES_MAX = (TOKEN_CHARACTERS_MAX / 4) * 3 - TOKEN_MAC_BYTES;
 export const TOKEN_LATEST_RECEIPTS = 2;
 /** The timestamp with the longest encoding. */
 const TIMESTAMP_MAX = Number.MAX_SAFE_INTEGER as Timestamp;
-
-type MaybeVersion = Pick<Sibling, 'dot'> & Partial<Sibling>;
 
 const scratch = new ByteWriter();
 
@@ -141,12 +140,8 @@ function narrow(context: DotSet, siblings: readonly Pick<Sibling, 'dot'>[]): Dot
   );
   const newest = bases.toSorted(newestIncarnationFirst);
   const kept = longestThatFits(dots.length, (count) => dotSetOf(dots.slice(0, count)));
-  return longestThatFits(newest.length, (count) =>
-    union(
-      kept,
-      newest.slice(0, count).toSorted((a, b) => a.actor - b.actor),
-    ),
-  );
+  const newestBases = (count: number): DotSet => newest.slice(0, count).sort((a, b) => a.actor - b.actor);
+  return longestThatFits(newest.length, (count) => union(kept, newestBases(count)));
 }
 
 function longestThatFits(max: number, setOf: (count: number) => DotSet): DotSet {

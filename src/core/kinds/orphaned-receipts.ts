@@ -7,12 +7,13 @@
  * its own. A write that a majority had is then still known to every majority. That includes a replica that is still
  * being filled or repaired: it may serve before any other owner has seen both the sibling and the write that replaces it.
  */
+
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { isCrdtEntry, isLinearizable, isPlain } from './encoded-version.ts';
 import type { Receipt } from './receipt.ts';
 import { hasReceipt, isInherited, receiptsLifeMs, receiptsStillDue } from './receipts.ts';
-import { encodeVersion, headWithReceipts, NO_CONTENT } from './version.ts';
+import { encodeVersion, NO_CONTENT, withHead } from './version.ts';
 
 const NONE: readonly Uint8Array[] = [];
 
@@ -43,7 +44,6 @@ export function tombstonesOfOrphans(gone: Siblings, kept: Siblings, nowMs: numbe
 }
 
 const isValue = ({ version }: Sibling): boolean => !isCrdtEntry(version) && !isLinearizable(version);
-const withHead = (sibling: Sibling) => Object.assign({ sibling }, headWithReceipts(sibling.version));
 
 /**
  * When a receipt may go. That counts from its write and not from now, or owners would renew each other's tombstones.

@@ -16,18 +16,16 @@
  */
 
 import { compareDots, type Dot } from '../causality/dot.ts';
-import type { Sibling, Siblings } from '../causality/sibling-list.ts';
+import type { Siblings } from '../causality/sibling-list.ts';
 import { NO_SIBLINGS } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import type { Receipt } from './receipt.ts';
 import { hasReceipt, receiptsLifeMs, receiptsStillDue } from './receipts.ts';
-import { encodeVersion, type HeadWithReceipts, headWithReceipts, NO_CONTENT, ownReceipt } from './version.ts';
+import { encodeVersion, NO_CONTENT, ownReceipt, type SiblingWithHead, withHead } from './version.ts';
 
 export const LOWEST_RANK = 1 as Timestamp;
 
-interface Ranked extends HeadWithReceipts {
-  readonly sibling: Sibling;
-}
+type Ranked = SiblingWithHead;
 
 /** The write with which an owner deletes losers. */
 export interface LosersDelete {
@@ -101,9 +99,7 @@ function remembers(one: Ranked, other: Ranked): boolean {
 }
 
 function inRankOrder(values: Siblings): readonly Ranked[] {
-  return values
-    .map((sibling): Ranked => Object.assign({ sibling }, headWithReceipts(sibling.version)))
-    .sort(compareRanks);
+  return values.map(withHead).sort(compareRanks);
 }
 
 /** Names come before dots, so that all copies of a write stand together. */

@@ -17,12 +17,13 @@
  * Those of versions that a release before 0.4.0 has written have none ({@link NO_TIMESTAMP}). They count as earlier
  * than all others, in the order in which their siblings list them.
  */
+
 import { compareDots, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../causality/timestamp.ts';
 import { isPlain } from './encoded-version.ts';
 import type { Receipt } from './receipt.ts';
-import { type HeadWithReceipts, headWithReceipts } from './version.ts';
+import { type HeadWithReceipts, headWithReceipts, withHead } from './version.ts';
 
 /** How many replaced writes with an `Idempotency-Key` are recognised, beside those whose value is still there. */
 const RECEIPTS_KEPT = 8;
@@ -58,7 +59,7 @@ export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'rec
 /** The receipts that a write inherits from the siblings that it replaces. `seen` are those in the client's context. */
 export function receiptsOf(siblings: readonly Sibling[], seen: readonly Receipt[] = []): readonly Receipt[] {
   if (seen.length === 0 && siblings.every(({ version }) => isPlain(version))) return [];
-  const heads = siblings.map((sibling) => ({ sibling, ...headWithReceipts(sibling.version) }));
+  const heads = siblings.map(withHead);
   const missing = seen.filter((one) => !heads.some((head) => hasReceipt(head, one)));
   const [first, ...others] = heads;
   if (first !== undefined && others.length + missing.length === 0) return firstOfEachSort(timestamped(first));

@@ -127,6 +127,6 @@ export function permanentDifference(before: Siblings, after: Siblings, changed: 
 /** Whether each sibling is permanent or not regardless of the others. */
 const areIndependent = (siblings: Siblings): boolean => arePermanent(siblings) || onlyReceiptsExpire(siblings);
 
-export function lastTimestamp(siblings: readonly Sibling[]): Timestamp {
+export function lastTimestamp(siblings: Siblings): Timestamp {
   return siblings.reduce((last, { version }) => Math.max(last, headOf(version).timestamp) as Timestamp, NO_TIMESTAMP);
 }

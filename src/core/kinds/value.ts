@@ -12,7 +12,9 @@ import {
   headWithReceipts,
   isExpired,
   NO_CONTENT,
+  type SiblingWithHead,
   type VersionHead,
+  withHead,
 } from './version.ts';
 
 /** Plain values and tombstones. Each is a sibling until a write covers it, or it loses to another one. */
@@ -22,13 +24,11 @@ interface Candidate extends VersionHead {
   readonly sibling: Sibling;
 }
 
-type CandidateWithReceipts = Candidate & HeadWithReceipts;
-
 /** Drops siblings that lose to a later one under LWW. A late duplicate that loses by its rank replaces nothing. */
 function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   if (siblings.length < 2 || lwwUntil === NO_TIMESTAMP) return siblings;
   const losers = losersAmong(siblings);
-  const all = siblings.map((sibling) => ({ sibling, ...headWithReceipts(sibling.version) }));
+  const all = siblings.map(withHead);
   const mayWin = (later: Candidate): boolean => later.timestamp <= lwwUntil && !losers.includes(later.sibling);
   return all.flatMap((one) => {
     const later = all.filter((other) => isEarlier(one, other) && mayWin(other));
@@ -37,7 +37,7 @@ function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
 }
 
 /** Keeps a losing write's receipts, unless later versions have them. Otherwise a retry would win as a new write. */
-function tombstoneOfLoser(lost: CandidateWithReceipts, later: readonly CandidateWithReceipts[]): Siblings {
+function tombstoneOfLoser(lost: SiblingWithHead, later: readonly SiblingWithHead[]): Siblings {
   const { sibling, timestamp, isTombstone, touch, receipts } = lost;
   if (areReceiptsInherited(lost, later)) return [];
   const expiresMs = timestampMs(timestamp) + receiptsLifeMs(receipts);
@@ -122,11 +122,8 @@ function withoutExpired(
 }
 
 /** Whether no write can arrive any more that an expired or deleted version would suppress. */
-function canDrop(
-  { timestamp, expiresMs, receipts }: HeadWithReceipts,
-  lwwUntil: Timestamp,
-  isStable: IsStable,
-): boolean {
+function canDrop(head: HeadWithReceipts, lwwUntil: Timestamp, isStable: IsStable): boolean {
+  const { timestamp, expiresMs, receipts } = head;
   if (expiresMs !== undefined && receipts.length > 0) return isStable(timestampAt(expiresMs));
   // Legacy: the delete with which 0.5.0 takes a duplicate back. No write is older.
   if (timestamp === NO_TIMESTAMP) return true;

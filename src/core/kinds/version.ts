@@ -1,5 +1,6 @@
 import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../bytes.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
+import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import { readTouch, type Touch, writeTouch } from '../causality/touch.ts';
 import {
@@ -130,8 +131,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
   const source = new ByteReader(bytes);
   const head = readHead(source, receiptsMax);
   const contentType = source.string();
-  const count = source.varint();
-  if (count > source.remaining) throw new DecodeError('more metadata than bytes');
+  const count = source.count('metadata');
   const meta = count === 0 ? NO_META : Array.from({ length: count }, () => [source.string(), source.string()] as const);
   const { timestamp, written, isOrdered, expiresMs, isTombstone, crdtTag, receipts, roundSize, rank, majorityZone } =
     head;
@@ -202,6 +202,13 @@ export function headWithReceipts(version: Uint8Array, receiptsMax = Number.POSIT
     throw error;
   }
 }
+
+export interface SiblingWithHead extends HeadWithReceipts {
+  readonly sibling: Sibling;
+}
+
+export const withHead = (sibling: Sibling): SiblingWithHead =>
+  Object.assign({ sibling }, headWithReceipts(sibling.version));
 
 /** The dot by which clients know a linearizable write. It stays when the version is proposed again with another dot. */
 export const dotOfWrite = (dot: Dot, { receipts: [own] }: Pick<HeadWithReceipts, 'receipts'>): Dot => own?.dot ?? dot;

@@ -267,7 +267,10 @@ export class HintStore {
     const found: { readonly target: MemberNumber; readonly key: ObjectKey; readonly entry: HintEntry }[] = [];
     this.store.visitMeta(HINTS, (name, value) => {
       const { target, key } = parseHintKey(name);
-      const header = tryRead(() => decodeWithSize(key, value, (bytes) => readHeader(new ByteReader(bytes))));
+      const header =
+        value === undefined
+          ? damagedHint()
+          : tryRead(() => ({ ...readHeader(new ByteReader(value)), bytes: bytesOf(key, value) }));
       if (header instanceof StoreError) this.damaged.note(target, key, 0, header);
       else found.push({ target, key, entry: { ...header, sequence: 0 } });
     });
@@ -289,7 +292,10 @@ export class HintStore {
   }
 
   private record(target: MemberNumber, key: ObjectKey): (HintRecord & { readonly bytes: number }) | StoreError {
-    return tryRead(() => decodeWithSize(key, this.store.meta(hintKey(target, key)), decodeHint));
+    return tryRead(() => {
+      const value = this.store.meta(hintKey(target, key));
+      return value === undefined ? damagedHint() : { ...decodeHint(value), bytes: bytesOf(key, value) };
+    });
   }
 
   private hasSpace(growth: number, kind: HintKind): boolean {
@@ -315,15 +321,6 @@ export class HintStore {
     if (hints.entries.size === 0) this.targets.delete(target);
     this.emptiedMs = this.clock.monotonicMs();
   }
-}
-
-function decodeWithSize<T extends HintHeader>(
-  key: ObjectKey,
-  value: Uint8Array | undefined,
-  decode: (value: Uint8Array) => T,
-): T & { readonly bytes: number } {
-  if (value === undefined) throw damagedHint();
-  return { ...decode(value), bytes: bytesOf(key, value) };
 }
 
 const bytesOf = (key: ObjectKey, value: Uint8Array): number => ENTRY_BYTES + 2 * key.length + value.length;

@@ -13,11 +13,7 @@ export function writeAddress(out: ByteWriter, address: KeyAddress): void {
 }
 
 export function readAddress(source: ByteReader): KeyAddress {
-  return {
-    epoch: epoch(source.varint()),
-    partition: partition(source.varint()),
-    key: readKey(source),
-  };
+  return { epoch: epoch(source.varint()), partition: partition(source.varint()), key: readKey(source) };
 }
 
 function readKey(source: ByteReader): ObjectKey {

@@ -145,8 +145,7 @@ export function readReadReply(source: ByteReader): ReadReply {
 
 function readDotsOnly(source: ByteReader): Container {
   const context = readDotSet(source);
-  const count = source.varint();
-  if (count > source.remaining) throw new DecodeError('more siblings than bytes');
+  const count = source.count('siblings');
   const siblings: Sibling[] = [];
   for (let i = 0; i < count; i++) {
     const dot = readDot(source);

@@ -147,8 +147,7 @@ export function readReplicateRequest(source: ByteReader): ReplicateRequest {
   if ((flags & LEGACY_BLIND) !== 0) rejectLegacyWrite();
   if ((flags & ~(HINT_DELIVERY | WRITE_BACK | DELTA)) !== 0) throw new DecodeError('an unknown flag');
   const deltaClock = (flags & DELTA) === 0 ? undefined : readDotSet(source);
-  const count = source.varint();
-  if (count > source.remaining) throw new DecodeError('more dots than bytes');
+  const count = source.count('dots');
   // Nearly all requests have one dot. An array literal allocates one slot, where `push` would reserve 17.
   const dots: Dot[] = count === 0 ? [] : [readDot(source)];
   for (let i = 1; i < count; i++) dots.push(readDot(source));

@@ -11,33 +11,30 @@ import {
 import { compareDots, type Dot } from '../../core/causality/dot.ts';
 import { LONG_LIST } from '../../core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
+import { SecondChanceCache } from '../../core/second-chance-cache.ts';
 import { decodeStored } from './damaged-records.ts';
 
-const CACHE_BYTES_MAX = 64 * 1024 ** 2;
+/** In bytes. */
+const CACHE = { sizeMax: 64 * 1024 ** 2, evictedSize: 0 };
 /** The estimated memory of a sibling, with its indexes. */
 const SIBLING_BYTES = 500;
 
 /**
- * Reads and writes the containers of a store. An LRU cache keeps those of large sets and maps in decoded form:
+ * Reads and writes the containers of a store. A cache keeps those of large sets and maps in decoded form:
  * otherwise each operation would decode and encode all members.
  *
  * A container is cached with its bytes, and used only if these are what is stored: they are compared, unless the
  * store still has the revision that was written here. So it cannot be stale, whoever has changed the store.
  */
 export class StoredContainers {
-  /** The most recently used one is the last. */
-  private readonly cache = new Map<ObjectKey, EncodedContainer>();
-  private cachedBytes = 0;
+  private readonly cache = new SecondChanceCache<ObjectKey, EncodedContainer>(CACHE);
   private readonly out = new ByteWriter();
 
-  constructor(
-    private readonly store: Pick<Store, 'read' | 'revision' | 'apply'>,
-    private readonly cacheBytesMax = CACHE_BYTES_MAX,
-  ) {}
+  constructor(private readonly store: Pick<Store, 'read' | 'revision' | 'apply'>) {}
 
   /** Errors: storage-failed. */
   read(partition: Partition, key: ObjectKey): Container {
-    const known = this.cache.size === 0 ? undefined : this.cache.get(key);
+    const known = this.cache.get(key);
     if (known?.written !== undefined && known.written.revision === this.store.revision(partition, key))
       return known.container;
     const stored = this.store.read(partition, key);
@@ -63,31 +60,16 @@ export class StoredContainers {
   }
 
   private addToCache(key: ObjectKey, object: EncodedContainer): void {
-    this.evict(key);
-    const bytes = memoryOf(object);
-    if (bytes > this.cacheBytesMax) return;
-    this.cache.set(key, object);
-    this.cachedBytes += bytes;
-    for (const oldest of this.cache.keys()) {
-      if (this.cachedBytes <= this.cacheBytesMax) break;
-      this.evict(oldest);
-    }
-  }
-
-  private evict(key: ObjectKey): void {
-    const object = this.cache.get(key);
-    if (object === undefined) return;
     this.cache.delete(key);
-    this.cachedBytes -= memoryOf(object);
+    if (object.size <= CACHE.sizeMax) this.cache.add(key, object);
   }
 }
 
-/** The stored bytes may be a small part of the buffer that they keep in memory. */
-const memoryOf = ({ container, bytes }: EncodedContainer): number =>
-  container.siblings.length * SIBLING_BYTES + bytes.buffer.byteLength;
-
 /** A container with its encoded form, from which the next one is built: unchanged siblings are copied in one piece. */
 class EncodedContainer {
+  size: number;
+  wasUsed = false;
+
   constructor(
     readonly container: Container,
     readonly bytes: Uint8Array,
@@ -95,7 +77,10 @@ class EncodedContainer {
     private readonly ends: Uint32Array,
     /** Set unless it was decoded. Nothing else has a view into `buffer`, so the next container can reuse it. */
     readonly written?: { readonly revision: Sequence; readonly buffer: Buffer },
-  ) {}
+  ) {
+    // The bytes may be a small part of the buffer that they keep in memory.
+    this.size = container.siblings.length * SIBLING_BYTES + bytes.buffer.byteLength;
+  }
 
   /** The container must have been decoded from these very bytes: its versions are views into them. */
   static decoded(container: Container, bytes: Uint8Array): EncodedContainer {

@@ -46,6 +46,9 @@ export interface WriteToStore extends ForwardedWrite {
 /** The fields of a client's write that versions are made of. */
 export type ClientWrite = Omit<WriteToStore, 'epoch' | 'partition' | 'w' | 'pw' | 'sloppy' | 'returnValue'>;
 
+/** What a receipt says of the write that it stands for. */
+export type FirstAttempt = { readonly dots: readonly Dot[]; readonly digest: number };
+
 /** CRDT counters: whether the writer of `next` may add to the sum that an earlier write has left. */
 export type MayContinue = (causalClock: DotSet, next: Dot, earlier: Dot) => boolean;
 

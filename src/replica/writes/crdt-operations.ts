@@ -34,7 +34,7 @@ import { lastTimestamp, visible } from '../../core/kinds/reduction.ts';
 import { statsOf } from '../../core/kinds/sibling-stats.ts';
 import type { CrdtType } from '../../core/kinds/version.ts';
 import type { HybridClock } from '../hybrid-clock.ts';
-import type { ClientWrite, MayContinue, NewWrite } from './client-write.ts';
+import type { ClientWrite, FirstAttempt, MayContinue, NewWrite } from './client-write.ts';
 
 export interface CrdtOperationsDeps {
   readonly hlc: Pick<HybridClock, 'next'>;
@@ -65,12 +65,8 @@ export class CrdtOperations {
   ) {}
 
   /** Errors: wrong-type, value-too-large, bad-context. */
-  make(
-    write: ClientWrite,
-    operation: Operation,
-    dot: Dot,
-    { container, causalClock, mayContinue }: KeyBefore,
-  ): NewWrite {
+  make(write: ClientWrite, operation: Operation, dot: Dot, before: KeyBefore): NewWrite {
+    const { container, causalClock, mayContinue } = before;
     const { key, ttlMs, context, sums: seen = NO_STATES } = write;
     const { type } = operation;
     const { hlc, receiptMs } = this.deps;
@@ -144,7 +140,7 @@ export class CrdtOperations {
     return contextWithout(context ?? dotsOf(container), container.siblings, staying);
   }
 
-  receiptWith(siblings: Siblings, idempotencyKey: string): { dots: readonly Dot[]; digest: number } | undefined {
+  receiptWith(siblings: Siblings, idempotencyKey: string): FirstAttempt | undefined {
     const fingerprint = this.fingerprint(idempotencyKey);
     for (const { sibling, list } of receiptPagesIn(statsOf(siblings).bookkeeping)) {
       const [receipt] = list.with(fingerprint);

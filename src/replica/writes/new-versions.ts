@@ -16,7 +16,7 @@ import { lastTimestamp, visible } from '../../core/kinds/reduction.ts';
 import { valuesIn } from '../../core/kinds/sibling-stats.ts';
 import { encodeVersion, headOf, NO_CONTENT } from '../../core/kinds/version.ts';
 import type { HybridClock } from '../hybrid-clock.ts';
-import type { ClientWrite, MayContinue, NewWrite } from './client-write.ts';
+import type { ClientWrite, FirstAttempt, MayContinue, NewWrite } from './client-write.ts';
 import { CrdtOperations, type CrdtOperationsDeps } from './crdt-operations.ts';
 import { touchValues } from './touch-values.ts';
 
@@ -110,11 +110,7 @@ export class NewVersions {
     throw new StoreError('idempotency-mismatch', detail, { field: 'Idempotency-Key', retryable: false });
   }
 
-  receiptOf(
-    name: string | undefined,
-    isOperation: boolean,
-    siblings: readonly Sibling[],
-  ): { readonly dots: readonly Dot[]; readonly digest: number } | undefined {
+  receiptOf(name: string | undefined, isOperation: boolean, siblings: readonly Sibling[]): FirstAttempt | undefined {
     if (name === undefined) return undefined;
     if (isOperation) return this.operations.receiptWith(siblings, name);
     const receipt = receiptWith(valuesIn(siblings), name);

@@ -241,10 +241,8 @@ class DeltaBuilder {
     const field = this.field(name);
     const other = field.kindLeft();
     if (other === undefined || other === kind) return field;
-    throw new OperationRejection(
-      'wrong-type',
-      `the field ${JSON.stringify(name)} holds a ${NAMES[other]}, not a ${NAMES[kind]}`,
-    );
+    const message = `the field ${JSON.stringify(name)} holds a ${NAMES[other]}, not a ${NAMES[kind]}`;
+    throw new OperationRejection('wrong-type', message);
   }
 
   private cover(one: DecodedEntry): void {

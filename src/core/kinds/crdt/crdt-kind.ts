@@ -114,13 +114,10 @@ export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStabl
     else blockedSinceMs = Math.min(blockedSinceMs ?? nowMs, sinceMs);
   };
   const needed = removalsFrom(decoded.entries, decoded.entries);
-  for (const one of decoded.entries)
-    if (!isValueEntry(one))
-      dropOrWait(
-        one.sibling,
-        timestampMs(one.timestamp),
-        !needed.includes(one) && isStable(one.timestamp, one.sibling.dot),
-      );
+  for (const one of decoded.entries.filter((entry) => !isValueEntry(entry))) {
+    const canDrop = !needed.includes(one) && isStable(one.timestamp, one.sibling.dot);
+    dropOrWait(one.sibling, timestampMs(one.timestamp), canDrop);
+  }
   for (const value of valuesOf(decoded.entries)) {
     const expiresMs = expiryOf(value);
     if (expiresMs === undefined || expiresMs > nowMs) continue;

@@ -11,11 +11,7 @@ export interface CrdtRules {
   /** The JSON of an empty value, from which all has been removed. */
   readonly empty: string;
   readonly read: ParseSteps;
-  readonly render: (
-    entries: readonly DecodedEntry[],
-    latest: DecodedEntry,
-    duplicates: readonly AppliedIncrement[],
-  ) => Rendered;
+  readonly render: typeof renderFields;
   /** An operation that atomically replaces the `current` value by what `operation` would create from nothing. */
   readonly replace: (operation: Fields, current: unknown) => object;
 }

@@ -13,10 +13,12 @@
  *
  * Only its own actor continues a sum. If two actors did, both new sums would include its total, which would count twice.
  */
+
 import { type ByteReader, ByteWriter, DecodeError } from '../../bytes.ts';
 import type { Dot } from '../../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, readDotSet, without, writeDotSet } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
+import { dotsOfSiblings } from '../../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../../causality/timestamp.ts';
 import { isCollectable, isCrdtEntry, isReceiptPage, isRemoval } from '../encoded-version.ts';
 import { CRDT_TYPES, type CrdtType, encodeVersion, headOf, openCrdtEntry } from '../version.ts';
@@ -218,14 +220,14 @@ export function receiptPagesIn(siblings: readonly Sibling[]): readonly ReceiptPa
   return decodeEntries(siblings.filter(({ version }) => isReceiptPage(version))).receipts;
 }
 
-type MaybeEntry = Pick<Sibling, 'dot'> & Partial<Sibling>;
+export type MaybeVersion = Pick<Sibling, 'dot'> & Partial<Sibling>;
 
 /**
  * The subset of a key's context that a client may cover. Receipts are spared, because their operations may be repeated,
  * and removals, because they wait for entries. A delete may be coordinated by an owner that has yet to get them, and
  * would take them away unseen.
  */
-export function coverable(context: DotSet, siblings: readonly MaybeEntry[]): DotSet {
+export function coverable(context: DotSet, siblings: readonly MaybeVersion[]): DotSet {
   return siblings.some(outlivesValue) ? contextWithout(context, siblings, siblings.filter(outlivesValue)) : context;
 }
 
@@ -242,20 +244,17 @@ export const hasPermanentEntry = (siblings: readonly Sibling[], type: CrdtType):
 
 export function contextWithout(
   context: DotSet,
-  siblings: readonly MaybeEntry[],
-  excluded: readonly MaybeEntry[],
+  siblings: readonly MaybeVersion[],
+  excluded: readonly MaybeVersion[],
 ): DotSet {
-  const gone = dotSetOf(excluded.map(({ dot }) => dot));
+  const gone = dotSetOf(dotsOfSiblings(excluded));
   const others = siblings.filter(({ dot }) => hasDot(context, dot) && !hasDot(gone, dot));
   // `without` drops a floor as a whole, so dots of the other siblings may have gone with it.
-  return addDots(
-    without(context, gone),
-    others.map(({ dot }) => dot),
-  );
+  return addDots(without(context, gone), dotsOfSiblings(others));
 }
 
 /** Whether the sibling is a removal or a page of receipts, which stay when the value is deleted. */
-export function outlivesValue({ version }: MaybeEntry): boolean {
+export function outlivesValue({ version }: MaybeVersion): boolean {
   return version !== undefined && (isRemoval(version) || isReceiptPage(version));
 }
 

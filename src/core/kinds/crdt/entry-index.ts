@@ -66,7 +66,7 @@ export function moveIndex(before: Siblings, after: Siblings, changed: Difference
 }
 
 class EntryIndex {
-  private readonly byName = new Map<string, readonly Sibling[]>();
+  private readonly byName = new Map<string, Siblings>();
   /** The number of set members in each field. */
   private readonly members = new Map<string, number>();
   /** Receipts, removals and entries that say when the value expires. They matter to every operation. */

@@ -3,14 +3,7 @@ import type { Sibling } from '../../causality/sibling-list.ts';
 import { CRDT_TYPES, type CrdtType } from '../version.ts';
 import { CRDT_RULES } from './crdt-rules.ts';
 import { duplicateIncrements } from './duplicate-increments.ts';
-import {
-  type DecodedEntries,
-  type DecodedEntry,
-  decodeEntries,
-  isValueEntry,
-  latestOf,
-  removalsFrom,
-} from './entries.ts';
+import { type DecodedEntry, decodeEntries, isValueEntry, latestOf, removalsFrom } from './entries.ts';
 import type { SumState } from './sum-states.ts';
 
 export interface MergedValue {
@@ -32,26 +25,17 @@ export function mergedValues(siblings: readonly Sibling[]): readonly MergedValue
   return CRDT_TYPES.flatMap((type) => {
     const entries = decoded.entries.filter((one) => one.type === type && isValueEntry(one));
     const latest = latestOf(entries);
-    const isEmpty = entries.every(({ entry }) => entry.kind === 'expiry');
-    if (latest === undefined || isEmpty) return [];
-    return [mergedValue(type, { entries, receipts: decoded.receipts }, latest, removalsFrom(entries, decoded.entries))];
+    const content = entries.filter(({ entry }) => entry.kind !== 'expiry');
+    if (latest === undefined || content.length === 0) return [];
+    const duplicates = duplicateIncrements({ entries, receipts: decoded.receipts });
+    const [json, operation] = CRDT_RULES[type].render(content, latest, duplicates);
+    const dots: Dot[] = [];
+    const sums: SumState[] = [];
+    for (const { sibling, state } of entries) {
+      if (sibling.dot !== dots.at(-1)) dots.push(sibling.dot);
+      if (state !== undefined) sums.push(state);
+    }
+    for (const { sibling } of removalsFrom(entries, decoded.entries)) dots.push(sibling.dot);
+    return { type, json, operation, latest, dots, sums };
   });
-}
-
-function mergedValue(
-  type: CrdtType,
-  decoded: DecodedEntries,
-  latest: DecodedEntry,
-  removals: readonly DecodedEntry[],
-): MergedValue {
-  const entries = decoded.entries.filter(({ entry }) => entry.kind !== 'expiry');
-  const [json, operation] = CRDT_RULES[type].render(entries, latest, duplicateIncrements(decoded));
-  const dots: Dot[] = [];
-  const sums: SumState[] = [];
-  for (const { sibling, state } of decoded.entries) {
-    if (sibling.dot !== dots.at(-1)) dots.push(sibling.dot);
-    if (state !== undefined) sums.push(state);
-  }
-  for (const { sibling } of removals) dots.push(sibling.dot);
-  return { type, json, operation, latest, dots, sums };
 }

@@ -85,8 +85,7 @@ export function writeSumStates(out: ByteWriter, states: readonly SumState[]): vo
 
 /** Errors: DecodeError. */
 export function readSumStates(source: ByteReader): readonly SumState[] {
-  const count = source.varint();
-  if (count > source.remaining) throw new DecodeError('more states of sums than bytes');
+  const count = source.count('states of sums');
   const states: SumState[] = [];
   for (let i = 0; i < count; i++) states.push(readSumState(source, states[i - 1]?.actor));
   return states;
