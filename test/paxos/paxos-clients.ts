@@ -88,11 +88,6 @@ export class Clients {
     return client;
   }
 
-  /** Nobody repeats what was sent before. */
-  giveUp(): void {
-    this.unknown = [];
-  }
-
   reading(key: ObjectKey): Client {
     return this.begin(key, { kind: 'read' }, undefined);
   }
@@ -192,6 +187,20 @@ export class Clients {
     }
   }
 
+  /**
+   * The output of a write whose condition did not hold for `value`. Some conditions name a version that the world has
+   * found at one owner. If that has lost, another attempt may have written the same value under another dot. The model
+   * knows only values, so there the refusal counts as a read.
+   */
+  refused({ write, record }: Client, value: Held): RegisterOutput {
+    const { input } = record;
+    const dots = write?.condition?.kind === 'written-by' ? write.condition.dots : [];
+    const namesValue = input.kind === 'write' && typeof input.when === 'object' && input.when.is === value;
+    if (!namesValue || this.shown.some((one) => dots.some((dot) => sameDot(dot, one.dot)))) return { kind: 'unmet' };
+    record.input = { kind: 'read' };
+    return { kind: 'value', value };
+  }
+
   /** The receipts of a chosen version are of writes that were applied. */
   chosen(version: Sibling): void {
     for (const { idempotencyKey, dot } of receiptsIn(version)) {
@@ -206,7 +215,10 @@ export class Clients {
       if (write === undefined || hasClientKey(write)) continue;
       const count = this.applied.get(write.idempotencyKey)?.length ?? 0;
       const { returned } = record;
-      const isDenied = returned === undefined ? !mayHaveBegun && open === 0 : returned.output.kind === 'unmet';
+      const isDenied =
+        returned === undefined
+          ? !mayHaveBegun && open === 0
+          : returned.output.kind === 'unmet' || record.input.kind === 'read';
       if (count > (isDenied ? 0 : 1)) return `${write.idempotencyKey.slice(1)} was applied ${count} times`;
     }
     return undefined;
@@ -226,4 +238,7 @@ const heldIn = ({ version }: Sibling): Held =>
 
 const leavesReceipt = ({ write }: Client, outcome: RegisterOutput | 'unknown'): boolean =>
   write?.change.kind === 'update' ||
-  (typeof outcome === 'object' && outcome.kind === 'written' && write?.change.kind === 'put');
+  (typeof outcome === 'object' &&
+    outcome.kind === 'written' &&
+    write !== undefined &&
+    (write.change.kind === 'put' || hasClientKey(write)));

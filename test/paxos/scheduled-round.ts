@@ -147,7 +147,8 @@ export function listenerOf({ clients, reached }: PaxosWorld, client: Client): Ou
     const value = clients.learned(client.key, current);
     if (verdict === 'repeated') reached.repeated++;
     if (verdict === 'read') return { kind: 'value', value };
-    if (reply === undefined) return { kind: verdict === 'unmet' ? 'unmet' : 'written' };
+    if (verdict === 'unmet') return clients.refused(client, value);
+    if (reply === undefined) return { kind: 'written' };
     if (verdict === 'repeated') reached.swaps++;
     return { kind: 'value', value: reply.length === 0 ? null : Buffer.from(reply).toString() };
   };
