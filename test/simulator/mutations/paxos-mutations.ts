@@ -263,7 +263,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     name: 'a proposer accepts its own version in spite of its promise',
     rule: 'keep-promises',
     file: 'features/linearizable/acceptor/acceptors.js',
-    find: 'acceptNack(this.acceptorState(address, before), ballot) ?? ',
+    find: 'proposalNack(this.acceptorState(address, before), ballot) ?? ',
     replace: '',
     seedsMax: 400,
     ...COMMON,

@@ -16,7 +16,14 @@ import type { HybridClock } from '../../../replica/hybrid-clock.ts';
 import type { KeyAddress } from '../../../replica/messages/key-address.ts';
 import type { PartitionReplica } from '../../../replica/partition/partition-replica.ts';
 import type { Replicas } from '../../../replica/replicas.ts';
-import { type AcceptorState, acceptNack, type PromiseReply, prepareNack, sameVersion } from '../paxos/acceptor.ts';
+import {
+  type AcceptorState,
+  acceptNack,
+  type PromiseReply,
+  prepareNack,
+  proposalNack,
+  sameVersion,
+} from '../paxos/acceptor.ts';
 import { type Ballot, ballotOf } from '../paxos/ballot.ts';
 import { dotsOfRound, isSuccessorOf } from '../paxos/linearizable-receipts.ts';
 import type { KeyHistories } from './key-histories.ts';
@@ -114,7 +121,7 @@ export class Acceptors {
     const replica = this.deps.replicas.of(address.partition);
     const before = replica.container(address.key);
     const firstDot = { actor: ballot.actor, counter: replica.lastOwnCounter(ballot.actor) + 1 };
-    return acceptNack(this.acceptorState(address, before), ballot) ?? { address, ballot, before, firstDot };
+    return proposalNack(this.acceptorState(address, before), ballot) ?? { address, ballot, before, firstDot };
   }
 
   /** Accepts this node's proposal. The vote counts once the result is flushed. Errors: disk-full, value-too-large. */

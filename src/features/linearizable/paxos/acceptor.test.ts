@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ballot, put, remove, versionBy } from '../../../../test/support/paxos.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
-import { acceptNack, floorAfterDrop, floorAfterLoss, mayBeChosenLater, prepareNack } from './acceptor.ts';
+import { acceptNack, floorAfterDrop, floorAfterLoss, mayBeChosenLater, prepareNack, proposalNack } from './acceptor.ts';
 import { NO_BALLOT, nextBallot } from './ballot.ts';
 
 const accepted = versionBy(put('v'), ballot(5));
@@ -43,6 +43,13 @@ describe('an owner', () => {
     expect(prepareNack(forgetful, ballot(9))?.timestamp).toBe(9);
     expect(acceptNack(forgetful, ballot(9))?.timestamp).toBe(9);
     expect(acceptNack(forgetful, ballot(10))).toBeUndefined();
+  });
+
+  it('accepts a version again, but lets its own node build no second one under the same ballot', () => {
+    const state = { accepted, promised: NO_BALLOT, floor: NO_BALLOT.timestamp };
+    expect(acceptNack(state, ballot(5))).toBeUndefined();
+    expect(proposalNack(state, ballot(5))).toEqual(ballot(6));
+    expect(proposalNack(state, ballot(6))).toBeUndefined();
   });
 
   it('has a floor behind all clocks once it has lost its data', () => {

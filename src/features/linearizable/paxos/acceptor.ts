@@ -35,6 +35,15 @@ export function acceptNack(acceptor: AcceptorState, ballot: Ballot): Ballot | un
   return isAllowed && ballot.timestamp > floor ? undefined : highestBallot(acceptor);
 }
 
+/**
+ * As {@link acceptNack}, for a version that this node has yet to build. A ballot must never get a second version. Only
+ * one round runs for a key at a time, but with this check safety does not depend on that.
+ */
+export function proposalNack(acceptor: AcceptorState, ballot: Ballot): Ballot | undefined {
+  const isUsed = compareBallots(ballot, ballotOf(acceptor.accepted)) === 0;
+  return isUsed ? highestBallot(acceptor) : acceptNack(acceptor, ballot);
+}
+
 /** The floor after the version was purged, so that no later write has a lower timestamp, fencing token or horizon. */
 export function floorAfterDrop({ dot, version }: Sibling): Timestamp {
   if (!isLinearizable(version)) return NO_TIMESTAMP;
