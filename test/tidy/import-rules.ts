@@ -11,7 +11,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ...within('core', [
     ['access', 'causality', 'health', 'hedging', 'predictions', 'quorum', 'raft', 'ring', 'text'],
     ['kinds'],
-    ['key-change.ts'],
+    ['condition.ts', 'key-change.ts'],
     ['cluster'],
   ]),
   ['contracts'],
