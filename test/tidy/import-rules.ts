@@ -9,7 +9,7 @@ const within = (folder: string, layers: readonly string[][]) =>
 const LAYERS: readonly (readonly string[])[] = [
   ['core'],
   ...within('core', [
-    ['access', 'causality', 'health', 'hedging', 'predictions', 'quorum', 'raft', 'ring', 'text'],
+    ['access', 'causality', 'health', 'hedging', 'pages', 'predictions', 'quorum', 'raft', 'ring', 'text'],
     ['kinds'],
     ['condition.ts', 'key-change.ts'],
     ['cluster'],

@@ -177,3 +177,22 @@ it('keeps the entry of a tombstone that is added while an equal entry is being p
   index.remove(due);
   expect(index.next(index.dueCursor, 10, 10)).toMatchObject([{ key: key('k'), dueMs: 5 }]);
 });
+
+it('keeps one entry for a key that has to stay, however often its partition is scanned', async () => {
+  const { store, clock } = await openTestStore();
+  const expiryIndex = new ExpiryIndex(store);
+  const dropExpired = () => ({ isChanged: false, blockedSinceMs: 0, hasValue: false });
+  const expiry = new Expiry({
+    replicas: { expiryIndex, of: () => ({ dropExpired }) },
+    ...paced(clock),
+    ...{ nowMs: () => clock.monotonicMs(), isStable: () => false, lwwUntil: () => NO_TIMESTAMP },
+    ...IDLE_NODE,
+  });
+  expiry.start();
+  for (let scan = 0; scan < 100; scan++) {
+    expiryIndex.add(p1, key('k'), 0);
+    clock.advance(7000);
+  }
+  expiry.stop();
+  expect([...store.metaWithPrefix('due/'), ...store.metaWithPrefix('kept/')]).toHaveLength(1);
+});

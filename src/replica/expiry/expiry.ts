@@ -57,12 +57,20 @@ const BATCH_KEYS_MAX = 256;
 const PAUSE_PER_WASTED_MS = 9;
 /** Limits that pause, because a batch also seems slow if the process was paused during it. */
 const PAUSE_MS_MAX = 2000;
-/**
- * Exponential backoff: what cannot be dropped yet is retried after the shorter time, and then after half the time that
- * it has waited, up to the longer one. An owner may be unreachable for days, while there are millions of deletes.
- */
 const RETRY_MS_MIN = 5000;
 const RETRY_MS_MAX = 3_600_000;
+
+/**
+ * When to retry a key that could not be dropped since `sinceMs`: within half the time that it has waited, because an
+ * owner may be unreachable for days, while there are millions of deletes. The possible times depend on `sinceMs` alone.
+ * So the second entry that each scan of the partition gives a postponed key falls together with its first.
+ */
+function nextRetryMs(sinceMs: number, nowMs: number): number {
+  const waitedMs = nowMs - sinceMs;
+  const doublings = Math.floor(Math.log2(Math.max(1, waitedMs / 2 / RETRY_MS_MIN)));
+  const stepMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** doublings);
+  return Math.ceil(sinceMs + stepMs * (Math.floor(waitedMs / stepMs) + 1));
+}
 
 const pauseFor = (wastedMs: number): number => Math.min(PAUSE_MS_MAX, PAUSE_PER_WASTED_MS * wastedMs);
 
@@ -173,9 +181,8 @@ export class Expiry {
       const { dropped } = this;
       const { blockedSinceMs: sinceMs, hasValue } = this.drop(one, nowMs, this.conditionsOf(one, sweep));
       if (sinceMs === undefined) continue;
-      const retryMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, (nowMs - sinceMs) / 2));
       if (attempt === 'first' && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
-      else this.expiryIndex.postpone(one, Math.floor(nowMs + retryMs), hasValue);
+      else this.expiryIndex.postpone(one, nextRetryMs(sinceMs, nowMs), hasValue);
       if (this.dropped === dropped) wastedMs += clock.monotonicMs() - begunMs;
     }
     this.expiryIndex.remove(keys.filter(({ key }) => !left.has(key)));

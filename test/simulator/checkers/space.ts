@@ -15,8 +15,10 @@ import { ownedContainers } from './stored-data.ts';
 const FACTOR = 2;
 /** The edits that a small tree may have in its branches. */
 const TREE_BYTES = 16 * 1024;
-/** Clocks and other records of the node, without the metadata group's log, which has a limit of its own. */
+/** Records of the node, without the metadata group's log, which has a limit of its own. */
 const NODE_BYTES = 16 * 1024;
+/** The clock and the counts of a partition, even an empty one. */
+const PARTITION_BYTES = 64;
 /** A checksum, an entry in the expiry index, or all of a tombstone: `checkRemains` judges how long those stay. */
 const RECORD_BYTES = 128;
 /** A receipt, which may outlast the run. */
@@ -27,7 +29,8 @@ const SEGMENTS_MAX = 3;
 /** `checkCounts` sees to it that the counts of buckets are the live data. */
 export async function expectLittleOverhead(simulation: Simulation): Promise<void> {
   const { members, plan } = simulation;
-  const allowance = NODE_BYTES + REQUEST_BYTES * operationsOf(plan).length;
+  const allowance =
+    NODE_BYTES + PARTITION_BYTES * partitionsOf(simulation).length + REQUEST_BYTES * operationsOf(plan).length;
   const wasteful = (): string | undefined => {
     for (const { id, store, disk } of members) {
       if (store === undefined) continue;
