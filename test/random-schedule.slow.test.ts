@@ -162,7 +162,7 @@ class Run {
     await this.cluster.settle(Promise.all(this.open));
     for (const id of this.cluster.ids) if (!this.cluster.isRunning(id)) await this.cluster.launch(id);
     await this.cluster.until(
-      () => this.cluster.ids.every((id) => this.cluster.node(id).membership.permissions.actor !== undefined),
+      () => this.cluster.ids.every((id) => this.cluster.node(id).membership.servingState.actor !== undefined),
       'every node to be granted',
     );
     await this.cluster.pass(1500);

@@ -330,5 +330,5 @@ function nextOwners(
 }
 
 function ownersOf(view: MembershipView, partitionId: Partition): readonly NodeId[] {
-  return view.readersOf(partitionId).map(({ id }) => id);
+  return view.servingOwnersOf(partitionId).map(({ id }) => id);
 }

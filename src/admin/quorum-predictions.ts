@@ -137,7 +137,9 @@ function lacking(view: MembershipView, reports: Reports): readonly string[] {
     const report = reports.get(id);
     if (report === undefined || typeof report === 'string')
       return [`the latencies of ${id}, which ${report ?? 'has just joined'}`];
-    const owners = view.partitionsOf(id).flatMap((partition) => view.readersOf(partition).map((owner) => owner.id));
+    const owners = view
+      .partitionsOf(id)
+      .flatMap((partition) => view.servingOwnersOf(partition).map((owner) => owner.id));
     const countOf = (kind: LatencyKind, owner: NodeId): number => report[kind].get(owner)?.length ?? 0;
     const unwritten = owners.find((owner) => countOf('writes', owner) < SAMPLES_MIN);
     const unread = owners.find((owner) => owner !== id && countOf('reads', owner) < SAMPLES_MIN);

@@ -44,12 +44,12 @@ export class SeenMembers implements Reachability {
   }
 
   see(member: Member): SeenMember {
-    const { self, detector, clock, store, permissions, peerClocks } = this.deps;
+    const { self, detector, clock, store, servingState, peerClocks } = this.deps;
     if (member.id === self) {
       // A draining node still coordinates requests that it receives.
-      const condition = { ...this.membership.condition, mayCoordinate: permissions.mayCoordinate };
+      const condition = { ...this.membership.condition, mayCoordinate: servingState.mayCoordinate };
       const seen = store.stalled ? 'stalled' : 'up';
-      const hasIncarnation = permissions.actor !== undefined;
+      const hasIncarnation = servingState.actor !== undefined;
       const clockSkewMs = peerClocks.skewMs;
       return { member, seen, isUp: true, wasHeard: true, condition, hasIncarnation, hasLostFolder: false, clockSkewMs };
     }
@@ -73,14 +73,14 @@ export class SeenMembers implements Reachability {
   }
 
   mayRead(id: NodeId): boolean {
-    const { self, detector, clock, permissions } = this.deps;
-    if (id === self) return permissions.mayRead;
+    const { self, detector, clock, servingState } = this.deps;
+    if (id === self) return servingState.mayRead;
     return detector.isUp(id, clock.monotonicMs()) && detector.conditionOf(id).awaitsIncarnation !== true;
   }
 
   mayCoordinate(id: NodeId): boolean {
-    const { self, detector, clock, permissions } = this.deps;
-    return id === self ? permissions.mayCoordinate : detector.mayCoordinate(id, clock.monotonicMs());
+    const { self, detector, clock, servingState } = this.deps;
+    return id === self ? servingState.mayCoordinate : detector.mayCoordinate(id, clock.monotonicMs());
   }
 
   /** Whether the member is unreachable, or lacks data that others have. False if it has not started yet. */

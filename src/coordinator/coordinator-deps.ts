@@ -8,7 +8,7 @@ import type { FailureDetector } from '../membership/failure-detection/failure-de
 import type { PeerClocks } from '../membership/failure-detection/peer-clocks.ts';
 import type { UpgradeObstacle } from '../membership/joining/skipped-release.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { Permissions } from '../membership/permissions.ts';
+import type { ServingState } from '../membership/serving-state.ts';
 import type { Admit } from '../replica/admission.ts';
 import type { HintStore } from '../replica/hints/hint-store.ts';
 import type { HybridClock } from '../replica/hybrid-clock.ts';
@@ -32,7 +32,7 @@ export interface ClusterDeps {
   /** The MAC of context tokens under the cluster's secret. */
   readonly tokenMac: (view: MembershipView) => TokenMac;
   /** What this node may coordinate and read. */
-  readonly permissions: Permissions;
+  readonly servingState: ServingState;
   readonly detector: FailureDetector;
   readonly peerClocks: PeerClocks;
   readonly plans: RequestPlans;

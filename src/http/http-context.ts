@@ -8,10 +8,10 @@ import type { BackupStream } from '../features/backups/backup-source.ts';
 import type { PauseDetector } from '../membership/failure-detection/heartbeats.ts';
 import { type AccessOptions, type Bearer, Guard } from '../serving/guard.ts';
 import { BodyBudget, ConcurrencyLimit } from '../serving/load-limits.ts';
-import type { MachineProcess } from '../serving/machine-process.ts';
 import type { WritePiece } from '../serving/piece-write.ts';
 import type { Service } from '../serving/service.ts';
 import { SocketBacklog, timeLeft } from '../serving/socket-backlog.ts';
+import type { SupervisedProcess } from '../serving/supervised-process.ts';
 import { ItemScheduler } from './batch/item-scheduler.ts';
 import { WriteThrottle } from './batch/write-throttle.ts';
 import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
@@ -43,7 +43,7 @@ export interface HttpOptions extends OriginOptions {
   /** Default: this process is never paused. */
   readonly pause?: PauseDetector;
   /** Default: the node does not share its machine's address. */
-  readonly machine?: Pick<MachineProcess, 'isSharedPort' | 'isReady' | 'processes' | 'allMetrics'>;
+  readonly machine?: Pick<SupervisedProcess, 'isSharedPort' | 'isReady' | 'processes' | 'allMetrics'>;
   /** Default: the node has no web UI. */
   readonly page?: UiFiles;
 }

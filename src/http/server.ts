@@ -5,7 +5,6 @@ import type { OtherProtocol, Service } from '../serving/service.ts';
 import { createAdminApp } from './admin/admin-app.ts';
 import { adminHandler } from './admin/admin-handler.ts';
 import { batchRoute } from './batch/batch-route.ts';
-import { bucketRouter } from './bucket-router.ts';
 import { Connection, STOPPING } from './connections/connection.ts';
 import { createNodeServer } from './connections/node-server.ts';
 import { type TlsOptions, TlsPort } from './connections/tls-port.ts';
@@ -18,6 +17,7 @@ import { PARSED_HEAD_BYTES_MAX, REJECTED_MAX } from './http-limits.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
 import { guarded, type Handler, run } from './request-runner.ts';
+import { wholeBucketRouter } from './whole-bucket-router.ts';
 
 /** Without `tls`, clients are not encrypted. `other` creates a second protocol for the same port, such as Redis. */
 export function createHttpServer(
@@ -60,9 +60,9 @@ export class HttpServer {
     this.keyRoutes = [
       { prefix: KV_PREFIX, router: kvRoutes(http) },
       { prefix: TYPES_PREFIX, router: crdtRoutes(http) },
-      { prefix: BATCH_PREFIX, router: bucketRouter(BATCH_PREFIX, { POST: batchRoute(http) }) },
+      { prefix: BATCH_PREFIX, router: wholeBucketRouter(BATCH_PREFIX, { POST: batchRoute(http) }) },
       { prefix: COLLECTIONS_PREFIX, router: collectionRoutes(http) },
-      { prefix: FEED_PREFIX, router: bucketRouter(FEED_PREFIX, changesRoutes(http)) },
+      { prefix: FEED_PREFIX, router: wholeBucketRouter(FEED_PREFIX, changesRoutes(http)) },
     ].map(({ prefix, router }) => ({ prefix, handler: guarded(http, router) }));
     this.admin = adminHandler(http, createAdminApp());
     this.nodeServer = createNodeServer(this.connections, PARSED_HEAD_BYTES_MAX);

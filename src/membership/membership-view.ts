@@ -50,7 +50,7 @@ export class MembershipView {
   }
 
   /** The owners that serve reads, in order of preference. */
-  readersOf(partition: Partition): readonly Member[] {
+  servingOwnersOf(partition: Partition): readonly Member[] {
     const readers = this.readers[partition];
     invariant(readers !== undefined, 'a partition of the cluster');
     return readers;
@@ -63,7 +63,7 @@ export class MembershipView {
 
   /** The owners of both sides, each once. Writes go to all of them. */
   allOwnersOf(partition: Partition): readonly Member[] {
-    const [readers, otherSide] = [this.readersOf(partition), this.transitionOwnersOf(partition)];
+    const [readers, otherSide] = [this.servingOwnersOf(partition), this.transitionOwnersOf(partition)];
     return otherSide.length === 0 ? readers : [...new Set([...readers, ...otherSide])];
   }
 
@@ -83,7 +83,7 @@ export class MembershipView {
 
   /** Considers only machines: nodes in different zones may still share a disk. */
   fallbackPlacementOf(partition: Partition): FallbackPlacement<Member> {
-    const sides = [this.readersOf(partition), this.transitionOwnersOf(partition)];
+    const sides = [this.servingOwnersOf(partition), this.transitionOwnersOf(partition)];
     return new FallbackPlacement(sides, (member) => this.machines.get(member) ?? member.id);
   }
 
@@ -97,7 +97,7 @@ export class MembershipView {
   /** Whether the node is an owner, on either side of an ownership change. */
   owns(node: NodeId, partition: Partition): boolean {
     return (
-      this.readersOf(partition).some(({ id }) => id === node) ||
+      this.servingOwnersOf(partition).some(({ id }) => id === node) ||
       this.transitionOwnersOf(partition).some(({ id }) => id === node)
     );
   }
@@ -115,7 +115,7 @@ export class MembershipView {
    * lost, because the partition has too few replicas until the fetch is done.
    */
   mayPostponeFetch(node: NodeId, partition: Partition): boolean {
-    return this.isFetching(node, partition) && this.readersOf(partition).every(({ state }) => state !== 'down');
+    return this.isFetching(node, partition) && this.servingOwnersOf(partition).every(({ state }) => state !== 'down');
   }
 
   holds(node: NodeId, partition: Partition): boolean {

@@ -30,11 +30,11 @@ import { leaderAdvice } from './joining/lost-folders.ts';
 import type { UpgradeObstacle } from './joining/skipped-release.ts';
 import { MembershipView } from './membership-view.ts';
 import { Peers, withConfigAddresses } from './peers.ts';
-import { NO_INCARNATION, Permissions } from './permissions.ts';
 import { GroupMembership, type MembershipOptions } from './raft-group/group-membership.ts';
 import type { MetadataGroup } from './raft-group/metadata-group.ts';
 import { RAFT } from './raft-group/metadata-group.ts';
 import { dueReport } from './self-report.ts';
+import { NO_INCARNATION, ServingState } from './serving-state.ts';
 
 /** How long reads wait for a metadata leader. Then a data folder that is not empty serves them provisionally. */
 const PROVISIONAL_AFTER_MS = 5000;
@@ -62,12 +62,12 @@ export const OBJECTS_VANISHED =
  *   whom a request asks, but only an operator removes a member.
  *
  * At its start, a node finds its cluster, checks that its data folder is the latest, and gets an incarnation
- * (`joining/`). Until then, {@link Permissions} limits what it serves.
+ * (`joining/`). Until then, {@link ServingState} limits what it serves.
  */
 export class Membership {
   readonly detector = new FailureDetector();
   readonly catchUp: CatchUp;
-  readonly permissions: Permissions;
+  readonly servingState: ServingState;
   readonly peerClocks: PeerClocks;
   readonly pauseDetector: PauseDetector;
   readonly vitals: Vitals;
@@ -95,7 +95,7 @@ export class Membership {
 
   constructor(private readonly options: MembershipOptions) {
     this.catchUp = new CatchUp(options.store);
-    this.permissions = new Permissions(this.catchUp);
+    this.servingState = new ServingState(this.catchUp);
     this.peers = new Peers(options);
     this.peerClocks = new PeerClocks(options.clock);
     this.pauseDetector = new PauseDetector(options.clock);
@@ -211,7 +211,7 @@ export class Membership {
     this.foreignPeers.add(peer);
     // One of the two nodes has the wrong data folder. It can be this one only if it has no incarnation, and is known
     // not to be the peer only if that has one (`isConfirmed`).
-    if (this.permissions.actor !== undefined || !isConfirmed || this.isSearchingCluster) return;
+    if (this.servingState.actor !== undefined || !isConfirmed || this.isSearchingCluster) return;
     this.isSearchingCluster = true;
     // Another cluster may run at a member's former address. This node is at fault only if it finds no member.
     clock.after(FIND_OWN_MS, () => {
@@ -251,13 +251,13 @@ export class Membership {
     const { store, hasHints, self, clock } = this.options;
     const { cause, pauseMs } = this.vitals.symptoms;
     return {
-      mayCoordinate: this.permissions.mayCoordinate && !this.isDraining,
+      mayCoordinate: this.servingState.mayCoordinate && !this.isDraining,
       isStalled: store.stalled,
       isFull: !store.hasSpaceFor(1),
       movesLackSpace: !store.hasSpaceFor(1, 'moving'),
       hasHints: hasHints(),
       isCatchingUp: !this.catchUp.isDone,
-      awaitsIncarnation: !this.permissions.mayRead,
+      awaitsIncarnation: !this.servingState.mayRead,
       lacksQuorums: !this.hasSeenQuorums,
       isCutOff: this.view !== undefined && isCutOff(this.view, self, this.detector, clock.monotonicMs()),
       claimsCompaction: this.compactionTurns.isClaimed,
@@ -357,13 +357,13 @@ export class Membership {
    * loss-is-noticed).
    */
   onLostWrite(partition: Partition): void {
-    if (this.catchUp.isPending(partition) && this.permissions.safeActor === undefined) return;
+    if (this.catchUp.isPending(partition) && this.servingState.safeActor === undefined) return;
     this.logger.error(
       { partition },
       'a write of this process is known to others and not here: the partition catches up',
     );
     this.catchUp.markLost(partition);
-    this.permissions.noteLostWrite();
+    this.servingState.noteLostWrite();
     this.heartbeats?.beat();
     this.groupMembership.renewIncarnation().catch(this.options.onFatal);
   }
@@ -476,11 +476,11 @@ export class Membership {
   }
 
   private onIncarnation(incarnation: Incarnation | undefined): void {
-    if (incarnation === undefined) this.permissions.revoke();
+    if (incarnation === undefined) this.servingState.revoke();
     else {
       this.start = incarnation.start;
       this.peers.setMembers(incarnation.state.members, { isCurrent: true });
-      this.permissions.setActor(incarnation.actor);
+      this.servingState.setActor(incarnation.actor);
       void this.report();
     }
     this.heartbeats?.beat();
@@ -492,7 +492,7 @@ export class Membership {
     if (this.current !== undefined && state.epoch < this.current.epoch) return;
     if (this.current?.epoch !== state.epoch) {
       this.options.logger.info({ epoch: state.epoch, members: state.members.length }, 'cluster state');
-      const isCurrent = this.permissions.actor !== undefined;
+      const isCurrent = this.servingState.actor !== undefined;
       // A node that joins replays old states, which may lack members that it knows from its introduction. It must stay
       // connected to these, so states from before its admission are skipped.
       if (isCurrent || state.members.some(({ id }) => id === this.options.self))
@@ -504,7 +504,7 @@ export class Membership {
     this.options.security?.setSecured(state.access.isClosed);
     const zone = state.members.find(({ id }) => id === this.options.self)?.zone;
     const others = state.members.filter(({ id }) => id !== this.options.self);
-    this.detector.ranking.setPeers(others.map((member) => ({ id: member.id, isDistant: member.zone !== zone })));
+    this.detector.peerLateness.setPeers(others.map((member) => ({ id: member.id, isDistant: member.zone !== zone })));
     for (const [waiting, epoch] of this.epochWaiters) if (epoch <= state.epoch) waiting();
     this.options.onView?.();
     void this.report();
@@ -513,12 +513,12 @@ export class Membership {
 
   private readProvisionally(): void {
     const { clock, logger } = this.options;
-    if (this.permissions.mayRead || this.isStopped || this.current === undefined) return;
+    if (this.servingState.mayRead || this.isStopped || this.current === undefined) return;
     // Keeps waiting if there is a leader, which will soon decide whether this folder is the latest; and if a peer
     // belongs to another cluster, because then this may be the wrong folder altogether.
     if (this.leader !== undefined || this.foreignPeers.size > 0)
       return void clock.after(PROVISIONAL_RETRY_MS, () => this.readProvisionally());
     logger.warn({}, 'no metadata leader: reads are answered from this data folder, be it the latest or not');
-    this.permissions.readProvisionally();
+    this.servingState.readProvisionally();
   }
 }

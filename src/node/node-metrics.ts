@@ -49,11 +49,11 @@ function membershipMetrics({ gauge, flag, total, duration }: Metrics, { api, mem
     'Version of the cluster state (members, owners, settings) that this node uses.',
     () => membership.view?.epoch ?? 0,
   );
-  flag('granted', '1 if this node may coordinate writes.', () => membership.permissions.actor !== undefined);
+  flag('granted', '1 if this node may coordinate writes.', () => membership.servingState.actor !== undefined);
   flag(
     'provisional_reads',
     '1 while this node answers reads from data that may be old, because it has found no metadata leader since its start.',
-    () => membership.permissions.isProvisional,
+    () => membership.servingState.isProvisional,
   );
   gauge('raft_term', 'Raft term of the metadata group, as this node knows it.', raft('term'));
   gauge('raft_commit', 'Index of the last committed entry of the metadata log, as this node knows it.', raft('commit'));
@@ -270,7 +270,7 @@ function storageMetrics({ gauge, flag, total }: Metrics, { replicas }: Node, sto
 
 function slownessMetrics({ registry, gauge, duration }: Metrics, { api, membership }: Node): void {
   const { vitals, detector } = membership;
-  const avoided = () => detector.ranking.slowPeers(systemClock.monotonicMs());
+  const avoided = () => detector.peerLateness.slowPeers(systemClock.monotonicMs());
   liveDurations(
     registry,
     'quorate_peer_avoided',

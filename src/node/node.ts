@@ -17,7 +17,7 @@ import type { ReadRepairs } from '../repair/read-repair/read-repairs.ts';
 import type { HintStore } from '../replica/hints/hint-store.ts';
 import type { Replicas } from '../replica/replicas.ts';
 import type { Calls } from '../rpc/calls.ts';
-import { Keys } from './keys.ts';
+import { KeyService } from './key-service.ts';
 import { type CoordinatorLayer, createCoordinatorLayer } from './wiring/coordinator-layer.ts';
 import { createFeatures, type Features, replicaObserver } from './wiring/features.ts';
 import { createLifecycle, type Lifecycle } from './wiring/lifecycle.ts';
@@ -117,7 +117,7 @@ function createApi(
   { linearizable, feeds: { feeds, watch }, buckets }: Features,
 ): LocalApi {
   const { valueBytes } = config.limits;
-  const keys = new Keys(eventual, linearizable.deps, { ...deps, ownerQueries, valueBytes });
+  const keys = new KeyService(eventual, linearizable.deps, { ...deps, ownerQueries, valueBytes });
   const parts = { feeds, watch };
   const api = new LocalApi(keys, deps, membership, buckets, incoming, parts, ports.security, ports.program);
   api.serve();

@@ -17,7 +17,7 @@ import { RedisServer } from '../redis/server.ts';
 import { DEFAULT_RPC_LIMITS } from '../rpc/limits.ts';
 import { TcpTransport } from '../rpc/transport/tcp-transport.ts';
 import { Pacer } from '../scheduling/pacer.ts';
-import { MachineProcess } from '../serving/machine-process.ts';
+import { SupervisedProcess } from '../serving/supervised-process.ts';
 import { openStoreFolder, withFolderErrors } from '../storage/store-folder.ts';
 import { assetUrl } from '../system/asset-url.ts';
 import {
@@ -167,7 +167,7 @@ async function serveClients(
   const machine =
     group === undefined || !isSupervised()
       ? undefined
-      : new MachineProcess({
+      : new SupervisedProcess({
           node: id,
           group,
           metrics,
@@ -209,7 +209,7 @@ async function serveClients(
 function currentAccess({ membership }: Node) {
   let isCurrent = false;
   return () => {
-    isCurrent ||= membership.permissions.mayRead;
+    isCurrent ||= membership.servingState.mayRead;
     return isCurrent ? membership.view?.state.access : undefined;
   };
 }

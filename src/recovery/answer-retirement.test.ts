@@ -6,7 +6,7 @@ import { actorOf } from '../core/causality/dot.ts';
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import { epoch, logIndex, memberNumber, type ObjectKey, objectKey, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import { Permissions } from '../membership/permissions.ts';
+import { ServingState } from '../membership/serving-state.ts';
 import { HintStore } from '../replica/hints/hint-store.ts';
 import { PreviousIncarnations } from './previous-incarnations.ts';
 import { handleRetirement, type RetirementReply } from './retirements.ts';
@@ -25,11 +25,11 @@ let hints: HintStore;
 
 /** The second node's answer about the ended actors of the first one. */
 function query(): Promise<RetirementReply> {
-  const permissions = new Permissions({ isPending: () => false, isDone: true });
-  permissions.setActor(actorOf(memberNumber(2), history.member('n2').grant));
+  const servingState = new ServingState({ isPending: () => false, isDone: true });
+  servingState.setActor(actorOf(memberNumber(2), history.member('n2').grant));
   const { store } = disk;
   const view = new MembershipView(history.present);
-  const deps = { self: n2, store, hints, permissions, currentView: () => view, hasAllData: () => true };
+  const deps = { self: n2, store, hints, servingState, currentView: () => view, hasAllData: () => true };
   const request = { member: memberNumber(1), floor: ended, entries: undefined };
   return handleRetirement({ ...deps, previous: new PreviousIncarnations(store, () => new Map()) }, request);
 }

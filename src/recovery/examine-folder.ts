@@ -163,7 +163,7 @@ const firstKeys = (store: Store, partition: Partition): readonly StoredObject[] 
 function* forgetVanished(deps: FolderDeps, view: MembershipView): Steps {
   const { self, store } = deps;
   for (const partition of store.vanished) {
-    const isShared = view.readersOf(partition).some(({ id }) => id !== self);
+    const isShared = view.servingOwnersOf(partition).some(({ id }) => id !== self);
     const causalClock = isShared ? yield* storeContexts(deps, partition) : store.causalClock(partition);
     yield store.replaceClock(partition, causalClock);
   }

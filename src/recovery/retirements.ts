@@ -42,9 +42,9 @@ import {
   type Partition,
 } from '../core/ids.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { Permissions } from '../membership/permissions.ts';
 import { queryMembers } from '../membership/query-members.ts';
 import { COMMAND_BYTES_MAX } from '../membership/raft-group/command-codec.ts';
+import type { ServingState } from '../membership/serving-state.ts';
 import type { RepairDeps } from '../repair/repair-deps.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { defineMethod } from '../rpc/method.ts';
@@ -72,7 +72,7 @@ export type RetirementReply =
 
 export interface RetirementHandlerDeps extends RepairDeps<'self' | 'store' | 'hints' | 'currentView'> {
   readonly previous: PreviousIncarnations;
-  readonly permissions: Permissions;
+  readonly servingState: ServingState;
   readonly hasAllData: (partition: Partition) => boolean;
 }
 
@@ -207,13 +207,13 @@ export async function handleRetirement(
   deps: RetirementHandlerDeps,
   request: RetirementRequest,
 ): Promise<RetirementReply> {
-  const { self, store, hints, previous, permissions } = deps;
+  const { self, store, hints, previous, servingState } = deps;
   const view = deps.currentView();
   if (view === undefined) return rejected('the cluster state is not known yet');
   const { member, floor, entries } = request;
   const problem = retirementProblem(deps, view, request);
-  if (problem !== undefined || permissions.actor === undefined) return rejected(problem ?? 'no grant yet');
-  const incarnation = actorIncarnation(permissions.actor);
+  if (problem !== undefined || servingState.actor === undefined) return rejected(problem ?? 'no grant yet');
+  const incarnation = actorIncarnation(servingState.actor);
   if (entries !== undefined) previous.promise({ member, floor, entries });
   const inClocks = view
     .partitionsOf(self)
@@ -229,12 +229,12 @@ export async function handleRetirement(
 
 /** Why this node cannot report on these actors now. */
 function retirementProblem(
-  { self, hints, permissions, hasAllData }: RetirementHandlerDeps,
+  { self, hints, servingState, hasAllData }: RetirementHandlerDeps,
   view: MembershipView,
   { member, floor }: RetirementRequest,
 ): string | undefined {
   const own = view.member(self);
-  if (permissions.actor === undefined || own?.grant !== actorIncarnation(permissions.actor))
+  if (servingState.actor === undefined || own?.grant !== actorIncarnation(servingState.actor))
     return 'no grant that is the latest';
   const restarted = view.state.members.find(({ number }) => number === member);
   if (restarted === undefined || restarted.grant <= floor)

@@ -20,7 +20,7 @@ export function createRedisSharing(node: CoordinatorDeps): RedisSharing {
   const deps = { clock, random, calls, peers, isUp: (peer: NodeId) => detector.isUp(peer, clock.monotonicMs()) };
   // A peer whose disk alone is slow replies to these messages in time.
   const latenessMs = (peer: NodeId): number =>
-    detector.ranking.slowPeers(clock.monotonicMs()).find(({ id, sign }) => id === peer && sign !== 'writes')
+    detector.peerLateness.slowPeers(clock.monotonicMs()).find(({ id, sign }) => id === peer && sign !== 'writes')
       ?.latenessMs ?? 0;
   const relay = new Relay(deps);
   const scripts = new ScriptExchange({ ...deps, latenessMs, askNodes: (request) => askNodes(node, request) });

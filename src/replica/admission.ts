@@ -4,7 +4,7 @@ import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf } from '../core/ids.ts';
 import { areLinearizable } from '../core/kinds/linearizable.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import { NO_INCARNATION, type Permissions } from '../membership/permissions.ts';
+import { NO_INCARNATION, type ServingState } from '../membership/serving-state.ts';
 import { checkNotDeleted } from './deleted-buckets.ts';
 import type { KeyAddress } from './messages/key-address.ts';
 import type { Ownership, PartitionRole } from './ownership.ts';
@@ -42,7 +42,7 @@ const PRECONDITIONS = {
 
 export interface AdmissionDeps {
   readonly ownership: Ownership;
-  readonly permissions: Pick<Permissions, 'actor' | 'mayRead' | 'acceptsWrites'>;
+  readonly servingState: Pick<ServingState, 'actor' | 'mayRead' | 'acceptsWrites'>;
   readonly store: Pick<Store, 'isBehind'>;
   /** Errors: conflict, for late writes of previous incarnations. */
   readonly checkIncarnation: (write: ReplicateRequest) => void;
@@ -56,11 +56,11 @@ export type Admit = <K extends keyof typeof PRECONDITIONS>(
 ) => void;
 
 /** Creates the check that precedes the handling of every message about a partition. */
-export function admission({ ownership, permissions, store, checkIncarnation, currentView }: AdmissionDeps): Admit {
+export function admission({ ownership, servingState, store, checkIncarnation, currentView }: AdmissionDeps): Admit {
   const isReady = {
-    acceptsWrites: permissions.acceptsWrites.bind(permissions),
-    hasIncarnation: () => permissions.actor !== undefined,
-    mayRead: () => permissions.mayRead,
+    acceptsWrites: servingState.acceptsWrites.bind(servingState),
+    hasIncarnation: () => servingState.actor !== undefined,
+    mayRead: () => servingState.mayRead,
   };
   return (message, address) => {
     const { role, readiness, isWrite }: Precondition = PRECONDITIONS[message];

@@ -65,11 +65,11 @@ class Node {
   increment([first, second]: readonly Node[], hasRoom: boolean): ReplicateRequest | undefined {
     const by = actor(this.number);
     if (this.isOwner) {
-      const { dots, filled } = this.replicas.coordinate(operation, by);
+      const { dots, filled } = this.replicas.storeWrite(operation, by);
       return { ...address, dots, container: filled };
     }
     if (first === undefined || second === undefined) throw new Error('two owners');
-    const { dots, filled } = this.fallback.coordinate(operation, first.number, by);
+    const { dots, filled } = this.fallback.storeWrite(operation, first.number, by);
     if (hasRoom) this.hints.addOptional(second.number, address, hintedWrites(filled, dotSetOf(dots)));
     return undefined;
   }

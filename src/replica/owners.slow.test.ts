@@ -84,7 +84,7 @@ class Owner {
     more: { ttlMs?: number; idempotencyKey?: string; context?: DotSet } = {},
   ) {
     const change = { kind: 'operate', operation: { type, steps } } as const;
-    return this.replicas.coordinate({ ...clientWrite(address, ''), change, ...more }, actor(this.number));
+    return this.replicas.storeWrite({ ...clientWrite(address, ''), change, ...more }, actor(this.number));
   }
 
   take({ dots, delta: change, filled }: LocalWrite): void {
@@ -353,7 +353,7 @@ describe.each([
       isRemoval ? undefined : `${i}`,
       pick % 2 === 0 ? undefined : owner.filled.context,
     );
-    return owner.replicas.coordinate({ ...request, ...(isRemoval ? {} : more) }, actor(owner.number));
+    return owner.replicas.storeWrite({ ...request, ...(isRemoval ? {} : more) }, actor(owner.number));
   };
 });
 
@@ -480,7 +480,7 @@ describe('a deleted counter', () => {
         } else if (kind === 'delete') {
           const read = reads[pick % (reads.length + 1)];
           seen.push((read ?? owner.read()).context);
-          send(owner, owner.replicas.coordinate({ ...clientWrite(address, undefined), ...read }, actor(owner.number)));
+          send(owner, owner.replicas.storeWrite({ ...clientWrite(address, undefined), ...read }, actor(owner.number)));
         } else for (const { to, write } of late.splice(pick % Math.max(1, late.length), 1)) to.take(write);
       }
       for (const { to, write } of late) to.take(write);
@@ -503,7 +503,7 @@ describe('a deleted counter', () => {
     two.take({ covered, dots, sums, ...counted });
     two.take(one.operate('counter', [increment(5)]));
     const seen = { context: addDots(covered, dots), sums };
-    one.take(two.replicas.coordinate({ ...clientWrite(address, undefined), ...seen }, actor(2)));
+    one.take(two.replicas.storeWrite({ ...clientWrite(address, undefined), ...seen }, actor(2)));
     expect([one.value, two.value]).toEqual([5, 5]);
   });
 
@@ -513,7 +513,7 @@ describe('a deleted counter', () => {
     one.operate('counter', [increment(1)]);
     const { covered, dots, sums } = one.operate('counter', [increment(3)], { context });
     const seen = { context: addDots(covered, dots), sums };
-    one.replicas.coordinate({ ...clientWrite(address, undefined), ...seen }, actor(1));
+    one.replicas.storeWrite({ ...clientWrite(address, undefined), ...seen }, actor(1));
     expect(one.value).toBe(4);
   });
 });
@@ -525,7 +525,7 @@ it('a removal that waits is not taken away by a delete at an owner that has yet 
   const token = sealContext(address.key, removed.filled.context, NO_TIMESTAMP, removed.filled.siblings, mac);
   const context = openContext(address.key, token, mac)?.context;
   const three = await Owner.open(3);
-  const deleted = three.replicas.coordinate(clientWrite(address, undefined, context), actor(3));
+  const deleted = three.replicas.storeWrite(clientWrite(address, undefined, context), actor(3));
   for (const write of [removed, deleted, added]) for (const owner of [one, three]) owner.take(write);
   expect([one.value, three.value]).toEqual([undefined, undefined]);
 });

@@ -22,7 +22,7 @@ const address: KeyAddress = { epoch: epoch(1), partition: partition(1), key: obj
 const mine = actorOf(memberNumber(1), logIndex(5));
 const theirs = actorOf(memberNumber(2), logIndex(6));
 const coordinate = (at: KeyAddress, by: Actor, text: string | undefined, context: DotSet | undefined) =>
-  replicas.coordinate(clientWrite(at, text, context), by);
+  replicas.storeWrite(clientWrite(at, text, context), by);
 const hashOf = siblingHash((await loadHashes()).checksum32);
 const limits = { siblings: 3, objectBytes: 100, valueBytes: 1000 };
 
@@ -135,7 +135,7 @@ describe('a write from another owner', () => {
   });
 
   it('is rejected by a node without an incarnation, if only a write of its own could keep a receipt (idempotent-retries)', () => {
-    const { dot } = replicas.coordinate({ ...clientWrite(address, 'own'), idempotencyKey: 'once' }, mine);
+    const { dot } = replicas.storeWrite({ ...clientWrite(address, 'own'), idempotencyKey: 'once' }, mine);
     expect(() => replicas.merge(remote(['1'], dotSetOf([dot])))).toThrow(
       expect.objectContaining({ code: 'not-ready' }),
     );

@@ -127,7 +127,7 @@ export class Replicas {
    * value-too-large, idempotency-mismatch, quota-exceeded, disk-full, storage-failed (the record is damaged); nothing
    * was stored.
    */
-  coordinate(write: WriteToStore, actor: Actor): LocalWrite {
+  storeWrite(write: WriteToStore, actor: Actor): LocalWrite {
     const repeated = this.repeat(write);
     if (repeated !== undefined) return repeated;
     const { partition, key } = write;

@@ -2,7 +2,7 @@ import type { PeerError } from '../contracts/errors.ts';
 import type { Clock, Logger, PeerRejection, Random, SendOutcome, Transport } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
-import type { PeerRanking } from '../core/hedging/peer-ranking.ts';
+import type { PeerLateness } from '../core/hedging/peer-lateness.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { batchHandler } from './batch-handler.ts';
@@ -58,7 +58,7 @@ export interface CallsOptions {
   readonly onTimeout?: (peer: NodeId, waitedMs: number) => void;
   readonly pendingMax?: number;
   /** Is told how long the calls of some methods take. */
-  readonly ranking?: Pick<PeerRanking, 'sent' | 'ended'>;
+  readonly peerLateness?: Pick<PeerLateness, 'sent' | 'ended'>;
 }
 
 export interface MessageClock {
@@ -222,14 +222,14 @@ export class Calls implements ReplySender {
   }
 
   private timed(to: NodeId, method: Method, done: CallDone): CallDone {
-    const { ranking, clock } = this.options;
+    const { peerLateness, clock } = this.options;
     const kind = method.latencyOf;
-    if (ranking === undefined || kind === undefined) return done;
+    if (peerLateness === undefined || kind === undefined) return done;
     const sentMs = clock.monotonicMs();
-    ranking.sent(to, kind, sentMs);
+    peerLateness.sent(to, kind, sentMs);
     return (outcome) => {
       const nowMs = clock.monotonicMs();
-      ranking.ended(to, kind, outcome.kind === 'reply' ? nowMs - sentMs : undefined, nowMs);
+      peerLateness.ended(to, kind, outcome.kind === 'reply' ? nowMs - sentMs : undefined, nowMs);
       done(outcome);
     };
   }

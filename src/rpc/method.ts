@@ -1,4 +1,4 @@
-import type { CallKind } from '../core/hedging/peer-ranking.ts';
+import type { CallKind } from '../core/hedging/peer-lateness.ts';
 
 /** A kind of message between nodes. Each is defined beside its encoding and its handler. */
 export interface Method {

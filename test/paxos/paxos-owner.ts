@@ -153,7 +153,7 @@ export class Owner {
       hlc,
       replicas: { of: () => this.replica, ownership: { check }, capacity: { checkDisk() {} } },
       store: { unflushed: (_, key) => store.unflushed(key), isBehind: false, hasSpaceFor: () => true },
-      permissions: { actorOf: () => (this.fetched ? undefined : this.actor), notReadyReason: () => 'catching up' },
+      servingState: { actorOf: () => (this.fetched ? undefined : this.actor), notReadyReason: () => 'catching up' },
       admit() {},
       currentView: () => undefined,
     });

@@ -9,7 +9,7 @@ import type { ClusterConfig } from '../../src/config/cluster-config.ts';
 import { nodeOf } from '../../src/config/load-config.ts';
 import { FatalError } from '../../src/contracts/errors.ts';
 import { invariant } from '../../src/core/invariant.ts';
-import type { ProcessMessage } from '../../src/serving/machine-process.ts';
+import type { ProcessMessage } from '../../src/serving/supervised-process.ts';
 import { lockFolder } from '../../src/storage/folder-lock.ts';
 
 /**

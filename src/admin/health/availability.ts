@@ -90,7 +90,7 @@ export class Availability {
     { lost, isOptimistic = false }: { readonly lost?: Member; readonly isOptimistic?: boolean } = {},
   ): boolean {
     const { view, zone } = this;
-    const readers = view.readersOf(group.partitionId);
+    const readers = view.servingOwnersOf(group.partitionId);
     const others = view.transitionOwnersOf(group.partitionId);
     const can = (member: Member, what: 'isThere' | 'stores' | 'coordinates'): boolean =>
       member !== lost && this.can(member, what);

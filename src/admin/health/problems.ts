@@ -11,7 +11,7 @@ import { formatList } from '../../core/lists.ts';
 import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
 import type { Membership } from '../../membership/membership.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import { CATCHING_UP } from '../../membership/permissions.ts';
+import { CATCHING_UP } from '../../membership/serving-state.ts';
 import type { RequestHistory } from '../request-history.ts';
 import type { SeenMember, SeenMembers } from '../seen-members.ts';
 import { hasCorruptReplicas, ownersAhead } from '../sync-view.ts';

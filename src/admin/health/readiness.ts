@@ -6,7 +6,7 @@ import type { ClusterState, Member } from '../../core/cluster/cluster-state.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
 import { type NodeId, partition } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import { CATCHING_UP, NO_INCARNATION } from '../../membership/permissions.ts';
+import { CATCHING_UP, NO_INCARNATION } from '../../membership/serving-state.ts';
 import type { CatchUpView, DrainView, HintsView } from '../api.ts';
 import { byNumber, defaultLevels, hasQuorum, named, type Reachability } from '../seen-members.ts';
 import { type HealthContext, problemTexts } from './problems.ts';
@@ -36,7 +36,7 @@ export class Readiness {
     const { node, membership, members } = this.context;
     const view = node.currentView();
     if (view === undefined) return membership.whyNoView;
-    if (!membership.permissions.mayRead) return NO_INCARNATION;
+    if (!membership.servingState.mayRead) return NO_INCARNATION;
     if (view.partitionsOf(node.self).some((partition) => membership.catchUp.isPending(partition)))
       return `this node ${CATCHING_UP}`;
     const index = this.partitionWithoutQuorum(view);
@@ -44,7 +44,7 @@ export class Readiness {
     // With `local_quorum`, a coordinator in another zone reports on that zone's quorums, which this node does not need.
     const isLocal = [view.state.settings.r, view.state.settings.w].includes('local_quorum');
     for (const index of view.state.ownership.keys()) {
-      const coordinators = view.readersOf(partition(index)).filter(({ id }) => members.mayCoordinate(id));
+      const coordinators = view.servingOwnersOf(partition(index)).filter(({ id }) => members.mayCoordinate(id));
       if (coordinators.length === 0) return `no owner of partition ${index} may coordinate writes yet`;
       const blind = coordinators.find(
         ({ id, zone }) => node.detector.conditionOf(id).lacksQuorums && (!isLocal || zone === members.zone),
@@ -68,7 +68,7 @@ export class Readiness {
     // Owners that have lost data accept writes, but do not answer reads yet.
     const lacksData = ({ id }: Member): boolean => this.context.node.detector.conditionOf(id).isCatchingUp === true;
     const isWithout = (_: unknown, index: number): boolean => {
-      const owners = view.readersOf(partition(index));
+      const owners = view.servingOwnersOf(partition(index));
       return (
         !hasQuorum(settings.w, owners, { zone, isUnavailable }) ||
         !hasQuorum(settings.r, owners, { zone, isUnavailable: (owner) => isUnavailable(owner) || lacksData(owner) })

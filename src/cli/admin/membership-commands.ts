@@ -11,7 +11,7 @@ import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { count, countOrNone } from '../option-values.ts';
 import { clientOf, nextCommand, remote, show, type UrlOptions } from '../remote-command.ts';
 import { print, say } from '../terminal.ts';
-import { describeChange, describePlan, summaryOf } from './plan-text.ts';
+import { describeChange, describePlan, headlineOf } from './plan-text.ts';
 
 interface ApplyOptions extends UrlOptions {
   readonly acceptQuorumLoss?: true;
@@ -89,7 +89,7 @@ async function stage(change: ClusterChange, options: ChangeOptions): Promise<num
   if (options.yes) return stageAndApply(client, change, options);
   await stageOnceKnown(client, change);
   const view = await client.plan();
-  await showSummary(view);
+  await showHeadline(view);
   const plan = `\`${nextCommand('plan', options)}\` shows every copy that would move`;
   say(canApply(view) ? `${plan}, \`${nextCommand(`apply${acceptance(view)}`, options)}\` begins` : plan);
   return EXIT.ok;
@@ -177,7 +177,7 @@ async function plan(options: UrlOptions & { readonly discard?: true }): Promise<
 
 async function applied(client: QuorateClient, options: ApplyOptions, epoch?: number): Promise<number> {
   const view = await applyPlan(client, epoch, options.acceptQuorumLoss);
-  await showSummary(view, 'applied');
+  await showHeadline(view, 'applied');
   say(`begun: \`${nextCommand('status --wait', options)}\` shows the progress, and returns when all is in place`);
   return EXIT.ok;
 }
@@ -208,8 +208,8 @@ const acceptance = ({ warnings }: PlanView): string =>
 const canApply = ({ changes, moves, warnings }: PlanView): boolean =>
   changes.length + moves.length > 0 && !warnings.some(({ prevents }) => prevents);
 
-async function showSummary(view: PlanView, label?: 'applied'): Promise<void> {
-  await print(summaryOf(view, label));
+async function showHeadline(view: PlanView, label?: 'applied'): Promise<void> {
+  await print(headlineOf(view, label));
   sayWarnings(view);
 }
 

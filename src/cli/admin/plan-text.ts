@@ -3,7 +3,7 @@ import type { ClusterChange } from '../../client/cluster-admin.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
 import { table } from '../terminal.ts';
 
-export function summaryOf({ epoch, changes, moves, bytes }: PlanView, label: 'staged' | 'applied' = 'staged'): string {
+export function headlineOf({ epoch, changes, moves, bytes }: PlanView, label: 'staged' | 'applied' = 'staged'): string {
   const fetched = moves.reduce((sum, { to }) => sum + to.length, 0);
   const dropped = moves.reduce((sum, { from, to }) => sum + Math.max(0, from.length - to.length), 0);
   // A plan that only rebalances replicas can be applied as well.
@@ -22,7 +22,7 @@ export function describePlan(plan: PlanView): string {
   const { balance, zones, spread, machines, moves } = plan;
   const domains = [inGroups('in', spread, 'zone'), ...(machines ? [inGroups('on', machines, 'machine')] : [])];
   const parts = [
-    summaryOf(plan),
+    headlineOf(plan),
     table([['MEMBER', 'PARTITIONS', 'SHARE'], ...holdings(balance)]),
     table([['ZONE', 'PARTITIONS', 'SHARE'], ...holdings(zones)]),
     `every partition has copies ${domains.join(', and ')}\n`,

@@ -2,7 +2,7 @@ import type { ClusterConfig } from '../../config/cluster-config.ts';
 import { nodeOf } from '../../config/load-config.ts';
 import { FatalError } from '../../contracts/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import type { ProcessMessage } from '../../serving/machine-process.ts';
+import type { ProcessMessage } from '../../serving/supervised-process.ts';
 import { endProcess, isThreadBusy } from '../../system/end-process.ts';
 import type { LogLevel } from '../../system/pino-logger.ts';
 import { EXIT } from '../exit-codes.ts';

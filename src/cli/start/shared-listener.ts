@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 import { createServer, type Socket } from 'node:net';
 import { cannotListen } from '../../contracts/errors.ts';
 import { httpUrl } from '../../core/text/http-url.ts';
-import type { Metrics, ProcessMessage, SupervisorMessage } from '../../serving/machine-process.ts';
+import type { Metrics, ProcessMessage, SupervisorMessage } from '../../serving/supervised-process.ts';
 import { sayNonBlocking } from '../terminal.ts';
 import { type Candidate, chooseProcess } from './connection-choice.ts';
 import { HEARTBEAT_MS, type Liveness } from './hang-detector.ts';

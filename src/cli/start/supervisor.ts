@@ -4,7 +4,7 @@ import { type ClusterConfig, machineUrl, type NodeConfig } from '../../config/cl
 import { ID_VARIABLE } from '../../config/environment.ts';
 import type { ProcessGroup } from '../../config/processes.ts';
 import { backoffMs } from '../../core/backoff.ts';
-import type { ProcessMessage } from '../../serving/machine-process.ts';
+import type { ProcessMessage } from '../../serving/supervised-process.ts';
 import { openFilesMax } from '../../system/open-files.ts';
 import type { LogLevel } from '../../system/pino-logger.ts';
 import { activityOf } from '../../system/process-activity.ts';

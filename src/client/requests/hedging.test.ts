@@ -19,7 +19,7 @@ class Reader {
   run(seconds: number, latency: Latency) {
     const counts = { reads: (seconds * 1000) / EVERY_MS, hedges: 0, toFirst: 0, tookMs: [] as number[] };
     for (let i = 0; i < counts.reads; i++) {
-      const [first = '', second = ''] = this.hedging.ranked(URLS);
+      const [first = '', second = ''] = this.hedging.fastestFirst(URLS);
       const beganMs = this.clock.monotonicMs();
       let isDone = false;
       const done = (): void => {

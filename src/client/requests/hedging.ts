@@ -1,7 +1,7 @@
 /**
  * The policy for hedged requests: when a call turns to a second node, and which nodes it asks last.
  *
- * 1. Each kind of wait has its own delay and its own ranking: a listing is not a slow read.
+ * 1. Each kind of wait has its own delay and its own comparison: a listing is not a slow read.
  * 2. The delay is the 99th percentile of recent calls, so about 1 % of them are hedged, however loaded the cluster is.
  *    A call counts until its first response from any node: the late ones of a slow node would raise the delay.
  * 3. A kind is not hedged before its usual latency is known.
@@ -12,7 +12,7 @@
 
 import type { Clock } from '../../contracts/ports.ts';
 import { HedgeBudget } from '../../core/hedging/hedge-budget.ts';
-import { PeerRanking } from '../../core/hedging/peer-ranking.ts';
+import { PeerLateness } from '../../core/hedging/peer-lateness.ts';
 import { type NodeId, nodeId } from '../../core/ids.ts';
 import { systemClock } from '../../system/system-clock.ts';
 
@@ -35,7 +35,7 @@ const SAMPLES = 256;
 export const WARM_CALLS = 64;
 
 class Latencies {
-  readonly ranking = new PeerRanking();
+  readonly peerLateness = new PeerLateness();
   delayMs: number | undefined;
   private readonly samples = new Float64Array(SAMPLES);
   private count = 0;
@@ -78,25 +78,25 @@ export class Hedging {
 
   /** Times a wait for one node. Call the returned function once, when the wait ends. */
   time(kind: WaitKind, url: string): (hasResponded: boolean) => void {
-    const { ranking } = this.latencies(kind);
+    const { peerLateness } = this.latencies(kind);
     const id = nodeId(url);
     const sentMs = this.clock.monotonicMs();
-    ranking.sent(id, 'reads', sentMs);
+    peerLateness.sent(id, 'reads', sentMs);
     return (hasResponded) => {
       const nowMs = this.clock.monotonicMs();
-      ranking.ended(id, 'reads', hasResponded ? nowMs - sentMs : undefined, nowMs);
+      peerLateness.ended(id, 'reads', hasResponded ? nowMs - sentMs : undefined, nowMs);
     };
   }
 
   /** The same nodes in the same order, but those that are slow last. */
-  ranked(urls: readonly string[]): readonly string[] {
+  fastestFirst(urls: readonly string[]): readonly string[] {
     const nowMs = this.clock.monotonicMs();
     const slow = urls.filter((url) => this.avoids(nodeId(url), nowMs));
     return slow.length === 0 ? urls : [...urls.filter((url) => !slow.includes(url)), ...slow];
   }
 
   private avoids(id: NodeId, nowMs: number): boolean {
-    for (const { ranking } of this.kinds.values()) if (ranking.avoids(id, nowMs)) return true;
+    for (const { peerLateness } of this.kinds.values()) if (peerLateness.avoids(id, nowMs)) return true;
     return false;
   }
 

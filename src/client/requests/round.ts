@@ -90,7 +90,7 @@ export class Round {
     const { use } = request;
     const urls = nodes.order.urlsFor(use);
     this.hedging = use && urls.length > 1 ? nodes.hedging : undefined;
-    this.peers = use && this.hedging?.isWarm ? this.hedging.ranked(nodes.order.peersAmong(urls, use)) : [];
+    this.peers = use && this.hedging?.isWarm ? this.hedging.fastestFirst(nodes.order.peersAmong(urls, use)) : [];
     this.urls = [...this.peers, ...urls.filter((url) => !this.peers.includes(url))];
   }
 

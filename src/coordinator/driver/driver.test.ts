@@ -304,7 +304,7 @@ describe('the hedge budget', () => {
 
   it('releases the waiting hedges once their node is found slow', () => {
     hedgesOf(1000);
-    detector.ranking.returned(a, clock.monotonicMs());
+    detector.peerLateness.returned(a, clock.monotonicMs());
     clock.advance(HEDGE_MS_MAX);
     expect([hedges.hedged, hedges.messages]).toEqual([1000, 2000]);
   });
@@ -314,7 +314,7 @@ describe('the hedge budget', () => {
     run({ start: () => [send(a), hedge(0)], timer: () => [send(b), hedge(0)] }, { batchSize });
     clock.advance(2 * HEDGE_MS_MAX);
     expect(kinds()).toBe('start');
-    detector.ranking.returned(a, clock.monotonicMs());
+    detector.peerLateness.returned(a, clock.monotonicMs());
     clock.advance(5 * HEDGE_MS_MAX);
     // The hedge has gone to a healthy node, which gets the same time.
     expect(kinds()).toBe('start timer');
@@ -323,17 +323,17 @@ describe('the hedge budget', () => {
   it('is spent on a costly hedge only once its node is clearly slow', () => {
     const start = (): Step[] => [send(a), { kind: 'hedge', message: 1, earlier: 0, isCostly: true }];
     run({ start, timer: () => [send(b)] });
-    detector.ranking.overtaken(a, clock.monotonicMs());
+    detector.peerLateness.overtaken(a, clock.monotonicMs());
     clock.advance(3 * HEDGE_MS_MAX);
     expect(hedges.hedged).toBe(0);
-    detector.ranking.returned(a, clock.monotonicMs());
+    detector.peerLateness.returned(a, clock.monotonicMs());
     clock.advance(2 * HEDGE_MS_MAX);
     expect(hedges.hedged).toBe(1);
   });
 
   it('is not spent on a batch whose node has been slow only briefly', () => {
     run(hedged, { batchSize: 1000 });
-    detector.ranking.overtaken(a, clock.monotonicMs());
+    detector.peerLateness.overtaken(a, clock.monotonicMs());
     clock.advance(3 * HEDGE_MS_MAX);
     expect(hedges.hedged).toBe(0);
   });
@@ -348,8 +348,8 @@ describe('the hedge budget', () => {
   });
 
   it('is not spent on a reply from another zone that cannot have arrived yet', () => {
-    detector.ranking.setPeers([{ id: a, isDistant: true }]);
-    detector.ranking.ended(a, 'reads', 2 * HEDGE_MS_MAX, clock.monotonicMs());
+    detector.peerLateness.setPeers([{ id: a, isDistant: true }]);
+    detector.peerLateness.ended(a, 'reads', 2 * HEDGE_MS_MAX, clock.monotonicMs());
     expect(hedgesOf(1)).toBe(0);
     clock.advance(3 * HEDGE_MS_MAX);
     expect(hedges.hedged).toBe(1);

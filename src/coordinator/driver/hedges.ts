@@ -29,17 +29,18 @@ export class Hedges {
 
   constructor(
     private readonly self: NodeId,
-    private readonly detector: Pick<FailureDetector, 'isSteady' | 'ranking'>,
+    private readonly detector: Pick<FailureDetector, 'isSteady' | 'peerLateness'>,
   ) {}
 
   /** `patienceMs`: how long to wait for a node that is not clearly slow, since it has a batch or a hedge is costly. */
   permit(awaited: readonly Awaited[], nowMs: number, patienceMs: number): HedgePermit {
-    const { ranking } = this.detector;
+    const { peerLateness } = this.detector;
     // Batches can make a healthy node slow for a moment, and hedges would then double the work.
     if (awaited.some(({ node, sinceMs }) => nowMs - sinceMs < patienceMs && !this.isClearlySlow(node, nowMs)))
       return 'later';
     if (awaited.length === 0 || awaited.some(({ node }) => this.isSlow(node, nowMs))) return 'free';
-    if (awaited.every(({ node, sinceMs }) => nowMs - sinceMs < ROUND_TRIPS * ranking.distanceMs(node))) return 'later';
+    if (awaited.every(({ node, sinceMs }) => nowMs - sinceMs < ROUND_TRIPS * peerLateness.distanceMs(node)))
+      return 'later';
     if (!this.budget.isEmpty) return 'budgeted';
     this.deferred++;
     return 'later';
@@ -55,11 +56,11 @@ export class Hedges {
 
   isSlow(node: NodeId, nowMs: number): boolean {
     const { detector } = this;
-    return node !== this.self && (detector.ranking.isSlow(node, nowMs) || !detector.isSteady(node, nowMs));
+    return node !== this.self && (detector.peerLateness.isSlow(node, nowMs) || !detector.isSteady(node, nowMs));
   }
 
   private isClearlySlow(node: NodeId, nowMs: number): boolean {
     const { detector } = this;
-    return node !== this.self && (detector.ranking.isClearlySlow(node, nowMs) || !detector.isSteady(node, nowMs));
+    return node !== this.self && (detector.peerLateness.isClearlySlow(node, nowMs) || !detector.isSteady(node, nowMs));
   }
 }

@@ -53,7 +53,7 @@ class QueryChannel implements Channel<ReplicaQuery, ReadReply> {
 
   /** Replies synchronously, unless it must wait for a flush or for this node's incarnation. */
   local(query: ReplicaQuery, _: number, listener: LocalListener<ReadReply>): void {
-    if (isOwner(query.contact) && !this.deps.permissions.isReadable(query.read.partition))
+    if (isOwner(query.contact) && !this.deps.servingState.isReadable(query.read.partition))
       this.readWhenReadable(query, listener);
     else this.readNow(query, listener);
   }
@@ -80,7 +80,9 @@ class QueryChannel implements Channel<ReplicaQuery, ReadReply> {
   }
 
   private readWhenReadable(query: ReplicaQuery, listener: LocalListener<ReadReply>): void {
-    listener.cancelAtEnd(this.deps.permissions.whenReadable(query.read.partition, () => this.readNow(query, listener)));
+    listener.cancelAtEnd(
+      this.deps.servingState.whenReadable(query.read.partition, () => this.readNow(query, listener)),
+    );
   }
 
   private readNow({ read, contact }: ReplicaQuery, listener: LocalListener<ReadReply>): void {

@@ -55,7 +55,7 @@ class Read {
       detector,
       clock: { monotonicMs: () => 0 },
       store: { stalled: false },
-      permissions: { actor: undefined, actorOf: () => undefined, isReadable: () => true },
+      servingState: { actor: undefined, actorOf: () => undefined, isReadable: () => true },
       distances: { of: () => 0 },
     }).plan(view, partition(0), true);
     const quorum = { total: r, owners: 0 };

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { createCommand, History } from '../../../test/support/cluster-states.ts';
 import { actorOf } from '../../core/causality/dot.ts';
-import { HOLD_MS_MAX } from '../../core/hedging/peer-ranking.ts';
+import { HOLD_MS_MAX } from '../../core/hedging/peer-lateness.ts';
 import { epoch, logIndex, memberNumber, nodeId, objectKey, partition } from '../../core/ids.ts';
 import { DELETE } from '../../core/key-change.ts';
 import { ReplyTally } from '../../core/quorum/reply-tally.ts';
@@ -52,10 +52,10 @@ beforeEach(() => {
   detector = new FailureDetector();
   store = { stalled: false };
   const actor = actorOf(memberNumber(2), logIndex(5));
-  const permissions = { actor, actorOf: () => actor, isReadable: () => true };
+  const servingState = { actor, actorOf: () => actor, isReadable: () => true };
   distances.clear();
   plans = new RequestPlans({
-    ...{ self: nodeId('n2'), clock: { monotonicMs: () => nowMs }, store, permissions, detector },
+    ...{ self: nodeId('n2'), clock: { monotonicMs: () => nowMs }, store, servingState, detector },
     distances: { of: (id) => distances.get(id) ?? 0 },
   });
   for (const node of ['n1', 'n3', 'n4', 'n5']) {

@@ -13,7 +13,7 @@ import type { ReplyTally } from '../../core/quorum/reply-tally.ts';
 import { uncoveredFirst } from '../../core/ring/preference-list.ts';
 import type { FailureDetector, PeerState } from '../../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import type { Permissions } from '../../membership/permissions.ts';
+import type { ServingState } from '../../membership/serving-state.ts';
 import type { ForwardedWrite } from '../../replica/writes/client-write.ts';
 import type { NodeDistances } from './node-distances.ts';
 
@@ -82,7 +82,7 @@ export interface PlanDeps {
   readonly self: NodeId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly store: Pick<Store, 'stalled'>;
-  readonly permissions: Pick<Permissions, 'actor' | 'actorOf' | 'isReadable'>;
+  readonly servingState: Pick<ServingState, 'actor' | 'actorOf' | 'isReadable'>;
   readonly detector: FailureDetector;
   readonly distances: Pick<NodeDistances, 'of'>;
 }
@@ -126,7 +126,7 @@ export class RequestPlan {
     private readonly isSloppy: boolean,
     write: PlannedWrite | undefined,
   ) {
-    const readers = view.readersOf(partition);
+    const readers = view.servingOwnersOf(partition);
     this.readers = readers;
     this.owners = write === undefined ? readers : view.allOwnersOf(partition);
     const nowMs = deps.clock.monotonicMs();
@@ -153,7 +153,7 @@ export class RequestPlan {
     const nearestFirst = (contacts: readonly Contact[]): readonly Contact[] =>
       prefersLocal ? inOrder(contacts.toSorted((a, b) => distanceOf(a) - distanceOf(b))) : steady;
     const slownessOf = ({ node, status }: Contact): number =>
-      status === 'up' ? deps.detector.ranking.slownessOf(node.id, nowMs) : 2;
+      status === 'up' ? deps.detector.peerLateness.slownessOf(node.id, nowMs) : 2;
     const unsteady = without(eligible, steady).toSorted((a, b) => slownessOf(a) - slownessOf(b));
     const eligibleInOrder = [...nearestFirst(byNumber), ...unsteady];
     const fallbacks = inOrder(this.assignFallbacks(all.filter(({ status }) => status !== 'up')));
@@ -218,14 +218,14 @@ export class RequestPlan {
   /** Best first: those in the zones of unreachable owners, other steady ones, then flapping or stalled ones. */
   private fallbacks(): readonly Member[] {
     const { view } = this;
-    const { self, detector, clock, store, permissions } = this.deps;
+    const { self, detector, clock, store, servingState } = this.deps;
     const nowMs = clock.monotonicMs();
     const list = view.preferenceOf(this.partition);
     const nameOf = (number: MemberNumber): NodeId => view.withNumber(number).id;
     // Only nodes with an incarnation keep hints.
     const eligible = list.fallbacks.filter((number) => {
       const id = nameOf(number);
-      return id === self ? permissions.actor !== undefined : detector.mayCoordinate(id, nowMs);
+      return id === self ? servingState.actor !== undefined : detector.mayCoordinate(id, nowMs);
     });
     const steady = eligible.filter((number) => {
       const id = nameOf(number);
@@ -256,7 +256,9 @@ export class RequestPlan {
     if (owner.id === self) return true;
     // A growing share of reads tries whether a slow node has recovered. Writes do not, since some cannot be hedged.
     const isSlow =
-      write === undefined ? detector.ranking.avoids(owner.id, nowMs) : detector.ranking.isSlow(owner.id, nowMs);
+      write === undefined
+        ? detector.peerLateness.avoids(owner.id, nowMs)
+        : detector.peerLateness.isSlow(owner.id, nowMs);
     return !isSlow && !detector.isFlapping(owner.id, nowMs);
   }
 
@@ -267,9 +269,9 @@ export class RequestPlan {
     nowMs: number,
     partition = this.partition,
   ): boolean {
-    const { self, permissions, detector } = this.deps;
+    const { self, servingState, detector } = this.deps;
     if (id !== self) return detector.mayCoordinate(id, nowMs);
-    return write === undefined ? permissions.isReadable(partition) : permissions.actorOf(partition) !== undefined;
+    return write === undefined ? servingState.isReadable(partition) : servingState.actorOf(partition) !== undefined;
   }
 }
 
@@ -311,7 +313,7 @@ export class RequestPlans {
 
   /** If all nodes are owners, there are no fallbacks. Then a plan depends only on the owners and their order. */
   private cacheSlotOf(view: MembershipView, partition: Partition): Partition {
-    const owners = view.readersOf(partition);
+    const owners = view.servingOwnersOf(partition);
     if (owners.length < view.state.members.length || view.transitionOwnersOf(partition).length > 0) return partition;
     const slot = this.firstPartitions.get(owners) ?? partition;
     if (slot === partition) this.firstPartitions.set(owners, partition);

@@ -55,8 +55,8 @@ export function writeEventual(deps: EventualDeps, request: WriteRequest, batchSi
 const LWW_RETRY_MS_MIN = 2 * PROOF_DELAY_MS.urgent;
 
 /**
- * Under LWW, a key reaches the limit of siblings only with losers that wait for a proof (rule drop-on-proof). Its owner
- * has asked the metadata leader for one, so the write is tried again.
+ * Under LWW, a key reaches the limit of siblings only with superseded values. Its owner keeps them until the
+ * metadata leader confirms that the bucket still uses LWW (rule drop-on-proof). That is under way, so the write retries.
  */
 function runLwwWrite(deps: EventualDeps, request: WriteRequest, task: WriteTask): Promise<WriteResult> {
   const { clock } = deps;

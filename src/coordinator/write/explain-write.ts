@@ -22,7 +22,11 @@ export function explainWrite(
   exchanges: readonly WriteExchange[],
   outcome: AppliedWrite | StoreError,
 ): WriteExplanation {
-  const requirements = requirementsOf({ total: write.w, owners: write.pw }, view.readersOf(write.partition), zone);
+  const requirements = requirementsOf(
+    { total: write.w, owners: write.pw },
+    view.servingOwnersOf(write.partition),
+    zone,
+  );
   const head = { epoch: view.epoch, required: requiredBy(requirements) };
   const owners = view.allOwnersOf(write.partition).map(({ id }) => id);
   const read = exchanges.filter(({ message }) => message.kind === 'summary').map(askedForSummary);

@@ -61,7 +61,7 @@ export function storeHere(deps: StoreDeps, message: StoreMessage): Extract<Write
   const tally = tallyOf(plan, message);
   if (local === undefined) throw new Rejection('conflict', 'no owner is away for whom this node would stand in');
   if (write.change.kind === 'touch' && !isOwner(local)) throw new Rejection('conflict', 'a touch needs an owner');
-  return asOneStep(deps, () => {
+  return withNotAppliedErrors(deps, () => {
     // Since the request began, the partition may have moved, or its bucket may be linearizable or deleted.
     checkNotDeleted(deps.currentView(), write);
     checkEventualAllowed(deps.currentView(), { key: write.key, container: EMPTY_CONTAINER });
@@ -86,12 +86,12 @@ function store(deps: StoreDeps, message: StoreMessage, local: Contact): LocalWri
     throw new Rejection('not-ready', 'the write came too late', {}, { subcode: 'stale-timestamp' });
   }
   const actor = requireActor(deps, message, local);
-  return isOwner(local) ? replicas.coordinate(write, actor) : fallback.coordinate(write, local.owner.number, actor);
+  return isOwner(local) ? replicas.storeWrite(write, actor) : fallback.storeWrite(write, local.owner.number, actor);
 }
 
-function requireActor({ permissions, peerClocks }: StoreDeps, { view, write }: StoreMessage, local?: Contact): Actor {
-  const actor = local !== undefined && isOwner(local) ? permissions.actorOf(write.partition) : permissions.actor;
-  if (actor === undefined) throw new Rejection('not-ready', permissions.notReadyReason(write.partition));
+function requireActor({ servingState, peerClocks }: StoreDeps, { view, write }: StoreMessage, local?: Contact): Actor {
+  const actor = local !== undefined && isOwner(local) ? servingState.actorOf(write.partition) : servingState.actor;
+  if (actor === undefined) throw new Rejection('not-ready', servingState.notReadyReason(write.partition));
   if (!peerClocks.isAhead || lwwUntil(view.state, write.key) !== LWW_FOREVER) return actor;
   const skewMs = Math.round(peerClocks.skewMs);
   throw new Rejection('clock-skew', `the clock of this node is ${skewMs} ms ahead of most others`);
@@ -123,15 +123,15 @@ function isStale({ peerClocks }: StoreDeps, { view, write }: StoreMessage): bool
 /**
  * Plans a write like a delete if it adds no data to the local replica, so that it also goes to full owners. Errors:
  * Rejection if it adds data and this node is full too (another owner may have more of the key); those of
- * `Replicas.coordinate`.
+ * `Replicas.storeWrite`.
  */
 function planWrite(deps: CoordinatorDeps, view: MembershipView, write: WriteToStore): RequestPlan {
-  const { permissions, replicas, store, plans } = deps;
+  const { servingState, replicas, store, plans } = deps;
   const plan = plans.plan(view, write.partition, write.sloppy, write);
   if (!plan.skipped.some(({ status }) => status === 'full')) return plan;
-  const actor = permissions.actorOf(write.partition);
+  const actor = servingState.actorOf(write.partition);
   if (plan.local === undefined || !isOwner(plan.local) || actor === undefined) return plan;
-  const addsNothing = asOneStep(deps, () => {
+  const addsNothing = withNotAppliedErrors(deps, () => {
     replicas.ownership.check({ epoch: view.epoch, partition: write.partition });
     return !replicas.wouldGrow(write, actor);
   });
@@ -146,7 +146,7 @@ function tallyOf(plan: RequestPlan, { view, write, zone }: StoreMessage): ReplyT
   const requirements = plan.requirementsOf(quorum, zone);
   const others = view.transitionOwnersOf(write.partition);
   const all = others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)];
-  const tally = new ReplyTally(plan.owners, all, 'queried', view.readersOf(write.partition).length);
+  const tally = new ReplyTally(plan.owners, all, 'queried', view.servingOwnersOf(write.partition).length);
   for (const contact of plan.contacts) if (!isOwner(contact)) tally.addFallback(contact.node, contact.owner);
   for (const { owner, status } of plan.skipped) tally.failed(owner, failureReason(status));
   // A suspected owner is sent the write too, but counts as lost. A stalled one counts if it responds.
@@ -160,7 +160,7 @@ function tallyOf(plan: RequestPlan, { view, write, zone }: StoreMessage): ReplyT
 }
 
 /** If the step fails because of what this node holds, another node may coordinate the write. */
-function asOneStep<T>({ store }: Pick<CoordinatorDeps, 'store'>, step: () => T): T {
+function withNotAppliedErrors<T>({ store }: Pick<CoordinatorDeps, 'store'>, step: () => T): T {
   const before = store.lastSequence;
   try {
     return step();

@@ -44,7 +44,7 @@ class Put {
       detector,
       clock: { monotonicMs: () => 0 },
       store: { stalled: false },
-      permissions: { actor, actorOf: () => actor, isReadable: () => true },
+      servingState: { actor, actorOf: () => actor, isReadable: () => true },
       distances: { of: () => 0 },
     });
     const address = { epoch: view.epoch, partition: partition(0), key: objectKey('b', 'k') };

@@ -76,12 +76,12 @@ const LOCAL_MAJORITY = { total: 'local_quorum', owners: 0 } as const;
  *   Its first attempt may have reached a majority between two replies, and the later reply may show a write that has
  *   followed that attempt. Stored again, the retry would replace that write.
  * - `storing`: an owner stores the write itself. Another node forwards it, and after the hedge delay to the next owner
- *   too: all copies have one context, timestamp and name, so they count as one write (rule hedge-same-write).
+ *   too: all copies have one context, timestamp and idempotency key, so they count as one (rule hedge-same-write).
  * - `replicating`: this node has stored it, and {@link ReplicationMachine} does the rest.
  */
 export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWrite> {
   private state: State = { name: 'storing', mode: 'tentative' };
-  /** The client's write, with the context, timestamp and name that it has been given since. */
+  /** The client's write, with the context, timestamp and idempotency key that it has been given since. */
   write: WriteToStore;
   private readonly attempts = new StoreAttempts();
   /** The write must pass `confirming` before it is forwarded: see {@link WriteMachine.onMajority}. */
@@ -105,7 +105,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     if (state.name === 'replicating') return state.replication.step(event);
     switch (event.kind) {
       case 'start':
-        return needsRead(this.write, this.task.isLww) ? this.read('reading') : this.store('tentative');
+        return needsRead(this.write, this.task.isLww) ? this.readSummaries('reading') : this.store('tentative');
       case 'reply':
         return this.onReply(event);
       case 'failure':
@@ -153,7 +153,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     return state.name === 'storing' ? this.store(state.mode) : NO_EFFECTS;
   }
 
-  private read(name: 'reading' | 'confirming'): WriteEffects {
+  private readSummaries(name: 'reading' | 'confirming'): WriteEffects {
     const { write, zone, isLww } = this.task;
     const { epoch, partition, key, change, idempotencyKey } = write;
     const plan = this.readPlan;
@@ -196,19 +196,19 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
 
   /**
    * A possible retry must be confirmed: every node but the last to reply must be asked for the receipt again. If that
-   * leaves only this node, storing the write here does so, and a second read is needed only if it is forwarded.
+   * leaves only this node, its replica checks the receipt as it stores the write, so only a forward needs another read.
    */
   private onMajority(read: SummaryRead): WriteEffects {
     const { write, view, zone, isLww } = this.task;
     const { summary, spec } = read;
-    this.adopt(summary, spec.majority.of.length === view.readersOf(write.partition).length ? ALL_ZONES : zone);
+    this.adopt(summary, spec.majority.of.length === view.servingOwnersOf(write.partition).length ? ALL_ZONES : zone);
     this.needsConfirmation = mayBeRetry(write, isLww) && spec.majority.total > 1;
     return this.needsConfirmation && read.remoteReplies(this.queries.self) > 1 ? this.confirm() : this.store('final');
   }
 
   private confirm(): WriteEffects {
     this.needsConfirmation = false;
-    return this.read('confirming');
+    return this.readSummaries('confirming');
   }
 
   /** The write gets a new timestamp, because the replies may have aged while it waited in vain for a majority. */
@@ -234,7 +234,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     attempts.forget(from);
     if (state.name !== 'storing') return NO_EFFECTS;
     if (state.mode !== 'tentative') return this.store(state.mode);
-    if (mayLackReceipts(this.write)) return this.read('reading');
+    if (mayLackReceipts(this.write)) return this.readSummaries('reading');
     if (!attempts.mayHaveStored) this.write = withFields(this.write, { timestamp: summary.timestamp });
     return this.store('final');
   }
@@ -264,12 +264,12 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private nextCoordinator(): NodeId | undefined {
     const { attempts, write } = this;
     if (attempts.decision !== undefined || (!this.isRepeatable && attempts.mayHaveStored)) return undefined;
-    return attempts.next(this.writePlan, this.task.view.readersOf(write.partition));
+    return attempts.next(this.writePlan, this.task.view.servingOwnersOf(write.partition));
   }
 
   /**
-   * Gives all copies one timestamp. A put also gets a name, by which owners recognise its copies, or each would become
-   * a sibling. Copies of a delete or of an LWW put leave no more than one does, so they need none.
+   * Gives all copies one timestamp. A put also gets an idempotency key, by which owners recognise its copies, or each
+   * would become a sibling. Copies of a delete or of an LWW put make no further siblings, so they need none.
    */
   private forwarded(): WriteToStore {
     const { write, queries } = this;
@@ -296,7 +296,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   /** A write that needs every owner, or every zone, is as slow at any coordinator. */
   private get isHedged(): boolean {
     const { w, partition } = this.write;
-    const owners = this.task.view.readersOf(partition).length;
+    const owners = this.task.view.servingOwnersOf(partition).length;
     return w !== 'each_quorum' && requiredBy(this.quorum) < owners;
   }
 
@@ -324,7 +324,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
 
   private get quorum(): ReturnType<typeof requirementsOf> {
     const { write, view, zone } = this.task;
-    return requirementsOf({ total: write.w, owners: write.pw }, view.readersOf(write.partition), zone);
+    return requirementsOf({ total: write.w, owners: write.pw }, view.servingOwnersOf(write.partition), zone);
   }
 
   /** Planned anew each time: the last message may have shown which nodes are unreachable. */

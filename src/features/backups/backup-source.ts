@@ -15,7 +15,7 @@ import {
 import { CatchUp } from '../../membership/joining/catch-up.ts';
 import { BACKUP, foundersRecord, identityRecord, storedIdentity } from '../../membership/joining/data-folder.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import type { Permissions } from '../../membership/permissions.ts';
+import type { ServingState } from '../../membership/serving-state.ts';
 import { hintKey } from '../../replica/hints/hint-records.ts';
 import type { HintStore } from '../../replica/hints/hint-store.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
@@ -29,7 +29,7 @@ export interface BackupDeps {
   readonly store: Store;
   readonly hints: HintStore;
   readonly catchUp: CatchUp;
-  readonly permissions: Permissions;
+  readonly servingState: ServingState;
   readonly clock: Clock;
   readonly pacer: Pacer;
   readonly logger: Logger;
@@ -114,9 +114,9 @@ export class BackupSource {
   }
 
   private async *frames(): AsyncGenerator<Uint8Array, void> {
-    const { store, clock, permissions, checksum32, logger } = this.deps;
+    const { store, clock, servingState, checksum32, logger } = this.deps;
     const writer = new FrameWriter(checksum32);
-    const { actor } = permissions;
+    const { actor } = servingState;
     const incomplete = new IncompleteValues();
     try {
       const copiedIn = { hints: this.epoch, partitions: [], areUpperBounds: actor === undefined };
@@ -134,7 +134,7 @@ export class BackupSource {
       // Writes that a power cut could still take back must not be in a backup.
       await store.durable(store.lastSequence, 'flush');
       this.requireExamined();
-      if (permissions.actor !== actor) throw new StoreError('not-ready', 'the node has joined its cluster meanwhile');
+      if (servingState.actor !== actor) throw new StoreError('not-ready', 'the node has joined its cluster meanwhile');
       yield writer.end(this.mark(incomplete, copiedIn));
     } catch (error) {
       const failure = storeErrorOf(error);
@@ -267,7 +267,7 @@ export class BackupSource {
    * whose view is behind its data. It then claims the last possible epoch, so that a restore drops nothing by mistake.
    */
   private get epoch(): Epoch {
-    return this.deps.permissions.actor === undefined ? LAST_EPOCH : this.requireView().epoch;
+    return this.deps.servingState.actor === undefined ? LAST_EPOCH : this.requireView().epoch;
   }
 
   private requireView(): MembershipView {
@@ -278,10 +278,10 @@ export class BackupSource {
 
   /** Rejects a restored or damaged folder until it is examined: its clocks may claim writes that it lacks. */
   private requireExamined(): void {
-    const { store, catchUp, permissions } = this.deps;
+    const { store, catchUp, servingState } = this.deps;
     this.requireView();
     const isDoubtful = catchUp.isUnexamined || store.vanished.length > 0;
-    if (isDoubtful && permissions.actor === undefined)
+    if (isDoubtful && servingState.actor === undefined)
       throw new StoreError('not-ready', 'this data folder was restored or damaged, and has not been examined yet');
   }
 }

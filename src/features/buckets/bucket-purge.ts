@@ -1,7 +1,7 @@
 import { waitsFor } from '../../core/cluster/bucket-deletion.ts';
 import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
 import { type Epoch, type ObjectKey, objectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
-import type { Permissions } from '../../membership/permissions.ts';
+import type { ServingState } from '../../membership/serving-state.ts';
 import type { RepairDeps } from '../../repair/repair-deps.ts';
 import { keyPrefixesOf } from '../../replica/deleted-buckets.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
@@ -14,7 +14,7 @@ export interface BucketPurgeDeps
   extends RepairDeps<'self' | 'store' | 'replicas' | 'hints' | 'clock' | 'pacer' | 'logger' | 'currentView'> {
   readonly promises: PromiseStore;
   readonly histories: KeyHistories;
-  readonly permissions: Pick<Permissions, 'actor'>;
+  readonly servingState: Pick<ServingState, 'actor'>;
   /** Tells the metadata group that this node holds nothing of the bucket. Errors: no-leader, conflict. */
   readonly report: (deletion: RunningDeletion) => Promise<void>;
 }
@@ -72,12 +72,12 @@ export class BucketPurge {
 
   /** Takes one step. It checks each time that the deletion still runs: afterwards, keys may belong to a new bucket. */
   private run(): void {
-    const { permissions, store, clock } = this.deps;
+    const { servingState, store, clock } = this.deps;
     const due = this.dueDeletions();
     for (const since of this.passes.keys()) if (!due.some((one) => one.since === since)) this.passes.delete(since);
     if (due.length === 0) return;
     // Until it has an incarnation, this node may have an old view, in which a bucket of the same name is being deleted.
-    if (permissions.actor === undefined) return this.task.runAfter(RETRY_MS);
+    if (servingState.actor === undefined) return this.task.runAfter(RETRY_MS);
     const passes = due.map((deletion) => ({ deletion, pass: this.passOf(deletion) }));
     const { deletion, pass } = passes.reduce((a, b) => (b.pass.dueMs < a.pass.dueMs ? b : a));
     this.job.beginStep();

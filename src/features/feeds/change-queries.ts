@@ -198,6 +198,6 @@ function resultOf(view: MembershipView, query: ChangeQuery): PartitionChangesRes
   const { changes = late.changes, forgotten = late.forgotten } = found;
   late.changes = undefined;
   late.forgotten = undefined;
-  const allForgot = forgottenCount === view.readersOf(position.partition).length;
+  const allForgot = forgottenCount === view.servingOwnersOf(position.partition).length;
   return { changes, forgotten, allForgot, hasReply, isOld: changes !== found.changes, late };
 }

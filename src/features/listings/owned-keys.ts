@@ -149,13 +149,13 @@ async function listOwned(deps: CoordinatorDeps, request: ListRequest, withinMs: 
  * resyncing or has a damaged record. Errors: conflict (as `Ownership.check`).
  */
 export function readableClock(
-  { replicas, admit, permissions }: CoordinatorDeps,
+  { replicas, admit, servingState }: CoordinatorDeps,
   epoch: Epoch,
   partition: Partition,
 ): DotSet | undefined {
   admit('list', { epoch, partition });
   const { causalClock, damaged } = replicas.of(partition);
-  return permissions.isReadable(partition) && damaged.size === 0 ? causalClock : undefined;
+  return servingState.isReadable(partition) && damaged.size === 0 ? causalClock : undefined;
 }
 
 function keysOf(scans: readonly PartitionScan[], keys: readonly ScannedKey[]): readonly ScannedKey[] {

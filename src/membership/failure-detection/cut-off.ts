@@ -20,6 +20,6 @@ export function isCutOff(view: MembershipView, self: NodeId, detector: FailureDe
   const reachesMost = (nodes: readonly Member[]): boolean =>
     nodes.filter((node) => node.id === self || heardMs(node) > sinceMs).length > nodes.length / 2;
   const { ownership } = view.state;
-  const served = ownership.filter((_, index) => reachesMost(view.readersOf(partition(index)))).length;
+  const served = ownership.filter((_, index) => reachesMost(view.servingOwnersOf(partition(index)))).length;
   return served === 0 || (served < ownership.length / 2 && !reachesMost(members));
 }

@@ -1,4 +1,4 @@
-import { PeerRanking } from '../../core/hedging/peer-ranking.ts';
+import { PeerLateness } from '../../core/hedging/peer-lateness.ts';
 import type { NodeId } from '../../core/ids.ts';
 
 /** Suspicion timeout of a connected peer. Heartbeats come every {@link HEARTBEAT_MS}. */
@@ -80,7 +80,7 @@ const UNHEARD = {
  */
 export class FailureDetector {
   /** Of the peers that are up, which are slow. */
-  readonly ranking = new PeerRanking();
+  readonly peerLateness = new PeerLateness();
   private readonly peers = new Map<NodeId, Peer>();
   /** When this node's last pause ended, if others may have suspected it meanwhile. */
   resumedMs = Number.NEGATIVE_INFINITY;
@@ -110,8 +110,8 @@ export class FailureDetector {
     if (isGap || condition.hasHints || peer.condition.hasHints || peer.heardMs === undefined)
       peer.hintlessSinceMs = nowMs;
     const isBack = peer.lostMs.length > 0 && (isGap || !peer.condition.mayCoordinate);
-    if (isBack && condition.mayCoordinate) this.ranking.returned(id, nowMs);
-    this.ranking.reported(id, condition.slowWritesMs ?? 0);
+    if (isBack && condition.mayCoordinate) this.peerLateness.returned(id, nowMs);
+    this.peerLateness.reported(id, condition.slowWritesMs ?? 0);
     peer.heardMs = nowMs;
     peer.condition = condition;
   }
@@ -137,7 +137,7 @@ export class FailureDetector {
 
   /** This process was paused, so the silence meanwhile says nothing about the others (rule no-leases). */
   resumed(beganMs: number, nowMs: number): void {
-    this.ranking.resumed(nowMs);
+    this.peerLateness.resumed(nowMs);
     const pausedMs = nowMs - beganMs;
     const isLong = pausedMs > SUSPECT_AFTER_MS;
     if (isLong) this.resumedMs = nowMs;
@@ -184,7 +184,7 @@ export class FailureDetector {
 
   /** Steady, and not avoided for being slow. A peer that has recovered is preferred for a growing share of calls. */
   isPreferred(id: NodeId, nowMs: number): boolean {
-    return this.isSteady(id, nowMs) && !this.ranking.avoids(id, nowMs);
+    return this.isSteady(id, nowMs) && !this.peerLateness.avoids(id, nowMs);
   }
 
   isFlapping(id: NodeId, nowMs: number): boolean {

@@ -17,7 +17,7 @@ import type { ReplicaLayer } from './replica-layer.ts';
 
 export type Features = ReturnType<typeof createFeatures>;
 
-/** Builds the features on the core, which knows none of them. */
+/** Builds the features on the core, which imports none of them, and knows only their stored formats. */
 export function createFeatures(
   { config, ports, membership, common }: NodeBase,
   { replicas, versions, hints }: ReplicaLayer,

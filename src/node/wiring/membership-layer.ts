@@ -36,7 +36,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
     cpu: () => ports.program?.usage().cpu ?? 0,
     ...hooks,
   });
-  const { permissions, detector, catchUp, peerClocks } = membership;
+  const { servingState, detector, catchUp, peerClocks } = membership;
   const currentView = () => membership.view;
   const confirmView = () => membership.refresh(CONFIRM_MS);
   const pacer = ports.pacer ?? new Pacer(clock);
@@ -49,7 +49,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
     logger,
     currentView,
     confirmView,
-    permissions,
+    servingState,
     detector,
     catchUp,
   };

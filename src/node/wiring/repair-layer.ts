@@ -51,7 +51,7 @@ export function createRepairLayer(
   hooks: Hooks,
 ) {
   const { digest, contents, scan, inSync } = sync;
-  const { clock, permissions } = common;
+  const { clock, servingState } = common;
   const { peerClocks } = membership;
   const stability = new CausalStability({ ...common, nowMs, hints, replicas });
   const expiry = new Expiry({
@@ -63,7 +63,7 @@ export function createRepairLayer(
     hasTouches: (key) => membership.view?.state.buckets.get(bucketOf(key))?.touchedSince !== undefined,
     confirmView: (done) => void common.confirmView().then(done),
     receiptLimits: new ReceiptLimits({ ...common, nowMs, replicas, objectBytes: config.limits.objectBytes }),
-    nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
+    nowMs: () => (peerClocks.agrees && servingState.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
     onBlocked: hooks.onBlockedExpiry,
   });
@@ -96,7 +96,7 @@ export function createRepairLayer(
     replicas,
     admit,
     retirements: () => membership.view?.state.retirements.values() ?? [],
-    hasIncarnation: () => permissions.actor !== undefined,
+    hasIncarnation: () => servingState.actor !== undefined,
     noteInSync: (peer) => antiEntropy.noteInSync(peer),
   };
   calls.serve(SYNC, syncHandler(handlerDeps));

@@ -72,7 +72,7 @@ export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer
 }
 
 function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, { observer }: Hooks) {
-  const { self, store, currentView, permissions } = common;
+  const { self, store, currentView, servingState } = common;
   const hlc = new HybridClock(store, nowMs);
   const lwwUntilOf = (key: ObjectKey): Timestamp => {
     const view = currentView();
@@ -96,9 +96,9 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     lwwUntil: lwwUntilOf,
     lwwProof,
     isViewOutdated: () => membership.isViewOutdated,
-    ownActor: () => permissions.actor,
-    safeActor: () => permissions.safeActor,
-    writingActor: (partition) => (currentView()?.owns(self, partition) ? permissions.actorOf(partition) : undefined),
+    ownActor: () => servingState.actor,
+    safeActor: () => servingState.safeActor,
+    writingActor: (partition) => (currentView()?.owns(self, partition) ? servingState.actorOf(partition) : undefined),
     onOwnWriteLost: (partition) => membership.onLostWrite(partition),
     dotLogMax: ports.dotLogMax,
     observer,

@@ -32,7 +32,7 @@ export function createCalls(
     },
     onRejected: (peer, rejection) => membership.rejected(peer, rejection),
     onTimeout: (peer, waitedMs) => membership.timedOut(peer, waitedMs),
-    ranking: membership.detector.ranking,
+    peerLateness: membership.detector.peerLateness,
     pendingMax: config.limits.peerRequests,
   });
   membership.serve(calls);

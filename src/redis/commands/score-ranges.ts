@@ -1,6 +1,6 @@
 /** The ranges of a sorted set that commands name by rank, score or text. */
 
-import type { Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';
+import type { Scored, SortedSet } from '../../features/collections/types/sorted-set.ts';
 import { floatIn, numberIn, Options, rangeOf } from './arguments.ts';
 import { CommandError, SYNTAX } from './command-error.ts';
 
@@ -11,7 +11,7 @@ export type Choose = (scores: SortedSet, min: string | undefined, max: string | 
 export interface Selection {
   readonly count: number;
   /** The entries with these numbers, from 0, in the order that the command asks for. */
-  readonly part: (from: number, to: number) => readonly Ranked[];
+  readonly part: (from: number, to: number) => readonly Scored[];
   readonly hasScores: boolean;
 }
 

@@ -1,7 +1,7 @@
 /** Commands on sorted sets, whose members are ordered by score, then by their bytes. */
 
 import { mapWithPages } from '../../core/pages/page.ts';
-import { type Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';
+import { type Scored, SortedSet } from '../../features/collections/types/sorted-set.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
 import { Double, formatDouble, NULL_ARRAY, type Reply, Rows } from '../protocol/reply.ts';
 import { countIn, numberIn, storableFloatIn } from './arguments.ts';
@@ -75,10 +75,10 @@ function scoreOf(entry: Entry | undefined, member: string): Reply {
   return score === undefined ? null : new Double(score);
 }
 
-export const rankedReply = (found: readonly Ranked[], hasScores: boolean): Reply =>
+export const rankedReply = (found: readonly Scored[], hasScores: boolean): Reply =>
   hasScores ? withDoubles(found) : found.map(([member]) => member);
 
-const withDoubles = (found: readonly Ranked[]): Rows =>
+const withDoubles = (found: readonly Scored[]): Rows =>
   new Rows(found.map(([member, score]) => [member, new Double(score)]));
 
 function sumOf(score: number, by: number): number {
@@ -132,7 +132,7 @@ function without(before: Entry | undefined, members: readonly string[]): Outcome
   return [removed, removed === 0 ? before : withScores(before, scores)];
 }
 
-const membersIn = (found: readonly Ranked[]): readonly string[] => found.map(([member]) => member);
+const membersIn = (found: readonly Scored[]): readonly string[] => found.map(([member]) => member);
 
 function removeWhere(choose: Choose): Apply {
   return (before, { args: [min, max] }) => {
@@ -175,7 +175,7 @@ function popNamed(side: Side): Apply {
 }
 
 /** Up to `count` entries, beginning with the one at this side. */
-export const fromSide = (scores: SortedSet, side: Side, count: number): readonly Ranked[] =>
+export const fromSide = (scores: SortedSet, side: Side, count: number): readonly Scored[] =>
   side === 'MIN' ? scores.slice(0, count) : scores.slice(scores.size - count).reverse();
 
 function taken(before: Entry | undefined, side: Side, count: number) {

@@ -3,7 +3,7 @@
 import { mapWithPages } from '../../core/pages/page.ts';
 import { Dictionary, SMALL_MEMBERS_MAX } from '../../features/collections/types/dictionary.ts';
 import { List } from '../../features/collections/types/list.ts';
-import { type Ranked, SortedSet } from '../../features/collections/types/sorted-set.ts';
+import { type Scored, SortedSet } from '../../features/collections/types/sorted-set.ts';
 import { type Entry, sizeOf, type Value } from '../../features/collections/types/value.ts';
 import { floatIn, numberIn, Options } from '../commands/arguments.ts';
 import { asType } from '../commands/command.ts';
@@ -75,7 +75,7 @@ interface Scores {
   readonly size: number;
   readonly bytes: number;
   get(member: string): number | undefined;
-  all(): readonly Ranked[];
+  all(): readonly Scored[];
 }
 
 interface Weighting {

@@ -119,7 +119,7 @@ export class AntiEntropy {
   }
 
   private get hasIncarnation(): boolean {
-    return this.deps.permissions.actor !== undefined;
+    return this.deps.servingState.actor !== undefined;
   }
 
   private async run(): Promise<void> {

@@ -30,9 +30,9 @@ const open = (): Replicas =>
     onOwnWriteLost: () => {},
   });
 const scanOf = (replicas: Replicas): ContentScan =>
-  new ContentScan({ ...disk, replicas, keys: 2, currentView: () => undefined, permissions: { actor: undefined } });
+  new ContentScan({ ...disk, replicas, keys: 2, currentView: () => undefined, servingState: { actor: undefined } });
 const write = (replicas: Replicas, at: Partition, name: string, value: string): void =>
-  void replicas.coordinate(clientWrite({ epoch: epoch(1), partition: at, key: objectKey('b', name) }, value), mine);
+  void replicas.storeWrite(clientWrite({ epoch: epoch(1), partition: at, key: objectKey('b', name) }, value), mine);
 
 /** Advances the clock until the work is done, and calls `meanwhile` after each step. */
 async function finish(work: Promise<void>, meanwhile: (step: number) => void = () => undefined): Promise<void> {

@@ -4,7 +4,7 @@ import { tryDecode } from '../../core/bytes.ts';
 import { decodeContainer } from '../../core/causality/container.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { bucketOf, keyOf, type ObjectKey, type Partition } from '../../core/ids.ts';
-import type { Permissions } from '../../membership/permissions.ts';
+import type { ServingState } from '../../membership/serving-state.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { RepairDeps } from '../repair-deps.ts';
@@ -12,7 +12,7 @@ import type { RepairDeps } from '../repair-deps.ts';
 export interface ContentScanDeps
   extends RepairDeps<'store' | 'replicas' | 'clock' | 'pacer' | 'logger' | 'currentView'> {
   readonly keys: number;
-  readonly permissions: Pick<Permissions, 'actor'>;
+  readonly servingState: Pick<ServingState, 'actor'>;
 }
 
 const STEP_BYTES = 1 << 20;
@@ -169,8 +169,8 @@ export class ContentScan {
 
   /** Deletes values that a restore has brought back into a linearizable bucket. */
   private purgeIfObsolete(partition: Partition, { key, object }: StoredObject): void {
-    const { currentView, permissions, replicas } = this.deps;
-    const state = permissions.actor === undefined ? undefined : currentView()?.state;
+    const { currentView, servingState, replicas } = this.deps;
+    const state = servingState.actor === undefined ? undefined : currentView()?.state;
     if (state === undefined || object === undefined || consistencyOf(state, bucketOf(key)) !== 'linearizable') return;
     if (predateBucket(state, key, tryDecode(() => decodeContainer(object))?.siblings ?? []))
       replicas.of(partition).purge(key);

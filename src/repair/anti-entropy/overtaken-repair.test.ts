@@ -89,7 +89,7 @@ beforeEach(async () => {
     pacer,
     keys: 10,
     currentView: () => undefined,
-    permissions: { actor: undefined },
+    servingState: { actor: undefined },
   });
   const deps = { replicas, store, calls, clock, pacer, logger, contents, scan, currentView };
   repairFrom = (peer) => new ContentRepair(deps, view, peer, at);

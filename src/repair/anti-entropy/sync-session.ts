@@ -5,7 +5,7 @@ import type { NodeId, Partition } from '../../core/ids.ts';
 import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 import type { CatchUp } from '../../membership/joining/catch-up.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import type { Permissions } from '../../membership/permissions.ts';
+import type { ServingState } from '../../membership/serving-state.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { OwnershipSteps } from '../rebalancing/ownership-steps.ts';
 import type { CausalStability } from './causal-stability.ts';
@@ -22,7 +22,7 @@ export interface SyncSessionDeps extends PullDeps {
   readonly digest: (causalClock: DotSet) => bigint;
   /** What this node must resync before it serves (rule catch-up-after-loss). */
   readonly catchUp: CatchUp;
-  readonly permissions: Permissions;
+  readonly servingState: ServingState;
   /** Called before a resynced partition is served again. */
   readonly caughtUp: (partition: Partition) => void;
   readonly waitsFor: (view: MembershipView, partition: Partition) => readonly unknown[];
@@ -238,8 +238,8 @@ export class SyncSession {
   }
 
   private serve(view: MembershipView, partitions: readonly Partition[]): void {
-    const { catchUp, permissions, caughtUp, waitsFor, self } = this.deps;
-    if (permissions.safeActor === undefined) return;
+    const { catchUp, servingState, caughtUp, waitsFor, self } = this.deps;
+    if (servingState.safeActor === undefined) return;
     const ready = partitions.filter(
       (partition) =>
         view.owns(self, partition) && catchUp.isPending(partition) && waitsFor(view, partition).length === 0,
@@ -250,8 +250,8 @@ export class SyncSession {
 
   /** Call it periodically: a partition may also stop waiting because an owner was declared lost. */
   endCatchUp(view: MembershipView): void {
-    const { catchUp, permissions, self, logger } = this.deps;
-    if (catchUp.isDone || permissions.safeActor === undefined) return;
+    const { catchUp, servingState, self, logger } = this.deps;
+    if (catchUp.isDone || servingState.safeActor === undefined) return;
     const owned = view.partitionsOf(self);
     this.serve(view, owned);
     catchUp.endIfComplete(owned);

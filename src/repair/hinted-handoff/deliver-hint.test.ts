@@ -52,7 +52,7 @@ async function keeping(ownerNumbers: readonly number[], written = dots('1.5.1'))
     stores: nodes.map(({ store }) => store),
     async deliver(): Promise<boolean> {
       let result: boolean | undefined;
-      const deps = { ...first, hints, permissions: { actor: undefined }, currentView: () => view };
+      const deps = { ...first, hints, servingState: { actor: undefined }, currentView: () => view };
       deliverHint(deps, away, key).then((isDelivered) => {
         result = isDelivered;
       });

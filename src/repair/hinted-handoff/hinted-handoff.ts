@@ -1,7 +1,7 @@
 /**
  * Hinted handoff (Dynamo 4.6). While an owner is unreachable, other nodes keep its writes as *hints*, so that writes
- * still reach their quorum. That half is in `src/replica/hints/`. This is the other: when the owner is back, each node
- * sends it the hints as ordinary replicated writes, and then removes them.
+ * still reach their quorum. `src/coordinator/write/replication-machine.ts` decides on hints, and `src/replica/hints/`
+ * stores them. Here each node sends them to the owner once it is back, as ordinary writes, and then removes them.
  */
 
 import { StoreError } from '../../contracts/errors.ts';
@@ -12,16 +12,16 @@ import type { Member } from '../../core/cluster/cluster-state.ts';
 import { holdersOf } from '../../core/cluster/ownership-change.ts';
 import type { MemberNumber, ObjectKey } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import type { Permissions } from '../../membership/permissions.ts';
+import type { ServingState } from '../../membership/serving-state.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
-import { type ReplicateDeps, replicate } from '../../replica/messages/replicate.ts';
+import { type ReplicateDeps, sendRepair } from '../../replica/messages/replicate.ts';
 import type { PacedJob } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import type { RepairDeps } from '../repair-deps.ts';
 import { OwnerClocks } from './owner-clocks.ts';
 
 export interface DeliverDeps extends ReplicateDeps, RepairDeps<'store' | 'hints' | 'currentView'> {
-  readonly permissions: Pick<Permissions, 'actor'>;
+  readonly servingState: Pick<ServingState, 'actor'>;
 }
 
 export interface HintedHandoffDeps
@@ -221,7 +221,8 @@ export async function deliverHint(deps: DeliverDeps, target: MemberNumber, key: 
   const view = currentView();
   if (hint === undefined) return true;
   if (view === undefined) return false;
-  const isViewCurrent = deps.permissions.actor !== undefined;
+  // An incarnation comes through the metadata log, so a node that has one has seen all changes before its start.
+  const isViewCurrent = deps.servingState.actor !== undefined;
   if (hint.sequence !== 0) await store.durable(hint.sequence, view.state.settings.durability);
   const owners = view.allOwnersOf(hint.partition);
   const recipients = owners.filter(({ number }) => number === target);
@@ -233,7 +234,7 @@ export async function deliverHint(deps: DeliverDeps, target: MemberNumber, key: 
     // Each message has the whole container: a dot needs the effect of its write, even if an earlier message was lost.
     const message = { epoch: view.epoch, partition, key, dots, container, isHintDelivery: true };
     const sent = (recipients.length > 0 ? recipients : owners).map(
-      ({ id }) => new Promise<string | undefined>((done) => replicate(deps, id, message, DELIVERY_MS, done)),
+      ({ id }) => new Promise<string | undefined>((done) => sendRepair(deps, id, message, DELIVERY_MS, done)),
     );
     if ((await Promise.all(sent)).some((failure) => failure !== undefined)) return false;
   }

@@ -6,7 +6,7 @@
  */
 
 import type { NodeId } from '../../core/ids.ts';
-import { REPLICATE, type ReplicateCallback, type ReplicateDeps, replicate } from '../../replica/messages/replicate.ts';
+import { REPLICATE, type ReplicateCallback, type ReplicateDeps, sendRepair } from '../../replica/messages/replicate.ts';
 import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { CallDone } from '../../rpc/calls.ts';
 import type { RepairDeps } from '../repair-deps.ts';
@@ -44,7 +44,7 @@ export class ReadRepairs {
     }
     this.running++;
     this.counts.sent++;
-    replicate(this.deps, owner, update, TIMEOUT_MS, (failure) => {
+    sendRepair(this.deps, owner, update, TIMEOUT_MS, (failure) => {
       this.running--;
       if (failure !== undefined) this.counts.failed++;
     });
@@ -53,7 +53,7 @@ export class ReadRepairs {
   /** Repairs this node before the response (rule monotonic-reads). `done` may be called synchronously. */
   writeBackLocally(update: ReplicateRequest, timeoutMs: number, done: ReplicateCallback): void {
     this.counts.writtenBack++;
-    replicate(this.deps, this.deps.self, update, timeoutMs, done);
+    sendRepair(this.deps, this.deps.self, update, timeoutMs, done);
   }
 
   /** Repairs another owner before the response (rule monotonic-reads). `update` is an encoded `ReplicateRequest`. */

@@ -63,7 +63,7 @@ beforeEach(async () => {
     ownActor: () => actor,
     onOwnWriteLost: () => {},
   });
-  replicas.coordinate(clientWrite({ epoch: view.epoch, partition: moved, key: objectKey('b', 'k') }, 'v'), actor);
+  replicas.storeWrite(clientWrite({ epoch: view.epoch, partition: moved, key: objectKey('b', 'k') }, 'v'), actor);
   proposed = [];
   drained = [];
   steps = new OwnershipSteps({
@@ -127,7 +127,7 @@ describe('a former owner (drop-after-handover)', () => {
   it('drops it in steps, none of which passes the keys that earlier ones have removed', async () => {
     for (let i = 0; i < 250; i++) {
       const address = { epoch: view.epoch, partition: moved, key: objectKey('b', `k${i}`) };
-      replicas.coordinate(clientWrite(address, 'v'), actor);
+      replicas.storeWrite(clientWrite(address, 'v'), actor);
     }
     const all = disk.store.scan(moved, undefined, 1000).map(({ key }) => key);
     allTell(moved, disk.store.causalClock(moved));

@@ -55,7 +55,7 @@ export class OwnershipSteps {
     const replica = this.deps.replicas.of(partition);
     const since = view.since(partition);
     return view
-      .readersOf(partition)
+      .servingOwnersOf(partition)
       .filter(
         ({ id, state }) =>
           id !== this.deps.self && state !== 'down' && replica.sync.peer(id).completedSync?.since !== since,

@@ -73,7 +73,7 @@ export class ReceiptLimits {
     isFinal: (page: ReceiptPage) => boolean,
   ): void {
     const view = this.deps.currentView();
-    if (view?.readersOf(replica.partition)[0]?.id !== this.deps.self) return;
+    if (view?.servingOwnersOf(replica.partition)[0]?.id !== this.deps.self) return;
     if (olderMember(view.state, FIRST_WITH_FOLDS) !== undefined) return;
     const entries = visibleEntries(crdtEntriesIn(replica.container(key).siblings), nowMs);
     const fold = foldDuplicates(entries, isFinal, timestampAt(nowMs));

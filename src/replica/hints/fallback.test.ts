@@ -57,7 +57,7 @@ beforeEach(async () => {
 });
 
 const put = (name: string, context?: DotSet, by = mine) =>
-  fallback.coordinate(clientWrite(address, name, context), memberNumber(1), by);
+  fallback.storeWrite(clientWrite(address, name, context), memberNumber(1), by);
 const containers = (): string[] => textsOf(dotsIn(dotsOf(hints.mergedHint(address.key)?.container ?? containerOf([]))));
 const hintFor = (target: number, more = {}) => ({
   ...{ ...address, target: memberNumber(target), dots: [dot('1.1.1')], container: containerOf([dot('1.1.1')]) },
@@ -78,7 +78,7 @@ describe('a fallback', () => {
   it('keeps the times at which values end as long as it keeps the values, which may live for years', () => {
     const times = (): number => disk.store.metaWithPrefix('due/').length;
     const putFor = (ttlMs: number) =>
-      fallback.coordinate({ ...clientWrite(address, 'v'), ttlMs }, memberNumber(1), mine);
+      fallback.storeWrite({ ...clientWrite(address, 'v'), ttlMs }, memberNumber(1), mine);
     putFor(1000);
     fallback.storeHint(hintFor(2, { container: { siblings: [], context: EMPTY_DOTS } }));
     expect(times()).toBe(1);
@@ -142,7 +142,7 @@ describe('a fallback', () => {
     for (let i = 0; i < 3; i++) put(`v${i}`, []);
     expect(() => put('one too many', [])).toThrow(rejected('sibling-limit'));
     expect(containers()).toEqual(['3.9.1', '3.9.2', '3.9.3']);
-    expect(textsOf([fallback.coordinate(clientWrite(address, undefined), memberNumber(1), mine).dot])).toEqual([
+    expect(textsOf([fallback.storeWrite(clientWrite(address, undefined), memberNumber(1), mine).dot])).toEqual([
       '3.9.4',
     ]);
     expect(containers()).toEqual([]);
@@ -160,7 +160,7 @@ describe('a fallback that counts', () => {
     return { ...clientWrite(address, ''), change, idempotencyKey };
   };
   const count = (field: string, idempotencyKey?: string) =>
-    fallback.coordinate(counting(field, idempotencyKey), memberNumber(1), mine);
+    fallback.storeWrite(counting(field, idempotencyKey), memberNumber(1), mine);
   const deliver = () => {
     const hint = hints.hint(memberNumber(1), address.key);
     if (hint === undefined) throw new Error('a hint');
@@ -183,7 +183,7 @@ describe('a fallback that counts', () => {
   it('does not go on with a sum with which it has gone on as an owner meanwhile', () => {
     const asFallback = count('a');
     replicas.merge({ ...address, container: asFallback.filled, dots: asFallback.dots });
-    const asOwner = replicas.coordinate(counting('a'), mine);
+    const asOwner = replicas.storeWrite(counting('a'), mine);
     owner = hintedWrites(asOwner.filled, dotSetOf(asOwner.dots));
     count('a');
     expect(deliver()).toEqual({ a: 3 });

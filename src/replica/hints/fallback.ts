@@ -67,7 +67,7 @@ export class Fallback {
    * already has (rule hints-list-dots). Errors: sibling-limit, idempotency-mismatch, overloaded (no space), disk-full,
    * storage-failed; nothing was stored.
    */
-  coordinate(write: WriteToStore, target: MemberNumber, actor: Actor): LocalWrite {
+  storeWrite(write: WriteToStore, target: MemberNumber, actor: Actor): LocalWrite {
     const repeated = this.repeat(write);
     if (repeated !== undefined) return repeated;
     const { hints, replicas, versions } = this.deps;

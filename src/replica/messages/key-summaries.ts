@@ -13,7 +13,7 @@ import { receiptsOf } from '../../core/kinds/receipts.ts';
 import { lastTimestamp } from '../../core/kinds/reduction.ts';
 import { crdtEntriesIn, valuesIn } from '../../core/kinds/sibling-stats.ts';
 import type { PeerClocks } from '../../membership/failure-detection/peer-clocks.ts';
-import type { Permissions } from '../../membership/permissions.ts';
+import type { ServingState } from '../../membership/serving-state.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import type { Admit } from '../admission.ts';
@@ -44,7 +44,7 @@ export interface KeySummariesDeps {
   readonly hints: Pick<HintStore, 'mergedHint'>;
   readonly versions: Pick<NewVersions, 'receiptOf'>;
   readonly admit: Admit;
-  readonly permissions: Pick<Permissions, 'isCatchingUp' | 'mayRead'>;
+  readonly servingState: Pick<ServingState, 'isCatchingUp' | 'mayRead'>;
   readonly hlc: Pick<HybridClock, 'next'>;
   readonly peerClocks: Pick<PeerClocks, 'isAhead'>;
   readonly lwwUntilOf: (key: ObjectKey) => Timestamp;
@@ -62,13 +62,13 @@ export class KeySummaries {
    * loss-is-noticed).
    */
   of(request: SummaryRequest): KeySummary {
-    const { replicas, hints, admit, permissions } = this.deps;
+    const { replicas, hints, admit, servingState } = this.deps;
     const { partition, key, ofHints } = request;
     admit(ofHints ? 'readHint' : 'read', request);
     if (ofHints) return this.summarize(request, hints.mergedHint(key)?.container ?? EMPTY_CONTAINER, false);
     const replica = replicas.of(partition);
     // Until the data folder has been examined after a start, it may be an older copy that lacks writes.
-    const isPartial = permissions.isCatchingUp(partition) || !permissions.mayRead;
+    const isPartial = servingState.isCatchingUp(partition) || !servingState.mayRead;
     return this.summarize(request, fill(replica.container(key), replica.causalClock), isPartial);
   }
 
@@ -111,12 +111,12 @@ function replaceableBy(purpose: SummaryRequest['purpose'], { siblings, context }
 
 export interface SummaryHandlerDeps {
   readonly summaries: KeySummaries;
-  readonly permissions: Pick<Permissions, 'mayRead' | 'isCatchingUp' | 'whenReadable'>;
+  readonly servingState: Pick<ServingState, 'mayRead' | 'isCatchingUp' | 'whenReadable'>;
   readonly clock: Clock;
 }
 
 /** A node that has just started waits until it may read, since a partial summary would leave the write unchecked. */
-export function summaryHandler({ summaries, permissions, clock }: SummaryHandlerDeps): RequestHandler {
+export function summaryHandler({ summaries, servingState, clock }: SummaryHandlerDeps): RequestHandler {
   const out = new ByteWriter();
   return (body, request) => {
     const asked = readSummaryRequest(body);
@@ -124,9 +124,9 @@ export function summaryHandler({ summaries, permissions, clock }: SummaryHandler
       writeSummary(out.reset(), summaries.of(asked));
       request.reply(out.view());
     };
-    if (permissions.mayRead || asked.ofHints || permissions.isCatchingUp(asked.partition)) return reply();
+    if (servingState.mayRead || asked.ofHints || servingState.isCatchingUp(asked.partition)) return reply();
     return new Promise<boolean>((resolve) => {
-      const cancel = permissions.whenReadable(asked.partition, () => {
+      const cancel = servingState.whenReadable(asked.partition, () => {
         timer.cancel();
         resolve(true);
       });

@@ -6,7 +6,7 @@ import { EMPTY_DOTS, readDotSet, writeDotSet } from '../../core/causality/dot-se
 import { NO_VERSION } from '../../core/causality/partial-container.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { hasTouch } from '../../core/causality/touch.ts';
-import type { Permissions } from '../../membership/permissions.ts';
+import type { ServingState } from '../../membership/serving-state.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import type { Admit } from '../admission.ts';
@@ -33,7 +33,7 @@ export interface ReadHandlerDeps {
   readonly store: Store;
   readonly clock: Clock;
   readonly admit: Admit;
-  readonly permissions: Permissions;
+  readonly servingState: ServingState;
   readonly fullReplyBytes?: number | undefined;
 }
 
@@ -45,15 +45,16 @@ const FULL_REPLY_BYTES = 1024;
  * reply-after-flush).
  */
 export function readHandler(deps: ReadHandlerDeps): RequestHandler {
-  const { replicas, store, clock, admit, permissions, fullReplyBytes = FULL_REPLY_BYTES } = deps;
+  const { replicas, store, clock, admit, servingState, fullReplyBytes = FULL_REPLY_BYTES } = deps;
   const out = new ByteWriter();
   return (body, request) => {
     const address = readReadRequest(body);
     const { partition, mode } = address;
     const acceptsPartial = mode === 'even if catching up';
     admit(acceptsPartial ? 'readPartial' : 'read', address);
-    const servesPartial = acceptsPartial && permissions.isCatchingUp(partition) && permissions.acceptsWrites(partition);
-    return servesPartial || permissions.isReadable(partition) ? respond() : respondWhenReadable();
+    const servesPartial =
+      acceptsPartial && servingState.isCatchingUp(partition) && servingState.acceptsWrites(partition);
+    return servesPartial || servingState.isReadable(partition) ? respond() : respondWhenReadable();
 
     async function respond(): Promise<void> {
       const snapshot = replicas.read(address);
@@ -72,7 +73,7 @@ export function readHandler(deps: ReadHandlerDeps): RequestHandler {
     /** A node that has just started holds the read until it has checked its data folder, or the request times out. */
     function respondWhenReadable(): Promise<void> {
       return new Promise((resolve, reject) => {
-        const cancel = permissions.whenReadable(partition, () => {
+        const cancel = servingState.whenReadable(partition, () => {
           timer.cancel();
           respond().then(resolve, reject);
         });

@@ -92,7 +92,7 @@ const message = new ByteWriter();
  * Sends a hint, or the result of a read (read repair), to one of the key's owners. A client's write is sent by
  * its replication machine instead. Calls `done` once, which may be before this returns if the owner is this node.
  */
-export function replicate(
+export function sendRepair(
   { self, calls, ingest }: ReplicateDeps,
   owner: NodeId,
   write: ReplicateRequest,

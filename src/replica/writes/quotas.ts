@@ -59,7 +59,7 @@ export class Quotas {
   localPartitions(): ReadonlySet<Partition> {
     const { self, store, currentView } = this.deps;
     const view = currentView();
-    const isServed = (partition: Partition) => view?.readersOf(partition).some(({ id }) => id === self);
+    const isServed = (partition: Partition) => view?.servingOwnersOf(partition).some(({ id }) => id === self);
     return new Set(view?.partitionsOf(self).filter((one) => isServed(one) && store.counts.isExact(one)));
   }
 

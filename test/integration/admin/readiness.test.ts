@@ -46,7 +46,7 @@ it('a node that returns with an empty folder is ready once it has its data, thou
     await cluster.crash(id);
     cluster.wipe(id);
     await cluster.launch(id);
-    await cluster.until(() => cluster.node(id).membership.permissions.mayRead, `${id} to have a grant`);
+    await cluster.until(() => cluster.node(id).membership.servingState.mayRead, `${id} to have a grant`);
     expect(cluster.node(id).api.notReady()).toContain('compares its data with other owners');
     const voters = () => cluster.node('n1').membership.view?.state.metadata.voters ?? [];
     await cluster.until(() => voters().length === 3, `${id} to vote`);

@@ -12,7 +12,7 @@ let drill: InProcessCluster;
 const write = (request: ReturnType<typeof put>, at = 'n1') => cluster.settle(cluster.node(at).api.keys.write(request));
 const read = async (of: InProcessCluster, id: string, key: string) =>
   valuesOf(await of.settle(of.node(id).api.keys.get(get(key, { r: 1 }))));
-const isWhole = (id: string) => drill.node(id).membership.permissions.mayCoordinate;
+const isWhole = (id: string) => drill.node(id).membership.servingState.mayCoordinate;
 
 /** All data of a node's partitions. */
 function contentsOf(id: string) {
@@ -46,7 +46,7 @@ describe('backups between which keys were written', () => {
   it('become equal folders, whose nodes serve without comparing anything', async () => {
     await restoreFolders(drill, await writtenMeanwhile());
     for (const id of drill.ids) await drill.launch(id);
-    await drill.until(() => drill.ids.every((id) => drill.node(id).membership.permissions.mayRead), 'grants');
+    await drill.until(() => drill.ids.every((id) => drill.node(id).membership.servingState.mayRead), 'grants');
     expect(contentsOf('n2')).toEqual(contentsOf('n1'));
     expect(contentsOf('n3')).toEqual(contentsOf('n1'));
     for (const id of drill.ids) {
@@ -88,7 +88,7 @@ describe('backups between which keys were written', () => {
     for (const id of ['n1', 'n3']) drill.cut('n2', id);
     await drill.launch('n2');
     drill.mend('n2', 'n1');
-    await drill.until(() => drill.node('n2').membership.permissions.actor !== undefined, 'a grant');
+    await drill.until(() => drill.node('n2').membership.servingState.actor !== undefined, 'a grant');
     await drill.pass(3000);
     expect(isWhole('n2')).toBe(false);
     drill.mend('n2', 'n3');

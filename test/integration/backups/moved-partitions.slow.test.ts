@@ -20,7 +20,7 @@ const stateOf = (id = 'n1') => {
   if (state === undefined) throw new Error(`${id} knows no cluster`);
   return state;
 };
-const isWhole = (id: string) => cluster.node(id).membership.permissions.mayCoordinate;
+const isWhole = (id: string) => cluster.node(id).membership.servingState.mayCoordinate;
 const rest = (ids: readonly string[] = cluster.ids) =>
   cluster.until(
     () => ids.every((id) => isOwnershipStable(stateOf(id)) && isWhole(id)),

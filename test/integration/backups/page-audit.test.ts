@@ -30,7 +30,10 @@ async function restoredItems(backups: readonly TakenBackup[], partitions = 1): P
   const drill = new InProcessCluster({ partitions, beside: cluster });
   await restoreFolders(drill, backups, partitions);
   await drill.start();
-  await drill.until(() => drill.ids.every((id) => drill.node(id).membership.permissions.mayCoordinate), 'all to serve');
+  await drill.until(
+    () => drill.ids.every((id) => drill.node(id).membership.servingState.mayCoordinate),
+    'all to serve',
+  );
   await drill.pass(3000);
   return new LargeList(drill).items('n2');
 }

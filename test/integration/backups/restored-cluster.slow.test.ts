@@ -16,7 +16,7 @@ const write = (node: string, key: string, value: string) =>
 const read = async (node: string, key: string) =>
   valuesOf(await cluster.settle(cluster.node(node).api.keys.get(get(key, { r: 'all' }))));
 const whole = () =>
-  cluster.until(() => cluster.ids.every((id) => membershipOf(id).permissions.mayCoordinate), 'all to have caught up');
+  cluster.until(() => cluster.ids.every((id) => membershipOf(id).servingState.mayCoordinate), 'all to have caught up');
 
 async function restart(id: string): Promise<void> {
   await cluster.crash(id);

@@ -33,7 +33,7 @@ const shown = ({ siblings }: GetResult) =>
 /** Waits until owners that started without a backup have fetched everything, and count towards quorums again. */
 async function whole(): Promise<void> {
   await drill.until(
-    () => drill.ids.every((id) => drill.node(id).membership.permissions.mayCoordinate),
+    () => drill.ids.every((id) => drill.node(id).membership.servingState.mayCoordinate),
     'all to be whole',
   );
   await drill.pass(10_000);
@@ -98,7 +98,7 @@ describe('a cluster that is restored with more partitions', () => {
       await drill.start();
       expect(drill.node('n3').api.ring().partitions).toHaveLength(partitions);
       await drill.until(
-        () => drill.ids.every((id) => drill.node(id).membership.permissions.mayCoordinate),
+        () => drill.ids.every((id) => drill.node(id).membership.servingState.mayCoordinate),
         'all to be whole',
       );
       for (const [i, parsed] of places.entries())

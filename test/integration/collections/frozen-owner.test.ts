@@ -20,7 +20,7 @@ beforeEach(async () => {
   await cluster.start();
   list = new LargeList(cluster);
   await list.createBucket();
-  owners = (cluster.node('n1').membership.view?.readersOf(partition(0)) ?? []).map(({ id }) => id);
+  owners = (cluster.node('n1').membership.view?.servingOwnersOf(partition(0)) ?? []).map(({ id }) => id);
   first = owners[0] as string;
   outsider = cluster.ids.find((id) => !owners.includes(id)) as string;
 });

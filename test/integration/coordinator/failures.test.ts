@@ -211,7 +211,7 @@ describe('in a cluster of three', () => {
       await cluster.crash('n2');
       await cluster.launch('n2');
       await cluster.pass(1000);
-      expect(cluster.node('n2').membership.permissions).toMatchObject({ actor: undefined, mayRead: false });
+      expect(cluster.node('n2').membership.servingState).toMatchObject({ actor: undefined, mayRead: false });
       const { detector } = cluster.node('n1').membership;
       expect(detector.isUp(nodeId('n2'), cluster.clock.monotonicMs())).toBe(true);
       expect(detector.mayCoordinate(nodeId('n2'), cluster.clock.monotonicMs())).toBe(false);
@@ -230,25 +230,25 @@ describe('in a cluster of three', () => {
       const read = api('n1').keys.get(get('k', { r: 'all', timeoutMs: 20_000 }));
       expect(await isOpenAfter(4800, read)).toBe(true);
       expect(valuesOf(await cluster.settle(read))).toEqual(['v']);
-      const { permissions } = cluster.node('n2').membership;
-      expect(permissions).toMatchObject({ isProvisional: true, actor: undefined });
+      const { servingState } = cluster.node('n2').membership;
+      expect(servingState).toMatchObject({ isProvisional: true, actor: undefined });
       cluster.loses = () => false;
-      await cluster.until(() => permissions.actor !== undefined, 'n2 to be granted');
-      expect(permissions.isProvisional).toBe(false);
+      await cluster.until(() => servingState.actor !== undefined, 'n2 to be granted');
+      expect(servingState.isProvisional).toBe(false);
     });
 
     it('reads that nobody waits for any more do not pile up at a node that may not answer them yet', async () => {
       await cluster.crash('n2');
       await cluster.launch('n2');
       await cluster.pass(100);
-      const { permissions } = cluster.node('n2').membership;
+      const { servingState } = cluster.node('n2').membership;
       const before = cluster.clock.waiting;
       const all = { r: 'all', timeoutMs: 500 } as const;
       const errors = cluster.ids.flatMap((id) => [1, 2, 3].map((i) => errorOf(api(id).keys.get(get(`k${i}`, all)))));
       await cluster.pass(10);
-      expect(permissions.waitingReads).toBe(9);
+      expect(servingState.waitingReads).toBe(9);
       for (const error of errors) expect(await cluster.settle(error)).toMatchObject({ code: 'deadline-exceeded' });
-      expect(permissions.waitingReads).toBe(0);
+      expect(servingState.waitingReads).toBe(0);
       expect(cluster.clock.waiting).toBeLessThan(before + 20);
     });
 
@@ -257,7 +257,7 @@ describe('in a cluster of three', () => {
       cluster.wipe('n2');
       await cluster.launch('n2');
       await cluster.pass(15_000);
-      expect(cluster.node('n2').membership.permissions.mayRead).toBe(false);
+      expect(cluster.node('n2').membership.servingState.mayRead).toBe(false);
     });
   });
 
@@ -267,9 +267,9 @@ describe('in a cluster of three', () => {
     cluster.loses = (from, _, message) => from === 'n3' && isRaft(message);
     await cluster.launch('n3');
     await cluster.pass(7000);
-    expect(cluster.node('n3').membership.permissions.mayRead).toBe(false);
+    expect(cluster.node('n3').membership.servingState.mayRead).toBe(false);
     cluster.loses = () => false;
-    await cluster.until(() => cluster.node('n3').membership.permissions.actor !== undefined, 'n3 to be granted');
+    await cluster.until(() => cluster.node('n3').membership.servingState.actor !== undefined, 'n3 to be granted');
   });
 });
 
@@ -371,7 +371,7 @@ describe('a write that another owner has to coordinate', () => {
     const { detector } = cluster.node(asked).membership;
     detector.heard(owner(0), cluster.clock.monotonicMs(), { mayCoordinate: true });
     // Nor that of its return.
-    detector.ranking.setPeers([]);
+    detector.peerLateness.setPeers([]);
     const written = await write(asked, counting());
     expect(written.quorum.owners).toBeGreaterThanOrEqual(2);
     expect(forwards).toEqual([first, second].map((to) => ({ from: asked, to })));

@@ -20,7 +20,7 @@ async function loseData(node: string): Promise<void> {
   await cluster.stop(node);
   cluster.wipe(node);
   await cluster.start([node]);
-  await cluster.until(() => cluster.node(node).membership.permissions.mayCoordinate, `${node} to be whole`);
+  await cluster.until(() => cluster.node(node).membership.servingState.mayCoordinate, `${node} to be whole`);
   // It must vote in the metadata group again before the next one is lost.
   await cluster.pass(5000);
 }

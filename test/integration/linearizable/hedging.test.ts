@@ -114,8 +114,8 @@ it.each([0, 1])('of two slow owners, the less slow one is asked for its promise 
   const { cluster, first, second, third } = await started();
   const [sick = '', delayed = ''] = place === 0 ? [second, third] : [third, second];
   const { api, membership } = cluster.node(first);
-  membership.detector.ranking.returned(nodeId(sick), cluster.clock.monotonicMs());
-  membership.detector.ranking.overtaken(nodeId(delayed), cluster.clock.monotonicMs());
+  membership.detector.peerLateness.returned(nodeId(sick), cluster.clock.monotonicMs());
+  membership.detector.peerLateness.overtaken(nodeId(delayed), cluster.clock.monotonicMs());
   const asked: string[] = [];
   cluster.loses = (_from, to, message) => requestMethod(message) === METHOD.promise && asked.push(to) < 0;
   await cluster.settle(api.keys.write(put('k', 'v', inNames)));

@@ -286,7 +286,7 @@ describe('a bucket that refuses conflicts', () => {
     await write(put('two', 'others', inNames), 'n2');
     expect(await values('two', 'n3')).toEqual(['others']);
     await cluster.start(['n1']);
-    await cluster.until(() => cluster.node('n1').membership.permissions.mayCoordinate, 'n1 to be whole');
+    await cluster.until(() => cluster.node('n1').membership.servingState.mayCoordinate, 'n1 to be whole');
     expect(await values('two', 'n1')).toEqual(['others']);
   });
 

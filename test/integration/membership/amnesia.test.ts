@@ -18,8 +18,8 @@ const memberOf = (id: string) => membershipOf('n1').view?.state.members.find((me
 const write = (node: string, key: string, value: string, w: number | 'all' = 'all') =>
   cluster.settle(cluster.node(node).api.keys.write(put(key, value, { w })));
 const whole = (id: string) =>
-  cluster.until(() => membershipOf(id).permissions.mayCoordinate, `${id} to have caught up`);
-const actorOf = (id: string): Actor => membershipOf(id).permissions.actor ?? never();
+  cluster.until(() => membershipOf(id).servingState.mayCoordinate, `${id} to have caught up`);
+const actorOf = (id: string): Actor => membershipOf(id).servingState.actor ?? never();
 const partitionOf = (key: string) => cluster.node('n1').api.ringOf('b', key).partition;
 
 /** The node receives a write with a dot of its own that it has never given. */
@@ -128,7 +128,7 @@ describe('a process that has forgotten a write of its own', () => {
     cluster.loses = (from, to, message) => (from === 'n2' || to === 'n2') && isRaft(message);
     forgets('n2', 'k', 1000);
     await cluster.pass(5000);
-    expect(membershipOf('n2').permissions.actorOf(partitionOf('k'))).toBeUndefined();
+    expect(membershipOf('n2').servingState.actorOf(partitionOf('k'))).toBeUndefined();
     cluster.loses = () => false;
     await whole('n2');
     expect(actorOf('n2')).toBeGreaterThan(before);
@@ -158,9 +158,9 @@ describe('a process that has forgotten a write of its own', () => {
     const addresses = { host, http, rpc };
     await cluster.settle(membershipOf('n1').metadata?.propose({ ...another, addresses, protocol }, 5000) ?? never());
     forgets('n2', 'k', 1000);
-    await cluster.until(() => membershipOf('n2').permissions.actor === undefined, 'the grant to be given up');
+    await cluster.until(() => membershipOf('n2').servingState.actor === undefined, 'the grant to be given up');
     for (const one of cluster.node('n2').api.ring().partitions)
-      expect(membershipOf('n2').permissions.isReadable(one.partition)).toBe(false);
+      expect(membershipOf('n2').servingState.isReadable(one.partition)).toBe(false);
     await whole('n2');
     expect(actorOf('n2')).toBeGreaterThan(before);
     expect(memberOf('n2')?.raft).not.toBe(2);

@@ -16,7 +16,7 @@ async function letIn(): Promise<TestDisk> {
   await cluster.launch('n4');
   await cluster.until(() => cluster.node('n4').membership.admission !== undefined, 'n4 to wait');
   await change(cluster, 'n1', { kind: 'join', id: n4 });
-  await cluster.until(() => cluster.node('n4').membership.permissions.actor !== undefined, 'n4 to be granted');
+  await cluster.until(() => cluster.node('n4').membership.servingState.actor !== undefined, 'n4 to be granted');
   return cluster.disk('n4');
 }
 

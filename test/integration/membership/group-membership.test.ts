@@ -15,8 +15,8 @@ import { METHOD } from '../../support/methods.ts';
 let cluster: InProcessCluster;
 const membershipOf = (id: string) => cluster.node(id).membership;
 const memberSeenBy = (id: string) => membershipOf(id).view?.state.members.find((member) => member.id === 'n2');
-const isGranted = (): boolean => membershipOf('n2').permissions.actor !== undefined;
-const whole = () => cluster.until(() => membershipOf('n2').permissions.mayCoordinate, 'n2 to have caught up');
+const isGranted = (): boolean => membershipOf('n2').servingState.actor !== undefined;
+const whole = () => cluster.until(() => membershipOf('n2').servingState.mayCoordinate, 'n2 to have caught up');
 
 /** The commit index in a message. */
 function commitOf(message: Uint8Array): number {

@@ -72,7 +72,7 @@ describe('a new cluster', () => {
     const early = cluster.ids.slice(0, 5);
     for (const id of early) await cluster.launch(id);
     await cluster.until(
-      () => early.every((id) => cluster.node(id).membership.permissions.mayRead),
+      () => early.every((id) => cluster.node(id).membership.servingState.mayRead),
       'the voters to be granted',
     );
     await cluster.start(['n6']);
@@ -107,7 +107,7 @@ describe('a new cluster', () => {
     const cluster = new InProcessCluster();
     for (const id of cluster.ids) await cluster.launch(id);
     cluster.loses = deafTo('n3');
-    await cluster.until(() => cluster.node('n1').membership.permissions.actor !== undefined, 'n1 to be granted');
+    await cluster.until(() => cluster.node('n1').membership.servingState.actor !== undefined, 'n1 to be granted');
     expect(cluster.node('n3').membership.view).toBeUndefined();
     cluster.loses = () => false;
     await cluster.until(() => cluster.ids.every((id) => cluster.node(id).api.notReady() === undefined), 'all to serve');

@@ -99,7 +99,7 @@ it('is proposed by nobody while a member cannot read it', async () => {
 
 it('waits until every member knows it: each says with its grant what it knows', async () => {
   await cluster.until(
-    () => cluster.ids.every((id) => cluster.node(id).membership.permissions.actor !== undefined),
+    () => cluster.ids.every((id) => cluster.node(id).membership.servingState.actor !== undefined),
     'grants',
   );
   const { members = [] } = cluster.node('n1').membership.view?.state ?? {};

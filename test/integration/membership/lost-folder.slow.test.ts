@@ -32,9 +32,9 @@ const write = (node: string, key: string, value: string, w: number | 'all' = 'al
 const read = (node: string, key: string, more = {}) => cluster.settle(cluster.node(node).api.keys.get(get(key, more)));
 const stored = (id: string, key: string) =>
   cluster.store(id).read(cluster.node(id).api.ringOf('b', key).partition, objectKey('b', key));
-const isGranted = (id: string): boolean => membershipOf(id).permissions.actor !== undefined;
+const isGranted = (id: string): boolean => membershipOf(id).servingState.actor !== undefined;
 const whole = (id: string) =>
-  cluster.until(() => membershipOf(id).permissions.mayCoordinate, `${id} to have caught up`);
+  cluster.until(() => membershipOf(id).servingState.mayCoordinate, `${id} to have caught up`);
 
 async function loseFolder(id: string): Promise<void> {
   await cluster.crash(id);
@@ -105,10 +105,10 @@ describe('a member whose folder was emptied', () => {
       'all else to be caught up with',
     );
     await cluster.pass(5000);
-    const { permissions } = membershipOf('n2');
+    const { servingState } = membershipOf('n2');
     const { partition } = cluster.node('n2').api.ringOf('b', key);
     expect(cluster.node('n2').api.catchUp().partitions).toEqual([{ partition, waitsFor: ['n3'] }]);
-    expect([permissions.isReadable(partition), permissions.actorOf(partition)]).toEqual([false, undefined]);
+    expect([servingState.isReadable(partition), servingState.actorOf(partition)]).toEqual([false, undefined]);
     expect(valuesOf(await read('n2', key, { r: 2 }))).toEqual(['v']);
     expect(await errorOf(read('n2', key, { r: 3 }))).toMatchObject({
       code: 'quorum-impossible',
@@ -120,7 +120,7 @@ describe('a member whose folder was emptied', () => {
     expect(through.quorum.owners).toBe(2);
     cluster.loses = () => false;
     await whole('n2');
-    expect(permissions.isReadable(partition)).toBe(true);
+    expect(servingState.isReadable(partition)).toBe(true);
   });
 
   it('does not make reads miss a write that it had acknowledged together with one other owner', async () => {
@@ -145,8 +145,8 @@ describe('a member whose folder was emptied', () => {
     await cluster.pass(2000);
     await cluster.crash('n2');
     await cluster.launch('n2');
-    await cluster.until(() => membershipOf('n2').permissions.actor !== undefined, 'n2 to be granted again');
-    expect(membershipOf('n2').permissions.mayCoordinate).toBe(false);
+    await cluster.until(() => membershipOf('n2').servingState.actor !== undefined, 'n2 to be granted again');
+    expect(membershipOf('n2').servingState.mayCoordinate).toBe(false);
     cluster.loses = () => false;
     await whole('n2');
   });
@@ -158,7 +158,7 @@ describe('a member whose folder was emptied', () => {
     await cluster.pass(10_000);
     expect(cluster.fatal.size).toBe(0);
     expect(membershipOf('n2').view).toBeUndefined();
-    expect(membershipOf('n2').permissions.mayRead).toBe(false);
+    expect(membershipOf('n2').servingState.mayRead).toBe(false);
     await cluster.launch('n3');
     await whole('n2');
   });
@@ -201,7 +201,7 @@ describe('an owner that will never come back', () => {
     await loseFolder('n2');
     await cluster.until(() => isGranted('n2'), 'n2 to be granted');
     await except('n3');
-    membershipOf('n2').permissions.noteLostWrite();
+    membershipOf('n2').servingState.noteLostWrite();
     const { api } = cluster.node('n1');
     await cluster.settle(api.changes.stage({ kind: 'replace', dead: nodeId('n3'), with: nodeId('n1') }, 5000));
     await cluster.settle(api.changes.apply(api.cluster().epoch, 5000));
@@ -268,7 +268,7 @@ describe('a member whose folder was lost before its first grant', () => {
     await cluster.until(() => membershipOf('n2').view !== undefined, 'the cluster to be created');
     await cluster.crash('n5');
     cluster.loses = () => false;
-    await cluster.until(() => membershipOf('n1').permissions.actor !== undefined, 'n1 to join');
+    await cluster.until(() => membershipOf('n1').servingState.actor !== undefined, 'n1 to join');
     expect(memberOf('n5')?.grant).toBe(0);
     cluster.wipe('n5');
     cluster.loses = (from, to, message) => to === 'n5' && from !== 'n1' && !isRaft(message);
@@ -386,12 +386,12 @@ describe('a process that hears of a write of its own that it has forgotten', () 
   it('catches up with that partition before it serves it again, and writes under another grant then', async () => {
     await write('n2', 'k', 'v');
     const { partition } = cluster.node('n2').api.ringOf('b', 'k');
-    const before = membershipOf('n2').permissions.actor ?? never();
+    const before = membershipOf('n2').servingState.actor ?? never();
     const dot = { actor: before, counter: 1000 };
     const container = { siblings: [], context: dotSetOf([dot]) };
     const { replicas: replica } = cluster.node('n2');
     replica.merge({ epoch: epoch(1), partition, key: objectKey('b', 'k'), dots: [dot], container });
-    expect(membershipOf('n2').permissions.actorOf(partition)).toBeUndefined();
+    expect(membershipOf('n2').servingState.actorOf(partition)).toBeUndefined();
     expect(
       cluster
         .node('n2')
@@ -399,8 +399,8 @@ describe('a process that hears of a write of its own that it has forgotten', () 
         .partitions.map((one) => one.partition),
     ).toEqual([partition]);
     await whole('n2');
-    await cluster.until(() => membershipOf('n2').permissions.actor !== before, 'another grant');
-    expect(membershipOf('n2').permissions.actor).toBeGreaterThan(before);
+    await cluster.until(() => membershipOf('n2').servingState.actor !== before, 'another grant');
+    expect(membershipOf('n2').servingState.actor).toBeGreaterThan(before);
     expect((await write('n2', 'k', 'w')).quorum.owners).toBe(3);
   });
 

@@ -153,7 +153,7 @@ describe('the metadata log', () => {
     await cluster.pass(10);
     cluster.mend(leader(), first);
     const mendedMs = cluster.clock.monotonicMs();
-    await cluster.until(() => membership(first).permissions.actor !== undefined, 'the node to be granted', 20_000);
+    await cluster.until(() => membership(first).servingState.actor !== undefined, 'the node to be granted', 20_000);
     await allAgree();
     expect(lost).toBe(1);
     // Without the connection's report the leader would wait for two election timeouts.

@@ -33,7 +33,7 @@ it('a node coordinates no writes while they could reach a member that is too old
   const cluster = new InProcessCluster();
   cluster.versions.set('n2', { ...OWN_VERSIONS, latest: PREVIOUS });
   await cluster.start();
-  const hasIncarnation = (id: string) => cluster.node(id).membership.permissions.actor !== undefined;
+  const hasIncarnation = (id: string) => cluster.node(id).membership.servingState.actor !== undefined;
   await cluster.until(() => cluster.ids.every(hasIncarnation), 'grants');
 
   // As if n3 had been started with a release that is too old.

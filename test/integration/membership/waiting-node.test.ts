@@ -49,7 +49,7 @@ describe('a node that is no member', () => {
     expect(waitingSeenBy('n1')).toEqual([]);
     expect(valuesOf(await cluster.settle(cluster.node('n4').api.keys.get(get('k'))))).toEqual(['v']);
     await cluster.settle(cluster.node('n4').api.keys.write(put('k', 'w', { w: 'all' })));
-    await cluster.until(() => cluster.node('n4').membership.permissions.actor !== undefined, 'a grant');
+    await cluster.until(() => cluster.node('n4').membership.servingState.actor !== undefined, 'a grant');
     await cluster.stop('n4');
     await cluster.start(['n4']);
   });
@@ -90,7 +90,7 @@ describe('a node that is no member', () => {
     await cluster.crash('n1');
     await cluster.until(() => admissionOf('n4')?.endsWith('8082') === true, 'another member to answer');
     await change(cluster, 'n2', { kind: 'join', id: n4 });
-    await cluster.until(() => cluster.node('n4').membership.permissions.actor !== undefined, 'n4 to be granted');
+    await cluster.until(() => cluster.node('n4').membership.servingState.actor !== undefined, 'n4 to be granted');
   });
 
   it('is let in although it was down at that moment', async () => {

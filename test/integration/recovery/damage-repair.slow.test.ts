@@ -300,8 +300,8 @@ describe('with an owner that will never come back', () => {
     await cluster.crash(lost);
     cluster.wipe(lost);
     await cluster.launch(lost);
-    const { catchUp, permissions } = cluster.node(lost).membership;
-    await cluster.until(() => permissions.actor !== undefined, 'the lost one to be granted');
+    const { catchUp, servingState } = cluster.node(lost).membership;
+    await cluster.until(() => servingState.actor !== undefined, 'the lost one to be granted');
     await except(setting, lost, dead);
     await cluster.pass(5000);
     expect(catchUp.isDone).toBe(false);

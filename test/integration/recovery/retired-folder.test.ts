@@ -25,7 +25,7 @@ async function putBack(): Promise<Setting> {
   const cluster = new InProcessCluster({ partitions: 4, retirementMs: 400 });
   await cluster.start();
   const { api } = cluster.node('n1');
-  const whole = () => cluster.until(() => cluster.node('n3').membership.permissions.mayCoordinate, 'n3 to be whole');
+  const whole = () => cluster.until(() => cluster.node('n3').membership.servingState.mayCoordinate, 'n3 to be whole');
   const [key = ''] = KEYS;
   const isNeighbour = (each: string) => api.ringOf('b', each).partition === api.ringOf('b', key).partition;
   const neighbour = KEYS.find((each) => each !== key && isNeighbour(each)) ?? '';

@@ -20,7 +20,7 @@ const write = (node: string, key: string, value: string, w: number | 'all' = 'al
 const read = async (node: string, key: string, r: number | 'all' = 1) =>
   valuesOf(await cluster.settle(cluster.node(node).api.keys.get(get(key, { r }))));
 const whole = (...ids: string[]) =>
-  cluster.until(() => ids.every((id) => membershipOf(id).permissions.mayCoordinate), `${ids} to have caught up`);
+  cluster.until(() => ids.every((id) => membershipOf(id).servingState.mayCoordinate), `${ids} to have caught up`);
 
 /** Does the same as `quorate recover`. */
 async function recover(id: string, access?: ClusterAccess): Promise<number> {
@@ -150,7 +150,7 @@ describe('a cluster that is recovered from one folder', () => {
     await cluster.crash('n3');
     await recover('n3');
     await cluster.launch('n3');
-    await cluster.until(() => membershipOf('n3').permissions.actor !== undefined, 'n3 to be granted');
+    await cluster.until(() => membershipOf('n3').servingState.actor !== undefined, 'n3 to be granted');
     expect((await errorOf(read('n3', 'k'))).code).toBe('quorum-impossible');
   });
 });
@@ -207,7 +207,7 @@ describe('the group that was given up, when its majority returns after all', () 
     await recover('n2');
     cluster.wipe('n1');
     for (const id of ['n1', 'n3']) await cluster.launch(id);
-    await cluster.until(() => membershipOf('n1').permissions.actor !== undefined, 'n1 to be taken in by n3');
+    await cluster.until(() => membershipOf('n1').servingState.actor !== undefined, 'n1 to be taken in by n3');
     await cluster.launch('n2');
     await cluster.until(() => cluster.fatal.has('n2'), 'n2 to refuse');
     expect(cluster.fatal.get('n2')).toMatchObject({

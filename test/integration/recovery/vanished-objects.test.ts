@@ -95,7 +95,7 @@ async function startAgain(cluster: InProcessCluster, id: string): Promise<void> 
 }
 
 const isWhole = (cluster: InProcessCluster, id: string): boolean =>
-  cluster.node(id).membership.permissions.mayCoordinate;
+  cluster.node(id).membership.servingState.mayCoordinate;
 
 const stored = (cluster: InProcessCluster, id: string, key: string): Uint8Array | undefined =>
   cluster.store(id).read(only, objectKey('b', key));

@@ -21,7 +21,7 @@ const waitingFor = (id: string) =>
     .api.catchUp()
     .partitions.filter(({ waitsFor }) => waitsFor.some((owner) => owner === id));
 const isMember = () => cluster.node('n3').membership.view !== undefined;
-const hasIncarnation = () => cluster.node('n3').membership.permissions.actor !== undefined;
+const hasIncarnation = () => cluster.node('n3').membership.servingState.actor !== undefined;
 
 /** n3 is down, and its folder is lost. */
 async function begin(nodes: number, partitions = PARTITIONS): Promise<void> {

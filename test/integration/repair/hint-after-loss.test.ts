@@ -49,7 +49,7 @@ it.each([false, true])(
     cluster.wipe(second);
     await cluster.launch(second);
     await cluster.start([idle]);
-    await cluster.until(() => cluster.node(second).membership.permissions.actor !== undefined, 'a grant');
+    await cluster.until(() => cluster.node(second).membership.servingState.actor !== undefined, 'a grant');
     await cluster.pass(3000);
     await cluster.crash(first);
     await cluster.pass(3000);

@@ -190,7 +190,7 @@ describe('a write without a context (read-before-write)', () => {
     await cluster.crash(second);
     cluster.wipe(second);
     await cluster.launch(second);
-    const isGranted = () => cluster.node(second).membership.permissions.actor !== undefined;
+    const isGranted = () => cluster.node(second).membership.servingState.actor !== undefined;
     await cluster.until(isGranted, 'a grant');
     await cluster.pass(500);
     await write(first, remove('k', { w: 2 }));

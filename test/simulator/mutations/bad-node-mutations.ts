@@ -17,7 +17,7 @@ export const BAD_NODE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'no peer is ranked as slow',
     rule: 'no-single-wait',
-    file: 'core/hedging/peer-ranking.js',
+    file: 'core/hedging/peer-lateness.js',
     find: 'peer.penaltyMs = Math.min(PENALTY_MS_MAX, leftMs + Math.min(lateMs, sinceMs));',
     replace: 'peer.penaltyMs = 0;',
     checkers: ['latency'],

@@ -25,7 +25,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a node answers reads before it knows its grant',
     rule: 'catch-up-after-loss',
-    file: 'membership/permissions.js',
+    file: 'membership/serving-state.js',
     find: 'return this.ownActor !== undefined || this.provisional;',
     replace: 'return true;',
     checkers: ['strict quorum'],
@@ -39,7 +39,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     find: 'this.current = new MembershipView(state);',
     replace: `this.current = new MembershipView(state);
         const { number = 0, grant = 0 } = state.members.find(({ id }) => id === this.options.self) ?? {};
-        if (this.held > 0 && grant > this.held) this.permissions.ownActor = number * 2 ** 32 + this.held;
+        if (this.held > 0 && grant > this.held) this.servingState.ownActor = number * 2 ** 32 + this.held;
         this.held = grant;`,
     checkers: [
       'lost folders',

@@ -177,7 +177,7 @@ export class LargeCollections implements Workload {
   /** Nodes may disagree while `n` changes. */
   private fewestOwnersOf({ partition }: WriteEvent): number {
     const views = this.simulation.machines.flatMap(({ node }) => node?.membership.view ?? []);
-    return Math.min(...views.map((view) => view.readersOf(partition).length));
+    return Math.min(...views.map((view) => view.servingOwnersOf(partition).length));
   }
 
   /** Reads each collection at every member. Returns the first failure. */

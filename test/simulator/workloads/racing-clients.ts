@@ -230,7 +230,7 @@ export class RacingClients implements Workload {
   private hasPartialOwner({ partition }: Race): boolean {
     return this.simulation.machines.some(
       ({ id, node }) =>
-        node?.membership.permissions.isReadable(partition) === false && this.simulation.owns(id, partition),
+        node?.membership.servingState.isReadable(partition) === false && this.simulation.owns(id, partition),
     );
   }
 

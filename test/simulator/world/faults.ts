@@ -286,7 +286,7 @@ export class Faults {
 
   private goBack(machine: Machine, putBack: () => void, retries: number): void {
     // Before the node had a new grant the old folder is as good as the new one.
-    const hasLived = machine.node?.membership.permissions.actor !== undefined;
+    const hasLived = machine.node?.membership.servingState.actor !== undefined;
     if (!hasLived || !this.ledger.canGoBack(machine)) {
       if (retries === 0) return this.simulation.tally.note('a loss was left out');
       return this.later(LOSS_RETRY_MS, () => this.goBack(machine, putBack, retries - 1));

@@ -163,8 +163,8 @@ export class Machine {
   }
 
   private get isRestored(): boolean {
-    const { permissions, metadata, view } = this.current?.node.membership ?? {};
-    if (permissions?.mayCoordinate !== true || metadata === undefined || view === undefined) return false;
+    const { servingState, metadata, view } = this.current?.node.membership ?? {};
+    if (servingState?.mayCoordinate !== true || metadata === undefined || view === undefined) return false;
     return metadata.id === view.member(this.id)?.raft && nextConfiguration(view.state, () => true) === undefined;
   }
 
@@ -194,7 +194,7 @@ export class Machine {
   /** Whether this node serves, and knows that the other one does. */
   sees(other: Machine): boolean {
     const membership = this.current?.node.membership;
-    if (membership?.permissions.actor === undefined) return false;
+    if (membership?.servingState.actor === undefined) return false;
     return other === this || membership.detector.mayCoordinate(other.id, this.options.world.nowMs * this.clock.rate);
   }
 
@@ -261,7 +261,7 @@ export class Machine {
     const store = new ObservedStore(
       engine,
       observer,
-      () => node.membership.permissions.actor,
+      () => node.membership.servingState.actor,
       (dot, asFallback) => writeOf(dot, asFallback),
     );
     if (!this.options.remembersWrites) store.takeLogged();
@@ -332,14 +332,14 @@ export class Machine {
 function watchWrites({ replicas }: Node): WriteOf {
   // biome-ignore lint/complexity/useLiteralKeys: TypeScript lets private members be read in this form only
   const { versions } = replicas['deps'];
-  const [make, coordinate] = [versions.make.bind(versions), replicas.coordinate.bind(replicas)];
+  const [make, coordinate] = [versions.make.bind(versions), replicas.storeWrite.bind(replicas)];
   let last: { readonly write: ClientWrite; readonly dot: Dot } | undefined;
   let isCoordinating = false;
   versions.make = (write, dot, ...rest) => {
     last = { write, dot };
     return make(write, dot, ...rest);
   };
-  replicas.coordinate = (write, actor) => {
+  replicas.storeWrite = (write, actor) => {
     isCoordinating = true;
     try {
       return coordinate(write, actor);

@@ -155,7 +155,7 @@ export async function haveFewerCopies(simulation: Simulation, asked: Machine): P
   const { api, membership } = node;
   const serves = ({ id }: Member): boolean => {
     const machine = simulation.machines.find((one) => one.id === id);
-    return machine === asked ? membership.permissions.mayCoordinate : machine !== undefined && asked.sees(machine);
+    return machine === asked ? membership.servingState.mayCoordinate : machine !== undefined && asked.sees(machine);
   };
   try {
     await api.changes.discard(STEP_MS);

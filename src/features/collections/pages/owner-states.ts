@@ -8,7 +8,7 @@ import type { NodeId, Partition } from '../../../core/ids.ts';
  */
 export function lacksSpace(deps: CoordinatorDeps, partition: Partition, claim: SpaceClaim): boolean {
   const { self, store, detector, clock, currentView } = deps;
-  const owners = currentView()?.readersOf(partition) ?? [];
+  const owners = currentView()?.servingOwnersOf(partition) ?? [];
   const reachable = owners.filter(({ id }) => id === self || detector.isUp(id, clock.monotonicMs()));
   const able = reachable.filter(({ id }) => (id === self ? store.hasSpaceFor(1, claim) : !detector.isFull(id)));
   return able.length < reachable.length && able.length <= owners.length / 2;

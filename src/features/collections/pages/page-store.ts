@@ -117,13 +117,13 @@ export class PageStore {
   }
 
   private actorFor(address: KeyAddress): Actor {
-    const { replicas, permissions, store, currentView } = this.deps;
+    const { replicas, servingState, store, currentView } = this.deps;
     replicas.ownership.check(address);
     checkNotDeleted(currentView(), address);
     checkBackpressure(store);
-    const actor = permissions.actorOf(address.partition);
+    const actor = servingState.actorOf(address.partition);
     if (actor !== undefined) return actor;
-    throw new StoreError('not-ready', permissions.notReadyReason(address.partition), { retryable: true });
+    throw new StoreError('not-ready', servingState.notReadyReason(address.partition), { retryable: true });
   }
 
   /** Each page is a record, which the store rounds up to whole blocks. Errors: disk-full. */

@@ -75,12 +75,12 @@ export async function stagePages(
  * bytes and birth, so readers and sweeps may use either. One that is stored after a sweep is garbage for the next.
  */
 async function stageAtAnyOwner(deps: StagingDeps, request: StageRequest, timeoutMs: number): Promise<void> {
-  const { self, detector, clock, permissions } = deps;
+  const { self, detector, clock, servingState } = deps;
   const { partition, key, pages, birth } = request;
   const view = requireView(deps);
-  if (view.owns(self, partition) && permissions.actorOf(partition) !== undefined)
+  if (view.owns(self, partition) && servingState.actorOf(partition) !== undefined)
     return stageHere(deps, request, timeoutMs);
-  const ready = view.readersOf(partition).filter(({ id }) => detector.mayCoordinate(id, clock.monotonicMs()));
+  const ready = view.servingOwnersOf(partition).filter(({ id }) => detector.mayCoordinate(id, clock.monotonicMs()));
   const { outcome, failures } = await askNodes(deps, {
     method: STAGE_PAGES,
     nodes: othersByPreference(deps, ready),

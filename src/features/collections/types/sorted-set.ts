@@ -3,7 +3,7 @@ import { Tree } from '../tree/tree.ts';
 import { Dictionary, type Named, type ValueCodec } from './dictionary.ts';
 import { keyAfterNumber, NUMBER_KEY_BYTES, numberInKey, numberKey } from './number-key.ts';
 
-export type Ranked = Named<number>;
+export type Scored = Named<number>;
 
 const SCORES: ValueCodec<number> = { encode: numberKey, decode: numberInKey };
 
@@ -11,7 +11,7 @@ const SCORES: ValueCodec<number> = { encode: numberKey, decode: numberInKey };
 export class SortedSet {
   static readonly EMPTY = SortedSet.of([]);
 
-  static of(entries: Iterable<Ranked>): SortedSet {
+  static of(entries: Iterable<Scored>): SortedSet {
     return new SortedSet(new Dictionary(new Map(entries), SCORES), undefined);
   }
 
@@ -43,7 +43,7 @@ export class SortedSet {
     return this.byScore.positionOf(keyAfterNumber(score));
   }
 
-  slice(from = 0, to = this.size): Ranked[] {
+  slice(from = 0, to = this.size): Scored[] {
     return this.byScore.slice(from, to).map(([key]) => [key.slice(NUMBER_KEY_BYTES), numberInKey(key)]);
   }
 

@@ -9,7 +9,7 @@ import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/kinds/linearizable.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
-import type { Permissions } from '../../../membership/permissions.ts';
+import type { ServingState } from '../../../membership/serving-state.ts';
 import { type Admit, checkBackpressure } from '../../../replica/admission.ts';
 import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
 import type { HybridClock } from '../../../replica/hybrid-clock.ts';
@@ -44,7 +44,7 @@ export interface AcceptorsDeps {
   readonly promises: PromiseStore;
   readonly histories: KeyHistories;
   readonly hlc: HybridClock;
-  readonly permissions: Pick<Permissions, 'actorOf' | 'notReadyReason'>;
+  readonly servingState: Pick<ServingState, 'actorOf' | 'notReadyReason'>;
   readonly admit: Admit;
   readonly currentView: () => MembershipView | undefined;
 }
@@ -133,9 +133,9 @@ export class Acceptors {
 
   /** The author of this node's ballots and writes in the partition. Errors: not-ready. */
   actorOf({ partition }: Pick<KeyAddress, 'partition'>): Actor {
-    const { permissions } = this.deps;
-    const actor = permissions.actorOf(partition);
-    if (actor === undefined) throw new StoreError('not-ready', permissions.notReadyReason(partition));
+    const { servingState } = this.deps;
+    const actor = servingState.actorOf(partition);
+    if (actor === undefined) throw new StoreError('not-ready', servingState.notReadyReason(partition));
     return actor;
   }
 
@@ -196,15 +196,15 @@ export class Acceptors {
    * quorums of stages that are further apart may not intersect.
    */
   private check(address: KeyAddress): void {
-    const { replicas, permissions, currentView, promises, hlc } = this.deps;
+    const { replicas, servingState, currentView, promises, hlc } = this.deps;
     const { partition } = address;
     replicas.ownership.check(address);
     const view = currentView();
     checkNotDeleted(view, address);
     if (view !== undefined && consistencyOf(view.state, bucketOf(address.key)) !== 'linearizable')
       throw new StoreError('conflict', 'the bucket does not refuse conflicts, as far as this node knows');
-    if (permissions.actorOf(partition) === undefined)
-      throw new StoreError('not-ready', permissions.notReadyReason(partition), { retryable: true });
+    if (servingState.actorOf(partition) === undefined)
+      throw new StoreError('not-ready', servingState.notReadyReason(partition), { retryable: true });
     const floor = promises.floorOf(partition);
     // Until its clock has passed the floor, this node would nack every ballot. `next` brings an idle clock up to date.
     if (floor > hlc.last && floor > hlc.next(NO_TIMESTAMP))

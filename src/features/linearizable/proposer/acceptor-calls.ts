@@ -67,10 +67,10 @@ export class AcceptorCalls {
     // A slow owner is probed now and then, but only by queries: while a proposer waited for its late promise, other
     // nodes would take that proposer for slow.
     const isPreferred = (owner: NodeId): boolean =>
-      detector.isPreferred(owner, nowMs) && (kind === 'query' || !detector.ranking.isSlow(owner, nowMs));
+      detector.isPreferred(owner, nowMs) && (kind === 'query' || !detector.peerLateness.isSlow(owner, nowMs));
     const preferenceOf = (owner: NodeId): number => {
       if (isPreferred(owner)) return Number(!this.batchers[kind].isBatchingFor(owner));
-      return detector.isSteady(owner, nowMs) ? 2 + detector.ranking.slownessOf(owner, nowMs) : 4;
+      return detector.isSteady(owner, nowMs) ? 2 + detector.peerLateness.slownessOf(owner, nowMs) : 4;
     };
     const others = electorate.owners.filter((owner) => owner !== self);
     if (kind !== 'accept') others.sort((one, other) => preferenceOf(one) - preferenceOf(other));
@@ -91,7 +91,9 @@ export class AcceptorCalls {
   }
 
   private newElectorate(view: MembershipView, partition: Partition, level: QuorumLevel): Electorate<NodeId> {
-    const sides = [view.readersOf(partition), view.transitionOwnersOf(partition)].filter((side) => side.length > 0);
+    const sides = [view.servingOwnersOf(partition), view.transitionOwnersOf(partition)].filter(
+      (side) => side.length > 0,
+    );
     const names = sides.map((side) => side.map(({ id }) => id));
     const zoneOf = (owner: NodeId): string => view.member(owner)?.zone ?? '';
     return new Electorate(names, { total: level, owners: 0 }, zoneOf, zoneOf(this.deps.self));

@@ -47,11 +47,11 @@ export class PromiseResolver {
   }
 
   private poll(): void {
-    const { peerClocks, currentView, self, replicas, permissions } = this.deps;
+    const { peerClocks, currentView, self, replicas, servingState } = this.deps;
     const view = currentView();
     if (view === undefined) return;
     // Once this incarnation has begun, the view has all earlier changes of owners.
-    if (permissions.actor !== undefined) this.promises.onRestart(view.partitionsOf(self));
+    if (servingState.actor !== undefined) this.promises.onRestart(view.partitionsOf(self));
     this.recovery.poll(view);
     for (const { partition, key } of this.promises.olderThan(peerClocks.nowMs() - REQUEST_MS_MAX, KEYS_PER_POLL)) {
       const stored = tryRead(() => replicas.of(partition).container(key));
@@ -103,12 +103,12 @@ class AcceptorRecovery {
 
   poll(view: MembershipView): void {
     if (![...view.state.buckets.values()].some(({ conflict }) => conflict === 'refuse')) return;
-    const { self, hlc, permissions } = this.deps;
+    const { self, hlc, servingState } = this.deps;
     for (const [partition, inDoubtUntil] of this.promises.partitionsInDoubt()) {
       const isStable = view.owns(self, partition) && view.transitionOwnersOf(partition).length === 0;
       // A floor in the future must wait: the others would reject all ballots until their clocks have passed it.
-      if (!isStable || permissions.actorOf(partition) === undefined || inDoubtUntil >= hlc.last) continue;
-      const others = view.readersOf(partition).filter(({ id }) => id !== self);
+      if (!isStable || servingState.actorOf(partition) === undefined || inDoubtUntil >= hlc.last) continue;
+      const others = view.servingOwnersOf(partition).filter(({ id }) => id !== self);
       const round = this.roundFor(partition, view.since(partition), inDoubtUntil);
       const unconfirmed = others.filter(({ id }) => !round.clocks.has(id));
       for (const { id } of unconfirmed) this.requestFloor(id, view.epoch, partition, round);

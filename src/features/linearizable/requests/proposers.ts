@@ -35,14 +35,14 @@ export class Proposers {
   /** Reads, writes and batches take very different times, so each kind has its own hedge delay. */
   readonly hedgeDelays = { read: new HedgeDelay(WRITES), write: new HedgeDelay(WRITES), batch: new HedgeDelay(WRITES) };
 
-  constructor(private readonly deps: Pick<CoordinatorDeps, 'self' | 'clock' | 'store' | 'detector' | 'permissions'>) {}
+  constructor(private readonly deps: Pick<CoordinatorDeps, 'self' | 'clock' | 'store' | 'detector' | 'servingState'>) {}
 
   /** For a write, owners with a full disk come last. They are still tried, since the write may add no data. */
   inOrder(view: MembershipView, partition: Partition, write?: LinearizableWrite): readonly NodeId[] {
     const needsSpace = write !== undefined && write.change.kind !== 'delete';
     const nowMs = this.deps.clock.monotonicMs();
     const preferenceOf = (owner: NodeId): number => this.preferenceOf(owner, partition, needsSpace, nowMs);
-    const owners = view.readersOf(partition).map(({ id }) => id);
+    const owners = view.servingOwnersOf(partition).map(({ id }) => id);
     if (owners.every((owner) => preferenceOf(owner) === PREFERENCE.steady)) return owners;
     return owners
       .filter((owner) => preferenceOf(owner) !== PREFERENCE.unable)
@@ -50,14 +50,16 @@ export class Proposers {
   }
 
   private preferenceOf(owner: NodeId, partition: Partition, needsSpace: boolean, nowMs: number): number {
-    const { self, store, detector, permissions } = this.deps;
-    if (owner === self ? permissions.actorOf(partition) === undefined : !detector.mayCoordinate(owner, nowMs))
+    const { self, store, detector, servingState } = this.deps;
+    if (owner === self ? servingState.actorOf(partition) === undefined : !detector.mayCoordinate(owner, nowMs))
       return PREFERENCE.unable;
     if (needsSpace && owner !== self && detector.isFull(owner)) return PREFERENCE.full;
     if (owner === self ? store.stalled : !detector.isSteady(owner, nowMs)) return PREFERENCE.unsteady;
-    const { ranking } = detector;
-    if (owner === self) return ranking.isSlowDisk(store.slowWritesMs) ? PREFERENCE.slowest : PREFERENCE.steady;
-    return ranking.isClearlySlow(owner, nowMs) ? PREFERENCE.slow + ranking.slownessOf(owner, nowMs) : PREFERENCE.steady;
+    const { peerLateness } = detector;
+    if (owner === self) return peerLateness.isSlowDisk(store.slowWritesMs) ? PREFERENCE.slowest : PREFERENCE.steady;
+    return peerLateness.isClearlySlow(owner, nowMs)
+      ? PREFERENCE.slow + peerLateness.slownessOf(owner, nowMs)
+      : PREFERENCE.steady;
   }
 }
 

@@ -228,7 +228,7 @@ function coordinate(
       batchSize: Math.max(batchSize, weightOf(write)),
       request,
       done({ outcome, overtaken }) {
-        for (const owner of overtaken) deps.detector.ranking.overtaken(owner, deps.clock.monotonicMs());
+        for (const owner of overtaken) deps.detector.peerLateness.overtaken(owner, deps.clock.monotonicMs());
         resolve(outcome);
       },
       failed: reject,
@@ -248,7 +248,7 @@ function weightOf(write: LinearizableWrite | undefined): number {
 
 /** Undefined unless this node can vote on the key. */
 function fastReadOf(deps: LinearizableDeps, view: MembershipView, key: LinearizableKey): FastReadMachine | undefined {
-  if (!view.owns(deps.self, key.partition) || deps.permissions.actorOf(key.partition) === undefined) return undefined;
+  if (!view.owns(deps.self, key.partition) || deps.servingState.actorOf(key.partition) === undefined) return undefined;
   try {
     return fastRead(deps, key, acceptsOneOwner(key));
   } catch (error) {

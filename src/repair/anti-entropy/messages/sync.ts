@@ -7,7 +7,7 @@ import { StoreError } from '../../../contracts/errors.ts';
 import { type ByteReader, ByteWriter, readList } from '../../../core/bytes.ts';
 import { type DotSet, readDotSet, writeDotSet } from '../../../core/causality/dot-set.ts';
 import { type Epoch, epoch, type NodeId, type Partition, partition as partitionOf } from '../../../core/ids.ts';
-import { NO_INCARNATION } from '../../../membership/permissions.ts';
+import { NO_INCARNATION } from '../../../membership/serving-state.ts';
 import type { Replicas } from '../../../replica/replicas.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { defineMethod } from '../../../rpc/method.ts';

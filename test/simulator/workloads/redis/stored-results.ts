@@ -1,7 +1,7 @@
 /** What `COPY` and the `STORE` commands compute, in the forms of `command-templates.ts`. */
 import { Dictionary } from '../../../../src/features/collections/types/dictionary.ts';
 import { List } from '../../../../src/features/collections/types/list.ts';
-import { type Ranked, SortedSet } from '../../../../src/features/collections/types/sorted-set.ts';
+import { type Scored, SortedSet } from '../../../../src/features/collections/types/sorted-set.ts';
 import { type Entry, NEVER, sizeOf, type Value } from '../../../../src/features/collections/types/value.ts';
 import { asType, type Outcome } from '../../../../src/redis/commands/command.ts';
 import type { Words } from './redis-plan.ts';
@@ -55,12 +55,12 @@ function storing(from: string, to: string, compute: (source: Found, destination:
 }
 
 const itemsOf = (entry: Found): readonly string[] => asType(entry, 'list')?.items.slice() ?? [];
-const membersOf = (entry: Found): readonly Ranked[] =>
+const membersOf = (entry: Found): readonly Scored[] =>
   asType(entry, 'set')
     ?.members.names()
     .map((one) => [one, 1]) ?? [];
-const scoresOf = (entry: Found): readonly Ranked[] => asType(entry, 'zset')?.scores.slice() ?? [];
-const sortedSet = (scores: readonly Ranked[]): Value => ({ type: 'zset', scores: SortedSet.of(scores) });
+const scoresOf = (entry: Found): readonly Scored[] => asType(entry, 'zset')?.scores.slice() ?? [];
+const sortedSet = (scores: readonly Scored[]): Value => ({ type: 'zset', scores: SortedSet.of(scores) });
 
 function bitwiseOr(...entries: readonly Found[]): string {
   const [one = '', other = ''] = entries.map((entry) => asType(entry, 'string')?.text);

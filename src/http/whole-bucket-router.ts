@@ -3,7 +3,10 @@ import { rejectConditionalRead, rejectConditionalWrite } from './request/write-c
 import { methodNotAllowed, type Route, type Router } from './request-runner.ts';
 
 /** Routes the paths that have only a bucket after `prefix`: batches and change feeds. They take no conditions. */
-export function bucketRouter(prefix: string, { GET, POST }: { readonly GET?: Route; readonly POST: Route }): Router {
+export function wholeBucketRouter(
+  prefix: string,
+  { GET, POST }: { readonly GET?: Route; readonly POST: Route },
+): Router {
   const get = GET && unconditional(GET, rejectConditionalRead);
   const post = unconditional(POST, rejectConditionalWrite);
   return (ctx) => {

@@ -48,7 +48,7 @@ const REPORT_MS = 100;
 /** Processes that have not replied by then are omitted. */
 const METRICS_MS = 3000;
 
-export class MachineProcess {
+export class SupervisedProcess {
   private open = 0;
   private isClosed = false;
   private reported = '';

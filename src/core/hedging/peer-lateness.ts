@@ -99,7 +99,7 @@ export interface SlowPeer {
   readonly latenessMs: number;
 }
 
-export class PeerRanking {
+export class PeerLateness {
   private readonly peers = new Map<NodeId, Peer>();
   private comparedMs = NEVER;
   /** From then on, all peers have their full share. */

@@ -27,7 +27,7 @@ import { type ListingDeps, listKeys } from '../features/listings/listing.ts';
 import { mayBeDeleted } from '../replica/deleted-buckets.ts';
 
 /** Serves keys to this node's clients, whichever nodes own them. A bucket's `conflict` selects the protocol. */
-export class Keys implements KeyApi {
+export class KeyService implements KeyApi {
   constructor(
     private readonly eventual: EventualDeps,
     private readonly linearizable: LinearizableDeps,

@@ -16,7 +16,7 @@ export const CATCHING_UP = 'compares its data with other owners, and serves each
  * partition that is catching up (rule catch-up-after-loss) neither serves reads nor coordinates writes, since it may
  * lack writes that a quorum has acknowledged.
  */
-export class Permissions {
+export class ServingState {
   private ownActor: Actor | undefined;
   private provisional = false;
   /** Whether this process has lost a write that it made under the current incarnation. */
