@@ -75,7 +75,9 @@ export class Clients {
    * check fails if it was.
    */
   historyOf(key: ObjectKey): readonly Operation<RegisterInput, RegisterOutput>[] {
-    const asked = this.all.filter((one) => one.key === key && (one.record.returned !== undefined || one.mayHaveBegun));
+    const asked = this.all.filter(
+      (one) => one.key === key && (one.record.returned !== undefined || one.mayHaveBegun || one.open > 0),
+    );
     return [...asked, ...this.ends.filter((one) => one.key === key)].map(({ record }) => record);
   }
 

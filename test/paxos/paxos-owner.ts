@@ -25,7 +25,6 @@ import {
 import { KeyHistories } from '../../src/features/linearizable/acceptor/key-histories.ts';
 import { readPromiseReply, writePromiseReply } from '../../src/features/linearizable/acceptor/paxos-messages.ts';
 import { PromiseStore } from '../../src/features/linearizable/acceptor/promise-store.ts';
-import { floorAfterDrop } from '../../src/features/linearizable/paxos/acceptor.ts';
 import { ballotOf } from '../../src/features/linearizable/paxos/ballot.ts';
 import { OwnVersions } from '../../src/features/linearizable/proposer/own-versions.ts';
 import type { AcceptorMessage, AcceptorReply } from '../../src/features/linearizable/proposer/phase.ts';
@@ -188,8 +187,7 @@ export class Owner {
 
   put(key: ObjectKey, container: Container, causalClock?: DotSet): Sequence {
     const [gone] = this.store.container(key).siblings;
-    if (gone !== undefined && container.siblings.length === 0)
-      this.promises.raiseFloor(PARTITION, floorAfterDrop(gone));
+    if (gone !== undefined && container.siblings.length === 0) this.promises.beforePurge(PARTITION, key, gone);
     return this.store.put(key, container, causalClock);
   }
 

@@ -1,4 +1,3 @@
-import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
 import { BackupSource } from '../../features/backups/backup-source.ts';
 import { BucketPurge } from '../../features/buckets/bucket-purge.ts';
@@ -6,7 +5,6 @@ import { createBuckets } from '../../features/buckets/create-buckets.ts';
 import { createCollections } from '../../features/collections/create-collections.ts';
 import { createFeeds } from '../../features/feeds/create-feeds.ts';
 import { createLinearizable } from '../../features/linearizable/create-linearizable.ts';
-import { floorAfterDrop } from '../../features/linearizable/paxos/acceptor.ts';
 import { createListings } from '../../features/listings/create-listings.ts';
 import { createRedisSharing } from '../../redis/create-sharing.ts';
 import { readUpdate } from '../../redis/keys/update.ts';
@@ -52,10 +50,7 @@ export function createFeatures(
 
 /** Tells the features what the replicas store. The replicas are built first, so they get the features through a function. */
 export const replicaObserver = (features: () => Features): ReplicaObserver => ({
-  beforeRemoval(partition, first) {
-    const floor = floorAfterDrop(first);
-    if (floor !== NO_TIMESTAMP) features().linearizable.promises.raiseFloor(partition, floor);
-  },
+  beforeRemoval: (partition, key, first) => features().linearizable.promises.beforePurge(partition, key, first),
   onChanged(partition, key, before, after) {
     features().pageSweeper.backlog.changed(partition, key, before, after);
     features().feeds.onKeyChanged(key);

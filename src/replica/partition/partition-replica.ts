@@ -47,7 +47,7 @@ import { UnsentDeletes } from './unsent-deletes.ts';
 /** Lets higher layers follow what the replicas store. Each call is part of the synchronous step that it reports. */
 export interface ReplicaObserver {
   /** A key is about to lose all its siblings, of which `first` is one. What this call stores reaches the log earlier. */
-  beforeRemoval(partition: Partition, first: Sibling): void;
+  beforeRemoval(partition: Partition, key: ObjectKey, first: Sibling): void;
   onChanged(partition: Partition, key: ObjectKey, before: Container, after: Container): void;
   /** A scan has read the key. Every key is scanned after a start, so state in memory can be rebuilt from this. */
   onScanned(partition: Partition, key: ObjectKey, stored: Container): void;
@@ -237,7 +237,7 @@ export class PartitionReplica implements ReplicaKeys {
   private replace(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
     const { containers, expiryIndex, observer } = this.deps;
     const first = before.siblings[0];
-    if (first !== undefined && after.siblings.length === 0) observer?.beforeRemoval(this.partition, first);
+    if (first !== undefined && after.siblings.length === 0) observer?.beforeRemoval(this.partition, key, first);
     const sequence = containers.replace(this.partition, key, before, after, added);
     const changed = difference(before.siblings, after.siblings);
     moveIndex(before.siblings, after.siblings, changed);

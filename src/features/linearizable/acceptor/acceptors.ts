@@ -24,7 +24,7 @@ import {
   proposalNack,
   sameVersion,
 } from '../paxos/acceptor.ts';
-import { type Ballot, ballotOf } from '../paxos/ballot.ts';
+import { type Ballot, ballotOf, compareBallots } from '../paxos/ballot.ts';
 import { dotsOfRound, isSuccessorOf } from '../paxos/linearizable-receipts.ts';
 import type { KeyHistories } from './key-histories.ts';
 import type { PromiseStore } from './promise-store.ts';
@@ -115,11 +115,16 @@ export class Acceptors {
     };
   }
 
-  /** Phase 2 of this node's own ballot, before its proposal is built. Changes nothing, and may return a nack. */
-  beginOwnVote(address: KeyAddress, ballot: Ballot): OwnVote | Ballot {
+  /**
+   * Phase 2 of this node's own ballot, before its proposal is built on `current`. Changes nothing, and may return a
+   * nack. It also does if repair has brought a later version since the promise: that may be a chosen tombstone which the
+   * other owners had purged by the time they replied (rule floor-before-forgetting).
+   */
+  beginOwnVote(address: KeyAddress, ballot: Ballot, current: Sibling | undefined): OwnVote | Ballot {
     this.check(address);
     const replica = this.deps.replicas.of(address.partition);
     const before = replica.container(address.key);
+    if (compareBallots(ballotOf(acceptedIn(before.siblings)), ballotOf(current)) > 0) return ballot;
     const firstDot = { actor: ballot.actor, counter: replica.lastOwnCounter(ballot.actor) + 1 };
     return proposalNack(this.acceptorState(address, before), ballot) ?? { address, ballot, before, firstDot };
   }

@@ -1,9 +1,11 @@
 import type { MetaChange, Sequence, Store } from '../../../contracts/ports.ts';
 import { ByteReader, ByteWriter } from '../../../core/bytes.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../../core/causality/timestamp.ts';
 import { decodedObjectKey, type ObjectKey, type Partition, partition as partitionOf } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import type { HybridClock } from '../../../replica/hybrid-clock.ts';
+import { floorAfterDrop } from '../paxos/acceptor.ts';
 import {
   type Ballot,
   ballotAt,
@@ -134,6 +136,19 @@ export class PromiseStore {
     const record = recordOf(partition, key);
     const promised = this.open.get(record);
     if (promised !== undefined && compareBallots(promised.ballot, ballot) <= 0) this.remove(record);
+  }
+
+  /**
+   * Call it before a tombstone is purged. A round that has the key's promise may have heard of an older version before
+   * the tombstone reached every owner, and would restore it if the later replies show nothing. So it is preempted.
+   */
+  beforePurge(partition: Partition, key: ObjectKey, tombstone: Sibling): void {
+    const floor = floorAfterDrop(tombstone);
+    if (floor === NO_TIMESTAMP) return;
+    this.raiseFloor(partition, floor);
+    const record = recordOf(partition, key);
+    const open = this.open.get(record);
+    if (open !== undefined) this.open.set(record, { ...open, ballot: ballotAt(this.hlc.next(open.ballot.timestamp)) });
   }
 
   /** At most `limit` promises whose ballot is earlier than that time. The next call begins with others. */

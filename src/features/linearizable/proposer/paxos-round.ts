@@ -178,7 +178,7 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
   private propose(proposing: Proposing): RoundEffects {
     const { machine } = this;
     const { acceptors, proposalStorage } = this.deps;
-    const vote = acceptors.beginOwnVote(proposing.address, proposing.ballot);
+    const vote = acceptors.beginOwnVote(proposing.address, proposing.ballot, machine.current);
     if (isNack(vote)) return machine.onOwnAcceptNack(vote);
     const proposal = machine.build(proposing, vote.firstDot);
     const fullOwners = proposalStorage.check(proposal);

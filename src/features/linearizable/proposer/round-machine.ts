@@ -145,6 +145,11 @@ export class RoundMachine {
     return this.isStarting ? { kind: 'promise', after: nack } : this.backOff(nack);
   }
 
+  /** The version that the proposal is to replace. */
+  get current(): Sibling | undefined {
+    return this.proposer.current;
+  }
+
   /** `first`: the next unused dot of this node. Errors: MissingPages. */
   build({ address, ballot, voters: { electorate } }: Proposing, first: Dot): Proposal {
     const { proposer } = this;
