@@ -1,58 +1,24 @@
 import { LocalApi } from '../admin/local-api.ts';
-import type { IncomingTransfer } from '../admin/plans/transfers.ts';
 import type { ClusterConfig } from '../config/cluster-config.ts';
-import type { Hedges } from '../coordinator/driver/hedges.ts';
-import type { EventualDeps } from '../coordinator/write/eventual-writes.ts';
-import type { HedgeDelay } from '../core/hedging/hedge-delay.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { BackupSource } from '../features/backups/backup-source.ts';
-import type { PromiseStore } from '../features/linearizable/acceptor/promise-store.ts';
-import type { Membership } from '../membership/membership.ts';
-import type { Recovery } from '../recovery/recovery.ts';
-import type { RedisSharing } from '../redis/create-sharing.ts';
-import type { AntiEntropy } from '../repair/anti-entropy/anti-entropy.ts';
-import type { ContentChecks } from '../repair/anti-entropy/content-checks.ts';
-import type { HintedHandoff } from '../repair/hinted-handoff/hinted-handoff.ts';
-import type { ReadRepairs } from '../repair/read-repair/read-repairs.ts';
-import type { HintStore } from '../replica/hints/hint-store.ts';
-import type { Replicas } from '../replica/replicas.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { KeyService } from './key-service.ts';
 import { type CoordinatorLayer, createCoordinatorLayer } from './wiring/coordinator-layer.ts';
 import { createFeatures, type Features, replicaObserver } from './wiring/features.ts';
-import { createLifecycle, type Lifecycle } from './wiring/lifecycle.ts';
+import { createLifecycle } from './wiring/lifecycle.ts';
 import { createMembershipLayer, type NodeBase } from './wiring/membership-layer.ts';
 import type { NodePorts } from './wiring/node-ports.ts';
 import { createRepairLayer, createSyncState, type RepairLayer } from './wiring/repair-layer.ts';
 import { createReplicaLayer, type ReplicaLayer, serveReplicas } from './wiring/replica-layer.ts';
 import { createCalls } from './wiring/rpc-layer.ts';
 
-export interface Node extends Lifecycle {
-  readonly api: LocalApi;
-  readonly membership: Membership;
-  readonly calls: Calls;
-  readonly antiEntropy: AntiEntropy;
-  readonly contents: ContentChecks;
-  readonly replicas: Replicas;
-  readonly readRepairs: ReadRepairs;
-  readonly writes: Readonly<EventualDeps['counts']>;
-  readonly hedge: HedgeDelay;
-  readonly hedges: Hedges;
-  readonly hints: HintStore;
-  readonly promises: PromiseStore;
-  readonly handoff: HintedHandoff;
-  readonly recovery: Recovery;
-  readonly backups: BackupSource;
-  readonly redis: RedisSharing;
-  /** Partitions that this node is fetching to become their owner. */
-  readonly incoming: () => readonly IncomingTransfer[];
-}
+export type Node = Readonly<ReturnType<typeof createNode>>;
 
 /**
  * Creates a node from its ports, layer by layer. Production and the simulator use the same code. The callbacks here are
  * the only references from a layer to a later one: no constructor may call them.
  */
-export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts): Node {
+export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts) {
   const base: NodeBase = createMembershipLayer(config, self, ports, {
     examine: (state) => replica.recovery.examine(state),
     hasHints: () => !replica.hints.isEmpty,
@@ -106,6 +72,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     recovery,
     backups: features.backups,
     redis: features.redis,
+    /** Partitions that this node is fetching to become their owner. */
     incoming: repair.incoming,
   };
 }
