@@ -4,6 +4,10 @@ import { type Effect, type Failed, type Machine, NO_EFFECTS, type RequestEvent }
 export interface AskPlan<Reply> {
   /** Distinct nodes, in the order of preference. */
   readonly nodes: readonly NodeId[];
+  /** A hedge has a lasting cost, so it waits up to half the timeout for a node that is not known to be slow. */
+  readonly isCostly?: boolean;
+  /** The first hedge is sent even if the hedge budget is empty. */
+  readonly isFirstHedgeFree?: boolean;
   isEnough(replies: ReadonlyMap<NodeId, Reply>): boolean;
   /** Whether the nodes that have not failed could still be enough. Without it, the request waits for them all. */
   isPossible?(remaining: readonly NodeId[]): boolean;
@@ -58,13 +62,14 @@ export class AskMachine<Reply> implements Machine<undefined, Reply, AskResult<Re
   }
 
   private askMore(): Effects<Reply> {
-    const { nodes } = this.plan;
+    const { nodes, isCostly = false, isFirstHedgeFree = false } = this.plan;
     if (this.replies.size + this.failures.length === nodes.length) return this.end('exhausted');
     const next = nodes.slice(this.asked, this.order === 'together' ? nodes.length : this.asked + 1);
     this.asked += next.length;
     const sends: Effects<Reply> = next.map((to) => ({ kind: 'send', to, message: undefined }));
     if (this.asked === nodes.length) return sends;
-    return [...sends, { kind: 'hedge', message: undefined, earlier: this.hedges }];
+    const needsNoPermit = isFirstHedgeFree && this.hedges === 0;
+    return [...sends, { kind: 'hedge', message: undefined, earlier: this.hedges, isCostly, needsNoPermit }];
   }
 
   private end(outcome: AskResult<Reply>['outcome']): Effects<Reply> {

@@ -56,6 +56,21 @@ describe('the copy of a large list', () => {
     expect(pages()).toEqual([]);
   });
 
+  it('is stored only once if the first owner stalls briefly', async () => {
+    cluster.pause(first);
+    cluster.clock.after(150, () => cluster.resume(first));
+    await copyThrough(outsider);
+    await cluster.pass(500);
+    const replica = cluster.node(first).replicas.of(partition(0));
+    expect(new Set(list.pagesAt(first).map((key) => replica?.container(key).siblings.length))).toEqual(new Set([1]));
+  });
+
+  it('names the owners that are silent at the deadline', async () => {
+    for (const owner of owners.slice(1)) cluster.pause(owner);
+    const { details } = await errorOf(copyThrough(first));
+    expect(details.failed).toEqual(owners.slice(1).map((node) => ({ node, reason: 'timeout' })));
+  });
+
   it.each(['an owner', 'another node'])('fails by its deadline without a majority, through %s', async (through) => {
     for (const owner of owners.slice(1)) cluster.pause(owner);
     const { code, details } = await errorOf(copyThrough(through === 'an owner' ? first : outsider));
@@ -72,14 +87,14 @@ describe('a node that fetches pages', () => {
     return head.pages;
   }
 
-  it('counts its hedge around a frozen owner like any other', async () => {
+  it('hedges around a frozen owner without using the hedge budget', async () => {
     const pages = await pagesAtOutsider();
     const { hedges } = cluster.node(outsider);
     const before = hedges.hedged;
     cluster.pause(first);
     await cluster.settle(pages.fetchMissing(['copy.p0']), TIMEOUT_MS);
     expect(Buffer.from(pages.read('copy.p0')).toString()).toContain(ITEMS[0]);
-    expect(hedges.hedged).toBe(before + 1);
+    expect(hedges.hedged).toBe(before);
   });
 
   it('fails by the timeout of its request if all owners are frozen', async () => {

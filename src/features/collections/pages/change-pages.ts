@@ -52,7 +52,7 @@ export async function replicatePages(
 ): Promise<void> {
   const { self, store } = deps;
   const isQuorum = (owners: readonly NodeId[]): boolean => owners.includes(self) && electorate.isQuorum(owners);
-  const { outcome, failures } = await askNodes<void>(deps, {
+  const { outcome, replies, failures } = await askNodes<void>(deps, {
     method: CHANGE_PAGES,
     nodes: [self, ...electorate.owners.filter((owner) => owner !== self)],
     timeoutMs,
@@ -65,6 +65,8 @@ export async function replicatePages(
   if (outcome === 'enough') return;
   const code = outcome === 'exhausted' && failures.at(-1)?.code === 'disk-full' ? 'disk-full' : 'quorum-impossible';
   const failed = failures.map(({ from, reason }) => ({ node: from, reason }));
+  for (const node of outcome === 'deadline' ? electorate.owners : [])
+    if (!replies.has(node) && !failures.some(({ from }) => from === node)) failed.push({ node, reason: 'timeout' });
   throw new StoreError(code, 'too few owners have stored the change', {
     outcome: 'not_applied',
     retryable: true,

@@ -24,6 +24,8 @@ export async function fetchPages(
     method: FETCH_PAGES,
     nodes: othersByPreference(deps, view.holdersOf(partition)),
     hedge: deps.fetchHedge,
+    // Fetches never mark a peer as slow, so with an empty budget each of them would wait for a frozen holder.
+    isFirstHedgeFree: true,
     timeoutMs,
     encode(out) {
       writeAddress(out, { epoch: view.epoch, partition, key });

@@ -71,8 +71,9 @@ export async function stagePages(
 }
 
 /**
- * A hedge can make two owners store the same pages. That costs space, but is safe: both copies of a page have the same
- * bytes and birth, so readers and sweeps may use either. One that is stored after a sweep is garbage for the next.
+ * A hedge can make several owners store the same pages. It is costly: every owner keeps all copies as siblings for as
+ * long as the page lives, and the quota counts only one. But it is safe: the copies of a page have the same
+ * bytes and birth, so readers and sweeps may use any. One that is stored after a sweep is garbage for the next.
  */
 async function stageAtAnyOwner(deps: StagingDeps, request: StageRequest, timeoutMs: number): Promise<void> {
   const { self, detector, clock, servingState } = deps;
@@ -85,7 +86,7 @@ async function stageAtAnyOwner(deps: StagingDeps, request: StageRequest, timeout
     method: STAGE_PAGES,
     nodes: othersByPreference(deps, ready),
     hedge: deps.stageHedge,
-    batchSize: pages.length,
+    isCostly: true,
     timeoutMs,
     encode(out) {
       writeAddress(out, { epoch: view.epoch, partition, key });
