@@ -198,7 +198,8 @@ export class Clients {
     const { input } = record;
     const dots = write?.condition?.kind === 'written-by' ? write.condition.dots : [];
     const namesValue = input.kind === 'write' && typeof input.when === 'object' && input.when.is === value;
-    if (!namesValue || this.shown.some((one) => dots.some((dot) => sameDot(dot, one.dot)))) return { kind: 'unmet' };
+    const chosen = [...this.shown.map(({ dot }) => dot), ...[...this.applied.values()].flat()];
+    if (!namesValue || chosen.some((one) => dots.some((dot) => sameDot(dot, one)))) return { kind: 'unmet' };
     record.input = { kind: 'read' };
     return { kind: 'value', value };
   }
