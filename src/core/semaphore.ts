@@ -8,7 +8,7 @@ export class Semaphore<Waiter extends Work = Work> {
   /** Work that is deleted from this set is cancelled. */
   readonly waiting = new Set<Waiter>();
   /** One iterator for all releases, because a new one would first have to skip all deleted entries. */
-  private readonly inOrder = this.waiting.values();
+  private inOrder: Iterator<Waiter, undefined> | undefined;
 
   constructor(private freePermits: number) {}
 
@@ -22,8 +22,9 @@ export class Semaphore<Waiter extends Work = Work> {
   }
 
   release(): void {
-    // An iterator that has once reached the end of its set ignores later entries, so it must never get there.
-    const next = this.waiting.size === 0 ? undefined : this.inOrder.next().value;
+    // An iterator that has reached its end ignores later entries, and an idle one keeps cancelled work in memory.
+    this.inOrder = this.waiting.size === 0 ? undefined : (this.inOrder ?? this.waiting.values());
+    const next = this.inOrder?.next().value;
     if (next === undefined) this.freePermits++;
     else {
       this.waiting.delete(next);

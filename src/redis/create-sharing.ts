@@ -18,12 +18,8 @@ export function createRedisSharing(node: CoordinatorDeps): RedisSharing {
       .filter(({ id, state, grant }) => id !== self && state !== 'down' && grant > 0)
       .map(({ id }) => id);
   const deps = { clock, random, calls, peers, isUp: (peer: NodeId) => detector.isUp(peer, clock.monotonicMs()) };
-  // A peer whose disk alone is slow replies to these messages in time.
-  const latenessMs = (peer: NodeId): number =>
-    detector.peerLateness.slowPeers(clock.monotonicMs()).find(({ id, sign }) => id === peer && sign !== 'writes')
-      ?.latenessMs ?? 0;
   const relay = new Relay(deps);
-  const scripts = new ScriptExchange({ ...deps, latenessMs, askNodes: (request) => askNodes(node, request) });
+  const scripts = new ScriptExchange({ ...deps, askNodes: (request) => askNodes(node, request) });
   calls.serve(PUBLISH_MESSAGES, publishHandler(relay.subscriptions));
   calls.serve(COUNT_SUBSCRIBERS, relay.handleCensus);
   calls.serve(FETCH_SCRIPT, scripts.handleFetch);

@@ -20,7 +20,7 @@ export async function startRedis(
   const options = { ...httpOptions(store, limits), writePiece, ...more };
   const alone = { ...options, calls: { call() {} }, peers: () => [], isUp: () => false };
   const askNodes = () => Promise.reject(new Error('a store in memory has no peers'));
-  const sharing = { relay: new Relay(alone), scripts: new ScriptExchange({ ...alone, askNodes, latenessMs: () => 0 }) };
+  const sharing = { relay: new Relay(alone), scripts: new ScriptExchange({ ...alone, askNodes }) };
   const server = createHttpServer(options, secure, (service) => new RedisServer(service, sharing));
   const { port } = await server.listen('127.0.0.1', 0);
   return { server, port, store };

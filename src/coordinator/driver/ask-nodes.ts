@@ -16,8 +16,6 @@ export interface AskRequest<Reply> extends AskPlan<Reply> {
   readonly timeoutMs: number;
   /** If set, the nodes are asked in turn, with this hedge delay. Otherwise they are all asked together. */
   readonly hedge?: HedgeDelay;
-  /** How many items the message has. A healthy node needs longer for many, so their hedge waits longer. */
-  readonly batchSize?: number;
   encode(out: ByteWriter): void;
   /** Is also called for replies that come after the end. `body` is valid during the call only. Errors: DecodeError. */
   decode(body: ByteReader): Reply;
@@ -27,7 +25,7 @@ export interface AskRequest<Reply> extends AskPlan<Reply> {
 
 /** Runs an {@link AskMachine}. Failed nodes and the deadline are part of the result: only a bug rejects the promise. */
 export function askNodes<Reply>(deps: AskDeps, request: AskRequest<Reply>): Promise<AskResult<Reply>> {
-  const { method, timeoutMs, hedge, batchSize = 0, encode, decode, local } = request;
+  const { method, timeoutMs, hedge, encode, decode, local } = request;
   const channel: Channel<undefined, Reply> = {
     hedge,
     encode,
@@ -42,7 +40,5 @@ export function askNodes<Reply>(deps: AskDeps, request: AskRequest<Reply>): Prom
     },
   };
   const machine = new AskMachine(request, hedge === undefined ? 'together' : 'in-turn');
-  return new Promise((done, failed) =>
-    drive(deps, { machine, channels: () => channel, timeoutMs, batchSize, done, failed }),
-  );
+  return new Promise((done, failed) => drive(deps, { machine, channels: () => channel, timeoutMs, done, failed }));
 }

@@ -26,8 +26,7 @@ export function createCollections(core: CoordinatorDeps, pacer: Pacer) {
     pageCache: new PageCache(),
     pageHolds: new PageHolds(core),
     fetchHedge: new HedgeDelay(READS),
-    // Pages that are staged twice take twice the space for as long as they live, so this waits longer than other writes.
-    stageHedge: new HedgeDelay({ ...WRITES, initialMs: 50, minMs: 25 }),
+    stageHedge: new HedgeDelay(WRITES),
     newPageId: pageIdGenerator((length) => random.bytes(length)),
   };
   calls.serve(FETCH_PAGES, fetchPagesHandler(deps));

@@ -14,13 +14,17 @@ import { shownValue, wholeValue } from './pages/whole-value.ts';
 import { referencesOfHead, referencesOfPage } from './tree/page-format.ts';
 import { valueIn } from './types/stored-value.ts';
 
+/** A large value needs many messages. They must not all be limited to the last few milliseconds of their command. */
+const forMessage = (leftMs: number): number => Math.max(leftMs, 500);
+
 export function collectionValues(deps: StagingDeps): CollectionValues {
   return {
     pagesOf: ({ partition, key }) => new PagesOfRound(deps, partition, key),
-    readerOf: (key, timeoutMs) => new PageReader(deps, deps.partitionOf(key), key, timeoutMs),
+    readerOf: (key, timeoutMs) => new PageReader(deps, deps.partitionOf(key), key, forMessage(timeoutMs)),
     wholeValue,
     shownValue,
-    stage: (key, staged, putMs, readBallot) => stagePages(deps, deps.partitionOf(key), key, staged, putMs, readBallot),
+    stage: (key, staged, putMs, readBallot) =>
+      stagePages(deps, deps.partitionOf(key), key, staged, forMessage(putMs), readBallot),
     // A hash with expiring fields stores the expiry of its key, which a touch would have to rewrite.
     canTouch(value, pages) {
       const stored = valueIn(value, pages);

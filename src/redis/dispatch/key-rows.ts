@@ -85,8 +85,7 @@ export const KEY_ROWS: Readonly<Record<string, KeyRow>> = {
   SINTERSTORE: writes([2, ANY], ALL, { procedure: combinations.storeSets('INTER') }),
   SUNIONSTORE: writes([2, ANY], ALL, { procedure: combinations.storeSets('UNION') }),
   SDIFFSTORE: writes([2, ANY], ALL, { procedure: combinations.storeSets('DIFF') }),
-  // It writes, but `COMMAND` has always reported it as read-only.
-  RPOPLPUSH: reads([2, ANY], TWO, { plan: (args, name) => plans.moveInList(rightToLeft(args), name) }),
+  RPOPLPUSH: writes([2, ANY], TWO, { plan: (args, name) => plans.moveInList(rightToLeft(args), name) }),
   BLMOVE: writes([5, 5], TWO, blocks(blockingMove)),
   BRPOPLPUSH: writes([3, 3], TWO, popAndPush),
   RENAME: writes([2, 2], TWO, { procedure: renameKey }),

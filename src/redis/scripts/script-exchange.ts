@@ -8,17 +8,15 @@ import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod, type Method } from '../../rpc/method.ts';
 import { sha1 } from './lua-command.ts';
 
-export const FETCH_SCRIPT = defineMethod('fetchScript', 62, { latencyOf: 'reads' });
-export const KEEP_SCRIPT = defineMethod('keepScript', 63, { latencyOf: 'reads' });
-export const FLUSH_SCRIPTS = defineMethod('flushScripts', 64, { latencyOf: 'reads' });
+export const FETCH_SCRIPT = defineMethod('fetchScript', 62);
+export const KEEP_SCRIPT = defineMethod('keepScript', 63);
+export const FLUSH_SCRIPTS = defineMethod('flushScripts', 64);
 
 export interface ExchangeDeps {
   readonly clock: Clock;
   /** The other members. */
   readonly peers: () => readonly NodeId[];
   readonly isUp: (peer: NodeId) => boolean;
-  /** By how much the peer has lately been slower than the others. */
-  readonly latenessMs: (peer: NodeId) => number;
   readonly askNodes: <Reply>(request: AskRequest<Reply>) => Promise<AskResult<Reply>>;
 }
 
@@ -28,9 +26,10 @@ interface CachedScript extends CacheEntry {
   isShared: boolean;
 }
 
-/** A client waits no longer for other nodes. The calls go on, so that the node learns which peer is slow. */
+/** A client waits no longer for other nodes. */
 export const WAIT_MS = 250;
-const CALL_MS = 1000;
+/** How long a peer that has missed that time is left out, so that only one command waits for it. */
+const LEFT_OUT_MS = 2000;
 /** Longer scripts stay on their node: the connection also serves reads and writes. */
 const TEXT_BYTES_MAX = 1024 * 1024;
 /** Maximum memory for all texts. Most programs have a few, of some hundred bytes. */
@@ -51,6 +50,7 @@ export class ScriptExchange {
   /** Resolves when the other nodes have followed the latest {@link share} or {@link flush}. */
   shared: Promise<unknown> = Promise.resolve();
   private readonly cache = new SecondChanceCache<string, CachedScript>({ sizeMax: BYTES_MAX, evictedSize: 0 });
+  private readonly leftOutUntilMs = new Map<NodeId, number>();
 
   constructor(private readonly deps: ExchangeDeps) {}
 
@@ -72,12 +72,9 @@ export class ScriptExchange {
 
   /** Copies each script from the first peer that has it, if any. */
   async pull(missing: readonly string[]): Promise<void> {
-    let timeouts = 0;
     for (const sha of missing.slice(0, FETCHES_MAX)) {
       const result = await this.ask(this.promptPeers(), FETCH_SCRIPT, (out) => out.string(sha));
       for (const text of result?.replies.values() ?? []) if (text !== undefined) this.keep(text);
-      // A single slow peer is left out after the first timeout. If all are slow, every further script would time out.
-      if (result === undefined && ++timeouts > 1) return;
     }
   }
 
@@ -117,24 +114,23 @@ export class ScriptExchange {
   };
 
   private promptPeers(): readonly NodeId[] {
-    const { peers, isUp, latenessMs } = this.deps;
-    return peers().filter((peer) => isUp(peer) && latenessMs(peer) < WAIT_MS / 2);
+    const { peers, isUp, clock } = this.deps;
+    return peers().filter((peer) => isUp(peer) && (this.leftOutUntilMs.get(peer) ?? 0) <= clock.monotonicMs());
   }
 
-  /** Resolves when all have replied, or one has sent a script. Undefined after {@link WAIT_MS}, or without nodes. */
+  /** Resolves when all have replied, one has sent a script, or the time is over. Undefined without nodes. */
   private async ask(nodes: readonly NodeId[], method: Method, encode: (out: ByteWriter) => void) {
     if (nodes.length === 0) return undefined;
-    const result = this.deps.askNodes({
+    const result = await this.deps.askNodes({
       nodes,
       method,
       encode,
-      timeoutMs: CALL_MS,
+      timeoutMs: WAIT_MS,
       decode: (reply) => (reply.remaining > 0 ? reply.latin1() : undefined),
       isEnough: (texts) => [...texts.values()].some((text) => text !== undefined),
     });
-    return new Promise<Awaited<typeof result> | undefined>((resolve, reject) => {
-      const timer = this.deps.clock.after(WAIT_MS, () => resolve(undefined));
-      result.finally(() => timer.cancel()).then(resolve, reject);
-    });
+    const silent = result.outcome === 'deadline' ? nodes.filter((node) => !result.replies.has(node)) : [];
+    for (const node of silent) this.leftOutUntilMs.set(node, this.deps.clock.monotonicMs() + LEFT_OUT_MS);
+    return result;
   }
 }

@@ -67,3 +67,16 @@ it('waits once for a node that stands still, and not at all if another has the s
   expect(await ask('n1', RUN, RUN, RUN, 'SCRIPT FLUSH')).toBe(`${NOSCRIPT} ${NOSCRIPT} ${NOSCRIPT} +OK`);
   expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(2 * WAIT_MS);
 });
+
+it('waits only once even if all peers stand still', async () => {
+  for (const id of ['n2', 'n3']) cluster.pause(id);
+  const startMs = cluster.clock.monotonicMs();
+  for (const n of [1, 2, 3]) await ask('n1', ['SCRIPT', 'LOAD', `return ${n}`]);
+  expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(2 * WAIT_MS);
+});
+
+it('goes on asking a healthy peer after another has timed out', async () => {
+  await ask('n3', ['EVAL', 'return 7', '0']);
+  cluster.pause('n2');
+  expect(await ask('n1', ['SCRIPT', 'EXISTS', SHA, sha1('return 1'), sha1('return 7')])).toBe('*3 :0 :0 :1');
+});
