@@ -26,7 +26,7 @@ import {
 import { type ListingDeps, listKeys } from '../features/listings/listing.ts';
 import { mayBeDeleted } from '../replica/deleted-buckets.ts';
 
-/** Serves keys to this node's clients, whichever nodes own them. A bucket's `conflict` selects the protocol. */
+/** Serves all keys to this node's clients: by Paxos in linearizable buckets, and by quorums in all others. */
 export class KeyService implements KeyApi {
   constructor(
     private readonly eventual: EventualDeps,

@@ -39,7 +39,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
   private readonly plan: RequestPlan;
   private readonly tally: ReplyTally<Member>;
   private readonly local: Contact;
-  /** Those of the plan, and the fallbacks of nodes that have failed since. */
+  /** The nodes that get the write: those of the plan, and fallbacks for any that have failed since. */
   private contacts: readonly Contact[];
   /** Owners that have the write, or for which a node keeps a hint. */
   private readonly served: Member[];

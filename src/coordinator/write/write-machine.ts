@@ -75,7 +75,7 @@ const LOCAL_MAJORITY = { total: 'local_quorum', owners: 0 } as const;
  * - `confirming`: a write with an `Idempotency-Key` reads once more, for its receipt alone (rule idempotent-retries).
  *   Its first attempt may have reached a majority between two replies, and the later reply may show a write that has
  *   followed that attempt. Stored again, the retry would replace that write.
- * - `storing`: an owner stores the write itself. Another node forwards it, and after the hedge delay to the next owner
+ * - `storing`: this node stores the write if it is an owner. Else it forwards it to one, and after a delay to the next
  *   too: all copies have one context, timestamp and idempotency key, so they count as one (rule hedge-same-write).
  * - `replicating`: this node has stored it, and {@link ReplicationMachine} does the rest.
  */
@@ -275,10 +275,10 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     const { write, queries } = this;
     const { isLww, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
     if (write.change.kind === 'operate' || this.isStampedByOwner) return write;
-    const needsName = write.idempotencyKey === undefined && write.change.kind === 'put' && !isLww;
+    const needsKey = write.idempotencyKey === undefined && write.change.kind === 'put' && !isLww;
     return withFields(write, {
       timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt),
-      idempotencyKey: needsName ? forwardedName(queries.unique(), timeoutMs) : write.idempotencyKey,
+      idempotencyKey: needsKey ? forwardedName(queries.unique(), timeoutMs) : write.idempotencyKey,
     });
   }
 

@@ -183,7 +183,7 @@ export class PartitionReplica implements ReplicaKeys {
     if (stored.siblings.length < 2) return { stored, added };
     const deleted = deleteOfLosers(rankedValuesIn(stored.siblings), this.deps.lwwUntil(key), this.deps.nowMs());
     if (deleted === undefined) return { stored, added };
-    return this.withOwnDelete({ stored, added }, dotSetOf(deleted.covered), deleted.tombstones);
+    return this.withOwnWrite({ stored, added }, dotSetOf(deleted.covered), deleted.tombstones);
   }
 
   /**
@@ -200,11 +200,11 @@ export class PartitionReplica implements ReplicaKeys {
     if (tombstones.length === 0 && siblings === stored.siblings) return merged;
     const actor = this.deps.safeActor();
     if (actor === undefined) throw new StoreError('not-ready', 'this node has just started', { retryable: true });
-    return this.withOwnDelete({ stored: { ...stored, siblings }, added }, EMPTY_DOTS, tombstones, actor);
+    return this.withOwnWrite({ stored: { ...stored, siblings }, added }, EMPTY_DOTS, tombstones, actor);
   }
 
   /** Adds a write of this owner, which replaces `covered` by tombstones. Changes nothing if it may not write. */
-  private withOwnDelete(
+  private withOwnWrite(
     change: MergedWrite,
     covered: DotSet,
     versions: readonly Uint8Array[],
@@ -226,9 +226,7 @@ export class PartitionReplica implements ReplicaKeys {
    * would keep the value although their clocks are equal to this one (rule replicas-converge).
    */
   apply(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
-    const dots = this.unannounced?.has(key)
-      ? this.withOwnDelete({ stored: after, added }, EMPTY_DOTS, []).added
-      : added;
+    const dots = this.unannounced?.has(key) ? this.withOwnWrite({ stored: after, added }, EMPTY_DOTS, []).added : added;
     if (dots !== added) this.unannounced?.delete(key);
     return this.replace(key, before, this.contexts.withPinned(before, after), dots);
   }
@@ -272,7 +270,7 @@ export class PartitionReplica implements ReplicaKeys {
     const change = mergeRemote(current, causalClock, arriving, dots);
     const merged = change ?? { stored: current, added: [] };
     const isLate = revealsLateTouch(current, arriving, merged, causalClock);
-    const ended = isLate ? this.withOwnDelete(merged, EMPTY_DOTS, []) : merged;
+    const ended = isLate ? this.withOwnWrite(merged, EMPTY_DOTS, []) : merged;
     if (change === undefined && ended === merged) return this.deps.store.unflushed(this.partition, key);
     const kept = this.withRemnants(key, ended, current.siblings, arriving.siblings);
     const { stored, added } = this.settled(key, kept.stored, kept.added);
@@ -323,7 +321,7 @@ export class PartitionReplica implements ReplicaKeys {
   /** Replaces siblings by a write of this owner, which the others fetch with their next sync. False if it may not write. */
   writeAsOwner(key: ObjectKey, covered: readonly Dot[], versions: readonly Uint8Array[]): boolean {
     const before = this.container(key);
-    const { stored, added } = this.withOwnDelete({ stored: before, added: [] }, dotSetOf(covered), versions);
+    const { stored, added } = this.withOwnWrite({ stored: before, added: [] }, dotSetOf(covered), versions);
     if (added.length > 0) this.apply(key, before, this.reduced(key, stored), added);
     return added.length > 0;
   }
@@ -347,7 +345,7 @@ export class PartitionReplica implements ReplicaKeys {
     const before = tryStore(() => this.container(key));
     if (before === undefined) this.content.invalidate();
     const unwritten = { stored: EMPTY_CONTAINER, added: [] };
-    const { added } = before?.siblings.length === 0 ? unwritten : this.withOwnDelete(unwritten, EMPTY_DOTS, []);
+    const { added } = before?.siblings.length === 0 ? unwritten : this.withOwnWrite(unwritten, EMPTY_DOTS, []);
     this.apply(key, before ?? EMPTY_CONTAINER, EMPTY_CONTAINER, added);
     return !this.contexts.has(key);
   }

@@ -15,7 +15,7 @@ interface FullSegment {
  * reused.
  *
  * 1. Numbers ascend in the order in which segments are written: a segment gets a new, higher one when its use begins.
- * 2. A segment is flushed before the next one begins, so only the current one can hold anything that is not.
+ * 2. A segment is flushed before the next one begins, so only the current one can hold unflushed changes.
  * 3. A spare keeps its old number until then, and holds nothing but changes that are in the state: replay skips them.
  */
 export class SegmentRing {

@@ -126,7 +126,7 @@ export class WriteAheadLog {
         const before = this.os.through;
         const isFlush = this.flush.isAwaited;
         this.times.begin();
-        await this.oneStep();
+        await this.commitPending();
         this.times.end(isFlush);
         const changes = this.os.through - before;
         if (changes >= BUSY_CHANGES && !this.isClosing) await this.awaitGroup(changes);
@@ -181,7 +181,7 @@ export class WriteAheadLog {
     });
   }
 
-  private async oneStep(): Promise<void> {
+  private async commitPending(): Promise<void> {
     const groups = this.pending;
     this.pending = [];
     const flushing = this.flush.isAwaited;
