@@ -7,7 +7,7 @@ import { parseLevel, type QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import { isPartitionCount, PARTITIONS_MAX } from '../core/ring/partitioner.ts';
 import { httpUrl } from '../core/text/http-url.ts';
 import type { ProcessGroup } from './processes.ts';
-import { describeRange, LIMIT_SETTINGS, type NumberSetting, TIMEOUT_SETTINGS } from './settings.ts';
+import { formatSetting, LIMIT_SETTINGS, type NumberSetting, TIMEOUT_SETTINGS } from './settings.ts';
 import { parseBytes, parseDurationMs } from './units.ts';
 
 /**
@@ -56,7 +56,7 @@ const LEVEL = 'expected a number of replicas from 1, "one", "quorum" or "all"';
 
 export const NODE_SCHEMA = z.strictObject(
   {
-    id: field<NodeId>(NAME, (text) => (isName(text) ? nodeId(text) : undefined)),
+    id: field<NodeId>(NAME, (text) => (name(text) === undefined ? undefined : nodeId(text))),
     /** The failure domain: the owners of a partition are spread over zones. */
     zone: field(NAME, name, 'default'),
     /** The machine on which the node runs. Default: nodes with the same `host` share a machine. */
@@ -184,7 +184,7 @@ export const SETTING_PATHS: readonly string[] = [
 /** What environment variables can set: each of {@link SETTING_PATHS}, and the whole list of nodes. */
 export const PATHS_OF_VARIABLES: readonly string[] = ['nodes', ...SETTING_PATHS];
 
-/** A scalar setting. `read` converts its text, or returns undefined if it is invalid. `fallback`: the default. */
+/** A scalar setting. `read` converts its text, or returns undefined if it is invalid. */
 function field<T>(expected: string, read: (text: string) => T | undefined, defaultValue?: T): z.ZodType<T> {
   const input: z.ZodType = defaultValue === undefined ? z.unknown() : z.unknown().optional();
   return input.transform((value, context) => {
@@ -201,15 +201,11 @@ function numberFields<Name extends string>(settings: Readonly<Record<Name, Numbe
   return z.strictObject(Object.fromEntries(fields) as Record<Name, z.ZodType<number>>, MAPPING);
 }
 
-function numberField(setting: NumberSetting): z.ZodType<number> {
-  const { unit, min, max, defaultValue } = setting;
+function numberField({ unit, min, max, defaultValue }: NumberSetting): z.ZodType<number> {
   const kinds = { bytes: 'a size', count: 'a whole number', ms: 'a duration' } as const;
   const read = { bytes: sizeOf, count: Number, ms: parseDurationMs } as const;
-  return field(
-    `expected ${kinds[unit]} ${describeRange(setting)}`,
-    (text) => integer(read[unit](text), min, max),
-    defaultValue,
-  );
+  const expected = `expected ${kinds[unit]} ${formatSetting(unit, min)}..${formatSetting(unit, max)}`;
+  return field(expected, (text) => integer(read[unit](text), min, max), defaultValue);
 }
 
 /** A size may be a plain number of bytes, in any YAML notation. A duration needs a unit. */
@@ -229,12 +225,8 @@ function partitions(text: string): number | undefined {
   return isPartitionCount(Number(text)) ? Number(text) : undefined;
 }
 
-function isName(text: string): boolean {
-  return /^[A-Za-z0-9._-]{1,64}$/.test(text);
-}
-
 function name(text: string): string | undefined {
-  return isName(text) ? text : undefined;
+  return /^[A-Za-z0-9._-]{1,64}$/.test(text) ? text : undefined;
 }
 
 function level(text: string): QuorumLevel | undefined {

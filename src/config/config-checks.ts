@@ -16,7 +16,7 @@ import { DEPENDENT_LIMITS, formatSetting, LIMIT_SETTINGS, withRaisedDefaults } f
 /** A path into the file and what is wrong there: `nodes[1].http: expected a port 1..65535`. */
 export type Problem = string;
 
-type Fields = Readonly<Record<string, unknown>>;
+export type Fields = Readonly<Record<string, unknown>>;
 type DraftNode = ReturnType<typeof draftNode>;
 
 /** The problems in the parsed file `raw`. Malformed values are skipped, because the schema reports them. */
@@ -177,13 +177,8 @@ function conflicts(node: DraftNode, earlier: DraftNode): Problem[] {
   const taken = node.instances.find(({ id }) => earlier.instances.some((other) => other.id === id));
   if (taken !== undefined && node.id !== undefined && earlier.id !== undefined)
     problems.push(`${here}.id: ${taken.id} is ${there}'s already`);
-  if (
-    node.host === undefined ||
-    earlier.host === undefined ||
-    canonicalHost(node.host) !== canonicalHost(earlier.host)
-  ) {
-    return problems;
-  }
+  if (node.host === undefined || earlier.host === undefined) return problems;
+  if (canonicalHost(node.host) !== canonicalHost(earlier.host)) return problems;
   const theirs = Object.values(portsOf(earlier)).flat();
   const why = explained(node) || explained(earlier);
   for (const [name, ports] of Object.entries(portsOf(node))) {
@@ -231,7 +226,7 @@ function valid<T>(schema: z.ZodType<T>, value: unknown): T | undefined {
   return result.success ? result.data : undefined;
 }
 
-function fieldsOf(value: unknown): Fields {
+export function fieldsOf(value: unknown): Fields {
   return typeof value === 'object' && value !== null ? { ...value } : {};
 }
 

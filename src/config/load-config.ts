@@ -8,10 +8,9 @@ import {
   CONFIG_SCHEMA,
   type NODE_SCHEMA,
   type NodeConfig,
-  PATHS_OF_VARIABLES,
   RECORDED_SETTINGS,
 } from './cluster-config.ts';
-import { crossCheck, dataFolder, defaultData, defaultN, type Problem } from './config-checks.ts';
+import { crossCheck, dataFolder, defaultData, defaultN, fieldsOf, type Problem } from './config-checks.ts';
 import type { Environment } from './environment.ts';
 import { withEnvironment } from './merged-settings.ts';
 import { expandProcesses, interleaved } from './processes.ts';
@@ -45,15 +44,13 @@ export function loadConfig(
 export function nodeOf(config: ClusterConfig, id: string): NodeConfig {
   const node = config.nodes.find((known) => known.id === id);
   if (node !== undefined) return node;
-  throw new FatalError(
-    `no node ${id} in the configuration: it has ${config.nodes.map((known) => known.id).join(', ')}`,
-    2,
-  );
+  const ids = config.nodes.map((known) => known.id).join(', ');
+  throw new FatalError(`no node ${id} in the configuration: it has ${ids}`, 2);
 }
 
 export function parseConfig(text: string | undefined, folder: string, environment: Environment = {}): ParsedConfig {
   const yaml = text === undefined ? {} : parseYaml(text);
-  const { raw, problems: misread, blame } = withEnvironment(yaml.raw, environment, PATHS_OF_VARIABLES);
+  const { raw, problems: misread, blame } = withEnvironment(yaml.raw, environment);
   const result = CONFIG_SCHEMA.safeParse(raw);
   const found = [...(result.error?.issues.flatMap(describeIssue) ?? []), ...crossCheck(raw, folder)];
   const problems = yaml.problems ?? [...misread, ...found.map(blame)];
@@ -104,10 +101,7 @@ function nodesOf(
 }
 
 function isGiven(raw: unknown, path: string): boolean {
-  let value = raw;
-  for (const key of path.split('.'))
-    value = typeof value === 'object' && value !== null ? new Map(Object.entries(value)).get(key) : undefined;
-  return value !== undefined;
+  return path.split('.').reduce((value, key) => fieldsOf(value)[key], raw) !== undefined;
 }
 
 function describeIssue(issue: z.core.$ZodIssue): Problem[] {

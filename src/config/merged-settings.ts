@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net';
 import { z } from 'zod';
-import { CONFIG_SCHEMA, DEFAULT_RPC } from './cluster-config.ts';
-import type { Problem } from './config-checks.ts';
+import { CONFIG_SCHEMA, DEFAULT_RPC, PATHS_OF_VARIABLES } from './cluster-config.ts';
+import type { Fields, Problem } from './config-checks.ts';
 import { type Environment, ID_VARIABLE, INLINE_SECRET, variableOf } from './environment.ts';
 import { type ParsedYaml, parseYaml } from './yaml-text.ts';
 
@@ -12,15 +12,13 @@ export interface MergedSettings {
   readonly blame: (problem: Problem) => Problem;
 }
 
-type Fields = Readonly<Record<string, unknown>>;
-
 const OF_NODE = 'nodes[].';
 
-/** `file`: its parsed content, or undefined without a file. `paths`: all settings. */
-export function withEnvironment(file: unknown, environment: Environment, paths: readonly string[]): MergedSettings {
+/** `file`: its parsed content, or undefined without a file. */
+export function withEnvironment(file: unknown, environment: Environment): MergedSettings {
   const problems: Problem[] = [];
   const given = new Map<string, unknown>();
-  for (const path of paths) {
+  for (const path of PATHS_OF_VARIABLES) {
     const variable = variableOf(path);
     const { raw, problems: wrong = [] } = parseVariable(path, environment[variable] ?? '');
     problems.push(...wrong.map((problem) => `${variable}: ${problem}`));
@@ -36,7 +34,7 @@ export function withEnvironment(file: unknown, environment: Environment, paths: 
   const merged = shared.reduce<Fields>((all, [path, value]) => withSetting(all, path.split('.'), value), file ?? {});
   const { raw, index, problem } = withOwnNode(merged, own);
   if (problem !== undefined) problems.push(problem);
-  const fromVariables = file === undefined ? paths : [...given.keys()];
+  const fromVariables = file === undefined ? PATHS_OF_VARIABLES : [...given.keys()];
   const sources = fromVariables.map((path) => [path.replace('[]', `[${index}]`), variableOf(path)] as const);
   return { raw, problems, blame: (found) => blamed(found, sources) };
 }

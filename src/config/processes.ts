@@ -1,7 +1,7 @@
 /** Expands an entry with several `processes` into that many nodes, which other code treats like any others. */
 import { processName } from '../core/cluster/processes.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
-import { LIMIT_SETTINGS, SHARED_LIMITS } from './settings.ts';
+import { LIMIT_SETTINGS, type Limits, SHARED_LIMITS } from './settings.ts';
 
 export interface ProcessSettings {
   readonly id: NodeId;
@@ -42,8 +42,6 @@ export function interleaved<Node>(entries: readonly (readonly Node[])[]): readon
     entries.flatMap((nodes) => nodes.slice(index, index + 1)),
   ).flat();
 }
-
-type Limits = Readonly<Record<keyof typeof LIMIT_SETTINGS, number>>;
 
 /** Divides the memory limits among the processes, but each can still hold the largest object. */
 export function shareOfLimits(limits: Limits, processes: number): Limits {

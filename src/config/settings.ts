@@ -56,10 +56,7 @@ export const DEPENDENT_LIMITS = [
 export const SHARED_LIMITS = ['bodyBytes', 'peerQueueBytes', 'memtableBytes', 'hintBytes'] as const;
 
 /** Raises defaulted limits that are too small for the configured ones, to twice the required size. */
-export function withRaisedDefaults(
-  limits: Readonly<Record<LimitName, number>>,
-  isGiven: (name: LimitName) => boolean,
-): Record<LimitName, number> {
+export function withRaisedDefaults(limits: Limits, isGiven: (name: LimitName) => boolean): Limits {
   const enough = { ...limits };
   for (const [smaller, larger] of DEPENDENT_LIMITS)
     if (!isGiven(larger) && enough[larger] < enough[smaller]) enough[larger] = 2 * enough[smaller];
@@ -67,6 +64,7 @@ export function withRaisedDefaults(
 }
 
 type LimitName = keyof typeof LIMIT_SETTINGS;
+export type Limits = Readonly<Record<LimitName, number>>;
 
 /** The `timeouts` of the file, per node. */
 export const TIMEOUT_SETTINGS = {
@@ -88,10 +86,6 @@ export const TIMEOUT_SETTINGS = {
   /** How long the `Idempotency-Key` of an operation on a CRDT is remembered. */
   idempotency: duration(600_000, 1000, 86_400_000),
 } as const satisfies Record<string, NumberSetting>;
-
-export function describeRange(setting: NumberSetting): string {
-  return `${formatSetting(setting.unit, setting.min)}..${formatSetting(setting.unit, setting.max)}`;
-}
 
 export function formatSetting(unit: SettingUnit, value: number): string {
   if (unit === 'bytes') return formatBytes(value);

@@ -7,11 +7,11 @@
  * 3. Formatting and parsing round-trip exactly.
  * 4. Signs, fractions, spaces, other letter cases and results above 2^53-1 are rejected.
  */
-const SIZE_UNITS = { GiB: 1024 ** 3, MiB: 1024 ** 2, KiB: 1024 } as const;
+const SIZE_UNITS = { GiB: 1024 ** 3, MiB: 1024 ** 2, KiB: 1024, '': 1 } as const;
 const DURATION_UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 } as const;
 
 export function parseBytes(text: string): number | undefined {
-  return parseUnits(text, { ...SIZE_UNITS, '': 1 });
+  return parseUnits(text, SIZE_UNITS);
 }
 
 export function parseDurationMs(text: string): number | undefined {
@@ -20,7 +20,7 @@ export function parseDurationMs(text: string): number | undefined {
 
 /** Uses the largest unit that divides the number: `1MiB`, `1025`. */
 export function formatBytes(bytes: number): string {
-  return formatUnits(bytes, { ...SIZE_UNITS, '': 1 });
+  return formatUnits(bytes, SIZE_UNITS);
 }
 
 /** Uses the largest unit that divides the number: `2s`, `1500ms`. */

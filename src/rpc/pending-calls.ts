@@ -1,5 +1,6 @@
 import type { Clock, Timer } from '../contracts/ports.ts';
 import type { NodeId } from '../core/ids.ts';
+import { sum } from '../core/lists.ts';
 
 interface PendingCall<Outcome> {
   readonly id: number;
@@ -37,9 +38,7 @@ export class PendingCalls<Outcome> {
   ) {}
 
   get size(): number {
-    let size = 0;
-    for (const calls of this.perPeer.values()) size += calls;
-    return size;
+    return sum([...this.perPeer.values()]);
   }
 
   isFull(peer: NodeId): boolean {

@@ -2,14 +2,7 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
 
 export function liveGauge(registry: Registry, name: string, help: string, read: () => number): void {
-  new Gauge({
-    name,
-    help,
-    registers: [registry],
-    collect() {
-      this.set(read());
-    },
-  });
+  liveGauges(registry, name, help, [], () => [[{}, read()]]);
 }
 
 type Labels = Readonly<Record<string, string | number>>;

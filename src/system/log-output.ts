@@ -1,6 +1,7 @@
 import { constants, fstatSync, openSync, write, writeSync } from 'node:fs';
 
 const STDERR = 2;
+const NEWLINE = 0x0a;
 /** The size of the buffer for a reader that is slower than the log. Lines that exceed it are dropped. */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024;
 const RETRY_MS = 100;
@@ -48,7 +49,7 @@ export class LogOutput {
       if (error?.code === 'EAGAIN') setTimeout(() => this.writeAll(bytes), RETRY_MS).unref();
       else if (error === null && written < bytes.length) this.writeAll(bytes.subarray(written));
       else {
-        if (error !== null) this.lost += linesIn(bytes);
+        if (error !== null) this.lost += bytes.filter((byte) => byte === NEWLINE).length;
         this.writeNext();
       }
     });
@@ -85,10 +86,4 @@ function reopened(): number {
     // The reader is gone, or this system has no such file.
   }
   return STDERR;
-}
-
-function linesIn(bytes: Buffer): number {
-  let lines = 0;
-  for (const byte of bytes) if (byte === 0x0a) lines++;
-  return lines;
 }

@@ -31,7 +31,6 @@ const KINDS_MAX = 1000;
 interface Window {
   readonly sinceMs: number;
   lines: number;
-  unlogged: number;
 }
 
 /**
@@ -49,16 +48,13 @@ export function limitedLogger(inner: Logger, clock: Pick<Clock, 'monotonicMs'>):
       const last = windows.get(kind);
       if (last !== undefined && nowMs - last.sinceMs < WINDOW_MS) {
         if (last.lines < LINES_MAX) inner[level](fields, message);
-        else last.unlogged++;
         last.lines++;
         return;
       }
       if (windows.size >= KINDS_MAX) windows.clear();
-      windows.set(kind, { sinceMs: nowMs, lines: 1, unlogged: 0 });
-      inner[level](
-        last === undefined || last.unlogged === 0 ? fields : { ...fields, unlogged: last.unlogged },
-        message,
-      );
+      windows.set(kind, { sinceMs: nowMs, lines: 1 });
+      const unlogged = (last?.lines ?? 0) - LINES_MAX;
+      inner[level](unlogged > 0 ? { ...fields, unlogged } : fields, message);
     };
   return { ...inner, info: limited('info'), warn: limited('warn'), error: limited('error') };
 }

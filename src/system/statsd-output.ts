@@ -2,6 +2,7 @@ import { createSocket, type Socket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import type { Registry } from 'prom-client';
 import type { Logger, PeerAddress } from '../contracts/ports.ts';
+import { memoized } from '../core/memoized.ts';
 
 const EVERY_MS = 10_000;
 /** Fits into one Ethernet packet with the headers of IPv6 and of most tunnels. */
@@ -134,8 +135,7 @@ export class StatsdLines {
     for (const { metricName = '', labels, value } of values) {
       const { le, ...others } = labels;
       const tags = this.tags(others);
-      const added = series.get(tags) ?? { buckets: [], sum: 0, total: 0 };
-      series.set(tags, added);
+      const added = memoized(series, tags, (): Added => ({ buckets: [], sum: 0, total: 0 }));
       const now = this.added(`${metricName}${tags} ${le}`, value);
       if (le !== undefined)
         added.buckets.push({ le: le === '+Inf' ? Number.POSITIVE_INFINITY : Number(le), count: now });

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import type { ClusterView } from '../admin/api.ts';
+import { messageOf } from '../contracts/errors.ts';
 import type { Durability } from '../contracts/ports.ts';
 import { processName } from '../core/cluster/processes.ts';
 import { freePortRange } from './free-ports.ts';
@@ -61,7 +62,7 @@ export class LocalCluster {
   readonly folder: string;
   readonly n: number;
   readonly durability: Durability;
-  private nodes: readonly string[];
+  ids: readonly string[];
   private readonly latest = new Map<string, ServerProcess>();
   private readonly workspace: Workspace;
   private isRemoved = false;
@@ -72,7 +73,7 @@ export class LocalCluster {
     private ports: readonly Ports[],
   ) {
     const { nodes = NODES, n = Math.min(3, nodes), durability = 'flush', folder = tmpdir() } = options;
-    this.nodes = Array.from({ length: nodes }, (_, i) => `n${i + 1}`);
+    this.ids = Array.from({ length: nodes }, (_, i) => `n${i + 1}`);
     this.n = n;
     this.durability = durability;
     this.processes = options.processes ?? 1;
@@ -117,10 +118,6 @@ export class LocalCluster {
       await cluster.remove();
       throw error;
     }
-  }
-
-  get ids(): readonly string[] {
-    return this.nodes;
   }
 
   httpPort(id: string): number {
@@ -177,7 +174,7 @@ export class LocalCluster {
   async startNewcomer(): Promise<string> {
     const id = `n${this.ids.length + 1}`;
     this.ports = [...this.ports, await freeNodePorts(this.processes)];
-    this.nodes = [...this.ids, id];
+    this.ids = [...this.ids, id];
     this.writeConfig(`${id}.yaml`, [id], { join: [`127.0.0.1:${this.rpcPort('n1')}`] });
     this.launch(id, `${id}.yaml`);
     const isKnown = (members: Members): boolean => members.some((member) => member.id === id);
@@ -247,7 +244,7 @@ export class LocalCluster {
     } catch (error) {
       const ended = [...this.latest].filter(([, node]) => !node.isRunning());
       const words = ended.map(([id, { output }]) => `\n${id} has ended: ${output()}`).join('');
-      throw new Error(`${error instanceof Error ? error.message : error}${words}`, { cause: error });
+      throw new Error(`${messageOf(error)}${words}`, { cause: error });
     } finally {
       await this.remove();
     }

@@ -1,5 +1,5 @@
 import { signal as shared } from './signal.ts';
-import { token } from './token.ts';
+import { token, tokenPrompt } from './token.ts';
 
 export const servedBy = shared<string | undefined>(undefined);
 
@@ -55,7 +55,7 @@ export async function request(
   if (response.status < 400 || expected.includes(response.status)) return response;
   const problem = await problemOf(response);
   signal?.throwIfAborted();
-  if (problem.status === 401) token.refused(problem.message);
+  if (problem.status === 401) tokenPrompt.set(problem.message);
   throw problem;
 }
 

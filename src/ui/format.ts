@@ -40,10 +40,6 @@ export function count(amount: number, one: string, many = `${one}s`): string {
   return `${amount.toLocaleString('en')} ${amount === 1 ? one : many}`;
 }
 
-export function list(words: readonly string[]): string {
-  return words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`;
-}
-
 export function propertyWords({ conflict, ttl }: BucketProperties): string {
   const words = [conflict === 'lww' && 'last write wins', conflict === 'refuse' && 'linearizable', ttl && `ttl ${ttl}`];
   return words.filter((word) => typeof word === 'string').join(', ');

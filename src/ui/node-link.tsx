@@ -15,15 +15,10 @@ const opened = new Set<string>();
  */
 export function NodeLink({ member }: { readonly member: Member }): VNode {
   const href = pageAt(member);
+  const trust = () => opened.add(new URL(href).origin);
   const own = token.value === undefined ? {} : { target: '_blank', rel: 'opener' };
   return (
-    <a
-      href={href}
-      title={`The page that ${member.id} serves`}
-      onClick={() => opened.add(new URL(href).origin)}
-      onAuxClick={() => opened.add(new URL(href).origin)}
-      {...own}
-    >
+    <a href={href} title={`The page that ${member.id} serves`} onClick={trust} onAuxClick={trust} {...own}>
       {member.id}
     </a>
   );

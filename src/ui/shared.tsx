@@ -54,6 +54,19 @@ export function Bar({ share, children }: { readonly share: number; readonly chil
   );
 }
 
+interface FormProps extends Pick<SectionProps, 'class' | 'children'> {
+  readonly onSubmit: () => void;
+}
+
+/** A form that the page handles itself, so that submitting it loads no other page. */
+export function Form({ onSubmit, ...props }: FormProps): VNode {
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    onSubmit();
+  };
+  return <form {...props} onSubmit={submit} />;
+}
+
 export interface SelectProps {
   readonly label: string;
   readonly value: string;
@@ -84,19 +97,17 @@ export interface TextProps {
   readonly label: string;
   readonly value: string;
   readonly placeholder?: string;
-  readonly list?: string;
   readonly onInput: (value: string) => void;
 }
 
 /** An input for names of buckets and keys, without the browser's spell checking and correction. */
-export function Text({ label, value, placeholder = '', list, onInput }: TextProps): VNode {
+export function Text({ label, value, placeholder = '', onInput }: TextProps): VNode {
   return (
     <label>
       {label}
       <input
         value={value}
         placeholder={placeholder}
-        list={list}
         spellcheck={false}
         autocomplete="off"
         autocapitalize="off"

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { request, sentence } from './api.ts';
-import { Outcome, takeFocus } from './shared.tsx';
+import { Form, Outcome, takeFocus } from './shared.tsx';
 import { token } from './token.ts';
 import { useAction } from './use-poll.ts';
 
@@ -21,10 +21,9 @@ export function TokenForm({ reason }: { readonly reason: string }): VNode {
     }
   };
   return (
-    <form
+    <Form
       class="narrow"
-      onSubmit={(event) => {
-        event.preventDefault();
+      onSubmit={() => {
         if (given !== '') run(enter);
       }}
     >
@@ -56,6 +55,6 @@ export function TokenForm({ reason }: { readonly reason: string }): VNode {
         keeps it until it is closed, and sends it to the nodes of this cluster alone. Links on the page of another node
         take it along.
       </p>
-    </form>
+    </Form>
   );
 }

@@ -20,7 +20,4 @@ export const token = {
     forgetUnsaved();
     tokenPrompt.set('You have signed out.');
   },
-  refused(reason: string): void {
-    tokenPrompt.set(reason);
-  },
 };

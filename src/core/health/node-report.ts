@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from '../bytes.ts';
+import { type ByteReader, type ByteWriter, readList } from '../bytes.ts';
 import { type NodeId, nodeId } from '../ids.ts';
 
 /** What a node has measured of itself and its links in the last ten seconds, and which of that stands out. */
@@ -49,10 +49,4 @@ export function readReport(body: ByteReader): NodeReport {
     slowLinks: readList(body, () => ({ peer: nodeId(body.string()), roundTripMs: body.varint() })),
     unheard: readList(body, () => nodeId(body.string())),
   };
-}
-
-function readList<Item>(body: ByteReader, read: () => Item): readonly Item[] {
-  const items: Item[] = [];
-  for (let left = body.varint(); left > 0; left--) items.push(read());
-  return items;
 }

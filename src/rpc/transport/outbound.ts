@@ -96,8 +96,7 @@ export class Outbound {
 
   /** Whether the peer is connected, and knows the key that this node proves first. */
   get isEncrypted(): boolean {
-    const { keys } = this.context;
-    return this.writer !== undefined && this.dialKey !== undefined && this.dialKey === keys[0];
+    return this.writer !== undefined && this.dialKey !== undefined && this.dialKey === this.context.keys[0];
   }
 
   dial(): void {

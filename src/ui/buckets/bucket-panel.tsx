@@ -1,3 +1,4 @@
+import { formatList } from '../../core/lists.ts';
 import './buckets.css';
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
@@ -5,8 +6,8 @@ import type { BucketsView, EffectiveProperties } from '../../admin/api.ts';
 import { formatBytes, parseBytes } from '../../config/units.ts';
 import type { BucketUsage } from '../../coordinator/api.ts';
 import { getJson, request, sendJson } from '../api.ts';
-import { bytes, count, list } from '../format.ts';
-import { Missing, Outcome, Text, takeFocus } from '../shared.tsx';
+import { bytes, count } from '../format.ts';
+import { Form, Missing, Outcome, Text, takeFocus } from '../shared.tsx';
 import { useAction, usePoll } from '../use-poll.ts';
 
 export interface BucketPanelProps {
@@ -73,12 +74,7 @@ function QuotaForm({ bucket, quotaBytes, saved }: QuotaFormProps): VNode {
     saved();
   };
   return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault();
-        run(save);
-      }}
-    >
+    <Form onSubmit={() => run(save)}>
       <p role="status">
         {quotaBytes === undefined ? 'It has no quota.' : `Its quota is ${bytes(quotaBytes)}.`} Above a quota, writes
         that add data are rejected.
@@ -90,7 +86,7 @@ function QuotaForm({ bucket, quotaBytes, saved }: QuotaFormProps): VNode {
         </button>
       </div>
       <Outcome error={error} />
-    </form>
+    </Form>
   );
 }
 
@@ -105,9 +101,8 @@ function DeleteForm({ bucket, usage, begun }: Omit<BucketPanelProps, 'changed'> 
   };
   const keys = usage?.accuracy === 'exact' ? `its ${count(usage.keys, 'key')}` : 'all its keys';
   return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault();
+    <Form
+      onSubmit={() => {
         if (typed === bucket) run(remove);
       }}
     >
@@ -119,7 +114,7 @@ function DeleteForm({ bucket, usage, begun }: Omit<BucketPanelProps, 'changed'> 
         </button>
       </div>
       <Outcome error={error} />
-    </form>
+    </Form>
   );
 }
 
@@ -128,7 +123,7 @@ function Deletion({ bucket, changed }: Omit<BucketPanelProps, 'usage'>): VNode {
   const { data, error } = usePoll<EffectiveProperties>(pathOf(bucket));
   const isDone = data !== undefined && data.deleting !== true;
   useEffect(changed, [isDone]);
-  const waits = data?.waitsFor === undefined ? '' : ` It waits for ${list(data.waitsFor)}.`;
+  const waits = data?.waitsFor === undefined ? '' : ` It waits for ${formatList(data.waitsFor)}.`;
   return (
     <>
       <p role="status">

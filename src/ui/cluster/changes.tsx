@@ -5,7 +5,7 @@ import type { ClusterChange } from '../../client/cluster-admin.ts';
 import { changesNamed } from '../../client/named-changes.ts';
 import { request, sendJson, sentence } from '../api.ts';
 import { bytes, count, percent } from '../format.ts';
-import { Missing, Outcome, Section, Select } from '../shared.tsx';
+import { Form, Missing, Outcome, Section, Select } from '../shared.tsx';
 import { type Action, useAction, usePoll } from '../use-poll.ts';
 
 export interface ChangesProps {
@@ -28,6 +28,10 @@ export function Changes({ cluster, refresh }: ChangesProps): VNode {
     action.run(async () => {
       await work();
       refresh();
+    });
+  const stage = (change: ClusterChange): void =>
+    run(async () => {
+      for (const one of changesNamed(change, cluster.members)) await sendJson('POST', '/v1/cluster/plan', one);
     });
   return (
     <Section title="Changes" note={staged.length === 0 ? 'nothing is staged' : 'staged, not applied yet'}>
@@ -55,15 +59,7 @@ export function Changes({ cluster, refresh }: ChangesProps): VNode {
       <Missing error={plan.error} what="what a change would move" />
       <Outcome error={action.error} />
       {mayChange ? (
-        <StageForm
-          cluster={cluster}
-          isBusy={action.isBusy}
-          stage={(change) =>
-            run(async () => {
-              for (const one of changesNamed(change, cluster.members)) await sendJson('POST', '/v1/cluster/plan', one);
-            })
-          }
-        />
+        <StageForm cluster={cluster} isBusy={action.isBusy} stage={stage} />
       ) : (
         <p class="soft">Changes need a token with the right admin.</p>
       )}
@@ -225,12 +221,17 @@ function StageForm({ cluster, isBusy, stage }: StageFormProps): VNode {
     zone: { kind: 'zone', id, zone },
     replication: { kind: 'replication', n: Number(copies) },
   };
+  const input = (label: string, name: string, value: string, attributes = {}): VNode => (
+    <label>
+      {label}
+      <input {...attributes} value={value} onInput={(event) => give(name)(event.currentTarget.value)} />
+    </label>
+  );
   const isComplete = kind === 'replication' || (kind === 'replace' ? dead : id) !== '';
   return (
-    <form
+    <Form
       class="row"
-      onSubmit={(event) => {
-        event.preventDefault();
+      onSubmit={() => {
         if (kind !== '') stage(changes[kind]);
         setGiven({});
       }}
@@ -248,40 +249,13 @@ function StageForm({ cluster, isBusy, stage }: StageFormProps): VNode {
       {kind !== '' && kind !== 'replace' && kind !== 'replication' && (
         <Select label="Node" value={id} options={[UNCHOSEN, ...nodes]} onChoose={give('id')} />
       )}
-      {kind === 'weight' && (
-        <label>
-          Weight
-          <input
-            type="number"
-            min="0"
-            max="1000"
-            value={weight}
-            onInput={(event) => give('weight')(event.currentTarget.value)}
-          />
-        </label>
-      )}
-      {kind === 'zone' && (
-        <label>
-          Zone
-          <input value={zone} onInput={(event) => give('zone')(event.currentTarget.value)} />
-        </label>
-      )}
-      {kind === 'replication' && (
-        <label>
-          Copies
-          <input
-            type="number"
-            min="1"
-            max="16"
-            value={copies}
-            onInput={(event) => give('copies')(event.currentTarget.value)}
-          />
-        </label>
-      )}
+      {kind === 'weight' && input('Weight', 'weight', weight, { type: 'number', min: 0, max: 1000 })}
+      {kind === 'zone' && input('Zone', 'zone', zone)}
+      {kind === 'replication' && input('Copies', 'copies', copies, { type: 'number', min: 1, max: 16 })}
       <button type="submit" disabled={isBusy || kind === '' || !isComplete}>
         Stage
       </button>
       {kind === 'join' && nodes.length === 0 && <p class="soft">No node waits to be admitted.</p>}
-    </form>
+    </Form>
   );
 }

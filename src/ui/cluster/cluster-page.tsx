@@ -1,8 +1,9 @@
 import type { ComponentChildren, VNode } from 'preact';
 import type { CatchUpView, HintsView, RingView, TransfersView } from '../../admin/api.ts';
 import type { SyncView } from '../../admin/sync-view.ts';
+import { formatList, sum } from '../../core/lists.ts';
 import { Unreachable } from '../api.ts';
-import { bytes, count, list, seconds } from '../format.ts';
+import { bytes, count, seconds } from '../format.ts';
 import { lacksHealth } from '../legacy-nodes.ts';
 import type { Overview } from '../overview.ts';
 import { Bar, Missing, Prose, Section } from '../shared.tsx';
@@ -126,8 +127,8 @@ function differences({ partitions, unheard }: SyncView): ComponentChildren {
     <>
       {persistent.length === 0 && (unheard === 0 ? 'none: all owners agree' : 'none so far')}
       {[...peers].map(([peer, found]) => {
-        const here = found.reduce((sum, { missingHere }) => sum + missingHere, 0);
-        const there = found.reduce((sum, { missingThere }) => sum + missingThere, 0);
+        const here = sum(found.map(({ missingHere }) => missingHere));
+        const there = sum(found.map(({ missingThere }) => missingThere));
         return (
           <div key={peer}>
             {count(found.length, 'partition')} with {peer}: {count(here, 'write')} missing here,{' '}
@@ -145,8 +146,8 @@ function waiting({ partitions, excepted }: CatchUpView): ComponentChildren {
   if (partitions.length === 0 && excepted.length === 0) return 'no: all partitions are served';
   return (
     <>
-      {partitions.length > 0 && `${count(partitions.length, 'partition')}, from ${list([...owners])}`}
-      {excepted.length > 0 && <div class="soft">not waiting for {list(excepted)}</div>}
+      {partitions.length > 0 && `${count(partitions.length, 'partition')}, from ${formatList([...owners])}`}
+      {excepted.length > 0 && <div class="soft">not waiting for {formatList(excepted)}</div>}
     </>
   );
 }
@@ -176,10 +177,9 @@ function Transfers(): VNode {
 }
 
 function Progress({ transfers }: { readonly transfers: readonly Transfer[] }): VNode {
-  const sum = (read: (transfer: Transfer) => number): number => transfers.reduce((all, one) => all + read(one), 0);
-  const all = sum((transfer) => transfer.bytes ?? 0);
-  const done = sum(({ doneBytes }) => doneBytes);
-  const rate = sum(({ bytesPerSecond }) => bytesPerSecond);
+  const all = sum(transfers.map((transfer) => transfer.bytes ?? 0));
+  const done = sum(transfers.map(({ doneBytes }) => doneBytes));
+  const rate = sum(transfers.map(({ bytesPerSecond }) => bytesPerSecond));
   return (
     <Bar share={all === 0 ? 0 : done / all}>
       {count(transfers.length, 'copy', 'copies')}, {bytes(done)} of {bytes(all)}

@@ -146,8 +146,6 @@ interface RowProps {
 }
 
 function Row({ name, nodes, state, report, ring }: RowProps): VNode {
-  const figure = (read: (report: NodeState) => ComponentChildren): ComponentChildren =>
-    report === undefined ? null : read(report);
   const [first] = nodes;
   const members = nodes.filter(({ number }) => number !== null).map(({ id }) => id);
   return (
@@ -159,21 +157,19 @@ function Row({ name, nodes, state, report, ring }: RowProps): VNode {
       </td>
       <td data-label="State">{state}</td>
       <td data-label="Requests" class="figure">
-        {figure(({ requestsPerS }) => `${digits(requestsPerS)}/s`)}
+        {report && `${digits(report.requestsPerS)}/s`}
       </td>
       <td data-label="CPU" class="figure">
-        {figure(({ cpu }) => cpu !== null && `${Math.round(cpu * 100)} %`)}
+        {report && report.cpu !== null && `${Math.round(report.cpu * 100)} %`}
       </td>
       <td data-label="Memory" class="figure">
-        {figure(({ memoryBytes }) => memoryBytes !== null && bytes(memoryBytes))}
+        {report && report.memoryBytes !== null && bytes(report.memoryBytes)}
       </td>
       <td data-label="Objects" class="figure">
-        {figure(({ objects }) => objects.toLocaleString('en'))}
+        {report?.objects.toLocaleString('en')}
       </td>
       <td data-label="Disk" class="broad">
-        {figure((report) => (
-          <Disk {...report} />
-        ))}
+        {report && <Disk {...report} />}
       </td>
       <td data-label="Partitions" class="all">
         {ring !== undefined && members.length > 0 && <PartitionStrip nodes={members} ring={ring} />}

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import type { CrdtType } from '../../core/kinds/version.ts';
 import { Name } from '../name.tsx';
 import { useOneStop } from '../one-stop.ts';
-import { Lines, Outcome, Text } from '../shared.tsx';
+import { Form, Lines, Outcome, Text } from '../shared.tsx';
 import { withLineEnds } from '../text-diff.ts';
 import { useUnsaved } from '../unsaved.ts';
 import { type Action, useAction } from '../use-poll.ts';
@@ -81,12 +81,7 @@ function Members({ draftId, made, action, apply }: PartProps): VNode {
   const stops = useOneStop<HTMLUListElement>();
   const members = (made.add ?? []) as readonly string[];
   return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault();
-        apply({ add: [text] }, () => keep(undefined));
-      }}
-    >
+    <Form onSubmit={() => apply({ add: [text] }, () => keep(undefined))}>
       <ul class="members" ref={stops}>
         {members.slice(0, MEMBERS_SHOWN).map((member) => (
           <li key={member}>
@@ -116,7 +111,7 @@ function Members({ draftId, made, action, apply }: PartProps): VNode {
           Add
         </button>
       </div>
-    </form>
+    </Form>
   );
 }
 
@@ -174,20 +169,14 @@ function Fields({ draftId, made, action, apply }: PartProps): VNode {
           })}
         </tbody>
       </table>
-      <form
-        class="row"
-        onSubmit={(event) => {
-          event.preventDefault();
-          add();
-        }}
-      >
+      <Form class="row" onSubmit={add}>
         <Text label="New field" value={name} onInput={(next) => keep({ name: next, text })} />
         <Lines label="Its value: text or JSON" value={text} onInput={(next) => keep({ name, text: next })} />
         <button type="submit" disabled={action.isBusy || name === '' || noteOn(text)?.prevents === true}>
           Add
         </button>
         <Note text={text} />
-      </form>
+      </Form>
     </>
   );
 }
@@ -222,13 +211,7 @@ function Register({ draftId, made, action, apply }: PartProps): VNode {
     keep(changed === from && !isLate ? undefined : { text: changed, from });
   };
   return (
-    <form
-      class="row"
-      onSubmit={(event) => {
-        event.preventDefault();
-        save();
-      }}
-    >
+    <Form class="row" onSubmit={save}>
       <Lines label="Value of the field" isLabelUnseen value={text} onInput={type} />
       {typed !== undefined && !isLate && (
         <button type="submit" disabled={action.isBusy || noteOn(text)?.prevents === true}>
@@ -250,6 +233,6 @@ function Register({ draftId, made, action, apply }: PartProps): VNode {
           </div>
         </div>
       )}
-    </form>
+    </Form>
   );
 }

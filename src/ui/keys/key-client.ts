@@ -119,9 +119,8 @@ async function operate(bucket: string, item: object, expected: readonly number[]
   const { items } = (await response.json()) as { readonly items: readonly [Result] };
   const [result] = items;
   if (result.status < 400 || expected.includes(result.status)) return result;
-  throw new Problem(result.status, result.error?.code ?? '', result.error?.detail ?? `status ${result.status}`, {
-    ...result,
-  });
+  const { status, error } = result;
+  throw new Problem(status, error?.code ?? '', error?.detail ?? `status ${status}`, { ...result });
 }
 
 function seenIn({ status, siblings, context, etag, ...version }: Result): Seen {

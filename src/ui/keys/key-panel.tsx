@@ -1,7 +1,8 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { KeyPlacement } from '../../admin/api.ts';
-import { count, list, moment, since } from '../format.ts';
+import { formatList } from '../../core/lists.ts';
+import { count, moment, since } from '../format.ts';
 import { Name } from '../name.tsx';
 import { mayWrite, rights } from '../rights.ts';
 import { hrefTo } from '../route.ts';
@@ -67,6 +68,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
   const body = (): ComponentChildren => {
     if (seen === undefined) return <Missing error={error} what="values" />;
     const edit = (draft: Edited): void => keep({ ...(work ?? { seen }), draft });
+    const cancel = work === undefined ? undefined : end;
     const [only] = seen.versions;
     const { versions } = work?.seen ?? seen;
     if (work?.mine !== undefined || versions.length > 1)
@@ -79,7 +81,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
           write={write}
           draft={work?.draft}
           mine={work?.mine}
-          cancel={work === undefined ? undefined : end}
+          cancel={cancel}
         />
       );
     const isLate = work !== undefined && !areSame(work.seen.versions, seen.versions);
@@ -96,13 +98,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
           <p>Nothing is there under this key.</p>
           {isWritable && (
             <Creation address={address} seen={seen} changed={reread}>
-              <ValueForm
-                draft={work?.draft ?? EMPTY}
-                edit={edit}
-                verb="Create it"
-                write={write}
-                cancel={work === undefined ? undefined : end}
-              />
+              <ValueForm draft={work?.draft ?? EMPTY} edit={edit} verb="Create it" write={write} cancel={cancel} />
             </Creation>
           )}
         </>
@@ -206,7 +202,7 @@ function Facts({ address: { bucket, key }, version }: FactsProps): VNode {
   const facts = version === undefined ? [] : factsOf(version);
   return (
     <p class="soft">
-      {[...facts, data && `on ${list(data.owners)}`].filter((fact) => fact).join(' · ')}
+      {[...facts, data && `on ${formatList(data.owners)}`].filter((fact) => fact).join(' · ')}
       {' · '}
       <a href={hrefTo('ring', { bucket, key })}>On the ring</a>
       {' · '}

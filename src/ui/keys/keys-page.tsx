@@ -8,7 +8,7 @@ import { Name } from '../name.tsx';
 import { useOneStop } from '../one-stop.ts';
 import { namedBuckets, rights } from '../rights.ts';
 import { go, hrefTo, route } from '../route.ts';
-import { Missing, Section, Text } from '../shared.tsx';
+import { Form, Missing, Section, Text } from '../shared.tsx';
 import { useSignal } from '../signal.ts';
 import { type Polled, usePoll } from '../use-poll.ts';
 import { KeyPanel } from './key-panel.tsx';
@@ -66,18 +66,12 @@ function BucketList({ found: { data, error }, chosen }: BucketListProps): VNode 
       </ul>
       {data?.complete === false && <p class="soft">There may be more.</p>}
       <Missing error={error} what="which buckets there are" />
-      <form
-        class="row"
-        onSubmit={(event) => {
-          event.preventDefault();
-          go(hrefTo('keys', { bucket: name.trim() }));
-        }}
-      >
+      <Form class="row" onSubmit={() => go(hrefTo('keys', { bucket: name.trim() }))}>
         <Text label="Another bucket" value={name} onInput={setName} />
         <button type="submit" disabled={name.trim() === ''}>
           Open
         </button>
-      </form>
+      </Form>
     </section>
   );
 }
@@ -147,10 +141,9 @@ function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
           )}
         </>
       )}
-      <form
+      <Form
         class="row"
-        onSubmit={(event) => {
-          event.preventDefault();
+        onSubmit={() => {
           go(link(name));
           setName('');
         }}
@@ -159,7 +152,7 @@ function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
         <button type="submit" disabled={name === ''}>
           Open
         </button>
-      </form>
+      </Form>
     </section>
   );
 }

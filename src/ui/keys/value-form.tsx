@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { bytes, moment } from '../format.ts';
-import { Outcome, Text, takeFocus } from '../shared.tsx';
+import { Form, Outcome, Text, takeFocus } from '../shared.tsx';
 import { withLineEnds, withPlainEnds } from '../text-diff.ts';
 import { useAction } from '../use-poll.ts';
 import { type Draft, type Edited, storedFrom } from './draft.ts';
@@ -35,10 +35,9 @@ export function ValueForm({ draft, edit, verb, isReady = true, write, cancel }: 
     run(() => write(storedFrom(asked), name));
   };
   return (
-    <form
+    <Form
       class="editor"
-      onSubmit={(event) => {
-        event.preventDefault();
+      onSubmit={() => {
         if (isWrong) setAsked(true);
         else save(draft);
       }}
@@ -104,7 +103,7 @@ export function ValueForm({ draft, edit, verb, isReady = true, write, cancel }: 
           )}
         </div>
       )}
-    </form>
+    </Form>
   );
 }
 

@@ -99,12 +99,9 @@ export function partsOf(text: string): readonly { readonly name: string; readonl
   return parts;
 }
 
-function fromBase64(text: string): Uint8Array<ArrayBuffer> {
-  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
-}
-
 export function bytesOf({ value, valueBase64 = '' }: Pick<Version, 'value' | 'valueBase64'>): Uint8Array<ArrayBuffer> {
-  return value === undefined ? fromBase64(valueBase64) : new TextEncoder().encode(value);
+  if (value !== undefined) return new TextEncoder().encode(value);
+  return Uint8Array.from(atob(valueBase64), (character) => character.charCodeAt(0));
 }
 
 /** In chunks, because the number of arguments of a call is limited. */

@@ -88,12 +88,7 @@ function Picture({ bytes, contentType }: PictureProps): VNode {
   return <img src={url} alt={`The value, ${contentType}`} />;
 }
 
-export interface DownloadProps {
-  readonly name: string;
-  readonly version: Version;
-}
-
-export function Download({ name, version }: DownloadProps): VNode {
+export function Download({ name, version }: Omit<ValueViewProps, 'others'>): VNode {
   const save = (): void => {
     // Browsers never render this type, so a stored HTML page cannot run scripts with the rights of the UI.
     const url = URL.createObjectURL(new Blob([bytesOf(version)], { type: 'application/octet-stream' }));

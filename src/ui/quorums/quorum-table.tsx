@@ -182,29 +182,13 @@ export interface AimFormProps {
 
 /** A form for a program's requirements, from which the node determines the cheapest r and w. */
 function AimForm({ n, aim, change }: AimFormProps): VNode {
+  const set = (name: keyof Aim) => (value: string) => change({ ...aim, [name]: value });
   const losses = Array.from({ length: n }, (_, i) => [i === 0 ? '' : String(i), String(i)] as const);
   return (
     <div class="row">
-      <Select
-        label="Reads that may miss a write"
-        value={aim.stale}
-        options={SHARES}
-        onChoose={(stale) => change({ ...aim, stale })}
-      />
-      {aim.stale !== '' && (
-        <Select
-          label="if they begin"
-          value={aim.after}
-          options={TIMES}
-          onChoose={(after) => change({ ...aim, after })}
-        />
-      )}
-      <Select
-        label="Owners that may be down"
-        value={aim.survives}
-        options={losses}
-        onChoose={(survives) => change({ ...aim, survives })}
-      />
+      <Select label="Reads that may miss a write" value={aim.stale} options={SHARES} onChoose={set('stale')} />
+      {aim.stale !== '' && <Select label="if they begin" value={aim.after} options={TIMES} onChoose={set('after')} />}
+      <Select label="Owners that may be down" value={aim.survives} options={losses} onChoose={set('survives')} />
     </div>
   );
 }

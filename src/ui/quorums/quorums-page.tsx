@@ -1,15 +1,13 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { ReadExplanation, WriteExplanation } from '../../coordinator/explanation.ts';
 import { Problem, request } from '../api.ts';
 import { writeAgain } from '../keys/key-client.ts';
 import { route } from '../route.ts';
 import { Outcome, Section, Select, Text } from '../shared.tsx';
 import { useAction } from '../use-poll.ts';
 import { QuorumTable } from './quorum-table.tsx';
+import type { Explanation } from './request-trace.ts';
 import { Timeline } from './timeline.tsx';
-
-type Explanation = ReadExplanation | WriteExplanation;
 
 export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNode {
   const { given } = route.value;
@@ -18,6 +16,7 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
   const majority = Math.floor(n / 2) + 1;
   const [chosen, choose] = useState<{ readonly r?: number; readonly w?: number }>({});
   const { r = majority, w = majority } = chosen;
+  const chooseLevel = (name: 'r' | 'w') => (level: string) => choose({ ...chosen, [name]: Number(level) });
   const [isSloppy, setSloppy] = useState(true);
   const [explanation, setExplanation] = useState<Explanation | undefined>(undefined);
   const { isBusy, error, run } = useAction();
@@ -45,18 +44,8 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
         <div class="row">
           <Text label="Bucket" value={bucket} onInput={setBucket} />
           <Text label="Key" value={key} onInput={setKey} />
-          <Select
-            label="r"
-            value={String(r)}
-            options={levels}
-            onChoose={(level) => choose({ ...chosen, r: Number(level) })}
-          />
-          <Select
-            label="w"
-            value={String(w)}
-            options={levels}
-            onChoose={(level) => choose({ ...chosen, w: Number(level) })}
-          />
+          <Select label="r" value={String(r)} options={levels} onChoose={chooseLevel('r')} />
+          <Select label="w" value={String(w)} options={levels} onChoose={chooseLevel('w')} />
           <label class="choice">
             <input type="checkbox" checked={isSloppy} onChange={(event) => setSloppy(event.currentTarget.checked)} />
             Sloppy: others may stand in

@@ -1,4 +1,5 @@
 /** The lanes and the texts of a request's timeline. */
+
 import type {
   AskedCoordinator,
   AskedForSummary,
@@ -7,7 +8,8 @@ import type {
   WriteExplanation,
   WrittenReplica,
 } from '../../coordinator/explanation.ts';
-import { count, list, ms } from '../format.ts';
+import { formatList } from '../../core/lists.ts';
+import { count, ms } from '../format.ts';
 
 interface Span {
   readonly node: string;
@@ -28,7 +30,9 @@ export interface Trace {
   readonly after?: string | undefined;
 }
 
-export const traceOf = (explanation: ReadExplanation | WriteExplanation): Trace =>
+export type Explanation = ReadExplanation | WriteExplanation;
+
+export const traceOf = (explanation: Explanation): Trace =>
   explanation.kind === 'read' ? readTrace(explanation) : writeTrace(explanation);
 
 const ROLES = {
@@ -56,21 +60,12 @@ function readTrace({ replicas, required, quorumMs, merged, writtenBack, repaired
       quorumMs === undefined
         ? `Fewer than the ${count(required, 'replica')} that it needed answered.`
         : `${count(required, 'answer')} ${required === 1 ? 'was' : 'were'} enough, after ${ms(quorumMs)}: ${found}.`,
-    after: repaired.length > 0 ? `Afterwards it repaired ${list(repaired)}, which lacked the result.` : undefined,
+    after: repaired.length > 0 ? `Afterwards it repaired ${formatList(repaired)}, which lacked the result.` : undefined,
   };
 }
 
-function spanOf({
-  node,
-  askedAs,
-  standsInFor,
-  askedMs,
-  answeredMs,
-  siblings,
-  failed,
-  digest,
-  fetchedMs,
-}: AskedReplica): Span {
+function spanOf(replica: AskedReplica): Span {
+  const { node, askedAs, standsInFor, askedMs, answeredMs, siblings, failed, digest, fetchedMs } = replica;
   const held =
     siblings === undefined || siblings.length === 0
       ? 'no value'

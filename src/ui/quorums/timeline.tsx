@@ -1,13 +1,8 @@
 import './quorums.css';
 import type { VNode } from 'preact';
-import type { ReadExplanation, WriteExplanation } from '../../coordinator/explanation.ts';
-import { traceOf } from './request-trace.ts';
+import { type Explanation, traceOf } from './request-trace.ts';
 
-export interface TimelineProps {
-  readonly explanation: ReadExplanation | WriteExplanation;
-}
-
-export function Timeline({ explanation }: TimelineProps): VNode {
+export function Timeline({ explanation }: { readonly explanation: Explanation }): VNode {
   const { spans, decidedMs, decision, after } = traceOf(explanation);
   const endMs = Math.max(0.01, decidedMs ?? 0, ...spans.flatMap(({ fromMs, toMs = fromMs }) => [fromMs, toMs])) * 1.04;
   const at = (time: number): string => `${(100 * time) / endMs}%`;

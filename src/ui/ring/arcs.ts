@@ -1,5 +1,7 @@
 /** The geometry of the ring: which runs of partitions a node owns, and where they lie on a circle. */
+
 import type { RingView } from '../../admin/api.ts';
+import { memoized } from '../../core/memoized.ts';
 
 /** Consecutive partitions. `end` is exclusive. */
 export type Run = [start: number, end: number];
@@ -18,8 +20,7 @@ export const noArcs = (): Arcs => ({ owned: [], first: [], incoming: [] });
 export function arcsByNode(partitions: RingView['partitions']): ReadonlyMap<string, Arcs> {
   const all = new Map<string, Arcs>();
   const add = (node: string, kind: keyof Arcs, partition: number): void => {
-    const arcs = all.get(node) ?? noArcs();
-    all.set(node, arcs);
+    const arcs = memoized(all, node, noArcs);
     const last = arcs[kind].at(-1);
     if (last?.[1] === partition) last[1]++;
     else arcs[kind].push([partition, partition + 1]);

@@ -1,7 +1,8 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { KeyPlacement } from '../../admin/api.ts';
-import { count, list } from '../format.ts';
+import { formatList } from '../../core/lists.ts';
+import { count } from '../format.ts';
 import { type Arcs, pathOf, pointAt } from './arcs.ts';
 
 export interface RingNode {
@@ -32,8 +33,8 @@ const shortened = (name: string, length: number): string =>
 
 /** The hash space as a circle, with a named track for each node. Nodes differ by position, never by colour. */
 export function RingFigure({ nodes, partitions, placement }: RingFigureProps): VNode {
-  const key = placement && `; the key is in partition ${placement.partition}, on ${list(placement.owners)}`;
-  const label = `The partitions of ${list(nodes.map(({ id }) => id))}${key ?? ''}`;
+  const key = placement && `; the key is in partition ${placement.partition}, on ${formatList(placement.owners)}`;
+  const label = `The partitions of ${formatList(nodes.map(({ id }) => id))}${key ?? ''}`;
   // The quarters, as far as the ring has boundaries there.
   const marks = [0, 0.25, 0.5, 0.75].filter((share) => Number.isInteger(share * partitions));
   return (

@@ -1,12 +1,13 @@
+import { formatList } from '../../core/lists.ts';
 import './ring.css';
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { ClusterView, KeyPlacement, RingView } from '../../admin/api.ts';
-import { count, list } from '../format.ts';
+import { count } from '../format.ts';
 import { useOneStop } from '../one-stop.ts';
 import type { Overview } from '../overview.ts';
 import { go, hrefTo, route } from '../route.ts';
-import { Missing, Section, Text } from '../shared.tsx';
+import { Form, Missing, Section, Text } from '../shared.tsx';
 import { useSignal } from '../signal.ts';
 import { RING_EVERY_MS, usePoll } from '../use-poll.ts';
 import { arcsByNode, lengthOf, noArcs } from './arcs.ts';
@@ -67,19 +68,13 @@ function KeyForm(initial: { readonly bucket: string; readonly name: string }): V
   const [bucket, setBucket] = useState(initial.bucket);
   const [key, setKey] = useState(initial.name);
   return (
-    <form
-      class="row"
-      onSubmit={(event) => {
-        event.preventDefault();
-        go(hrefTo('ring', { bucket: bucket.trim(), key }));
-      }}
-    >
+    <Form class="row" onSubmit={() => go(hrefTo('ring', { bucket: bucket.trim(), key }))}>
       <Text label="Bucket" value={bucket} onInput={setBucket} />
       <Text label="Key" value={key} onInput={setKey} />
       <button type="submit" disabled={bucket.trim() === '' || key === ''}>
         Find
       </button>
-    </form>
+    </Form>
   );
 }
 
@@ -106,7 +101,9 @@ function Placement({ placement: { partition, owners, preferenceList }, members }
         })}
       </ol>
       {fallbacks.length > 0 && (
-        <p class="soft">Fallbacks for unreachable owners: {list([...fallbacks.slice(0, FALLBACKS_SHOWN), ...more])}.</p>
+        <p class="soft">
+          Fallbacks for unreachable owners: {formatList([...fallbacks.slice(0, FALLBACKS_SHOWN), ...more])}.
+        </p>
       )}
     </div>
   );
