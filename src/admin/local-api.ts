@@ -42,8 +42,7 @@ import { sharedMachines } from './health/shared-machines.ts';
 import { type NodesView, queryStates, REPORT_STATE, type StateSources, stateHandler } from './node-states.ts';
 import { LocalChanges } from './plans/local-changes.ts';
 import { asStaged } from './plans/plan-view.ts';
-import type { IncomingTransfer } from './plans/transfers.ts';
-import { REPORT_TRANSFERS, reportHandler } from './plans/transfers.ts';
+import { type IncomingTransfer, REPORT_TRANSFERS, reportHandler } from './plans/transfers.ts';
 import { latencyHandler, QuorumPredictions, REPORT_LATENCIES } from './quorum-predictions.ts';
 import type { QuorumAim, QuorumsView } from './quorums-view.ts';
 import { RequestHistory } from './request-history.ts';
@@ -52,8 +51,6 @@ import { type SyncView, syncView } from './sync-view.ts';
 
 /** The API of this node. Queries about the cluster are served from the node's own view. */
 export class LocalApi implements StoreApi {
-  readonly feeds: StoreApi['feeds'];
-  readonly watch: StoreApi['watch'];
   readonly changes: LocalChanges;
   readonly requests: RequestHistory;
   private readonly sources: StateSources;
@@ -68,12 +65,11 @@ export class LocalApi implements StoreApi {
     private readonly membership: Membership,
     private readonly management: Buckets,
     private readonly incoming: () => readonly IncomingTransfer[],
-    { feeds, watch }: Pick<StoreApi, 'feeds' | 'watch'>,
+    readonly feeds: StoreApi['feeds'],
+    readonly watch: StoreApi['watch'],
     private readonly security?: PeerSecurity,
     program?: ProcessPort,
   ) {
-    this.feeds = feeds;
-    this.watch = watch;
     this.requests = new RequestHistory(deps.clock);
     const requestsPerS = (): number => this.requests.perSecond();
     this.sources = { node: deps, membership, requestsPerS, startedMs: deps.clock.monotonicMs(), program };
@@ -290,9 +286,9 @@ export class LocalApi implements StoreApi {
     const { state } = requireView(this.deps);
     if (security === undefined) return undefined;
     if (state.access.isClosed) return { closed: true, waitsFor: [] };
-    const others = state.members.filter(({ id, state }) => {
-      return id !== this.deps.self && state !== 'down' && !security.isEncrypted(id);
-    });
+    const others = state.members.filter(
+      ({ id, state }) => id !== this.deps.self && state !== 'down' && !security.isEncrypted(id),
+    );
     const why = (id: NodeId): string => (members.statusOf(id) === 'down' ? 'is down' : 'does not use the secret');
     return { closed: false, waitsFor: others.map(({ id }) => `${id}, which ${why(id)}`) };
   }

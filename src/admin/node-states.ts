@@ -4,6 +4,7 @@ import type { ProcessPort } from '../contracts/ports.ts';
 import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
+import { sum } from '../core/lists.ts';
 import type { Membership } from '../membership/membership.ts';
 import { type CallFailure, queryMembers } from '../membership/query-members.ts';
 import { unpackAs } from '../membership/raft-group/command-codec.ts';
@@ -90,7 +91,7 @@ function ownState({ node, membership, requestsPerS, startedMs, program }: StateS
     cpu,
     memoryBytes,
     objects,
-    dataBytes: [...store.partitionBytes().values()].reduce((sum, bytes) => sum + bytes, 0),
+    dataBytes: sum([...store.partitionBytes().values()]),
     diskFreeBytes,
     diskBytes,
     hints: hints.count,

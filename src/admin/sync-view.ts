@@ -1,10 +1,7 @@
-import type { Clock } from '../contracts/ports.ts';
 import { dotCount, EMPTY_DOTS, subtract } from '../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../core/ids.ts';
-import type { FailureDetector } from '../membership/failure-detection/failure-detector.ts';
-import type { MembershipView } from '../membership/membership-view.ts';
 import { isConfirmed } from '../repair/anti-entropy/content-checks.ts';
-import type { Replicas } from '../replica/replicas.ts';
+import type { RepairDeps } from '../repair/repair-deps.ts';
 
 /** The divergence between this node and the other owners of its partitions. */
 export interface SyncView {
@@ -25,12 +22,7 @@ export interface PartitionDivergence {
   readonly forMs: number;
 }
 
-export interface SyncViewDeps {
-  readonly self: NodeId;
-  readonly replicas: Replicas;
-  readonly clock: Clock;
-  readonly currentView: () => MembershipView | undefined;
-}
+type SyncViewDeps = RepairDeps<'self' | 'replicas' | 'clock' | 'currentView'>;
 
 /** Normally a node gets all writes of a connected owner within seconds. */
 const BEHIND_MS_MAX = 300_000;
@@ -57,12 +49,12 @@ export function syncView({ self, replicas, clock, currentView }: SyncViewDeps): 
   /** The number of replicas on other owners of which this node has no clock yet. */
   function unheard(): number {
     const view = currentView();
-    const owned = view?.partitionsOf(self) ?? [];
-    const others = owned.flatMap((partition) =>
-      (view?.allOwnersOf(partition) ?? []).map(({ id }) => [id, partition] as const),
-    );
-    return others.filter(([id, partition]) => id !== self && replicas.of(partition).sync.peer(id).theirs === undefined)
-      .length;
+    if (view === undefined) return 0;
+    const unheardOf = (partition: Partition) =>
+      view
+        .allOwnersOf(partition)
+        .filter(({ id }) => id !== self && replicas.of(partition).sync.peer(id).theirs === undefined);
+    return view.partitionsOf(self).flatMap(unheardOf).length;
   }
 }
 
@@ -75,13 +67,8 @@ export function hasCorruptReplicas({ replicas }: Pick<SyncViewDeps, 'replicas'>)
  * conditions are needed: under load two owners always differ by some writes in flight, and a node that has learned that
  * nothing differs does not start a sync itself.
  */
-export function ownersAhead({
-  self,
-  clock,
-  replicas,
-  detector,
-  currentView,
-}: SyncViewDeps & { readonly detector: FailureDetector }): readonly NodeId[] {
+export function ownersAhead(deps: SyncViewDeps & RepairDeps<'detector'>): readonly NodeId[] {
+  const { self, clock, replicas, detector, currentView } = deps;
   const view = currentView();
   const nowMs = clock.monotonicMs();
   const isLongAgo = (atMs: number | undefined): boolean => atMs !== undefined && nowMs - atMs > BEHIND_MS_MAX;

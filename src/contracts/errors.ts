@@ -129,3 +129,13 @@ export function cannotListen(address: string, setting: 'http' | 'rpc', cause: No
 export function firstLine(message: string): string {
   return message.split('\n', 1)[0]?.replace(/:$/, '') ?? message;
 }
+
+/** Undefined if the work fails with a `StoreError`. For work that is optional, or is tried again later. */
+export function tryStore<T>(work: () => T): T | undefined {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof StoreError) return undefined;
+    throw error;
+  }
+}

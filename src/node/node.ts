@@ -2,7 +2,6 @@ import { LocalApi } from '../admin/local-api.ts';
 import type { ClusterConfig } from '../config/cluster-config.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Calls } from '../rpc/calls.ts';
-import { KeyService } from './key-service.ts';
 import { type CoordinatorLayer, createCoordinatorLayer } from './wiring/coordinator-layer.ts';
 import { createFeatures, type Features, replicaObserver } from './wiring/features.ts';
 import { createLifecycle } from './wiring/lifecycle.ts';
@@ -51,25 +50,23 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     onCaughtUp: features.linearizable.onCaughtUp,
   });
   const api = createApi(base, coordinator, repair, features);
-  const { membership } = base;
-  const { replicas, hints, recovery } = replica;
   const { lifecycle, isStopped } = createLifecycle(base, { replica, calls, coordinator, repair, features });
   return {
     ...lifecycle,
     api,
-    membership,
+    membership: base.membership,
     calls,
     antiEntropy: repair.antiEntropy,
     contents: sync.contents,
-    replicas,
+    replicas: replica.replicas,
     readRepairs: coordinator.readRepairs,
     writes: coordinator.eventual.counts,
     hedge: coordinator.deps.hedge,
     hedges: coordinator.deps.hedges,
-    hints,
+    hints: replica.hints,
     promises: features.linearizable.promises,
     handoff: repair.handoff,
-    recovery,
+    recovery: replica.recovery,
     backups: features.backups,
     redis: features.redis,
     /** Partitions that this node is fetching to become their owner. */
@@ -78,15 +75,12 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
 }
 
 function createApi(
-  { config, ports, membership }: NodeBase,
-  { deps, eventual, ownerQueries }: CoordinatorLayer,
+  { ports, membership }: NodeBase,
+  { deps }: CoordinatorLayer,
   { incoming }: RepairLayer,
-  { linearizable, feeds: { feeds, watch }, buckets }: Features,
+  { keys, feeds: { feeds, watch }, buckets }: Features,
 ): LocalApi {
-  const { valueBytes } = config.limits;
-  const keys = new KeyService(eventual, linearizable.deps, { ...deps, ownerQueries, valueBytes });
-  const parts = { feeds, watch };
-  const api = new LocalApi(keys, deps, membership, buckets, incoming, parts, ports.security, ports.program);
+  const api = new LocalApi(keys, deps, membership, buckets, incoming, feeds, watch, ports.security, ports.program);
   api.serve();
   return api;
 }

@@ -3,16 +3,16 @@ import type { OutlineScan, Sequence, StoredObject } from '../contracts/ports.ts'
 import { addDots, type DotSet, EMPTY_DOTS, union } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
-import type { KeyOrder } from '../core/key-order.ts';
 import { ASCENDING } from '../core/key-order.ts';
 import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
 import { NO_WEIGHT, weightOf } from '../core/kinds/weight.ts';
+import { sum } from '../core/lists.ts';
 import { StoredCounts } from './bucket-counts.ts';
 import type { StateWrite } from './devices.ts';
 import type { LogRecord, ObjectRecord } from './log/log-format.ts';
 import { type Footprint, type KeyedEntry, Memtable, type MemtableEntry, mergeSorted, type Region } from './memtable.ts';
 import { spliced, splicesBetween } from './splices.ts';
-import { Outlines } from './state/outlines.ts';
+import { Outlines, storedObjects } from './state/outlines.ts';
 import {
   ALL_CLOCKS,
   ALL_COUNTS,
@@ -28,7 +28,6 @@ import {
   metaKeyText,
   metaStateKey,
   objectBounds,
-  objectKeyText,
   objectStateKey,
   readClock,
   readCount,
@@ -196,7 +195,7 @@ export class Contents {
     const recent = this.active.objectsAfter(partition, after, order);
     const older = this.frozen?.objectsAfter(partition, after, order) ?? [];
     const storedIn = (all: Bounds, region: Region) =>
-      this.stored(partition, boundsAfter(all, after, order), region, order);
+      storedObjects(this.table.range(boundsAfter(all, after, order), `partition ${partition}`, order), region);
     const values = asOutlines
       ? this.outlines.scan(partition, after, order)
       : storedIn(valueBounds(partition), 'values');
@@ -345,16 +344,6 @@ export class Contents {
     if (object === undefined) return 'nowhere';
     return this.areTombstonesApart && isTombstoneRecord(object) ? 'tombstones' : 'values';
   }
-
-  private *stored(
-    partition: Partition,
-    bounds: Bounds,
-    region: Region,
-    order: KeyOrder,
-  ): Generator<KeyedEntry<ObjectKey>, void> {
-    for (const { key, value } of this.table.range(bounds, `partition ${partition}`, order))
-      yield { key: objectKeyText(key), entry: { isRemoved: false, value, region } };
-  }
 }
 
 const insertedBytes = (records: readonly LogRecord[]): number =>
@@ -396,7 +385,7 @@ class ObjectCounts {
   }
 
   get total(): number {
-    return [...this.counts.values()].reduce((total, count) => total + count, 0);
+    return sum([...this.counts.values()]);
   }
 
   get hasTombstones(): boolean {

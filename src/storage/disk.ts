@@ -1,9 +1,11 @@
 /** File operations that Node.js lacks, for files that must survive a power cut and a full disk. */
+
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, rm, stat, statfs, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { memoized } from '../core/memoized.ts';
 
 export interface DiskSpace {
   /** The space available to an ordinary user, minus {@link START_BYTES}. */
@@ -28,9 +30,7 @@ export async function diskSpaceOf(path: string): Promise<DiskSpace> {
  */
 async function blockBytesOf(path: string, bsize: number): Promise<number> {
   const { dev } = await stat(path);
-  const known = blockBytesByDevice.get(dev) ?? statBlockBytes(path, bsize);
-  blockBytesByDevice.set(dev, known);
-  return known;
+  return memoized(blockBytesByDevice, dev, () => statBlockBytes(path, bsize));
 }
 
 const blockBytesByDevice = new Map<number, Promise<number>>();

@@ -353,11 +353,6 @@ function checkKey(key: string): void {
 
 function storageFailure(cause: unknown): StoreError {
   if (cause instanceof StoreError) return cause;
-  const reason = messageOf(cause);
-  return new StoreError(
-    'storage-failed',
-    `The data could not be written: ${reason}`,
-    { outcome: 'unknown' },
-    { cause },
-  );
+  const detail = `The data could not be written: ${messageOf(cause)}`;
+  return new StoreError('storage-failed', detail, { outcome: 'unknown' }, { cause });
 }

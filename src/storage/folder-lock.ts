@@ -76,14 +76,7 @@ function isRunning(pid: number): boolean {
   }
 }
 
-async function contentOf(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    ignoreMissing(error);
-    return undefined;
-  }
-}
+const contentOf = (path: string): Promise<string | undefined> => readFile(path, 'utf8').catch(ignoreMissing);
 
 async function linked(from: string, to: string): Promise<boolean> {
   try {
@@ -95,7 +88,7 @@ async function linked(from: string, to: string): Promise<boolean> {
   }
 }
 
-function ignoreMissing(error: unknown): void {
+function ignoreMissing(error: unknown): undefined {
   // A process that ends while its status is read causes ESRCH.
   if (error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ESRCH')) return;
   throw error;

@@ -19,6 +19,7 @@ import {
   lastCounter,
   union,
 } from '../../src/core/causality/dot-set.ts';
+import { NO_VERSION } from '../../src/core/causality/partial-container.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { timestampAt } from '../../src/core/causality/timestamp.ts';
 import { logIndex, memberNumber } from '../../src/core/ids.ts';
@@ -143,4 +144,11 @@ export function damaged(encodings: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8
 
 export function nextDot(causalClock: DotSet, actor: Actor): Dot {
   return { actor, counter: lastCounter(causalClock, actor) + 1 };
+}
+
+export function omitVersions({ siblings, context }: Container, isOmitted: (dot: Dot) => boolean): Container {
+  return {
+    siblings: siblings.map((sibling) => (isOmitted(sibling.dot) ? { dot: sibling.dot, version: NO_VERSION } : sibling)),
+    context,
+  };
 }

@@ -17,13 +17,7 @@ const SIZES_MS = 10_000;
 /** Membership and ownership changes, as this node offers them to operators. */
 export class LocalChanges implements ClusterChanges {
   /** Cached, because planning takes a second with thousands of partitions, and applying needs the plan again. */
-  private last:
-    | {
-        readonly state: ClusterState;
-        readonly unavailable: readonly MemberNumber[];
-        readonly planned: PlannedCluster | string;
-      }
-    | undefined;
+  private last: { state: ClusterState; unavailable: MemberNumber[]; planned: PlannedCluster | string } | undefined;
   /** The sizes of replicas that nodes reported at `sizesAtMs`, for metrics. */
   private sizeOf: (partition: Partition) => number | undefined = () => undefined;
   private sizesAtMs = Number.NEGATIVE_INFINITY;
@@ -133,9 +127,8 @@ export class LocalChanges implements ClusterChanges {
 
   private reports(state: Pick<ClusterState, 'members'>): Promise<NodeReports> {
     const { deps, incoming } = this;
-    const { self, store, calls } = deps;
     const members = state.members.filter(({ id }) => !isLongSilent(deps, id));
-    return queryReports({ self, store, calls, incoming }, members);
+    return queryReports({ ...deps, incoming }, members);
   }
 
   /** Admitting a member whose leave is only staged means discarding that change. */

@@ -1,15 +1,14 @@
 import { pack } from 'msgpackr';
 import { z } from 'zod';
-import type { Clock, Store } from '../../contracts/ports.ts';
+import type { Store } from '../../contracts/ports.ts';
 import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { ClusterState, Member, PartitionOwners } from '../../core/cluster/cluster-state.ts';
 import { type MemberNumber, type NodeId, nodeId, type Partition, partition as partitionAt } from '../../core/ids.ts';
-import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { queryMembers } from '../../membership/query-members.ts';
 import { unpackAs } from '../../membership/raft-group/command-codec.ts';
 import type { OwnershipSteps } from '../../repair/rebalancing/ownership-steps.ts';
-import type { Replicas } from '../../replica/replicas.ts';
+import type { RepairDeps } from '../../repair/repair-deps.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import type { Transfer } from '../api.ts';
@@ -18,24 +17,16 @@ import type { Transfer } from '../api.ts';
 export const REPORT_TRANSFERS = defineMethod('report', 25);
 
 /** A partition that this node fetches to become its owner. */
-export interface IncomingTransfer {
-  readonly partition: Partition;
+export interface IncomingTransfer extends Pick<Transfer, 'partition' | 'waitsFor'> {
   /** Null while no node is sending. */
   readonly from: NodeId | null;
   readonly receivedBytes: number;
   /** The average since the transfer started. */
   readonly bytesPerSecond: number;
-  /** What the transfer waits for, as human-readable text such as `n1, which is down`. Null while it makes progress. */
-  readonly waitsFor: string | null;
 }
 
-export interface IncomingTransfersDeps {
-  readonly self: NodeId;
-  readonly clock: Clock;
-  readonly store: Pick<Store, 'partitionBytes' | 'hasSpaceFor'>;
-  readonly replicas: Replicas;
-  readonly detector: FailureDetector;
-  readonly currentView: () => MembershipView | undefined;
+interface IncomingTransfersDeps
+  extends RepairDeps<'self' | 'clock' | 'store' | 'replicas' | 'detector' | 'currentView'> {
   readonly steps: Pick<OwnershipSteps, 'waitsFor'>;
 }
 

@@ -1,9 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { containerOf, dot, dots, textsOf } from '../../../test/support/causality.ts';
+import { containerOf, dot, dots, omitVersions, textsOf } from '../../../test/support/causality.ts';
 import { createCommand, History } from '../../../test/support/cluster-states.ts';
 import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import { NO_HIDDEN_WRITES } from '../../core/causality/merged-replies.ts';
-import { omitVersions } from '../../core/causality/partial-container.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { memberNumber, nodeId, objectKey, partition } from '../../core/ids.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';

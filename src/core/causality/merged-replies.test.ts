@@ -1,11 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { anyContainer, containerOf, dot, dots, textsOf } from '../../../test/support/causality.ts';
+import { anyContainer, containerOf, dot, dots, omitVersions, textsOf } from '../../../test/support/causality.ts';
 import { logIndex, memberNumber } from '../ids.ts';
 import { type Container, EMPTY_CONTAINER, fill, merge, mergeRemote, sameSiblings } from './container.ts';
 import { addDots, type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, hasDot, restrictedTo } from './dot-set.ts';
 import { MergedReplies, NO_HIDDEN_WRITES } from './merged-replies.ts';
-import { omitVersions } from './partial-container.ts';
 import { FORMAT, IS_TOMBSTONE } from './version-flags.ts';
 
 /** Named by their place in the list. One of them tells of late writes. */

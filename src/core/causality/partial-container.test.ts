@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { anyClock, anyContainer, containerOf, dot, dots } from '../../../test/support/causality.ts';
+import { anyClock, anyContainer, containerOf, dot, dots, omitVersions } from '../../../test/support/causality.ts';
 import { type Container, EMPTY_CONTAINER, fill, merge, strip } from './container.ts';
 import { type DotSet, EMPTY_DOTS, hasDot, union } from './dot-set.ts';
-import { addVersions, MissingVersions, omittedDot, omitVersions, restoreVersions } from './partial-container.ts';
+import { addVersions, MissingVersions, omittedDot, restoreVersions } from './partial-container.ts';
 
 const withoutSeen = (container: Container, seen: DotSet): Container =>
   omitVersions(container, (one) => hasDot(seen, one));

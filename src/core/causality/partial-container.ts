@@ -9,7 +9,7 @@
  * | a chunk of a full comparison         | versions that the receiver has seen    |
  * | a dots-only reply to a read          | all versions                           |
  *
- * Law, with `t` a container, `p` made of it by {@link omitVersions}, and `m` the receiver's, filled with its clock:
+ * Law, with `t` a container, `p` made of it by omitting versions, and `m` the receiver's, filled with its clock:
  * `m ⊔ restoreVersions(p) = m ⊔ t`, or {@link MissingVersions} names the versions that must be sent. It holds whichever
  * versions are omitted, so a sender may go by an outdated clock of the receiver.
  *
@@ -35,13 +35,6 @@ const hasVersion = ({ version }: Sibling): boolean => version.length > 0;
 /** The dot of a sibling whose version was omitted; undefined if the container is whole. */
 export function omittedDot({ siblings }: Container): Dot | undefined {
   return siblings.find((sibling) => !hasVersion(sibling))?.dot;
-}
-
-export function omitVersions({ siblings, context }: Container, isOmitted: (dot: Dot) => boolean): Container {
-  return {
-    siblings: siblings.map((sibling) => (isOmitted(sibling.dot) ? { dot: sibling.dot, version: NO_VERSION } : sibling)),
-    context,
-  };
 }
 
 export function addVersions(partial: Container, source: Pick<Container, 'siblings'>): Container {

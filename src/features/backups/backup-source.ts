@@ -1,5 +1,5 @@
 import { StoreError } from '../../contracts/errors.ts';
-import { type Clock, type Logger, type MetaChange, type Store, sleep } from '../../contracts/ports.ts';
+import { type MetaChange, sleep } from '../../contracts/ports.ts';
 import { bucketsDeletedSince, type CopyEpochs } from '../../core/cluster/bucket-deletion.ts';
 import {
   bucketOf,
@@ -16,25 +16,18 @@ import { CatchUp } from '../../membership/joining/catch-up.ts';
 import { BACKUP, foundersRecord, identityRecord, storedIdentity } from '../../membership/joining/data-folder.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
+import type { RepairDeps } from '../../repair/repair-deps.ts';
 import { hintKey } from '../../replica/hints/hint-records.ts';
-import type { HintStore } from '../../replica/hints/hint-store.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
-import type { Pacer } from '../../scheduling/pacer.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import type { LogRecord, ObjectRecord } from '../../storage/log/log-format.ts';
 import { encodeMetadata, FrameWriter } from './backup-stream.ts';
 import { PageAudit } from './page-audit.ts';
 
-export interface BackupDeps {
-  readonly store: Store;
-  readonly hints: HintStore;
-  readonly catchUp: CatchUp;
+export interface BackupDeps
+  extends RepairDeps<'store' | 'hints' | 'catchUp' | 'clock' | 'pacer' | 'logger' | 'currentView'> {
   readonly servingState: ServingState;
-  readonly clock: Clock;
-  readonly pacer: Pacer;
-  readonly logger: Logger;
   readonly checksum32: Checksum32;
-  readonly currentView: () => MembershipView | undefined;
   readonly appliedIndex: () => number;
 }
 

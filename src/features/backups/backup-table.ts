@@ -6,7 +6,7 @@ import { actorIncarnation, type Dot } from '../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import type { Partition } from '../../core/ids.ts';
 import { decodeHint, HINTS } from '../../replica/hints/hint-records.ts';
-import type { Checksum32, StateTable, StateWrite } from '../../storage/devices.ts';
+import type { Checksum32, StateEntry, StateTable, StateWrite } from '../../storage/devices.ts';
 import type { LogRecord } from '../../storage/log/log-format.ts';
 import {
   type Bounds,
@@ -21,11 +21,6 @@ import {
   readClock,
 } from '../../storage/state/state-format.ts';
 import type { BackupTotals } from './backup-stream.ts';
-
-export interface BackupEntry {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-}
 
 const BATCH_ENTRIES = 8192;
 const BATCH_BYTES = 8 << 20;
@@ -63,7 +58,7 @@ export class BackupTable {
   }
 
   /** Adds entries, except those that belong to the source folder alone, such as the position in its log. */
-  async takeEntries(entries: readonly BackupEntry[]): Promise<void> {
+  async takeEntries(entries: readonly StateEntry[]): Promise<void> {
     for (const { key, value } of entries) this.takeEntry(key, value);
     if (this.isFull) await this.flush();
   }
@@ -95,7 +90,7 @@ export class BackupTable {
   }
 
   /** All entries in key order, a batch per event-loop tick. Errors: FatalError, if one is damaged. */
-  *entries(): Generator<readonly BackupEntry[], void> {
+  *entries(): Generator<readonly StateEntry[], void> {
     const [start, end] = EVERYTHING;
     for (let from = start; ; ) {
       const found = readable(() => this.step([from, end]));
@@ -106,8 +101,8 @@ export class BackupTable {
     }
   }
 
-  private step(bounds: Bounds): readonly BackupEntry[] {
-    const found: BackupEntry[] = [];
+  private step(bounds: Bounds): readonly StateEntry[] {
+    const found: StateEntry[] = [];
     let bytes = 0;
     for (const { key, value } of this.table.range(bounds, 'a backup')) {
       if (value === undefined) throw damagedBackup('a checksum does not match');
@@ -139,7 +134,7 @@ export class BackupVerifier implements BackupTotals {
    * False for an object of a partition without a clock: the node was dropping that replica, beginning with the clock,
    * because other nodes have all of it. Such leftovers must not be restored. Errors: FatalError.
    */
-  take({ key, value }: BackupEntry): boolean {
+  take({ key, value }: StateEntry): boolean {
     return readable(() => this.verify(key, value));
   }
 

@@ -4,7 +4,7 @@ import type { MetaChange } from '../../contracts/ports.ts';
 import { DecodeError } from '../../core/bytes.ts';
 import { CatchUp } from '../../membership/joining/catch-up.ts';
 import { BACKUP, storedIdentity } from '../../membership/joining/data-folder.ts';
-import type { Checksum32, StateTable } from '../../storage/devices.ts';
+import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
 import {
   type BackupMetadata,
   type BackupTotals,
@@ -14,7 +14,7 @@ import {
   endOf,
   framesIn,
 } from './backup-stream.ts';
-import { type BackupEntry, BackupTable, BackupVerifier, damagedBackup } from './backup-table.ts';
+import { BackupTable, BackupVerifier, damagedBackup } from './backup-table.ts';
 import type { FoundBackup } from './restored-cluster.ts';
 
 /** Awaited after each step, with the objects so far. It may report progress, yield, or abort by throwing. */
@@ -97,7 +97,7 @@ export function requireComplete({ objects }: BackupTotals, { metadata }: FoundBa
 async function readThrough(
   table: BackupTable,
   step: Step,
-  take: (entries: readonly BackupEntry[]) => Promise<void> = () => Promise.resolve(),
+  take: (entries: readonly StateEntry[]) => Promise<void> = () => Promise.resolve(),
 ): Promise<BackupTotals> {
   const check = new BackupVerifier();
   for (const entries of table.entries()) {

@@ -19,9 +19,10 @@ import { withSharedTouches } from '../../core/kinds/shared-touches.ts';
 import { isPageKey, ownerKeyOf } from '../../core/pages/page-keys.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
 import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replica/hints/hint-records.ts';
-import type { Checksum32, StateTable } from '../../storage/devices.ts';
+import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
 import { clockValue, parseStateKey } from '../../storage/state/state-format.ts';
-import { type BackupEntry, BackupTable, BackupVerifier } from './backup-table.ts';
+import type { Hashes } from '../../system/hash.ts';
+import { BackupTable, BackupVerifier } from './backup-table.ts';
 import { requireComplete, type Step } from './backup-transfer.ts';
 import type { FoundBackup, RestoredCluster } from './restored-cluster.ts';
 import { SplitPartitions } from './split-partitions.ts';
@@ -31,10 +32,7 @@ export interface RestoredFolder extends FoundBackup {
   readonly target: StateTable;
 }
 
-export interface RestoreHashes {
-  readonly checksum32: Checksum32;
-  readonly hash64: (text: string) => bigint;
-}
+export type RestoreHashes = Pick<Hashes, 'checksum32' | 'hash64'>;
 
 const KEYS_PER_STEP = 500;
 
@@ -137,7 +135,7 @@ function joined(copies: readonly Copy[]): Container {
     .reduce(merge, EMPTY_CONTAINER);
 }
 
-function* eachEntryOf(table: BackupTable): Generator<BackupEntry, undefined> {
+function* eachEntryOf(table: BackupTable): Generator<StateEntry, undefined> {
   for (const entries of table.entries()) yield* entries;
 }
 
@@ -145,9 +143,9 @@ function* eachEntryOf(table: BackupTable): Generator<BackupEntry, undefined> {
 class MergeInput {
   readonly check = new BackupVerifier();
   /** The next entry of the backup; undefined at its end. */
-  next: BackupEntry | undefined;
+  next: StateEntry | undefined;
   readonly target: BackupTable;
-  private readonly entries: Iterator<BackupEntry, undefined>;
+  private readonly entries: Iterator<StateEntry, undefined>;
   /** The buckets that were deleted after the hints were copied, and after each partition was. */
   private readonly deletedInHints: ReadonlySet<string>;
   private readonly deletedInPartitions: readonly ReadonlySet<string>[];

@@ -4,6 +4,7 @@ import type { Container } from '../../core/causality/container.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { isLinearizable } from '../../core/kinds/encoded-version.ts';
 import { pagedHeadIn } from '../../core/kinds/version.ts';
+import { memoized } from '../../core/memoized.ts';
 import { PAGED_TYPE } from '../../core/pages/head.ts';
 import type { PageReference } from '../../core/pages/page.ts';
 import { isPageKey, ownerKeyOf, pageKeyOf, pageNameIn } from '../../core/pages/page-keys.ts';
@@ -75,8 +76,7 @@ export class PageAudit {
   }
 
   private checkKey(key: ObjectKey): Finding {
-    const complete: CompletePages = this.completePages.get(key) ?? new Map();
-    this.completePages.set(key, complete);
+    const complete = memoized(this.completePages, key, (): CompletePages => new Map());
     const roots = (this.read(key)?.siblings ?? []).flatMap(({ version }) => {
       const head = isLinearizable(version) ? pagedHeadIn(version) : undefined;
       return head === undefined ? [] : referencesOfHead(head);

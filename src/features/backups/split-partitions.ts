@@ -4,8 +4,8 @@ import { type ObjectKey, type Partition, partition as partitionAt } from '../../
 import { withPageKeys } from '../../core/pages/page-keys.ts';
 import { isPartitionCount, PARTITIONS_MAX, partitioner } from '../../core/ring/partitioner.ts';
 import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replica/hints/hint-records.ts';
+import type { StateEntry } from '../../storage/devices.ts';
 import { clockKey, objectStateKey, parseStateKey } from '../../storage/state/state-format.ts';
-import type { BackupEntry } from './backup-table.ts';
 
 /**
  * Splits the partitions of a restored cluster, so that it has more than before. Each key goes to the part that the next
@@ -33,7 +33,7 @@ export class SplitPartitions {
     this.partitionOf = withPageKeys(partitioner(partitions, hash64));
   }
 
-  entriesFor({ key, value }: BackupEntry): readonly BackupEntry[] {
+  entriesFor({ key, value }: StateEntry): readonly StateEntry[] {
     const parsed = parseStateKey(key);
     if (this.splitFactor === 1 || parsed.kind === 'own') return [{ key, value }];
     if (parsed.kind === 'clock')

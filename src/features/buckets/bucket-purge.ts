@@ -1,6 +1,7 @@
 import { waitsFor } from '../../core/cluster/bucket-deletion.ts';
 import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
 import { type Epoch, type ObjectKey, objectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
+import { memoized } from '../../core/memoized.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import type { RepairDeps } from '../../repair/repair-deps.ts';
 import { keyPrefixesOf } from '../../replica/deleted-buckets.ts';
@@ -87,9 +88,7 @@ export class BucketPurge {
   }
 
   private passOf({ since, bucket }: RunningDeletion): Pass {
-    const pass = this.passes.get(since) ?? { work: this.purge(bucket), dueMs: 0 };
-    this.passes.set(since, pass);
-    return pass;
+    return memoized(this.passes, since, () => ({ work: this.purge(bucket), dueMs: 0 }));
   }
 
   private step(deletion: RunningDeletion, pass: Pass): void {

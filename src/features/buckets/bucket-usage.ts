@@ -9,8 +9,7 @@ import { majorityOf } from '../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
 import { type ListingDeps, partitionsOf } from '../listings/listing.ts';
-import type { BucketRow, CountsRequest, PartitionCounts } from './owned-counts.ts';
-import { COUNT_KEYS } from './owned-counts.ts';
+import { type BucketRow, COUNT_KEYS, type CountsRequest, type PartitionCounts } from './owned-counts.ts';
 
 /** The most buckets without properties in one page. */
 export const BUCKETS_MAX = 1000;

@@ -1,6 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
-import { type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
+import { requireView } from '../../coordinator/coordinator-deps.ts';
 import {
   type BucketProperties,
   type ConversionStage,
@@ -10,6 +10,7 @@ import {
 import { decodedObjectKey, keyOf, type NodeId, objectKey } from '../../core/ids.ts';
 import type { Membership } from '../../membership/membership.ts';
 import { checkNotDeleting, mayBeDeleted } from '../../replica/deleted-buckets.ts';
+import type { ListingDeps } from '../listings/listing.ts';
 import { deleteBucket, deletionWaitsFor } from './delete-bucket.ts';
 import { type FirstKeyReply, firstKeys } from './first-keys.ts';
 
@@ -21,9 +22,8 @@ export class Buckets {
   private readonly converting = new Set<string>();
 
   constructor(
-    private readonly deps: CoordinatorDeps,
+    private readonly deps: ListingDeps,
     private readonly membership: Membership,
-    private readonly valueBytes: number,
   ) {}
 
   /** The buckets with properties of their own, ascending. */
@@ -45,7 +45,7 @@ export class Buckets {
     const own = propertiesIn(state.buckets.get(bucket));
     const waitsFor = deletionWaitsFor(state, bucket);
     const deletion = waitsFor && ({ deleting: true, waitsFor } as const);
-    return { r, w, conflict: 'siblings', valueBytes: this.valueBytes, ...own, ...deletion } as const;
+    return { r, w, conflict: 'siblings', valueBytes: this.deps.valueBytes, ...own, ...deletion } as const;
   }
 
   put(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {

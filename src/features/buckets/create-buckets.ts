@@ -9,5 +9,5 @@ import { QuotaPolls } from './quota-polls.ts';
 export function createBuckets(deps: ListingDeps, membership: Membership) {
   deps.ownerQueries.serve(COUNT_KEYS);
   deps.calls.serve(FIRST_KEY, firstKeyHandler(deps));
-  return { buckets: new Buckets(deps, membership, deps.valueBytes), quotaPolls: new QuotaPolls(deps) };
+  return { buckets: new Buckets(deps, membership), quotaPolls: new QuotaPolls(deps) };
 }

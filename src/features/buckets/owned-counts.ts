@@ -1,7 +1,8 @@
 import { sleep } from '../../contracts/ports.ts';
+import type { BucketUsage } from '../../coordinator/api.ts';
 import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { OwnerMethod } from '../../coordinator/queries/owner-queries.ts';
-import { type ByteReader, type ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { type ByteReader, type ByteWriter, DecodeError, readList } from '../../core/bytes.ts';
 import { type DotSet, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import {
   bucketOf,
@@ -13,7 +14,7 @@ import {
 } from '../../core/ids.ts';
 import { isTombstone } from '../../core/kinds/encoded-version.ts';
 import { defineMethod } from '../../rpc/method.ts';
-import { readableClock, readList } from '../listings/owned-keys.ts';
+import { readableClock } from '../listings/owned-keys.ts';
 
 /** Asks an owner for the keys and bytes of buckets in some of its partitions. */
 export const COUNT_KEYS: OwnerMethod<CountsRequest, readonly PartitionCounts[]> = {
@@ -40,11 +41,7 @@ export interface CountsRequest {
   readonly bucket: string;
 }
 
-export interface BucketRow {
-  readonly bucket: string;
-  readonly keys: number;
-  readonly bytes: number;
-}
+export type BucketRow = Pick<BucketUsage, 'bucket' | 'keys' | 'bytes'>;
 
 export interface PartitionCounts {
   readonly partition: Partition;

@@ -7,10 +7,8 @@ import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import { ASCENDING } from '../../core/key-order.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import type { PartitionChanges, PartitionPosition } from '../listings/changed-keys.ts';
-import { LIST_CHANGES } from '../listings/changed-keys.ts';
-import type { Listed, ListedKey, ListRequest, OwnedPage } from '../listings/owned-keys.ts';
-import { fetchPage } from '../listings/owned-keys.ts';
+import { LIST_CHANGES, type PartitionChanges, type PartitionPosition } from '../listings/changed-keys.ts';
+import { fetchPage, type Listed, type ListedKey, type ListRequest, type OwnedPage } from '../listings/owned-keys.ts';
 import { WATCH_CHANGES, WATCH_MS } from './change-signal.ts';
 
 /** An owner that has everything that the reader has seen, and its clock. */

@@ -10,10 +10,12 @@
  *   [the partitions with the counters from 1 up][median of the last ones][u8 predictor][errors]
  * ```
  */
+
 import { type ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { type Actor, readActor, writeActor } from '../../core/causality/dot.ts';
 import type { ActorDots, DotSet } from '../../core/causality/dot-set.ts';
 import { ALL_COUNTERS, isAll, type Runs, readRuns, writeRuns } from '../../core/causality/runs.ts';
+import { memoized } from '../../core/memoized.ts';
 import { medianOf, readRice, writeRice } from './rice-code.ts';
 
 /** What the reader has seen of each partition. Undefined: the partition needs a snapshot. */
@@ -74,9 +76,8 @@ export function runsByActor(clocks: Clocks): readonly (readonly [Actor, readonly
   const byActor = new Map<Actor, (Runs | undefined)[]>();
   for (const [partition, clock] of clocks.entries())
     for (const { actor, runs } of clock ?? []) {
-      const byPartition = byActor.get(actor) ?? clocks.map(() => undefined);
+      const byPartition = memoized(byActor, actor, (): (Runs | undefined)[] => clocks.map(() => undefined));
       byPartition[partition] = runs;
-      byActor.set(actor, byPartition);
     }
   return [...byActor].sort(([a], [b]) => a - b);
 }

@@ -2,6 +2,7 @@ import { StoreError } from '../../contracts/errors.ts';
 import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { OwnerMethod } from '../../coordinator/queries/owner-queries.ts';
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
+import { readList } from '../../core/bytes.ts';
 import {
   type Container,
   EMPTY_CONTAINER,
@@ -39,7 +40,7 @@ import { decodeStored } from '../../replica/partition/damaged-records.ts';
 import { keysOfDots } from '../../replica/partition/dot-log.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import { defineMethod } from '../../rpc/method.ts';
-import { type ListedKey, listedBytes, readableClock, readList, unlessDamaged } from './owned-keys.ts';
+import { type ListedKey, listedBytes, readableClock, unlessDamaged } from './owned-keys.ts';
 
 /**
  * Asks an owner for the causal clocks of some partitions, and for the keys that have changed since the clocks that are

@@ -1,4 +1,4 @@
-import { StoreError } from '../../contracts/errors.ts';
+import { StoreError, tryStore } from '../../contracts/errors.ts';
 import { endsWithin } from '../../contracts/ports.ts';
 import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult } from '../../coordinator/api.ts';
 import { type CoordinatorDeps, localZone, requireView } from '../../coordinator/coordinator-deps.ts';
@@ -9,11 +9,12 @@ import { sameSiblings } from '../../core/causality/container.ts';
 import { type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
 import { touchIn } from '../../core/causality/touch.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
-import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partition, partition } from '../../core/ids.ts';
+import { bucketOf, keyOf, type NodeId, type ObjectKey, type Partition, partition } from '../../core/ids.ts';
 import { type KeyOrder, keyOrder } from '../../core/key-order.ts';
 import { type KeyPage, mergePages } from '../../core/key-page.ts';
 import { ALL_KEYS, type KeyRange, keyRange } from '../../core/key-range.ts';
 import { pagedHeadIn } from '../../core/kinds/version.ts';
+import { groupedBy } from '../../core/lists.ts';
 import { type QuorumLevel, resolveLevel } from '../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
@@ -317,7 +318,7 @@ class KeySearch {
       },
     });
     const upToDate = queries.filter(({ partition, missing, received }) => {
-      const own = missing === 0 ? localClock(this.deps, epoch, partition) : undefined;
+      const own = missing === 0 ? tryStore(() => readableClock(this.deps, epoch, partition)) : undefined;
       return own !== undefined && [...received.values()].every((clock) => isSubset(clock, own));
     });
     return new Map(upToDate.map(({ partition, received }) => [partition, received]));
@@ -331,9 +332,8 @@ class KeySearch {
     clocks: Clocks,
   ): void {
     const byPartition = new Map(tallies.map((tally) => [tally.partition, tally]));
-    const byKey = new Map<ObjectKey, readonly ListedKey[]>();
-    for (const page of reported)
-      for (const entry of page.entries) byKey.set(entry.key, [...(byKey.get(entry.key) ?? []), entry]);
+    const allCopies = reported.flatMap((page) => page.entries);
+    const byKey = groupedBy(allCopies, ({ key }) => key);
     for (const entry of entries) {
       const copies = byKey.get(entry.key);
       if (copies === undefined && entry.container === undefined) continue;
@@ -361,15 +361,6 @@ const NO_CLOCKS: Clocks = new Map();
 /** Owners get this fraction of the remaining time to send their clocks, up to the maximum. */
 const CLOCKS_TIME_DIVISOR = 4;
 const CLOCKS_MS_MAX = 1000;
-
-function localClock(deps: CoordinatorDeps, epoch: Epoch, partition: Partition): DotSet | undefined {
-  try {
-    return readableClock(deps, epoch, partition);
-  } catch (error) {
-    if (error instanceof StoreError) return undefined;
-    throw error;
-  }
-}
 
 const differ = ({ container: one }: ListedKey, { container: other }: ListedKey): boolean =>
   one !== undefined && other !== undefined && !sameSiblings(one, other);

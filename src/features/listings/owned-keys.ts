@@ -2,7 +2,7 @@ import { StoreError } from '../../contracts/errors.ts';
 import { type StoredObject, sleep } from '../../contracts/ports.ts';
 import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { OwnerMethod, OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
-import { type ByteReader, type ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { type ByteReader, type ByteWriter, DecodeError, readList } from '../../core/bytes.ts';
 import { type Container, fill, readContainer, versionBytes, writeContainer } from '../../core/causality/container.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import {
@@ -352,10 +352,4 @@ const readKey = (source: ByteReader): ObjectKey => decodedObjectKey(source.strin
 function writeList<Item>(out: ByteWriter, items: readonly Item[], write: (item: Item) => void): void {
   out.varint(items.length);
   for (const item of items) write(item);
-}
-
-export function readList<Item>(source: ByteReader, read: () => Item): readonly Item[] {
-  const count = source.varint();
-  if (count > source.remaining) throw new DecodeError('more items than bytes');
-  return Array.from({ length: count }, read);
 }

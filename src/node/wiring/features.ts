@@ -9,6 +9,7 @@ import { createListings } from '../../features/listings/create-listings.ts';
 import { createRedisSharing } from '../../redis/create-sharing.ts';
 import { readUpdate } from '../../redis/keys/update.ts';
 import type { ReplicaObserver } from '../../replica/partition/partition-replica.ts';
+import { KeyService } from '../key-service.ts';
 import type { CoordinatorLayer } from './coordinator-layer.ts';
 import type { NodeBase } from './membership-layer.ts';
 import type { ReplicaLayer } from './replica-layer.ts';
@@ -19,7 +20,7 @@ export type Features = ReturnType<typeof createFeatures>;
 export function createFeatures(
   { config, ports, membership, common }: NodeBase,
   { replicas, versions, hints }: ReplicaLayer,
-  { deps, ownerQueries }: CoordinatorLayer,
+  { deps, eventual, ownerQueries }: CoordinatorLayer,
 ) {
   const collections = createCollections(deps, common.pacer);
   const linearizable = createLinearizable({
@@ -45,7 +46,9 @@ export function createFeatures(
     checksum32: ports.checksum32,
     appliedIndex: () => membership.raftMetrics?.applied ?? 0,
   });
-  return { linearizable, pageSweeper, feeds, buckets, purge, quotaPolls, backups, redis: createRedisSharing(deps) };
+  const keys = new KeyService(eventual, linearizable.deps, listing);
+  const redis = createRedisSharing(deps);
+  return { keys, linearizable, pageSweeper, feeds, buckets, purge, quotaPolls, backups, redis };
 }
 
 /** Tells the features what the replicas store. The replicas are built first, so they get the features through a function. */

@@ -8,20 +8,6 @@ import type { NodeBase } from './membership-layer.ts';
 import type { RepairLayer } from './repair-layer.ts';
 import type { ReplicaLayer } from './replica-layer.ts';
 
-export interface Lifecycle {
-  /** Resolves when this node may coordinate writes, or has been stopped. Errors: FatalError. */
-  start(): Promise<void>;
-  /** Starts to drain: rejects new requests and informs other nodes. Requests in flight continue. */
-  drain(): void;
-  /**
-   * Resolves when this node no longer coordinates writes for other nodes and has transferred its leadership, or after
-   * `withinMs`. Call it after {@link Lifecycle.drain}. Replication to this node continues, since it never ends while
-   * there are writes.
-   */
-  settle(withinMs: number): Promise<void>;
-  stop(): Promise<void>;
-}
-
 interface Layers {
   readonly replica: ReplicaLayer;
   readonly calls: Calls;
@@ -45,7 +31,8 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
   const { antiEntropy, handoff, expiry } = layers.repair;
   const { antiEntropy: hasAntiEntropy = true } = ports;
   let isStopped = false;
-  const lifecycle: Lifecycle = {
+  const lifecycle = {
+    /** Resolves when this node may coordinate writes, or has been stopped. Errors: FatalError. */
     async start() {
       if (!config.nodes.some(({ id }) => id === self)) throw new FatalError(`${self} is not in cluster.yaml`, 2);
       await membership.claimStore();
@@ -60,11 +47,16 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       recovery.start(calls);
       await membership.join(calls);
     },
+    /** Starts to drain: rejects new requests and informs other nodes. Requests in flight continue. */
     drain() {
       backups.stop();
       membership.drain(true);
     },
-    settle: (withinMs) => settle(clock, membership, calls, withinMs),
+    /**
+     * Resolves when this node no longer coordinates writes for other nodes and has transferred its leadership, or after
+     * `withinMs`. Call it after `drain`. Replication to this node continues, since it never ends while there are writes.
+     */
+    settle: (withinMs: number) => settle(clock, membership, calls, withinMs),
     async stop() {
       isStopped = true;
       const syncsDone = antiEntropy.stop();

@@ -18,19 +18,11 @@ type Hooks = Required<
 const CONFIRM_MS = 2000;
 
 export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports: NodePorts, hooks: Hooks) {
-  const { clock, random, transport, security, store, logger, onFatal, metadataLog } = ports;
+  const { clock, random, transport, store, logger } = ports;
   const membership = new Membership({
+    ...ports,
     self,
     config,
-    store,
-    transport,
-    security,
-    clock,
-    random,
-    logger,
-    onFatal,
-    metadataLog,
-    hasSharedPort: ports.hasSharedPort,
     protocol: ports.protocol ?? PROTOCOL_VERSION,
     onClusterIdentity: (clusterIdentity, isConfirmed) => transport.setClusterIdentity(clusterIdentity, isConfirmed),
     cpu: () => ports.program?.usage().cpu ?? 0,

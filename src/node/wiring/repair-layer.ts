@@ -2,6 +2,7 @@ import { incomingTransfers } from '../../admin/plans/transfers.ts';
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { type DotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../core/ids.ts';
+import { memoized } from '../../core/memoized.ts';
 import { AntiEntropy } from '../../repair/anti-entropy/anti-entropy.ts';
 import { CausalStability } from '../../repair/anti-entropy/causal-stability.ts';
 import { ContentChecks } from '../../repair/anti-entropy/content-checks.ts';
@@ -50,50 +51,39 @@ export function createRepairLayer(
   calls: Calls,
   hooks: Hooks,
 ) {
-  const { digest, contents, scan, inSync } = sync;
-  const { clock, servingState } = common;
+  const deps = { ...common, replicas, hints, calls };
+  const { servingState } = common;
   const { peerClocks } = membership;
-  const stability = new CausalStability({ ...common, nowMs, hints, replicas });
+  const stability = new CausalStability({ ...deps, nowMs });
   const expiry = new Expiry({
-    pacer: common.pacer,
-    replicas,
-    clock,
-    hints,
+    ...deps,
     lwwUntil: lwwUntilOf,
     hasTouches: (key) => membership.view?.state.buckets.get(bucketOf(key))?.touchedSince !== undefined,
     confirmView: (done) => void common.confirmView().then(done),
-    receiptLimits: new ReceiptLimits({ ...common, nowMs, replicas, objectBytes: config.limits.objectBytes }),
+    receiptLimits: new ReceiptLimits({ ...deps, nowMs, objectBytes: config.limits.objectBytes }),
     nowMs: () => (peerClocks.agrees && servingState.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
     onBlocked: hooks.onBlockedExpiry,
   });
   const steps = new OwnershipSteps({
-    ...common,
-    replicas,
-    hints,
+    ...deps,
     drain: (isDraining) => membership.drain(isDraining),
     drainNoticeMs: config.timeouts.drainNoticeMs,
     propose: (...done) => membership.step(...done),
   });
   const antiEntropy = new AntiEntropy({
-    ...common,
-    replicas,
-    calls,
-    digest,
+    ...deps,
+    ...sync,
     recovery,
-    scan,
     steps,
     stability,
     waitsFor: (view, partition) => membership.waitsFor(view, partition),
     caughtUp: hooks.onCaughtUp,
-    contents,
-    inSync,
   });
-  const handoff = new HintedHandoff({ ...common, calls, hints, ingest });
+  const handoff = new HintedHandoff({ ...deps, ingest });
   const handlerDeps: SyncHandlerDeps = {
-    ...common,
+    ...deps,
     ...sync,
-    replicas,
     admit,
     retirements: () => membership.view?.state.retirements.values() ?? [],
     hasIncarnation: () => servingState.actor !== undefined,
@@ -103,7 +93,7 @@ export function createRepairLayer(
   calls.serve(CHECK_UNCHANGED, unchangedHandler(handlerDeps));
   calls.serve(SEND_MISSING, missingHandler(handlerDeps));
   calls.serve(COMPARE, compareHandler(handlerDeps));
-  const incoming = () => incomingTransfers({ ...common, replicas, steps });
+  const incoming = () => incomingTransfers({ ...deps, steps });
   return { expiry, antiEntropy, handoff, incoming };
 }
 
@@ -111,13 +101,9 @@ export function createRepairLayer(
 function clockDigest(hash64: NodePorts['hash64']): (causalClock: DotSet) => bigint {
   const out = new ByteWriter();
   const digests = new WeakMap<DotSet, bigint>();
-  return (causalClock) => {
-    let digest = digests.get(causalClock);
-    if (digest === undefined) {
+  return (causalClock) =>
+    memoized(digests, causalClock, () => {
       writeDotSet(out.reset(), causalClock);
-      digest = hash64(Buffer.from(out.view()).toString('latin1'));
-      digests.set(causalClock, digest);
-    }
-    return digest;
-  };
+      return hash64(Buffer.from(out.view()).toString('latin1'));
+    });
 }

@@ -10,12 +10,8 @@ export function createCalls(
   hlc: MessageClock,
   hooks: Readonly<Record<'onConnected' | 'onDisconnected', (peer: NodeId) => void>>,
 ): Calls {
-  const { transport, clock, random, logger } = ports;
   const calls = new Calls({
-    transport,
-    clock,
-    random,
-    logger,
+    ...ports,
     hlc,
     views: {
       currentEpoch: () => membership.view?.epoch ?? NO_EPOCH,

@@ -1,3 +1,4 @@
+import { tryStore } from '../../contracts/errors.ts';
 import type { Clock } from '../../contracts/ports.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
@@ -7,7 +8,7 @@ import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
 import type { PacedJob, Pacer } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import type { HintStore } from '../hints/hint-store.ts';
-import { rethrowIfBug, tryStore } from '../partition/damaged-records.ts';
+import { rethrowIfBug } from '../partition/damaged-records.ts';
 import type { DropConditions, Dropped, PartitionReplica } from '../partition/partition-replica.ts';
 import type { DueKey, ExpiryIndex } from './expiry-index.ts';
 import type { ReceiptLimits } from './receipt-limits.ts';

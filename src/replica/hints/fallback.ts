@@ -1,4 +1,4 @@
-import { StoreError } from '../../contracts/errors.ts';
+import { StoreError, tryStore } from '../../contracts/errors.ts';
 import type { MetaChange, Sequence, Store } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER, fill, merge } from '../../core/causality/container.ts';
@@ -8,7 +8,6 @@ import { hintedWrites } from '../../core/causality/hinted-writes.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
 import { statsOf } from '../../core/kinds/sibling-stats.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
-import { tryStore } from '../partition/damaged-records.ts';
 import { type LocalWrite, type Replicas, repeatedWrite } from '../replicas.ts';
 import type { MayContinue, WriteToStore } from '../writes/client-write.ts';
 import type { NewVersions } from '../writes/new-versions.ts';

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { omitVersions } from '../../../test/support/causality.ts';
 import {
   address,
   container,
@@ -12,7 +13,7 @@ import {
 import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { encodeContainer } from '../../core/causality/container.ts';
 import { dotSetOf } from '../../core/causality/dot-set.ts';
-import { omittedDot, omitVersions } from '../../core/causality/partial-container.ts';
+import { omittedDot } from '../../core/causality/partial-container.ts';
 import type { KeyAddress } from './key-address.ts';
 import {
   READ_MODES,

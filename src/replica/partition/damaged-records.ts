@@ -31,16 +31,6 @@ export function rethrowIfBug(error: unknown): asserts error is StoreError | Deco
   if (!(error instanceof StoreError || error instanceof DecodeError)) throw error;
 }
 
-/** Undefined if the work fails with a `StoreError`. For work that is optional, or is tried again later. */
-export function tryStore<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch (error) {
-    if (error instanceof StoreError) return undefined;
-    throw error;
-  }
-}
-
 export function tryRead<T>(read: () => T): T | StoreError {
   try {
     return read();

@@ -1,3 +1,4 @@
+import { tryStore } from '../../contracts/errors.ts';
 import type { MetaChange, Store } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type Actor, type Dot, readActor, writeActor } from '../../core/causality/dot.ts';
@@ -12,7 +13,6 @@ import {
   withoutFloors,
 } from '../../core/causality/dot-set.ts';
 import { decodedObjectKey, type ObjectKey, type Partition } from '../../core/ids.ts';
-import { tryStore } from './damaged-records.ts';
 
 /** The keys of one actor's writes, from the counter `first` on. Dots that were never seen have empty slots. */
 interface ActorKeys {

@@ -3,11 +3,11 @@
  * but its siblings must not be lost. This file can go once data folders of 0.1.0 need not be opened.
  */
 
+import { tryStore } from '../../contracts/errors.ts';
 import type { Store } from '../../contracts/ports.ts';
 import { ByteReader, tryDecode } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER, readContainer } from '../../core/causality/container.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
-import { tryStore } from './damaged-records.ts';
 
 /** Reads the container at the start of a damaged record. Empty if that is unreadable too. */
 export function salvageContainer(store: Pick<Store, 'read'>, partition: Partition, key: ObjectKey): Container {

@@ -1,4 +1,4 @@
-import { StoreError } from '../../contracts/errors.ts';
+import { StoreError, tryStore } from '../../contracts/errors.ts';
 import type { Clock, Sequence } from '../../contracts/ports.ts';
 import {
   type Container,
@@ -34,7 +34,7 @@ import type { ExpiryIndex } from '../expiry/expiry-index.ts';
 import type { LwwProof } from '../expiry/lww-proof.ts';
 import type { CapacityGuard } from '../writes/capacity-guard.ts';
 import { ContentHash, type SiblingHash } from './content-hash.ts';
-import { DamagedKeys, type DamageTotals, decodeStored, tryStore } from './damaged-records.ts';
+import { DamagedKeys, type DamageTotals, decodeStored } from './damaged-records.ts';
 import type { DotLog, DotLogs } from './dot-log.ts';
 import type { OwnDots } from './own-dots.ts';
 import type { ReplicaKeys } from './replica-keys.ts';

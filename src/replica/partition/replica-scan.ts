@@ -1,8 +1,8 @@
+import { tryStore } from '../../contracts/errors.ts';
 import { type Container, EMPTY_CONTAINER, type MergedWrite, merge, strip } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../core/causality/dot-set.ts';
 import type { ObjectKey } from '../../core/ids.ts';
-import { tryStore } from './damaged-records.ts';
 import type { ReplicaKeys } from './replica-keys.ts';
 
 /** Whether all records of a replica have been read since the start, and the replacement of unreadable ones. */

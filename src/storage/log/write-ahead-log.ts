@@ -284,15 +284,11 @@ class Watermark {
   }
 }
 
-interface Deferred {
-  readonly promise: Promise<void>;
-  readonly resolve: () => void;
-  readonly reject: (error: Error) => void;
-}
+type Deferred = ReturnType<typeof deferred>;
 
 const DONE: Promise<void> = Promise.resolve();
 
-function deferred(): Deferred {
+function deferred() {
   let resolve = (): void => {};
   let reject = (_error: Error): void => {};
   const promise = new Promise<void>((yes, no) => {

@@ -1,4 +1,4 @@
-import { StoreError } from '../../contracts/errors.ts';
+import { tryStore } from '../../contracts/errors.ts';
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { type Partition, partition as partitionOf } from '../../core/ids.ts';
 import { type Counts, NO_COUNTS, sameCounts } from '../../core/kinds/weight.ts';
@@ -57,7 +57,7 @@ export class CountTable {
 
   /** Undefined if the row is unreadable. */
   read(partition: Partition, bucket: string): Counts | undefined {
-    return unlessUnreadable(() => {
+    return tryStore(() => {
       const value = this.table.get(bucketRowKey(partition, bucket), 'the counts of a bucket');
       return value === undefined ? NO_COUNTS : decodeRow(value);
     });
@@ -78,7 +78,7 @@ export class CountTable {
   }
 
   private readList(): readonly Partition[] | undefined {
-    const value = unlessUnreadable(() => this.table.get(STALE_COUNTS_KEY, 'the list of stale counts'));
+    const value = tryStore(() => this.table.get(STALE_COUNTS_KEY, 'the list of stale counts'));
     const source = value && new ByteReader(value);
     if (source?.varint() !== GENERATION_OFFSET + this.generation) return undefined;
     const partitions: Partition[] = [];
@@ -90,13 +90,4 @@ export class CountTable {
 function decodeRow(value: Uint8Array): Counts {
   const source = new ByteReader(value);
   return { keys: source.varint(), expiring: source.varint(), bytes: source.varint() };
-}
-
-function unlessUnreadable<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof StoreError) return undefined;
-    throw error;
-  }
 }

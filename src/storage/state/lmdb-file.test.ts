@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { StateWrite } from '../devices.ts';
+import { addedPagesMax } from './lmdb-file.ts';
 import { LmdbStateTable } from './lmdb-state-table.ts';
 
 const entry = fc.record({
@@ -24,7 +25,8 @@ it('a transaction adds no more to the file than there was room for ahead of it',
           value: isRemoved ? undefined : Buffer.alloc(bytes),
         }));
         const before = table.space().bytes;
-        const most = table.addedBytesMax(batch);
+        const pages = table.pages();
+        const most = addedPagesMax(pages, batch) * pages.pageBytes;
         await table.write(batch);
         expect(table.space().bytes - before).toBeLessThanOrEqual(most);
       }),

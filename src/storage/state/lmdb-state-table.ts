@@ -122,12 +122,7 @@ export class LmdbStateTable implements CountedTable {
     return this.database.close();
   }
 
-  addedBytesMax(batch: readonly StateWrite[]): number {
-    const pages = this.pages();
-    return addedPagesMax(pages, batch) * pages.pageBytes;
-  }
-
-  private pages(): PageCounts {
+  pages(): PageCounts {
     return countPages(this.database.getStats());
   }
 

@@ -3,9 +3,8 @@ import type { ObjectKey, Partition } from '../../core/ids.ts';
 import type { KeyOrder } from '../../core/key-order.ts';
 import { outlineOf } from '../../core/kinds/outline.ts';
 import type { StateWrite } from '../devices.ts';
-import type { KeyedEntry } from '../memtable.ts';
+import type { KeyedEntry, Region } from '../memtable.ts';
 import {
-  type Bounds,
   boundsAfter,
   type CheckedTable,
   keyAfter,
@@ -68,11 +67,11 @@ export class Outlines {
       const key = outlineKeyText(outlineKey);
       const stateKey = objectStateKey(partition, key);
       const parts = splitAt(left, stateKey, order);
-      yield* this.objectsIn(parts.before, where, order);
+      yield* storedObjects(this.table.range(parts.before, where, order), 'values');
       if (this.has(stateKey)) yield { key, entry: { isRemoved: false, value, region: 'values', isOutline: true } };
       left = parts.after;
     }
-    yield* this.objectsIn(left, where, order);
+    yield* storedObjects(this.table.range(left, where, order), 'values');
   }
 
   /** The writes that give the key this outline, or none. Call it at most once for each key in a checkpoint. */
@@ -114,11 +113,14 @@ export class Outlines {
   private has(stateKey: Buffer): boolean {
     return this.table.count([stateKey, keyAfter(stateKey)], 'an object') > 0;
   }
-
-  private *objectsIn(bounds: Bounds, where: string, order: KeyOrder): Generator<KeyedEntry<ObjectKey>, void> {
-    for (const { key, value } of this.table.range(bounds, where, order))
-      yield { key: objectKeyText(key), entry: { isRemoved: false, value, region: 'values' } };
-  }
 }
 
 const NO_WRITES: readonly StateWrite[] = [];
+
+/** Gives a range of the table's objects the form of a memtable's entries, so that a scan can merge both. */
+export function* storedObjects(
+  range: ReturnType<CheckedTable['range']>,
+  region: Region,
+): Generator<KeyedEntry<ObjectKey>, void> {
+  for (const { key, value } of range) yield { key: objectKeyText(key), entry: { isRemoved: false, value, region } };
+}

@@ -37,17 +37,13 @@ const STATE_VERSION = 1;
 export type Bounds = readonly [start: Buffer, end: Buffer];
 
 export const EVERYTHING: Bounds = [Buffer.alloc(0), Buffer.of(0xff)];
-export const ALL_CLOCKS: Bounds = [Buffer.of(CLOCKS), Buffer.of(CLOCKS + 1)];
-export const ALL_COUNTS: Bounds = [Buffer.of(COUNTS), Buffer.of(COUNTS + 1)];
-export const ALL_OBJECTS: Bounds = [Buffer.of(OBJECTS), Buffer.of(OBJECTS + 1)];
+export const ALL_CLOCKS: Bounds = startingWith(Buffer.of(CLOCKS));
+export const ALL_COUNTS: Bounds = startingWith(Buffer.of(COUNTS));
 
-export function clockKey(partition: Partition): Buffer {
-  return Buffer.of(CLOCKS, partition >>> 8, partition & 0xff);
-}
+const partitionKey = (kind: number, partition: Partition): Buffer => Buffer.of(kind, partition >>> 8, partition & 0xff);
 
-export function countKey(partition: Partition): Buffer {
-  return Buffer.of(COUNTS, partition >>> 8, partition & 0xff);
-}
+export const clockKey = (partition: Partition): Buffer => partitionKey(CLOCKS, partition);
+export const countKey = (partition: Partition): Buffer => partitionKey(COUNTS, partition);
 
 export type StateKey =
   | { readonly kind: 'clock'; readonly partition: Partition }
@@ -75,10 +71,7 @@ export function metaKeyText(key: Uint8Array): string {
   return bufferOf(key).toString('utf8', 1);
 }
 
-export function metaBounds(prefix: string): Bounds {
-  const start = metaStateKey(prefix);
-  return [start, prefixEnd(start)];
-}
+export const metaBounds = (prefix: string): Bounds => startingWith(metaStateKey(prefix));
 
 export function objectStateKey(partition: Partition, key: ObjectKey): Buffer {
   const bytes = Buffer.allocUnsafe(KEY_AT + Buffer.byteLength(key));
@@ -107,22 +100,16 @@ export function objectKeyText(key: Uint8Array): ObjectKey {
 const KEY_AT = 3;
 const TOMBSTONE = 0xff;
 
-const valuePrefix = (partition: Partition): Buffer => Buffer.of(OBJECTS, partition >>> 8, partition & 0xff);
+const valuePrefix = (partition: Partition): Buffer => partitionKey(OBJECTS, partition);
 const tombstonePrefix = (partition: Partition): Buffer =>
   Buffer.of(OBJECTS, partition >>> 8, partition & 0xff, TOMBSTONE);
 
-export function objectBounds(partition: Partition): Bounds {
-  const all = valuePrefix(partition);
-  return [all, prefixEnd(all)];
-}
+export const objectBounds = (partition: Partition): Bounds => startingWith(valuePrefix(partition));
 
 /** The bounds of the partition's objects, without tombstones that are stored apart. */
 export const valueBounds = (partition: Partition): Bounds => [valuePrefix(partition), tombstonePrefix(partition)];
 
-export function tombstoneBounds(partition: Partition): Bounds {
-  const all = tombstonePrefix(partition);
-  return [all, prefixEnd(all)];
-}
+export const tombstoneBounds = (partition: Partition): Bounds => startingWith(tombstonePrefix(partition));
 
 /** What a scan has left of a partition's values, tombstones or outlines after the key `after`. */
 export function boundsAfter(all: Bounds, after: ObjectKey | undefined, order: KeyOrder): Bounds {
@@ -155,8 +142,7 @@ export function outlineKeyText(key: Uint8Array): ObjectKey {
 }
 
 export function outlineBounds(generation: number, partition: Partition): Bounds {
-  const all = outlinePrefix(generation, partition);
-  return [all, prefixEnd(all)];
+  return startingWith(outlinePrefix(generation, partition));
 }
 
 export function outdatedOutlineBounds(generation: number): Bounds {
@@ -174,8 +160,8 @@ export function bucketRowKey(partition: Partition, bucket: string): Buffer {
 export const bucketRowName = (key: Uint8Array): string => bufferOf(key).toString('latin1', KEY_AT);
 
 export function bucketRowBounds(partition: Partition, after: string | undefined): Bounds {
-  const all = bucketRowKey(partition, '');
-  return [after === undefined ? all : keyAfter(bucketRowKey(partition, after)), prefixEnd(all)];
+  const [start, end] = startingWith(bucketRowKey(partition, ''));
+  return [after === undefined ? start : keyAfter(bucketRowKey(partition, after)), end];
 }
 
 /** The immediate successor in byte order. */
@@ -183,13 +169,13 @@ export function keyAfter(key: Uint8Array): Buffer {
   return Buffer.concat([key, Buffer.of(0)]);
 }
 
-/** The first key after all keys that start with `prefix`, which must not be all 0xff. */
-function prefixEnd(prefix: Uint8Array): Buffer {
+/** The bounds of all keys that start with `prefix`, which must not be all 0xff. */
+function startingWith(prefix: Buffer): Bounds {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length--;
   const end = Buffer.from(prefix.subarray(0, length));
   end[length - 1] = (end[length - 1] ?? 0) + 1;
-  return end;
+  return [prefix, end];
 }
 
 export function clockValue(causalClock: DotSet): Uint8Array {

@@ -1,7 +1,7 @@
 import type { Sequence } from '../../../src/contracts/ports.ts';
 import type { StateEntry, StateSpace, StateTable, StateWrite } from '../../../src/storage/devices.ts';
 import type { DiskSpace } from '../../../src/storage/disk.ts';
-import { ALL_OBJECTS, completedOf, STORE_KEY } from '../../../src/storage/state/state-format.ts';
+import { completedOf, EVERYTHING, parseStateKey, STORE_KEY } from '../../../src/storage/state/state-format.ts';
 import { DiskCapacity } from '../../support/disk-capacity.ts';
 import { type DeviceOperation, MemoryLogDevice, MemoryStateTable, type Settle } from '../../support/memory-devices.ts';
 import { roll } from './chance.ts';
@@ -145,7 +145,7 @@ export class SimulatedDisk {
 
   /** The objects of the state table as they lie there, each under its key of the table. */
   objects(): readonly StateEntry[] {
-    return this.state === undefined ? [] : [...this.state.range(...ALL_OBJECTS)];
+    return [...(this.state?.range(...EVERYTHING) ?? [])].filter(({ key }) => parseStateKey(key).kind === 'object');
   }
 
   /** A byte of the record is another one from now on. Returns the record as it is then. */
