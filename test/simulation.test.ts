@@ -48,11 +48,9 @@ describe('simulated', () => {
       expect(missing()).toEqual([]);
     });
 
-  it('racing writes keep their promises', { timeout: 600_000 }, async () => {
-    for (const seed of dense) {
-      const report = await pool.run({ seed, kind: 'dense', twice: seed % 10 === 0 });
-      expect(report, replayCommand(report)).toMatchObject({ violations: [] });
-    }
+  it.each(dense)('racing writes keep their promises (seed %d)', { timeout: 600_000 }, async (seed) => {
+    const report = await pool.run({ seed, kind: 'dense', twice: seed % 10 === 0 });
+    expect(report, replayCommand(report)).toMatchObject({ violations: [] });
   });
 
   it.each(withBadNode)('one bad node delays no other (seed %d)', { timeout: 600_000 }, async (seed) => {
