@@ -3,7 +3,7 @@
  * machine is lost with its disks, while clients read and write. No machine ever has two copies of a partition, so that
  * clients notice nothing, and nothing is lost. Real processes.
  */
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { BalancedLoad } from '../faults/balanced-load.ts';
 import { change, join, launchNewcomers, leave, replace } from '../support/member-changes.ts';
@@ -43,7 +43,8 @@ async function expectApart(): Promise<void> {
 }
 
 it('keep their copies apart, and one machine may go at any time', { timeout: 400_000 }, async () => {
-  await expectApart();
+  // A founder reports its machine only after it has become ready.
+  await vi.waitFor(expectApart, { timeout: 30_000 });
   // What one owner alone has acknowledged may be lost with its disk.
   const load = new BalancedLoad(cluster, { seed: SEED, ids: FOUNDERS, w: 'quorum' });
   const keys = await keyOfEachPartition('b');
