@@ -193,8 +193,7 @@ function operationIn(put: Put | undefined, type: CrdtType | undefined): Operate 
 
 function readPut(source: ByteReader): Put {
   const contentType = source.string();
-  const count = source.varint();
-  if (count > source.remaining) throw new DecodeError('more metadata than bytes');
+  const count = source.count('metadata');
   const meta = count === 0 ? NO_META : Array.from({ length: count }, () => [source.string(), source.string()] as const);
   return { kind: 'put', value: source.rest(), contentType, meta };
 }

@@ -28,12 +28,7 @@ function stepOf(name: string, key: string, args: readonly string[] = []): KeySte
 }
 
 /** Plans the client's command `sent` as a call of the single-key command `name`. */
-function commitPending(
-  sent: string,
-  name: string,
-  key: string | undefined,
-  args: readonly string[],
-): KeyPlan | undefined {
+function oneStep(sent: string, name: string, key: string | undefined, args: readonly string[]): KeyPlan | undefined {
   const command = COMMANDS_ON_KEYS.get(name);
   if (command === undefined) return undefined;
   if (key === undefined || args.length < command.minArgs || args.length > command.maxArgs) throw new WrongArity(sent);
@@ -41,24 +36,24 @@ function commitPending(
 }
 
 export const withSubcommand: Planner = ([subcommand = '', key, ...args], name) =>
-  commitPending(name, `${name} ${subcommand.toUpperCase()}`, key, args);
+  oneStep(name, `${name} ${subcommand.toUpperCase()}`, key, args);
 
 export const moveInList: Planner = ([from, to, ...sides], name) => {
   if (from !== to) throw crossSlot(`${name} from one list to another`);
-  return commitPending(name, 'LMOVE', to, sides);
+  return oneStep(name, 'LMOVE', to, sides);
 };
 
 /** `COUNT KEY... ARGUMENT...`. The step gets its key as an argument, since the reply contains it. */
 export const multiPop: Planner = ([count, ...words], name) => {
   const keys = countFrom1(count, NO_KEYS);
   if (keys > 1) throw crossSlot(`${name} on ${keys} keys`);
-  return commitPending(name, name, words[0], words);
+  return oneStep(name, name, words[0], words);
 };
 
 /** In transactions and scripts, a blocking command is tried once. */
 export function withoutBlocking({ name, keys, argsFor }: BlockingCall, sent: string): KeyPlan | undefined {
   if (keys.length > 1) throw crossSlot(`${sent} on ${keys.length} keys`);
-  return commitPending(sent, name, keys[0], argsFor(keys[0] ?? ''));
+  return oneStep(sent, name, keys[0], argsFor(keys[0] ?? ''));
 }
 
 function forEach(join: KeyPlan['join'] & object): Planner {
@@ -83,7 +78,7 @@ export const setEach: Planner = (args, name) => {
 
 export const setIfAllMissing: Planner = (args, name) => {
   if (args.length > 2 && args.length % 2 === 0) throw crossSlot(name);
-  return commitPending(name, 'SETNX', args[0], args.slice(1));
+  return oneStep(name, 'SETNX', args[0], args.slice(1));
 };
 
 /**

@@ -61,8 +61,7 @@ export function readUpdate(input: Uint8Array, valueBytesMax: number): Update {
 }
 
 function countIn(source: ByteReader): number {
-  const count = source.varint();
-  if (count > source.remaining) throw new DecodeError('more arguments than bytes');
+  const count = source.count('arguments');
   return count;
 }
 

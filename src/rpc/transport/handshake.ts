@@ -286,8 +286,7 @@ function writeClusterIdentity(out: ByteWriter, { clusterId = '', recoveries }: C
 
 function readClusterIdentity(reader: ByteReader): ClusterIdentity {
   const clusterId = reader.string();
-  const count = reader.varint();
-  if (count > reader.remaining) throw new DecodeError('more recoveries than bytes');
+  const count = reader.count('recoveries');
   const recoveries = count === 0 ? undefined : Array.from({ length: count - 1 }, () => reader.varint());
   return { clusterId: clusterId === '' ? undefined : clusterId, recoveries };
 }
