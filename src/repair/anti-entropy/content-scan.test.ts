@@ -55,7 +55,7 @@ async function freshHash(at: Partition): Promise<number | undefined> {
 }
 
 /** Its time is up after two keys. */
-const commitPending = (scan: ContentScan): Promise<void> => finish(scan.run([p0, p1]), () => disk.clock.advance(1000));
+const oneStep = (scan: ContentScan): Promise<void> => finish(scan.run([p0, p1]), () => disk.clock.advance(1000));
 
 beforeEach(async () => {
   disk = await openTestStore();
@@ -152,10 +152,10 @@ describe('a scan of the contents', () => {
     const replicas = open();
     const scan = scanOf(replicas);
     // "a" and "b" have been passed, "c" has not.
-    await commitPending(scan);
+    await oneStep(scan);
     expect(replicas.of(p0).contentHash()).toBeUndefined();
     for (const name of ['a', 'aa', 'c', 'd']) write(replicas, p0, name, 'written between two rounds');
-    await commitPending(scan);
+    await oneStep(scan);
     expect(replicas.of(p0).contentHash()).toBeUndefined();
     for (const name of ['aa', 'bb', 'z']) write(replicas, p0, name, 'written later');
     await finish(scan.run([p0, p1]));
@@ -166,7 +166,7 @@ describe('a scan of the contents', () => {
   it('is the same when the whole partition was counted between two of its rounds', async () => {
     const replicas = open();
     const scan = scanOf(replicas);
-    await commitPending(scan);
+    await oneStep(scan);
     await finish(scan.rehash(p0));
     const hash = replicas.of(p0).contentHash();
     expect(hash).toBe(await freshHash(p0));
@@ -178,7 +178,7 @@ describe('a scan of the contents', () => {
   it('knows nothing in the end when what it has passed was damaged and is restored from others', async () => {
     const replicas = open();
     const scan = scanOf(replicas);
-    await commitPending(scan);
+    await oneStep(scan);
     const a = objectKey('b', 'a');
     disk.store.apply(p0, a, Uint8Array.of(9, 9, 9), []);
     const dot = { actor: mine, counter: 1 };
@@ -194,7 +194,7 @@ describe('a scan of the contents', () => {
     disk.store.apply(p0, a, Uint8Array.of(9, 9, 9), []);
     const replicas = open();
     const scan = scanOf(replicas);
-    await commitPending(scan);
+    await oneStep(scan);
     const dot = { actor: mine, counter: 1 };
     replicas.of(p0).scan.restore(a, { siblings: [{ dot, version: Buffer.from('value 0') }], context: [] });
     await finish(scan.run([p0, p1]));
@@ -204,7 +204,7 @@ describe('a scan of the contents', () => {
   it('begins again after a round in which the copy was dropped', async () => {
     const replicas = open();
     const scan = scanOf(replicas);
-    await commitPending(scan);
+    await oneStep(scan);
     replicas.beginDrop(p0);
     await finish(scan.run([p0, p1]));
     expect(replicas.of(p0).contentHash()).toBe(await freshHash(p0));
@@ -239,7 +239,7 @@ describe('a scan of the contents', () => {
     const scan = scanOf(replicas);
     await finish(scan.run([p0]));
     disk.clock.advance(600_000);
-    await commitPending(scan);
+    await oneStep(scan);
     write(replicas, p0, 'a', 'changed between two rounds');
     expect(replicas.of(p0).contentHash()).toBe(await freshHash(p0));
     disk.store.apply(p0, objectKey('b', 'c'), undefined, []);
