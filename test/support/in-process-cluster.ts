@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
-import type { Compaction, Logger, PeerAddress, Store } from '../../src/contracts/ports.ts';
+import type { Compaction, Logger, PeerAddress, Random, Store } from '../../src/contracts/ports.ts';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
 import { createNode, type Node } from '../../src/node/node.ts';
 import type { OwnVersions } from '../../src/rpc/transport/handshake.ts';
@@ -122,7 +122,7 @@ export class InProcessCluster {
     if (!this.remembersWrites) store.takeLogged();
     const node = createNode(this.configs.get(id) ?? this.config, self, {
       clock,
-      random: this.random(),
+      random: randomOf(`node ${this.seed++}`),
       transport,
       store,
       logger,
@@ -231,19 +231,19 @@ export class InProcessCluster {
     };
     return { debug: keep('debug'), info: keep('info'), warn: keep('warn'), error: keep('error') };
   }
-
-  private random() {
-    const name = `node ${this.seed++}`;
-    let count = 0;
-    const bytes = (length: number): Uint8Array => {
-      const block = createHash('sha512').update(`${name} ${count++}`).digest();
-      return Uint8Array.from(block.subarray(0, length));
-    };
-    return { bytes, next: () => Buffer.from(bytes(4)).readUInt32LE() / 2 ** 32 };
-  }
 }
 
-function configOf(count: number, n: number, partitions: number, zones: number, ports: number): ClusterConfig {
+/** The same name gives the same numbers. */
+export function randomOf(name: string): Random {
+  let count = 0;
+  const bytes = (length: number): Uint8Array => {
+    const block = createHash('sha512').update(`${name} ${count++}`).digest();
+    return Uint8Array.from(block.subarray(0, length));
+  };
+  return { bytes, next: () => Buffer.from(bytes(4)).readUInt32LE() / 2 ** 32 };
+}
+
+export function configOf(count: number, n: number, partitions: number, zones: number, ports = 0): ClusterConfig {
   const nodes = Array.from({ length: count }, (_, i) => ({
     id: nodeId(`n${i + 1}`),
     zone: `z${i % zones}`,

@@ -19,6 +19,20 @@ export function requestOf(message: Uint8Array): { readonly method: number; reado
   return { method, body: new ByteReader(reader.rest()) };
 }
 
+/** The id that a request shares with its reply. */
+export function callIdOf(message: Uint8Array): number {
+  const reader = new ByteReader(withoutTimestamp(message));
+  reader.u8();
+  reader.u32();
+  return reader.varint();
+}
+
+/** The method of a notice; undefined for everything else. */
+export function noticeMethod(message: Uint8Array): number | undefined {
+  const envelope = withoutTimestamp(message);
+  return envelope[0] === ENVELOPE.notice ? envelope[1] : undefined;
+}
+
 /** Every message begins with its sender's hybrid clock, and some go on with their deadline. */
 function withoutTimestamp(message: Uint8Array): Uint8Array {
   const reader = new ByteReader(message);
@@ -42,16 +56,13 @@ export const isNotice = (message: Uint8Array): boolean => withoutTimestamp(messa
 
 export const noticeBody = (message: Uint8Array): Uint8Array => withoutTimestamp(message).subarray(2);
 
-export const isHeartbeat = (message: Uint8Array): boolean =>
-  isNotice(message) && withoutTimestamp(message)[1] === METHOD.heartbeat;
+export const isHeartbeat = (message: Uint8Array): boolean => noticeMethod(message) === METHOD.heartbeat;
 
 /** Tells that a bucket or key has changed. */
-export const isChanged = (message: Uint8Array): boolean =>
-  isNotice(message) && withoutTimestamp(message)[1] === METHOD.changed;
+export const isChanged = (message: Uint8Array): boolean => noticeMethod(message) === METHOD.changed;
 
 /** A notice of the metadata group. */
-export const isRaft = (message: Uint8Array): boolean =>
-  isNotice(message) && withoutTimestamp(message)[1] === METHOD.raft;
+export const isRaft = (message: Uint8Array): boolean => noticeMethod(message) === METHOD.raft;
 
 /** What a node asks the leader of the metadata group to put into the log. */
 export const isProposal = (message: Uint8Array): boolean => {

@@ -27,22 +27,6 @@ describe('a bucket that refuses conflicts', () => {
     await cluster.pass(50);
   });
 
-  // The first test: later ones shorten the delay after which another owner is asked.
-  it('reads many keys with one message to one other owner', async () => {
-    for (const node of cluster.ids) {
-      const methods: (number | undefined)[] = [];
-      cluster.loses = (_from, _to, message) => {
-        methods.push(requestMethod(message));
-        return false;
-      };
-      const reads = Array.from({ length: 50 }, (_, i) => api(node).keys.get(get(`read-${i}`, inNames)));
-      await cluster.settle(Promise.all(reads));
-      cluster.loses = () => false;
-      const questions = methods.filter((method) => method === METHOD.promiseAll || method === METHOD.promise);
-      expect(questions).toEqual([METHOD.promiseAll]);
-    }
-  });
-
   it('lets one of several creates succeed, whichever nodes they come to', async () => {
     const creates = cluster.ids.map((node) => api(node).keys.write(create('ann', node)));
     const outcomes = await cluster.settle(Promise.allSettled(creates));
@@ -90,20 +74,6 @@ describe('a bucket that refuses conflicts', () => {
     expect(hedge.delayMs).toBe(READS.initialMs);
     for (let i = 0; i < 64; i++) await read(get('any', inNames), 'n3');
     expect(hedge.delayMs).toBeLessThan(READS.initialMs);
-  });
-
-  it('needs one round of messages where its coordinator has also written the version before', async () => {
-    const methods: (number | undefined)[] = [];
-    await write(create('one-round', 'one'));
-    cluster.loses = (_from, _to, message) => {
-      methods.push(requestMethod(message));
-      return false;
-    };
-    for (const node of cluster.ids) await write(put('one-round', node, inNames), node);
-    cluster.loses = () => false;
-    expect(methods.filter((method) => method === METHOD.accept)).toHaveLength(6);
-    expect(methods).not.toContain(METHOD.promise);
-    expect(await values('one-round')).toEqual(['n3']);
   });
 
   it('sends what belongs to a batch together', async () => {

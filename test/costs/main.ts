@@ -1,0 +1,52 @@
+/** `npm run costs`: prints what requests and idle nodes cost in clusters of several sizes. */
+
+import { readFile, writeFile } from 'node:fs/promises';
+import { Command } from 'commander';
+import { withSection } from '../../bench/report/docs.ts';
+import { formatTable, markdownTable, type Table } from '../../bench/report/table.ts';
+import { type Costs, countCosts, type RequestCost } from './count-costs.ts';
+
+const PAGE = 'docs/inside/cluster-size.md';
+
+const command = new Command('costs')
+  .argument('[nodes...]', 'the sizes of the clusters', ['3', '9', '27', '81'])
+  .option('--docs', `also write the tables to ${PAGE}`)
+  .parse();
+const sizes: number[] = command.processedArgs[0].map(Number);
+if (!sizes.every((nodes) => Number.isInteger(nodes) && nodes >= 3 && nodes <= 256))
+  command.error('expected numbers of nodes from 3 to 256');
+
+const clusters: Costs[] = [];
+for (const nodes of sizes) clusters.push(await countCosts(nodes));
+const tables = Object.entries({
+  'One request at a time': requestTable('alone'),
+  'In a burst': requestTable('burst'),
+  'An idle node': idleTable(),
+});
+for (const [title, table] of tables) process.stdout.write(`${title}\n${formatTable(table)}\n`);
+if (command.opts().docs) {
+  const section = tables.map(([title, table]) => `### ${title}\n\n${markdownTable(table)}`).join('\n\n');
+  await writeFile(PAGE, withSection(await readFile(PAGE, 'utf8'), section, PAGE));
+}
+
+function requestTable(load: 'alone' | 'burst'): Table {
+  const text = ({ messages, frames, bytes, flushes }: RequestCost): string =>
+    [messages.toFixed(1), frames.toFixed(2), bytes.toFixed(0), flushes.toFixed(2)].join(' / ');
+  return tableOf('messages / frames / bytes / flushes', ({ requests }) =>
+    [...requests].map(([name, costs]) => [name, text(costs[load])]),
+  );
+}
+
+function idleTable(): Table {
+  return tableOf('frames / bytes in a second', ({ idle }) =>
+    [...idle].map(([method, { frames, bytes }]) => [method, `${frames.toFixed(1)} / ${bytes.toFixed(0)}`]),
+  );
+}
+
+/** Has a column for each cluster. */
+function tableOf(units: string, cellsOf: (costs: Costs) => readonly (readonly [row: string, text: string])[]): Table {
+  const columns = clusters.map((costs) => new Map(cellsOf(costs)));
+  const names = new Set(columns.flatMap((column) => [...column.keys()]));
+  const rows = [...names].map((name) => [name, ...columns.map((column) => column.get(name) ?? '')]);
+  return { rows: [[units, ...sizes.map((nodes) => `${nodes} nodes`)], ...rows] };
+}
