@@ -148,8 +148,8 @@ export class ByteWriter {
 
 /** Reads what {@link ByteWriter} wrote. Byte strings are views into the source; copy those that outlive it. */
 export class ByteReader {
-  private readonly source: Buffer;
-  private position = 0;
+  readonly source: Buffer;
+  position = 0;
 
   constructor(source: Uint8Array) {
     this.source = bufferOf(source);

@@ -3,6 +3,7 @@ import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
 import { epoch, logIndex, memberNumber, type NodeId, nodeId } from '../../src/core/ids.ts';
 import { DELETE } from '../../src/core/key-change.ts';
+import { GENERATED_PREFIX } from '../../src/core/kinds/receipt.ts';
 import { withoutExpired } from '../../src/core/kinds/reduction.ts';
 import { headWithReceipts } from '../../src/core/kinds/version.ts';
 import {
@@ -18,11 +19,7 @@ import {
 import { type Ballot, ballotOf, NO_BALLOT } from '../../src/features/linearizable/paxos/ballot.ts';
 import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
 import { KeyHistory } from '../../src/features/linearizable/paxos/key-history.ts';
-import {
-  GENERATED_PREFIX,
-  type PlainWrite,
-  REQUEST_MS_MAX,
-} from '../../src/features/linearizable/paxos/linearizable-write.ts';
+import { type PlainWrite, REQUEST_MS_MAX } from '../../src/features/linearizable/paxos/linearizable-write.ts';
 import { type ProposedRequest, Proposer, type Step } from '../../src/features/linearizable/paxos/proposer.ts';
 import { RoundMachine } from '../../src/features/linearizable/proposer/round-machine.ts';
 import { knowing, swapFor, versionBy } from '../support/paxos.ts';

@@ -9,7 +9,7 @@ import { NO_FACTS } from '../../core/kinds/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/kinds/context-token.ts';
 import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
 import { LWW_FOREVER } from '../../core/kinds/kind.ts';
-import type { Receipt } from '../../core/kinds/receipt.ts';
+import { EncodedReceipt } from '../../core/kinds/receipt.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { PROOF_DELAY_MS } from '../../replica/expiry/lww-proof.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
@@ -166,9 +166,9 @@ function receiptsAfter(
   { versions, hlc }: EventualDeps,
   write: WriteToStore,
   { dot }: AppliedWrite,
-): readonly Receipt[] {
+): readonly EncodedReceipt[] {
   const { idempotencyKey, change, receipts = NO_FACTS.receipts, timestamp = hlc.last } = write;
   if (idempotencyKey === undefined || change.kind === 'operate') return receipts;
-  const others = receipts.filter((one) => one.idempotencyKey !== idempotencyKey);
-  return [{ idempotencyKey, tag: versions.digest(write), dot, timestamp }, ...others];
+  const others = receipts.filter((one) => !one.hasName(idempotencyKey));
+  return [EncodedReceipt.of({ idempotencyKey, tag: versions.digest(write), dot, timestamp }), ...others];
 }

@@ -17,6 +17,7 @@ import { timestampAt } from '../../core/causality/timestamp.ts';
 import { DELETE } from '../../core/key-change.ts';
 import type { Operation, Step } from '../../core/kinds/crdt/operation.ts';
 import type { SumState } from '../../core/kinds/crdt/sum-states.ts';
+import { EncodedReceipt } from '../../core/kinds/receipt.ts';
 import { CRDT_TYPES } from '../../core/kinds/version.ts';
 import type { ForwardedWrite } from '../../replica/writes/client-write.ts';
 import { readForwardedWrite, writeForwardedWrite } from './store-message.ts';
@@ -54,9 +55,12 @@ const forwarded: fc.Arbitrary<ForwardedWrite> = fc
     facts: fc.option(
       fc
         .record({
-          receipts: fc.array(fc.record({ idempotencyKey: text, tag: fc.nat(), dot, timestamp: anyTimestamp }), {
-            maxLength: 2,
-          }),
+          receipts: fc.array(
+            fc.record({ idempotencyKey: text, tag: fc.nat(), dot, timestamp: anyTimestamp }).map(EncodedReceipt.of),
+            {
+              maxLength: 2,
+            },
+          ),
           sums: fc.array(sumState, { maxLength: 3 }),
         })
         .filter(({ receipts, sums }) => receipts.length + sums.length > 0),

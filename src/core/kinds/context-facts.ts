@@ -1,10 +1,11 @@
 import { type ByteReader, type ByteWriter, DecodeError } from '../bytes.ts';
 import { NO_STATES, readSumStates, type SumState, writeSumStates } from './crdt/sum-states.ts';
-import { type Receipt, readReceipts, writeReceipts } from './receipt.ts';
+import { readLegacyReceipts } from './legacy-receipts.ts';
+import { copyReceipts, type EncodedReceipt, writeReceipts } from './receipt.ts';
 
 /** What a client's context carries beside dots, since the coordinator of its next write may not know it yet. */
 export interface ContextFacts {
-  readonly receipts: readonly Receipt[];
+  readonly receipts: readonly EncodedReceipt[];
   readonly sums: readonly SumState[];
 }
 
@@ -23,10 +24,11 @@ export function writeFacts(out: ByteWriter, { receipts, sums }: ContextFacts): v
 /** Errors: DecodeError. */
 export function readFacts(source: ByteReader): ContextFacts {
   // Legacy: older contexts may have receipts alone, without timestamps. This can go once they need not be accepted.
-  if (source.peekVarint() > 0) return { receipts: readReceipts(source, false), sums: NO_STATES };
+  if (source.peekVarint() > 0) return { receipts: readLegacyReceipts(source), sums: NO_STATES };
   source.varint();
   const sums = readSumStates(source);
   const kind = source.u8();
   if (kind > TIMESTAMPED_RECEIPTS) throw new DecodeError('receipts of an unknown form');
-  return { receipts: kind === NO_RECEIPTS ? [] : readReceipts(source, kind === TIMESTAMPED_RECEIPTS), sums };
+  if (kind === NO_RECEIPTS) return { receipts: [], sums };
+  return { receipts: kind === TIMESTAMPED_RECEIPTS ? copyReceipts(source) : readLegacyReceipts(source), sums };
 }

@@ -14,6 +14,7 @@ import {
   type TokenMac,
   visibleReceipts,
 } from './context-token.ts';
+import { EncodedReceipt } from './receipt.ts';
 
 /** Four lanes of FNV-1a over secret and body: no cryptography, but any two inputs of these tests differ in it. */
 function macOf(secret: string): TokenMac {
@@ -67,12 +68,13 @@ describe('context token', () => {
   });
 
   it('has the receipt of an old sibling beside a long chain of later writes', () => {
-    const receipt = (at: string, ms: number) => ({
-      idempotencyKey: at,
-      tag: 7,
-      dot: dot(at),
-      timestamp: timestampAt(ms),
-    });
+    const receipt = (at: string, ms: number) =>
+      EncodedReceipt.of({
+        idempotencyKey: at,
+        tag: 7,
+        dot: dot(at),
+        timestamp: timestampAt(ms),
+      });
     const chain = Array.from({ length: 9 }, (_, i) => receipt(`2.2.${9 - i}`, 20 - i));
     const siblings = [
       { dot: dot('1.1.1'), version: versionOf('old', { receipts: [receipt('1.1.1', 1)] }) },
@@ -85,12 +87,14 @@ describe('context token', () => {
   });
 
   it('has the receipts of what was read, unless the context needs their room', () => {
-    const receipts = ['a', 'b', 'c'].map((name) => ({
-      idempotencyKey: name.repeat(64),
-      tag: 7,
-      dot: dot('1.1.1'),
-      timestamp: timestampAt(1),
-    }));
+    const receipts = ['a', 'b', 'c'].map((name) =>
+      EncodedReceipt.of({
+        idempotencyKey: name.repeat(64),
+        tag: 7,
+        dot: dot('1.1.1'),
+        timestamp: timestampAt(1),
+      }),
+    );
     const sibling = { dot: dot('1.1.1'), version: versionOf('v', { receipts }) };
     const opened = (context: DotSet) =>
       openContext(

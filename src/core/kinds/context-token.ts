@@ -22,7 +22,7 @@ import { type ContextFacts, NO_FACTS, readFacts, writeFacts } from './context-fa
 import { coverable, type MaybeVersion } from './crdt/entries.ts';
 import type { SumState } from './crdt/sum-states.ts';
 import { isCrdtEntry, isPlain } from './encoded-version.ts';
-import type { Receipt } from './receipt.ts';
+import type { EncodedReceipt } from './receipt.ts';
 import { hasReceipt, receiptsOf } from './receipts.ts';
 import { headWithReceipts, ownReceipt } from './version.ts';
 
@@ -73,16 +73,19 @@ export function sealContext(
  * The latest receipts, and that of each sibling. If a sibling was stored twice, the copy that was read may be deleted
  * before the next write. Only the receipt then shows that this write replaces the other copy.
  */
-function receiptsToCarry(receipts: readonly Receipt[], siblings: readonly MaybeVersion[]): readonly Receipt[] {
-  const isOfSibling = ({ dot }: Receipt): boolean =>
-    siblings.length > 1 && siblings.some((one) => sameDot(one.dot, dot));
+function receiptsToCarry(
+  receipts: readonly EncodedReceipt[],
+  siblings: readonly MaybeVersion[],
+): readonly EncodedReceipt[] {
+  if (siblings.length < 2) return receipts.slice(0, TOKEN_LATEST_RECEIPTS);
+  const isOfSibling = ({ dot }: EncodedReceipt): boolean => siblings.some((one) => sameDot(one.dot, dot));
   return receipts.filter((receipt, place) => place < TOKEN_LATEST_RECEIPTS || isOfSibling(receipt));
 }
 
 /** The receipts of what was read, the latest first. A sibling's own is among them however old it is. */
-export function visibleReceipts(siblings: readonly MaybeVersion[]): readonly Receipt[] {
-  const values = siblings.flatMap(({ dot, version }) =>
-    version === undefined || isPlain(version) || isCrdtEntry(version) ? [] : { dot, version },
+export function visibleReceipts(siblings: readonly MaybeVersion[]): readonly EncodedReceipt[] {
+  const values = siblings.filter(
+    (one): one is Sibling => one.version !== undefined && !isPlain(one.version) && !isCrdtEntry(one.version),
   );
   if (values.length === 0) return NO_FACTS.receipts;
   const latest = receiptsOf(values);

@@ -3,6 +3,8 @@ import {
   EXPIRES,
   FORMAT_1,
   HAS_READ_MAJORITY,
+  HAS_RECEIPTS,
+  HAS_TIMESTAMPS,
   hasAnyFlag,
   IS_CRDT_ENTRY,
   IS_LINEARIZABLE,
@@ -10,7 +12,7 @@ import {
 } from '../causality/version-flags.ts';
 
 /** In a linearizable version, the write's timestamp comes next. Then follows the expiry time, if any. */
-export const TIMESTAMP_AT = 2;
+const TIMESTAMP_AT = 2;
 /** Varint continuation bit. */
 export const CONTINUED = 0x80;
 
@@ -76,6 +78,16 @@ export const ballotTimestampOf = (version: Uint8Array): Timestamp => varintAt(ve
 /** When the coordinator accepted the client's write. {@link NO_TIMESTAMP} unless the version is linearizable. */
 export const writtenTimestampOf = (version: Uint8Array): Timestamp =>
   isLinearizable(version) ? (varintAt(version, afterVarint(version, TIMESTAMP_AT)) as Timestamp) : NO_TIMESTAMP;
+
+/** Of a linearizable version, and 0 for any other. For a malformed one, at most its length. */
+export function receiptCountIn(version: Uint8Array): number {
+  if (!isLinearizable(version) || !hasAnyFlag(version, HAS_RECEIPTS)) return 0;
+  let at = afterVarint(version, afterVarint(version, TIMESTAMP_AT));
+  if (mayExpire(version)) at = afterVarint(version, at);
+  // Skips the size of the round, which legacy versions lack.
+  if (hasAnyFlag(version, HAS_TIMESTAMPS)) at = afterVarint(version, at);
+  return Math.min(varintAt(version, at), version.length);
+}
 
 export function varintAt(version: Uint8Array, first: number): number {
   let number = 0;

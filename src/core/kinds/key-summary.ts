@@ -21,10 +21,11 @@ export interface KeySummary extends ContextFacts {
 }
 
 export function mergeSummaries(a: KeySummary, b: KeySummary): KeySummary {
+  const addsNoReceipts = b.receipts.every((receipt, place) => a.receipts[place]?.equals(receipt));
   return {
     context: union(a.context, b.context),
     timestamp: Math.max(a.timestamp, b.timestamp) as Timestamp,
-    receipts: b.receipts.length === 0 ? a.receipts : latestReceipts([a.receipts, b.receipts]),
+    receipts: addsNoReceipts ? a.receipts : latestReceipts([a.receipts, b.receipts]),
     sums: b.sums.length === 0 ? a.sums : new LatestStates([...a.sums, ...b.sums]).all,
     hasWrite: a.hasWrite || b.hasWrite,
     isPartial: a.isPartial && b.isPartial,

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { dot } from '../../../test/support/causality.ts';
 import { asBefore050 } from '../../../test/support/legacy-receipts.ts';
 import { timestampAt } from '../causality/timestamp.ts';
+import { EncodedReceipt } from './receipt.ts';
 import { decodeVersion, encodeVersion } from './version.ts';
 
 /** Written by release 0.4.0: the second write to a key, and then three in one round. */
@@ -12,7 +13,12 @@ const ROUND =
 
 const bytes = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, 'hex'));
 const receipt = (idempotencyKey: string, at: string, timestamp: number) => {
-  return { idempotencyKey, tag: 1, dot: dot(at), timestamp: timestamp as ReturnType<typeof timestampAt> };
+  return EncodedReceipt.of({
+    idempotencyKey,
+    tag: 1,
+    dot: dot(at),
+    timestamp: timestamp as ReturnType<typeof timestampAt>,
+  });
 };
 const [a, b] = [receipt('a', '1.1.121', timestampAt(5)), receipt('b', '1.1.1', timestampAt(7000))];
 const [c, d, e] = ['c', 'd', 'e'].map((name, i) => receipt(name, `1.1.${20 + i}`, timestampAt(8000) + i));

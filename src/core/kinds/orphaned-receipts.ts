@@ -11,7 +11,7 @@
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { isCrdtEntry, isLinearizable, isPlain } from './encoded-version.ts';
-import type { Receipt } from './receipt.ts';
+import type { EncodedReceipt } from './receipt.ts';
 import { hasReceipt, isInherited, receiptsLifeMs, receiptsStillDue } from './receipts.ts';
 import { encodeVersion, NO_CONTENT, withHead } from './version.ts';
 
@@ -26,7 +26,7 @@ const NONE: readonly Uint8Array[] = [];
 export function tombstonesOfOrphans(gone: Siblings, kept: Siblings, nowMs: number): readonly Uint8Array[] {
   if (gone.every(({ version }) => isPlain(version)) || !gone.every(isValue) || !kept.every(isValue)) return NONE;
   const [replaced, heirs] = [gone.map(withHead), kept.map(withHead)];
-  const isOrphan = (receipt: Receipt): boolean => !isInherited(receipt, heirs) && endMsOf(receipt) > nowMs;
+  const isOrphan = (receipt: EncodedReceipt): boolean => !isInherited(receipt, heirs) && endMsOf(receipt) > nowMs;
   if (!replaced.some(({ receipts }) => receipts.some(isOrphan))) return NONE;
   const due = { receipts: receiptsStillDue([...replaced, ...heirs]) };
   return replaced.flatMap(({ timestamp, rank, receipts: all }) => {
@@ -48,4 +48,4 @@ const isValue = ({ version }: Sibling): boolean => !isCrdtEntry(version) && !isL
 /**
  * When a receipt may go. That counts from its write and not from now, or owners would renew each other's tombstones.
  */
-const endMsOf = (receipt: Receipt): number => timestampMs(receipt.timestamp) + receiptsLifeMs([receipt]);
+const endMsOf = (receipt: EncodedReceipt): number => timestampMs(receipt.timestamp) + receiptsLifeMs([receipt]);

@@ -6,18 +6,14 @@ import { inOrder, type Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { LWW_FOREVER } from './kind.ts';
 import { deleteOfLosers, losersAmong } from './rank.ts';
-import type { Receipt } from './receipt.ts';
+import { EncodedReceipt } from './receipt.ts';
 import { forwardedName, receiptsOf, receiptWith } from './receipts.ts';
 import { reduce, visible } from './reduction.ts';
 import { ALL_ZONES, headOf, type Version } from './version.ts';
 
 const at = (time: number) => time as Timestamp;
-const receipt = (idempotencyKey: string, of: string, time: number): Receipt => ({
-  idempotencyKey,
-  tag: 0,
-  dot: dot(of),
-  timestamp: at(time),
-});
+const receipt = (idempotencyKey: string, of: string, time: number) =>
+  EncodedReceipt.of({ idempotencyKey, tag: 0, dot: dot(of), timestamp: at(time) });
 const put = (name: string, time: number, more: Partial<Version> = {}): Sibling => ({
   dot: dot(name),
   version: versionOf(name, { timestamp: at(time), ...more }),

@@ -19,7 +19,7 @@ import { compareDots, type Dot } from '../causality/dot.ts';
 import type { Siblings } from '../causality/sibling-list.ts';
 import { NO_SIBLINGS } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
-import type { Receipt } from './receipt.ts';
+import type { EncodedReceipt } from './receipt.ts';
 import { hasReceipt, receiptsLifeMs, receiptsStillDue } from './receipts.ts';
 import { encodeVersion, NO_CONTENT, ownReceipt, type SiblingWithHead, withHead } from './version.ts';
 
@@ -61,7 +61,7 @@ export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: num
     !one.receipts.some((receipt) => hasReceipt(due, receipt));
   const tombstones = losses.flatMap(({ loser, winner }) => {
     const keepers = all.filter((one) => one === winner || (one.isTombstone && compareRanks(one, loser) > 0));
-    const isOrphan = (receipt: Receipt): boolean =>
+    const isOrphan = (receipt: EncodedReceipt): boolean =>
       hasReceipt(due, receipt) && !keepers.some((one) => hasReceipt(one, receipt));
     const orphans = loser.receipts.filter(isOrphan);
     return orphans.length === 0 ? [] : tombstoneBetween(loser, winner, orphans, nowMs);
@@ -71,7 +71,12 @@ export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: num
 }
 
 /** It outranks every copy of the loser, but no copy of the winner: not even once the bucket is set to LWW. */
-function tombstoneBetween(loser: Ranked, winner: Ranked, receipts: readonly Receipt[], nowMs: number): Uint8Array {
+function tombstoneBetween(
+  loser: Ranked,
+  winner: Ranked,
+  receipts: readonly EncodedReceipt[],
+  nowMs: number,
+): Uint8Array {
   return encodeVersion({
     ...NO_CONTENT,
     timestamp: Math.min(loser.timestamp, winner.timestamp - 1) as Timestamp,

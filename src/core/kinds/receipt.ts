@@ -1,6 +1,7 @@
-import { type ByteReader, type ByteWriter, DecodeError } from '../bytes.ts';
-import { type Dot, readDot, writeDot } from '../causality/dot.ts';
-import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
+import { ByteReader, ByteWriter, bufferOf, DecodeError } from '../bytes.ts';
+import { type Dot, dotOf, writeDot } from '../causality/dot.ts';
+import type { Timestamp } from '../causality/timestamp.ts';
+import { afterVarint, CONTINUED, varintAt } from './encoded-version.ts';
 
 /** Idempotency record: the write with this `Idempotency-Key` was applied. */
 export interface Receipt {
@@ -13,51 +14,155 @@ export interface Receipt {
    */
   readonly tag: number;
   readonly dot: Dot;
-  /** When the coordinator accepted the write. {@link NO_TIMESTAMP} if no node knows that any more. */
+  /** When the coordinator accepted the write. `NO_TIMESTAMP` if no node knows that any more. */
   readonly timestamp: Timestamp;
 }
 
-/** Encoded receipts, concatenated. */
-export interface ReceiptBytes {
-  readonly length: number;
-  readonly bytes: Uint8Array;
+/** Begins the names that nodes generate. No client can send it, so they never collide with an `Idempotency-Key`. */
+export const GENERATED_PREFIX = '\0';
+
+const TAG_BYTES = 4;
+const scratch = new ByteWriter();
+
+/**
+ * A receipt as a view of its bytes: name, tag, dot and timestamp. An overwrite handles about a hundred receipts, but
+ * only compares and copies them, so each field is decoded when it is asked for.
+ *
+ * It keeps its whole version in memory. To hold it for longer than a request, {@link EncodedReceipt.decode} it.
+ */
+export class EncodedReceipt implements Receipt {
+  constructor(
+    readonly bytes: Uint8Array,
+    readonly start: number,
+    private readonly tagAt: number,
+    readonly end: number,
+  ) {}
+
+  static of({ idempotencyKey, tag, dot, timestamp }: Receipt): EncodedReceipt {
+    const tagAt = scratch.reset().string(idempotencyKey).length;
+    writeDot(scratch.u32(tag), dot);
+    const bytes = scratch.varint(timestamp).copy();
+    return new EncodedReceipt(bytes, 0, tagAt, bytes.length);
+  }
+
+  get idempotencyKey(): string {
+    return bufferOf(this.bytes).toString('utf8', afterVarint(this.bytes, this.start), this.tagAt);
+  }
+
+  get tag(): number {
+    return bufferOf(this.bytes).readUInt32LE(this.tagAt);
+  }
+
+  get dot(): Dot {
+    const { bytes } = this;
+    const member = this.tagAt + TAG_BYTES;
+    const incarnation = afterVarint(bytes, member);
+    const counter = afterVarint(bytes, incarnation);
+    return dotOf(varintAt(bytes, member), varintAt(bytes, incarnation), varintAt(bytes, counter));
+  }
+
+  get timestamp(): Timestamp {
+    let at = this.end - 1;
+    while ((this.bytes[at - 1] ?? 0) >= CONTINUED) at--;
+    return varintAt(this.bytes, at) as Timestamp;
+  }
+
+  get hasTimestamp(): boolean {
+    return this.bytes[this.end - 1] !== 0;
+  }
+
+  /** Whether a node has named the write, and not its client. */
+  get isGenerated(): boolean {
+    const nameAt = afterVarint(this.bytes, this.start);
+    return nameAt < this.tagAt && this.bytes[nameAt] === GENERATED_PREFIX.charCodeAt(0);
+  }
+
+  hasName(name: string): boolean {
+    const nameAt = afterVarint(this.bytes, this.start);
+    for (let i = 0; i < name.length; i++) {
+      const code = name.charCodeAt(i);
+      // Only ASCII characters are their own bytes.
+      if (code > 0x7f) return this.idempotencyKey === name;
+      if (code !== this.bytes[nameAt + i]) return false;
+    }
+    return nameAt + name.length === this.tagAt;
+  }
+
+  /** Whether both have one name. The attempts at a write differ in their dots. */
+  isSameWrite(other: EncodedReceipt): boolean {
+    return this.sharesBytes(other, this.tagAt - this.start);
+  }
+
+  equals(other: EncodedReceipt): boolean {
+    return this.sharesBytes(other, this.end - this.start);
+  }
+
+  decode(): Receipt {
+    const { idempotencyKey, tag, dot, timestamp } = this;
+    return { idempotencyKey, tag, dot, timestamp };
+  }
+
+  /** Compares the first `count` bytes, backwards, because names often differ only in a counter at their end. */
+  private sharesBytes({ bytes: theirs, start: theirStart }: EncodedReceipt, count: number): boolean {
+    const { bytes, start } = this;
+    if (theirStart + count > theirs.length) return false;
+    for (let i = count - 1; i >= 0; i--) if (bytes[start + i] !== theirs[theirStart + i]) return false;
+    return true;
+  }
 }
 
-export function writeReceipt(out: ByteWriter, { idempotencyKey, tag, dot, timestamp }: Receipt): ByteWriter {
-  writeDot(out.string(idempotencyKey).u32(tag), dot);
-  return out.varint(timestamp);
-}
+export const NO_RECEIPTS: readonly EncodedReceipt[] = [];
 
-export function writeReceipts(out: ByteWriter, receipts: readonly Receipt[] | ReceiptBytes): void {
+/** Copies receipts that follow each other in their version in one piece. */
+export function writeReceipts(out: ByteWriter, receipts: readonly EncodedReceipt[]): void {
   out.varint(receipts.length);
-  if ('bytes' in receipts) out.raw(receipts.bytes);
-  else for (const receipt of receipts) writeReceipt(out, receipt);
+  let pieceStart: number | undefined;
+  receipts.forEach(({ bytes, start, end }, index) => {
+    pieceStart ??= start;
+    const next = receipts[index + 1];
+    if (next?.bytes === bytes && next.start === end) return;
+    out.raw(end - pieceStart === bytes.length ? bytes : bytes.subarray(pieceStart, end));
+    pieceStart = undefined;
+  });
 }
 
-/** Legacy: releases before 0.4.0 wrote no timestamps. The flag can go with ./legacy-receipts.ts. */
-export function readReceipt(source: ByteReader, isTimestamped = true): Receipt {
-  return {
-    idempotencyKey: source.string(),
-    tag: source.u32(),
-    dot: readDot(source),
-    timestamp: isTimestamped ? (source.varint() as Timestamp) : NO_TIMESTAMP,
-  };
-}
-
-/** Reads the first `max` receipts, and skips the others. Errors: DecodeError, also if there are none. */
-export function readReceipts(
-  source: ByteReader,
-  areTimestamped = true,
-  max = Number.POSITIVE_INFINITY,
-): readonly Receipt[] {
-  const count = source.varint();
-  if (count === 0 || count > source.remaining) throw new DecodeError(`${count} receipts`);
-  const receipts: Receipt[] = [];
-  while (receipts.length < count && receipts.length < max) receipts.push(readReceipt(source, areTimestamped));
-  for (let left = count - receipts.length; left > 0; left--) {
-    source.skipBytes();
-    source.u32();
-    source.skipVarints(areTimestamped ? 4 : 3);
+/** Returns views of the first `max` receipts, and skips the others. Errors: DecodeError, also if there are none. */
+export function readReceipts(reader: ByteReader, max = Number.POSITIVE_INFINITY): readonly EncodedReceipt[] {
+  const count = reader.count('receipts');
+  if (count === 0) throw new DecodeError('0 receipts');
+  const receipts = new Array<EncodedReceipt>(Math.min(count, max));
+  for (let i = 0; i < count; i++) {
+    const { source, position: start } = reader;
+    reader.skipBytes();
+    const tagAt = reader.position;
+    reader.position = afterReceipt(source, tagAt);
+    if (i < max) receipts[i] = new EncodedReceipt(source, start, tagAt, reader.position);
   }
   return receipts;
+}
+
+/** Like {@link readReceipts}, for a message, whose buffer will be reused. */
+export function copyReceipts(reader: ByteReader): readonly EncodedReceipt[] {
+  const start = reader.position;
+  readReceipts(reader, 0);
+  return readReceipts(new ByteReader(Buffer.from(reader.source.subarray(start, reader.position))));
+}
+
+/** The limits of `readDot` and `ByteReader.varint`. */
+const BITS = { member: 20, incarnation: 32, integer: 53 };
+
+/** Checks the numbers while it skips them, so that every view has a valid dot and timestamp. Errors: DecodeError. */
+function afterReceipt(bytes: Uint8Array, tagAt: number): number {
+  const incarnation = afterPositive(bytes, tagAt + TAG_BYTES, BITS.member);
+  const counter = afterPositive(bytes, incarnation, BITS.incarnation);
+  const timestamp = afterPositive(bytes, counter, BITS.integer);
+  return bytes[timestamp] === 0 ? timestamp + 1 : afterPositive(bytes, timestamp, BITS.integer);
+}
+
+function afterPositive(bytes: Uint8Array, start: number, bitsMax: number): number {
+  const end = afterVarint(bytes, start);
+  const highest = bytes[end - 1] ?? 0;
+  const bits = 7 * (end - 1 - start) + 32 - Math.clz32(highest);
+  if (highest === 0 || bits > bitsMax) throw new DecodeError('a receipt that is truncated or out of range');
+  return end;
 }

@@ -22,7 +22,8 @@ import { compareDots, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../causality/timestamp.ts';
 import { isPlain } from './encoded-version.ts';
-import type { Receipt } from './receipt.ts';
+import { withTimestamp } from './legacy-receipts.ts';
+import { type EncodedReceipt, GENERATED_PREFIX, NO_RECEIPTS } from './receipt.ts';
 import { type HeadWithReceipts, headWithReceipts, withHead } from './version.ts';
 
 /** How many replaced writes with an `Idempotency-Key` are recognised, beside those whose value is still there. */
@@ -31,24 +32,21 @@ const RECEIPTS_KEPT = 8;
 /** How long receipts outlive a deleted or expired value: clients may still retry the writes. */
 export const RECEIPTS_MS = 600_000;
 
-/**
- * The prefix of generated names. No client can send this character, so they never collide with an `Idempotency-Key`.
- */
-const FORWARDED = '\0';
-
 /** The name of a forwarded put. No copy of it is stored after its timeout, so it is needed only for that long. */
 export const forwardedName = (unique: string, timeoutMs: number): string =>
-  `${FORWARDED}${Math.ceil(timeoutMs / 1000)} ${unique}`;
+  `${GENERATED_PREFIX}${Math.ceil(timeoutMs / 1000)} ${unique}`;
 
-export const isForwardedName = (name: string): boolean => name.startsWith(FORWARDED);
+export const isForwardedName = (name: string): boolean => name.startsWith(GENERATED_PREFIX);
 
 /**
  * How long a tombstone must keep these receipts. A generated name without a timeout is that of a linearizable version,
  * which a restore of release 0.6.0 has left in an eventual bucket.
  */
-export function receiptsLifeMs(receipts: readonly Receipt[]): number {
-  const lifeMs = ({ idempotencyKey: name }: Receipt): number =>
-    isForwardedName(name) ? 1000 * (Number.parseInt(name.slice(FORWARDED.length), 10) || 0) : RECEIPTS_MS;
+export function receiptsLifeMs(receipts: readonly EncodedReceipt[]): number {
+  const lifeMs = (one: EncodedReceipt): number =>
+    one.isGenerated
+      ? 1000 * (Number.parseInt(one.idempotencyKey.slice(GENERATED_PREFIX.length), 10) || 0)
+      : RECEIPTS_MS;
   return Math.max(0, ...receipts.map(lifeMs));
 }
 
@@ -57,33 +55,38 @@ export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'rec
 }
 
 /** The receipts that a write inherits from the siblings that it replaces. `seen` are those in the client's context. */
-export function receiptsOf(siblings: readonly Sibling[], seen: readonly Receipt[] = []): readonly Receipt[] {
-  if (seen.length === 0 && siblings.every(({ version }) => isPlain(version))) return [];
+export function receiptsOf(siblings: readonly Sibling[], seen = NO_RECEIPTS): readonly EncodedReceipt[] {
+  if (seen.length === 0 && siblings.every(({ version }) => isPlain(version))) return NO_RECEIPTS;
   const heads = siblings.map(withHead);
   const missing = seen.filter((one) => !heads.some((head) => hasReceipt(head, one)));
-  const [first, ...others] = heads;
-  if (first !== undefined && others.length + missing.length === 0) return firstOfEachSort(timestamped(first));
+  const [first] = heads;
+  if (first !== undefined && heads.length === 1 && missing.length === 0)
+    return timestamped(first).filter(quotaOfEachSort(RECEIPTS_KEPT));
   return latestReceipts([...heads.map(timestamped), missing]);
 }
 
 /** The latest `count` receipts of either sort, one for each name. Each list has its latest one first. */
-export function latestReceipts(lists: readonly (readonly Receipt[])[], count = RECEIPTS_KEPT): readonly Receipt[] {
-  const placed = lists.flatMap((list) => list.map((receipt, place) => ({ receipt, place })));
-  placed.sort((a, b) => compareReceipts(b.receipt, a.receipt) || a.place - b.place);
-  const byName = new Map<string, Receipt>();
-  for (const { receipt } of placed)
-    if (!byName.has(receipt.idempotencyKey)) byName.set(receipt.idempotencyKey, receipt);
-  return firstOfEachSort([...byName.values()], count);
+export function latestReceipts(
+  lists: readonly (readonly EncodedReceipt[])[],
+  count = RECEIPTS_KEPT,
+): readonly EncodedReceipt[] {
+  const placed = lists.flatMap((list) => list.map((receipt, place) => ({ receipt, place, time: receipt.timestamp })));
+  placed.sort((a, b) => b.time - a.time || compareReceipts(b.receipt, a.receipt) || a.place - b.place);
+  const receipts: EncodedReceipt[] = [];
+  const admit = quotaOfEachSort(count);
+  for (const { receipt } of placed) if (!hasReceipt({ receipts }, receipt) && admit(receipt)) receipts.push(receipt);
+  return receipts;
 }
 
 /** The receipts that a key must not lose: those of its latest write, and of the 8 before. */
-export const receiptsStillDue = (holders: readonly ReceiptHolder[]): readonly Receipt[] =>
+export const receiptsStillDue = (holders: readonly ReceiptHolder[]): readonly EncodedReceipt[] =>
   latestReceipts(holders.map(timestamped), RECEIPTS_KEPT + 1);
 
-function firstOfEachSort(receipts: readonly Receipt[], count = RECEIPTS_KEPT): readonly Receipt[] {
-  if (receipts.length <= count) return receipts;
-  let [clients, forwarded] = [0, 0];
-  return receipts.filter(({ idempotencyKey }) => (isForwardedName(idempotencyKey) ? forwarded++ : clients++) < count);
+/** Returns a test that admits the first `count` receipts of either sort. */
+function quotaOfEachSort(count: number): (receipt: EncodedReceipt) => boolean {
+  let clients = 0;
+  let forwarded = 0;
+  return ({ isGenerated }) => (isGenerated ? forwarded++ : clients++) < count;
 }
 
 /** Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. */
@@ -91,35 +94,35 @@ export function areReceiptsInherited(gone: ReceiptHolder, later: readonly Receip
   return timestamped(gone).every((receipt) => isInherited(receipt, later));
 }
 
-export const isInherited = (receipt: Receipt, later: readonly ReceiptHolder[]): boolean =>
+export const isInherited = (receipt: EncodedReceipt, later: readonly ReceiptHolder[]): boolean =>
   later.some((one) => hasReceipt(one, receipt) || isEvicted(receipt, one));
 
-export const hasReceipt = (
-  { receipts }: Pick<ReceiptHolder, 'receipts'>,
-  { idempotencyKey }: Pick<Receipt, 'idempotencyKey'>,
-): boolean => receipts.some((one) => one.idempotencyKey === idempotencyKey);
+export function hasReceipt({ receipts }: Pick<ReceiptHolder, 'receipts'>, receipt: EncodedReceipt): boolean {
+  for (const one of receipts) if (one.isSameWrite(receipt)) return true;
+  return false;
+}
 
-export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string): Receipt | undefined {
-  return siblings
-    .flatMap(({ version }) => headWithReceipts(version).receipts)
-    .find((receipt) => receipt.idempotencyKey === idempotencyKey);
+export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string): EncodedReceipt | undefined {
+  for (const { version } of siblings)
+    for (const receipt of headWithReceipts(version).receipts) if (receipt.hasName(idempotencyKey)) return receipt;
+  return undefined;
 }
 
 /** Whether the sibling has replaced 8 later writes of the receipt's sort. */
-function isEvicted(receipt: Receipt, one: ReceiptHolder): boolean {
-  const isForwarded = isForwardedName(receipt.idempotencyKey);
+function isEvicted(receipt: EncodedReceipt, one: ReceiptHolder): boolean {
+  const { isGenerated } = receipt;
   const others = timestamped(one).filter(
-    ({ dot, idempotencyKey }) => !sameDot(dot, one.sibling.dot) && isForwardedName(idempotencyKey) === isForwarded,
+    (other) => other.isGenerated === isGenerated && !sameDot(other.dot, one.sibling.dot),
   );
   const last = others[RECEIPTS_KEPT - 1];
   return last !== undefined && compareReceipts(last, receipt) >= 0;
 }
 
 /** Legacy: fills in the timestamp of the version's own receipt. It can go with ./legacy-receipts.ts. */
-function timestamped({ sibling, timestamp, receipts }: ReceiptHolder): readonly Receipt[] {
-  const isOwn = (one: Receipt): boolean => one.timestamp === NO_TIMESTAMP && sameDot(one.dot, sibling.dot);
-  return receipts.some(isOwn) ? receipts.map((one) => (isOwn(one) ? { ...one, timestamp } : one)) : receipts;
+function timestamped({ sibling, timestamp, receipts }: ReceiptHolder): readonly EncodedReceipt[] {
+  const isOwn = (one: EncodedReceipt): boolean => !one.hasTimestamp && sameDot(one.dot, sibling.dot);
+  return receipts.some(isOwn) ? receipts.map((one) => (isOwn(one) ? withTimestamp(one, timestamp) : one)) : receipts;
 }
 
-const compareReceipts = (a: Receipt, b: Receipt): number =>
+const compareReceipts = (a: EncodedReceipt, b: EncodedReceipt): number =>
   a.timestamp - b.timestamp || (a.timestamp === NO_TIMESTAMP ? 0 : compareDots(a.dot, b.dot));

@@ -6,6 +6,7 @@ import { inOrder, type Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import { encodeEntry } from './crdt/entries.ts';
 import { LWW_FOREVER } from './kind.ts';
+import { EncodedReceipt } from './receipt.ts';
 import { receiptWith } from './receipts.ts';
 import { permanent, reduce, visible, withoutExpired } from './reduction.ts';
 import type { Version } from './version.ts';
@@ -18,12 +19,13 @@ const unordered = (at: string, ms: number): Sibling => ({
   version: Uint8Array.from([1, ms, 0, 0, ...bytesOf(at)]),
 });
 const names = (siblings: readonly Sibling[]): string[] => siblings.map((one) => formatDot(one.dot));
-const receipt = (idempotencyKey: string, at: string) => ({
-  idempotencyKey,
-  tag: 1,
-  dot: dot(at),
-  timestamp: NO_TIMESTAMP,
-});
+const receipt = (idempotencyKey: string, at: string) =>
+  EncodedReceipt.of({
+    idempotencyKey,
+    tag: 1,
+    dot: dot(at),
+    timestamp: NO_TIMESTAMP,
+  });
 
 const anySiblings = fc
   .uniqueArray(fc.record({ dot: anyDot, at: fc.integer({ min: 1, max: 6 }) }), {

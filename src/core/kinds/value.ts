@@ -20,16 +20,12 @@ import {
 /** Plain values and tombstones. Each is a sibling until a write covers it, or it loses to another one. */
 export const valueKind: SiblingKind = { reduce, visible, permanent, withoutExpired, masksOlder };
 
-interface Candidate extends VersionHead {
-  readonly sibling: Sibling;
-}
-
 /** Drops siblings that lose to a later one under LWW. A late duplicate that loses by its rank replaces nothing. */
 function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   if (siblings.length < 2 || lwwUntil === NO_TIMESTAMP) return siblings;
   const losers = losersAmong(siblings);
   const all = siblings.map(withHead);
-  const mayWin = (later: Candidate): boolean => later.timestamp <= lwwUntil && !losers.includes(later.sibling);
+  const mayWin = (later: SiblingWithHead): boolean => later.timestamp <= lwwUntil && !losers.includes(later.sibling);
   return all.flatMap((one) => {
     const later = all.filter((other) => isEarlier(one, other) && mayWin(other));
     return later.length === 0 ? [one.sibling] : tombstoneOfLoser(one, later);
@@ -50,14 +46,14 @@ function visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblin
   const losers = losersAmong(siblings);
   const kept = reduce(siblings, lwwUntil)
     .filter((sibling) => !losers.includes(sibling))
-    .map(candidate);
+    .map(withHead);
   const last = lwwUntil === LWW_FOREVER ? kept.toSorted(compareTimestamps).slice(-1) : kept;
   return last.filter((one) => !one.isTombstone && !isExpired(one, nowMs)).map(({ sibling }) => sibling);
 }
 
 /** Only the last ordered sibling counts, so that a partition's hash does not depend on the bucket's setting. */
 function permanent(siblings: Siblings): Siblings {
-  const all = siblings.map(candidate).filter((one) => one.expiresMs === undefined && !one.isTombstone);
+  const all = siblings.map(withHead).filter((one) => one.expiresMs === undefined && !one.isTombstone);
   const last = all
     .filter(({ isOrdered }) => isOrdered)
     .toSorted(compareTimestamps)
@@ -69,14 +65,10 @@ function masksOlder({ version }: Sibling, lwwUntil: Timestamp): boolean {
   return lwwUntil !== NO_TIMESTAMP && headOf(version).timestamp <= lwwUntil;
 }
 
-function candidate(sibling: Sibling): Candidate {
-  return { sibling, ...headOf(sibling.version) };
-}
-
-const isEarlier = (one: Candidate, other: Candidate): boolean =>
+const isEarlier = (one: SiblingWithHead, other: SiblingWithHead): boolean =>
   one.isOrdered && other.isOrdered && compareTimestamps(one, other) < 0;
 
-function compareTimestamps(a: Candidate, b: Candidate): number {
+function compareTimestamps(a: SiblingWithHead, b: SiblingWithHead): number {
   return a.timestamp - b.timestamp || compareDots(a.sibling.dot, b.sibling.dot);
 }
 
@@ -99,8 +91,7 @@ function withoutExpired(
   hasTouches = false,
 ): ExpiryResult {
   let blockedSinceMs: number | undefined;
-  const all =
-    lwwUntil === LWW_FOREVER && siblings.length > 1 ? siblings.map(candidate).toSorted(compareTimestamps) : [];
+  const all = lwwUntil === LWW_FOREVER && siblings.length > 1 ? siblings.map(withHead).toSorted(compareTimestamps) : [];
   const masking = all.at(-1)?.sibling;
   const willBeAlone = all.slice(0, -1).every(({ isOrdered }) => isOrdered);
   const kept = siblings.flatMap((sibling) => {

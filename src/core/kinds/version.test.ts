@@ -4,13 +4,13 @@ import { anyDot, damaged, versionOf } from '../../../test/support/causality.ts';
 import { DecodeError } from '../bytes.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 import { expiryIn, isReceiptPage, mayExpire } from './encoded-version.ts';
-import type { Receipt } from './receipt.ts';
+import { EncodedReceipt } from './receipt.ts';
 import { ALL_ZONES, CRDT_TYPES, decodeVersion, encodeVersion, type Version } from './version.ts';
 
 const anyTimestamp = fc.maxSafeNat().map((timestamp) => timestamp as Timestamp);
-const anyReceipt: fc.Arbitrary<Receipt> = fc.record({
-  ...{ idempotencyKey: fc.string(), tag: fc.nat(), dot: anyDot, timestamp: anyTimestamp },
-});
+const anyReceipt = fc
+  .record({ idempotencyKey: fc.string(), tag: fc.nat(), dot: anyDot, timestamp: anyTimestamp })
+  .map(EncodedReceipt.of);
 
 const anyVersion: fc.Arbitrary<Version> = fc
   .record({

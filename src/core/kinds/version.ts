@@ -18,8 +18,8 @@ import {
   IS_TOMBSTONE,
 } from '../causality/version-flags.ts';
 import { PAGED_TYPE, totalsOfHead } from '../pages/head.ts';
-import { withTimestamps } from './legacy-receipts.ts';
-import { type Receipt, type ReceiptBytes, readReceipts, writeReceipts } from './receipt.ts';
+import { readLegacyReceipts, withTimestamps } from './legacy-receipts.ts';
+import { type EncodedReceipt, NO_RECEIPTS, readReceipts, writeReceipts } from './receipt.ts';
 
 /** CRDTs, whose entries are siblings of their own ({@link ./crdt/entries.ts}). */
 export const CRDT_TYPES = ['counter', 'set', 'map'] as const;
@@ -66,7 +66,7 @@ export function isExpired({ expiresMs }: Pick<VersionHead, 'expiresMs'>, nowMs: 
 /** A head with the receipts of the version. They are most of its bytes, so {@link headOf} skips them. */
 export interface HeadWithReceipts extends VersionHead {
   /** The receipts of this write and of earlier ones that it has replaced, the latest first. */
-  readonly receipts: readonly Receipt[];
+  readonly receipts: readonly EncodedReceipt[];
   /** The number of writes in the Paxos round that made the version. 1 if it is not linearizable. */
   readonly roundSize: number;
 }
@@ -89,12 +89,11 @@ export const NO_CONTENT: Pick<Version, 'value' | 'contentType' | 'meta'> = {
 const scratch = new ByteWriter();
 
 /** A version to be encoded: always ordered, and a CRDT entry only where it says so. */
-export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'receipts' | 'roundSize' | 'rank' | 'majorityZone'> & {
+export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'roundSize' | 'rank' | 'majorityZone'> & {
   readonly rank?: Timestamp | undefined;
   readonly majorityZone?: string | undefined;
   readonly crdtTag?: CrdtTag | undefined;
   readonly roundSize?: number;
-  readonly receipts: readonly Receipt[] | ReceiptBytes;
 };
 
 /** Encodes in the newest format. An encoded version is never empty. */
@@ -203,17 +202,22 @@ export function headWithReceipts(version: Uint8Array, receiptsMax = Number.POSIT
   }
 }
 
-export interface SiblingWithHead extends HeadWithReceipts {
+/** A plain value or a tombstone, with the fields that decide between siblings. */
+export interface SiblingWithHead extends Omit<HeadWithReceipts, 'written' | 'origins' | 'roundSize' | 'crdtTag'> {
   readonly sibling: Sibling;
 }
 
-export const withHead = (sibling: Sibling): SiblingWithHead =>
-  Object.assign({ sibling }, headWithReceipts(sibling.version));
+export function withHead(sibling: Sibling): SiblingWithHead {
+  const head = headWithReceipts(sibling.version);
+  // V8 copies the fields of a spread one by one, which takes longer than reading the head.
+  const { timestamp, isOrdered, expiresMs, touch, isTombstone, rank, majorityZone, receipts } = head;
+  return { sibling, timestamp, isOrdered, expiresMs, touch, isTombstone, rank, majorityZone, receipts };
+}
 
 /** The dot by which clients know a linearizable write. It stays when the version is proposed again with another dot. */
 export const dotOfWrite = (dot: Dot, { receipts: [own] }: Pick<HeadWithReceipts, 'receipts'>): Dot => own?.dot ?? dot;
 
-export function ownReceipt({ receipts }: Pick<HeadWithReceipts, 'receipts'>, dot: Dot): Receipt | undefined {
+export function ownReceipt({ receipts }: Pick<HeadWithReceipts, 'receipts'>, dot: Dot): EncodedReceipt | undefined {
   return receipts.find((receipt) => sameDot(receipt.dot, dot));
 }
 
@@ -235,7 +239,8 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
   const areTimestamped = (flags & HAS_TIMESTAMPS) !== 0;
   const isLegacy = written !== undefined && hasReceipts && !areTimestamped && receiptsMax > 0;
   let roundSize = written !== undefined && areTimestamped ? source.varint() : 1;
-  let receipts = hasReceipts ? readReceipts(source, areTimestamped, isLegacy ? undefined : receiptsMax) : NO_RECEIPTS;
+  let receipts = NO_RECEIPTS;
+  if (hasReceipts) receipts = areTimestamped ? readReceipts(source, receiptsMax) : readLegacyReceipts(source);
   if (isLegacy) ({ receipts, roundSize } = withTimestamps(receipts, written, receiptsMax));
   const crdtTag = (flags & IS_CRDT_ENTRY) === 0 ? undefined : readCrdtTag(source);
   const isTombstone = (flags & IS_TOMBSTONE) !== 0;
@@ -268,7 +273,6 @@ function readCrdtTag(source: ByteReader): CrdtTag {
 }
 
 const NO_META: Version['meta'] = [];
-const NO_RECEIPTS: readonly Receipt[] = [];
 const UNKNOWN_HEAD: HeadWithReceipts = {
   timestamp: NO_TIMESTAMP,
   written: undefined,

@@ -4,7 +4,7 @@ import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { KeyChange } from '../../core/key-change.ts';
 import type { SumState } from '../../core/kinds/crdt/sum-states.ts';
-import type { Receipt } from '../../core/kinds/receipt.ts';
+import type { EncodedReceipt } from '../../core/kinds/receipt.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
 
@@ -23,7 +23,7 @@ export interface ForwardedWrite extends KeyAddress {
   readonly ttlMs?: number | undefined;
   readonly idempotencyKey?: string | undefined;
   /** Receipts of earlier writes, from the client's context. */
-  readonly receipts?: readonly Receipt[] | undefined;
+  readonly receipts?: readonly EncodedReceipt[] | undefined;
   /** States of counters that the client has seen. */
   readonly sums?: readonly SumState[] | undefined;
 }

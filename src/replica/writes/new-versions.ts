@@ -10,7 +10,8 @@ import { encodeOperation } from '../../core/kinds/crdt/operation.ts';
 import { NO_STATES } from '../../core/kinds/crdt/sum-states.ts';
 import { hasCrdtEntries } from '../../core/kinds/encoded-version.ts';
 import { LWW_FOREVER } from '../../core/kinds/kind.ts';
-import type { Receipt } from '../../core/kinds/receipt.ts';
+import { withTimestamp } from '../../core/kinds/legacy-receipts.ts';
+import { EncodedReceipt } from '../../core/kinds/receipt.ts';
 import { isForwardedName, receiptsLifeMs, receiptsOf, receiptWith } from '../../core/kinds/receipts.ts';
 import { lastTimestamp, visible } from '../../core/kinds/reduction.ts';
 import { valuesIn } from '../../core/kinds/sibling-stats.ts';
@@ -124,16 +125,16 @@ export class NewVersions {
     replaced: readonly Sibling[],
     covered: DotSet,
     timestamp: Timestamp,
-  ): readonly Receipt[] {
+  ): readonly EncodedReceipt[] {
     const { idempotencyKey } = write;
     // Legacy: older contexts have receipts without timestamps. This can go with those in `readFacts`.
     const seen = write.receipts
       ?.filter((one) => hasDot(covered, one.dot))
-      .map((one) => ({ ...one, timestamp: one.timestamp || timestamp }));
+      .map((one) => (one.hasTimestamp ? one : withTimestamp(one, timestamp)));
     const earlier = receiptsOf(replaced, seen);
     return idempotencyKey === undefined
       ? earlier
-      : [{ idempotencyKey, tag: this.digest(write), dot, timestamp }, ...earlier];
+      : [EncodedReceipt.of({ idempotencyKey, tag: this.digest(write), dot, timestamp }), ...earlier];
   }
 
   /** The hash for receipts, which must stay stable. It omits the TTL: a bucket's may change before a retry. */

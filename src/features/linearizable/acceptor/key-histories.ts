@@ -1,6 +1,6 @@
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
-import { receiptCountIn } from '../../../core/kinds/receipt-offsets.ts';
+import { receiptCountIn } from '../../../core/kinds/encoded-version.ts';
 import { type CacheEntry, SecondChanceCache } from '../../../core/second-chance-cache.ts';
 import { KeyHistory } from '../paxos/key-history.ts';
 

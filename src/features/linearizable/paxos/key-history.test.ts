@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ballot, put, versionBy } from '../../../../test/support/paxos.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, timestampAt } from '../../../core/causality/timestamp.ts';
+import { withTimestamp } from '../../../core/kinds/legacy-receipts.ts';
 import { decodeVersion, encodeVersion } from '../../../core/kinds/version.ts';
 import { KeyHistory } from './key-history.ts';
 
@@ -32,7 +33,7 @@ const reaches = (history: KeyHistory, ...seconds: readonly number[]) =>
 function withoutTimestamps(version: Sibling | undefined): Sibling {
   if (version === undefined) throw new Error('no version');
   const decoded = decodeVersion(version.version);
-  const receipts = decoded.receipts.map((one, i) => (i === 0 ? one : { ...one, timestamp: NO_TIMESTAMP }));
+  const receipts = decoded.receipts.map((one, i) => (i === 0 ? one : withTimestamp(one, NO_TIMESTAMP)));
   return { ...version, version: encodeVersion({ ...decoded, receipts }) };
 }
 

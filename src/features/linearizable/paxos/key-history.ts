@@ -1,16 +1,8 @@
-import { ByteReader, bufferOf } from '../../../core/bytes.ts';
+import { ByteReader, ByteWriter, bufferOf } from '../../../core/bytes.ts';
 import { type Dot, sameDot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../../core/causality/timestamp.ts';
-import { type Receipt, readReceipt, readReceipts } from '../../../core/kinds/receipt.ts';
-import {
-  afterReceipts,
-  dotInReceipt,
-  firstReceiptIn,
-  receiptCountIn,
-  roundOffset,
-  timestampBefore,
-} from '../../../core/kinds/receipt-offsets.ts';
+import { type EncodedReceipt, type Receipt, readReceipts, writeReceipts } from '../../../core/kinds/receipt.ts';
 import { RECEIPTS_MS } from '../../../core/kinds/receipts.ts';
 import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import { RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
@@ -34,9 +26,10 @@ export class KeyHistory {
   private dot: Dot | undefined;
   private timestamp = NO_TIMESTAMP;
   private completeAfter = NO_TIMESTAMP;
-  /** The encoded receipts of the first version, from {@link roundOffset}. */
+  /** The encoded receipts of the first version. */
   private initial = '';
   private initialCount = 0;
+  private initialRoundSize = 1;
   /** The encoded receipts after {@link writes}, oldest first. */
   private undecoded: string[] = [];
 
@@ -47,9 +40,9 @@ export class KeyHistory {
 
   /** Makes this the history of `version`, which need not be later than the previous one. */
   advanceTo(version: Sibling | undefined): this {
-    if (version !== undefined && (this.tryAppend(version.version) || this.tryInitialize(version.version))) return this;
-    this.decode();
     const { receipts, roundSize } = receiptLogOf(version);
+    if (this.tryAppend(receipts) || this.tryInitialize(receipts, roundSize)) return this;
+    this.decode();
     const known = receipts.findIndex((receipt) => this.has(receipt));
     const shared = receipts[known];
     if (shared === undefined) this.restart(receipts, roundSize);
@@ -63,32 +56,29 @@ export class KeyHistory {
   }
 
   /** Fast path for nearly every accept: the version is the latest one, or its direct successor. */
-  private tryAppend(version: Uint8Array): boolean {
-    if (this.dot === undefined || roundOffset(version) === 0) return false;
-    const own = firstReceiptIn(version);
-    const dot = dotInReceipt(version, own);
+  private tryAppend([own, previous]: readonly EncodedReceipt[]): boolean {
+    if (this.dot === undefined || own === undefined) return false;
+    const { dot } = own;
     if (sameDot(dot, this.dot)) return true;
-    const end = afterReceipts(version, own, 1);
-    if (receiptCountIn(version) === 1 || !sameDot(dotInReceipt(version, end), this.dot)) return false;
-    this.undecoded.push(byteString(version, own, end));
+    if (previous === undefined || !sameDot(previous.dot, this.dot)) return false;
+    this.undecoded.push(toByteString([own]));
     this.dot = dot;
-    this.timestamp = timestampBefore(version, end);
-    const [oldest = ''] = this.undecoded;
-    const isLong = this.undecoded.length % UNDECODED_BATCH === 0;
-    if (isLong && timestampMs(readReceipt(readerOf(oldest)).timestamp) < timestampMs(this.timestamp) - RECEIPTS_MS)
-      this.decode();
+    this.timestamp = own.timestamp;
+    if (this.undecoded.length % UNDECODED_BATCH !== 0) return true;
+    const [oldest = own] = fromByteString(this.undecoded[0] ?? '');
+    if (timestampMs(oldest.timestamp) < timestampMs(this.timestamp) - RECEIPTS_MS) this.decode();
     return true;
   }
 
   /** Starts an empty history with this version. */
-  private tryInitialize(version: Uint8Array): boolean {
-    if (this.dot !== undefined || this.completeAfter !== NO_TIMESTAMP || roundOffset(version) === 0) return false;
-    const count = receiptCountIn(version);
-    const own = firstReceiptIn(version);
-    this.dot = dotInReceipt(version, own);
-    this.timestamp = timestampBefore(version, afterReceipts(version, own, 1));
-    this.initial = byteString(version, roundOffset(version), afterReceipts(version, own, count));
-    this.initialCount = count;
+  private tryInitialize(receipts: readonly EncodedReceipt[], roundSize: number): boolean {
+    const [own] = receipts;
+    if (this.dot !== undefined || this.completeAfter !== NO_TIMESTAMP || own === undefined) return false;
+    this.dot = own.dot;
+    this.timestamp = own.timestamp;
+    this.initial = toByteString(receipts);
+    this.initialCount = receipts.length;
+    this.initialRoundSize = roundSize;
     return true;
   }
 
@@ -98,15 +88,13 @@ export class KeyHistory {
     if (initial !== '') {
       this.initial = '';
       this.initialCount = 0;
-      const source = readerOf(initial);
-      const roundSize = source.varint();
-      const receipts = readReceipts(source);
-      this.restart(receipts, roundSize);
+      const receipts = fromByteString(initial);
+      this.restart(receipts, this.initialRoundSize);
       for (const receipt of [...receipts].reverse()) this.add(receipt);
     }
     if (undecoded.length === 0) return;
     this.undecoded = [];
-    for (const receipt of undecoded) this.add(readReceipt(readerOf(receipt)));
+    for (const receipt of undecoded.flatMap(fromByteString)) this.add(receipt);
     this.forgetOld();
   }
 
@@ -149,7 +137,8 @@ export class KeyHistory {
     }
   }
 
-  private add(receipt: Receipt): void {
+  private add(encoded: EncodedReceipt): void {
+    const receipt = encoded.decode();
     if (this.writes === NO_WRITES) this.writes = new Map();
     // A write that was applied again, long after the first time, moves to the end.
     this.writes.delete(receipt.idempotencyKey);
@@ -203,6 +192,12 @@ export class KeyHistory {
   }
 }
 
-const byteString = (version: Uint8Array, start: number, end: number): string =>
-  bufferOf(version).toString('latin1', start, end);
-const readerOf = (text: string): ByteReader => new ByteReader(Buffer.from(text, 'latin1'));
+const scratch = new ByteWriter();
+
+function toByteString(receipts: readonly EncodedReceipt[]): string {
+  writeReceipts(scratch.reset(), receipts);
+  return bufferOf(scratch.view()).toString('latin1');
+}
+
+const fromByteString = (text: string): readonly EncodedReceipt[] =>
+  readReceipts(new ByteReader(Buffer.from(text, 'latin1')));

@@ -3,18 +3,10 @@
  * timestamp of a receipt is the write's fencing token.
  */
 
-import { ByteWriter } from '../../../core/bytes.ts';
 import { type Dot, sameDot } from '../../../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../../core/causality/dot-set.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
-import { type Receipt, type ReceiptBytes, writeReceipt } from '../../../core/kinds/receipt.ts';
-import {
-  afterReceipts,
-  firstReceiptIn,
-  receiptCountIn,
-  roundOffset,
-  roundSizeIn,
-} from '../../../core/kinds/receipt-offsets.ts';
+import type { EncodedReceipt } from '../../../core/kinds/receipt.ts';
 import { type HeadWithReceipts, headWithReceipts } from '../../../core/kinds/version.ts';
 
 /** How many earlier writes a version remembers beside those of its own round. */
@@ -28,7 +20,7 @@ export const receiptLogOf = (version: Pick<Sibling, 'version'> | undefined): Rec
   version === undefined ? EMPTY_LOG : headWithReceipts(version.version);
 
 /** Latest first. */
-export const receiptsIn = (version: Sibling | undefined): readonly Receipt[] => receiptLogOf(version).receipts;
+export const receiptsIn = (version: Sibling | undefined): readonly EncodedReceipt[] => receiptLogOf(version).receipts;
 
 /** Whether the version is the result of new writes to `before`, or to a key without a history. */
 export function isSuccessorOf(version: Sibling, before: Sibling | undefined): boolean {
@@ -39,23 +31,9 @@ export function isSuccessorOf(version: Sibling, before: Sibling | undefined): bo
 }
 
 /** What the next version keeps. That includes the whole last round, for an owner that has missed this version. */
-export function inheritedReceipts({ receipts, roundSize }: ReceiptLog): readonly Receipt[] {
-  return receipts.slice(0, inheritedCount(roundSize));
+export function inheritedReceipts({ receipts, roundSize }: ReceiptLog): readonly EncodedReceipt[] {
+  return receipts.slice(0, Math.max(RECEIPTS_KEPT, roundSize));
 }
-
-const inheritedCount = (roundSize: number): number => Math.max(RECEIPTS_KEPT, roundSize);
-
-/** The receipts after one more write. Inherited ones stay encoded: recoding costs as much as storing the version. */
-export function nextReceipts(own: Receipt, current: Sibling | undefined): readonly Receipt[] | ReceiptBytes {
-  const version = current?.version;
-  if (version === undefined || roundOffset(version) === 0) return [own, ...inheritedReceipts(receiptLogOf(current))];
-  const kept = Math.min(receiptCountIn(version), inheritedCount(roundSizeIn(version)));
-  const first = firstReceiptIn(version);
-  writeReceipt(out.reset(), own).raw(version.subarray(first, afterReceipts(version, first, kept)));
-  return { length: 1 + kept, bytes: out.view() };
-}
-
-const out = new ByteWriter();
 
 /** The new dots of the version's round, in order. Those of all writes but the last are only in its receipts. */
 export function dotsOfRound({ dot, version }: Sibling, causalClock: DotSet): readonly Dot[] {

@@ -18,7 +18,7 @@ import { type Condition, isUnchanged } from '../../../core/condition.ts';
 import type { Delete, Put, Update } from '../../../core/key-change.ts';
 import { mayExpire, writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
 import { isAbsent } from '../../../core/kinds/linearizable.ts';
-import type { Receipt } from '../../../core/kinds/receipt.ts';
+import { EncodedReceipt, GENERATED_PREFIX, type Receipt } from '../../../core/kinds/receipt.ts';
 import { RECEIPTS_MS } from '../../../core/kinds/receipts.ts';
 import {
   decodeVersion,
@@ -31,7 +31,7 @@ import {
 } from '../../../core/kinds/version.ts';
 import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import type { Ballot } from './ballot.ts';
-import { nextReceipts, RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
+import { inheritedReceipts, RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
 
 export interface LinearizableWrite {
   readonly change: Put | Delete | Update;
@@ -50,9 +50,6 @@ export interface PlainWrite extends LinearizableWrite {
 export const isPlainWrite = (write: LinearizableWrite): write is PlainWrite => write.change.kind !== 'update';
 
 export const REQUEST_MS_MAX = 60_000;
-
-/** Marks idempotency keys that a node has generated. No client can send it. */
-export const GENERATED_PREFIX = '\0';
 
 /** Whether a client has chosen the `Idempotency-Key`, and so may send the write again. */
 export const hasClientKey = ({ idempotencyKey }: Pick<LinearizableWrite, 'idempotencyKey'>): boolean =>
@@ -147,9 +144,9 @@ export function versionAfterWrite(
   const lifeMs = isTombstone ? tombstoneTtlMs(current, nowMs, idempotencyKey) : ttlMs;
   // The ballot alone would not do: without phase 1 it grows by one for each write, and falls behind the clock.
   const written = Math.max(timestamp, timestampAfter(lastWrittenOf(current), nowMs), origin + 1) as Timestamp;
-  const own: Receipt = { idempotencyKey, tag, dot, timestamp: written };
+  const own = EncodedReceipt.of({ idempotencyKey, tag, dot, timestamp: written });
   const expiresMs = lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, lifeMs);
-  const receipts = nextReceipts(own, current);
+  const receipts = [own, ...inheritedReceipts(receiptLogOf(current))];
   return encodeVersion({ timestamp, written, isTombstone, expiresMs, receipts, origins, value, contentType, meta });
 }
 
@@ -177,7 +174,7 @@ export function reproposedVersion(
  */
 function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyKey = GENERATED_PREFIX): number {
   const { receipts, roundSize } = receiptLogOf(before);
-  if (hasClientKey({ idempotencyKey }) || receipts.some(hasClientKey)) return RECEIPTS_MS;
+  if (hasClientKey({ idempotencyKey }) || receipts.some((one) => !one.isGenerated)) return RECEIPTS_MS;
   const earliest = receipts.length - roundSize < RECEIPTS_KEPT ? undefined : receipts.at(-1);
   if (earliest === undefined) return TOMBSTONE_MS_MIN;
   // Earlier writes are unknown, and may have had a client's key.
@@ -194,12 +191,17 @@ export function receiptOf(
   version: Sibling | undefined,
   { idempotencyKey }: Pick<LinearizableWrite, 'idempotencyKey'>,
 ): Receipt | undefined {
-  return receiptsIn(version).find((receipt) => receipt.idempotencyKey === idempotencyKey);
+  return receiptsIn(version)
+    .find((receipt) => receipt.hasName(idempotencyKey))
+    ?.decode();
 }
 
 /** Adds the receipt, for the response to a retry that the version itself no longer remembers. */
 export function withReceipt(current: Sibling, receipt: Receipt): Sibling {
   if (receiptOf(current, receipt) !== undefined) return current;
   const version = decodeVersion(current.version);
-  return { ...current, version: encodeVersion({ ...version, receipts: [...version.receipts, receipt] }) };
+  return {
+    ...current,
+    version: encodeVersion({ ...version, receipts: [...version.receipts, EncodedReceipt.of(receipt)] }),
+  };
 }

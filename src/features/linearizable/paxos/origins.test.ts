@@ -2,10 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { ballot, electorate, knowing, put, remove, request, versionBy } from '../../../../test/support/paxos.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
+import { GENERATED_PREFIX } from '../../../core/kinds/receipt.ts';
 import { decodeVersion, encodeVersion } from '../../../core/kinds/version.ts';
 import { floorAfterDrop } from './acceptor.ts';
 import { ballotOf, NO_BALLOT } from './ballot.ts';
-import { GENERATED_PREFIX, lastWrittenOf, type PlainWrite } from './linearizable-write.ts';
+import { lastWrittenOf, type PlainWrite } from './linearizable-write.ts';
 import { CANCELLED_MAX, Origins } from './origins.ts';
 import { type LocalKnowledge, type ProposedRequest, Proposer } from './proposer.ts';
 

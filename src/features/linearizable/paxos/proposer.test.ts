@@ -2,11 +2,12 @@ import { describe, expect, it } from 'vitest';
 import { ballot, electorate, knowing, put, request, swapFor, versionBy } from '../../../../test/support/paxos.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { timestampAt } from '../../../core/causality/timestamp.ts';
+import { GENERATED_PREFIX } from '../../../core/kinds/receipt.ts';
 import { decodeVersion, headOf } from '../../../core/kinds/version.ts';
 import { NO_BALLOT, nextBallot } from './ballot.ts';
 import { KeyHistory } from './key-history.ts';
 import { receiptsIn } from './linearizable-receipts.ts';
-import { GENERATED_PREFIX, type LinearizableWrite, type Verdict, writeDotOf } from './linearizable-write.ts';
+import { type LinearizableWrite, type Verdict, writeDotOf } from './linearizable-write.ts';
 import { type ProposedRequest, Proposer } from './proposer.ts';
 
 const owners = electorate('abc');

@@ -3,7 +3,7 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
-import type { Receipt } from '../../../core/kinds/receipt.ts';
+import { EncodedReceipt, type Receipt } from '../../../core/kinds/receipt.ts';
 import { decodeVersion, encodeVersion } from '../../../core/kinds/version.ts';
 import type { Ballot } from './ballot.ts';
 import { inheritedReceipts, receiptLogOf } from './linearizable-receipts.ts';
@@ -69,7 +69,7 @@ export class VersionChain {
     const { current, length } = this;
     invariant(current !== undefined, 'there is a version of this ballot');
     if (length === 0 || (length === 1 && !this.hasCancelled)) return current;
-    const receipts = [...this.receipts, ...inheritedReceipts(receiptLogOf(this.before))];
+    const receipts = [...this.receipts.map(EncodedReceipt.of), ...inheritedReceipts(receiptLogOf(this.before))];
     const origins = this.origins.encode();
     return {
       ...current,
