@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import type { PeerAddress, Timer } from '../../contracts/ports.ts';
 import { type ClusterIdentity, relationOf } from '../../core/cluster/cluster-identity.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { TickQueue } from '../../scheduling/tick-queue.ts';
 import { KEEP_ALIVE_MS } from '../limits.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
 import {
@@ -60,10 +61,13 @@ const ONLY_ENCRYPTED = 'the cluster is secured: nodes need its secret, and the c
  * 2. One connection per peer: a newer one replaces the older, which the peer may have abandoned. If another process
  *    opened the older one, the process stays that responds at the first of the peer's known addresses, and the other
  *    one is told where the node runs.
+ * 3. The messages of all peers are passed on together, once the tick has read every socket. So the calls and flushes
+ *    that they cause form one batch each, instead of one for each peer.
  */
 export class Inbound {
   private readonly connections = new Map<NodeId, PeerConnection>();
   private readonly handshaking = new Set<PeerConnection>();
+  private readonly afterReads = new TickQueue();
 
   constructor(
     private readonly context: TransportContext,
@@ -107,7 +111,10 @@ export class Inbound {
   }
 
   private receive(connection: PeerConnection): void {
-    connection.socket.on('data', (chunk: Buffer) => this.take(connection, chunk));
+    connection.socket.on('data', (chunk: Buffer) => {
+      if (connection.hello === undefined) this.take(connection, chunk);
+      else this.afterReads.add(() => this.take(connection, chunk));
+    });
   }
 
   private take(connection: PeerConnection, chunk: Buffer): void {
