@@ -195,7 +195,7 @@ export class PeerLateness {
 
   /** Whether a disk that reports this time is far slower than the others'. Without `peer`, it is this node's. */
   isSlowDisk(slowDiskMs: number, peer?: Peer): boolean {
-    return slowDiskMs > 0 && slowDiskMs > FACTOR * this.medianBeside(peer, (other) => other.slowDiskMs);
+    return slowDiskMs > 0 && slowDiskMs > FACTOR * this.mediansOf((other) => other.slowDiskMs)(peer);
   }
 
   /** The fastest round trip to a peer in another zone; otherwise 0. */
@@ -213,29 +213,32 @@ export class PeerLateness {
   private compareIfDue(nowMs: number): void {
     if (nowMs - this.comparedMs < COMPARE_MS) return;
     this.comparedMs = nowMs;
-    for (const peer of this.peers.values()) {
-      this.compare(peer, 'reads', nowMs);
-      this.compare(peer, 'writes', nowMs);
-    }
+    this.compare('reads', nowMs);
+    this.compare('writes', nowMs);
     if (nowMs < this.calmFromMs) this.comparePenalties(nowMs);
   }
 
   private comparePenalties(nowMs: number): void {
     const leftMs = ({ recoveredAtMs }: Peer): number => Math.max(0, recoveredAtMs - nowMs);
+    const usualBeside = this.mediansOf(leftMs);
     for (const peer of this.peers.values())
-      peer.standsOut = leftMs(peer) > 0 && leftMs(peer) > 2 * (this.medianBeside(peer, leftMs) || 0);
+      peer.standsOut = leftMs(peer) > 0 && leftMs(peer) > 2 * (usualBeside(peer) || 0);
   }
 
-  private compare(peer: Peer, kind: CallKind, nowMs: number): void {
-    const latency = peer[kind];
-    // Only a new reply or a continued silence counts, and a fast reply ends a slow spell.
-    const tookMs = Math.max(Math.min(latency.newestMs, latency.recentMs), latency.silenceMs(nowMs));
-    latency.newestMs = 0;
-    if (tookMs <= NOISE_MS) return;
-    const usualMs = this.medianBeside(peer, (other) => latenessOf(other, kind, nowMs));
-    const detourMs = Math.max(peer.distanceMs, this.medianBeside(peer, (other) => other.distanceMs) || 0);
-    const lateMs = tookMs - baselineOf(peer, kind);
-    if (lateMs > NOISE_MS + detourMs + FACTOR * usualMs) this.penalize(peer, kind, lateMs, nowMs);
+  private compare(kind: CallKind, nowMs: number): void {
+    const usualBeside = this.mediansOf((other) => latenessOf(other, kind, nowMs));
+    const distanceBeside = this.mediansOf((other) => other.distanceMs);
+    for (const peer of this.peers.values()) {
+      const latency = peer[kind];
+      // Only a new reply or a continued silence counts, and a fast reply ends a slow spell.
+      const tookMs = Math.max(Math.min(latency.newestMs, latency.recentMs), latency.silenceMs(nowMs));
+      latency.newestMs = 0;
+      if (tookMs <= NOISE_MS) continue;
+      const lateMs = tookMs - baselineOf(peer, kind);
+      const excessMs = lateMs - NOISE_MS - FACTOR * usualBeside(peer);
+      if (excessMs > peer.distanceMs && excessMs > (distanceBeside(peer) || 0))
+        this.penalize(peer, kind, lateMs, nowMs);
+    }
   }
 
   private penalize(peer: Peer, sign: SlowSign, lateMs: number, nowMs: number): void {
@@ -252,11 +255,22 @@ export class PeerLateness {
     this.calmFromMs = Math.max(this.calmFromMs, peer.recoveredAtMs);
   }
 
-  /** The lower median of the other peers. NaN, which fails every comparison, if nothing is known of them. */
-  private medianBeside(peer: Peer | undefined, measure: (other: Peer) => number): number {
-    const others = [...this.peers.values()].filter((other) => other !== peer);
-    const known = others.map(measure).filter((value) => !Number.isNaN(value));
-    return known.sort((a, b) => a - b)[(known.length - 1) >> 1] ?? Number.NaN;
+  /**
+   * For any peer, the lower median of the others. NaN, which fails every comparison, if nothing is known of them. It
+   * sorts at most once: under load every peer is asked about, every few milliseconds.
+   */
+  private mediansOf(measure: (other: Peer) => number): (beside: Peer | undefined) => number {
+    let known: number[] | undefined;
+    return (beside) => {
+      known ??= [...this.peers.values()]
+        .map(measure)
+        .filter((value) => !Number.isNaN(value))
+        .sort((a, b) => a - b);
+      const own = beside === undefined ? -1 : known.indexOf(measure(beside));
+      if (own === -1) return known[(known.length - 1) >> 1] ?? Number.NaN;
+      const middle = (known.length - 2) >> 1;
+      return known[middle < own ? middle : middle + 1] ?? Number.NaN;
+    };
   }
 
   private peer(id: NodeId): Peer {
