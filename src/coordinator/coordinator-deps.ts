@@ -17,6 +17,7 @@ import type { CallBatcher } from '../rpc/call-batcher.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { WriteRequest } from './api.ts';
 import type { Hedges } from './driver/hedges.ts';
+import type { RequestUnits } from './driver/request-units.ts';
 import type { RequestLatencies } from './routing/request-latencies.ts';
 import type { RequestPlans } from './routing/request-plan.ts';
 import type { SlowLog } from './slow-log.ts';
@@ -44,6 +45,7 @@ export interface RpcDeps {
   readonly batched: Readonly<Record<'summary' | 'store' | 'replicate' | 'hint', CallBatcher>>;
   readonly hedge: HedgeDelay;
   readonly hedges: Hedges;
+  readonly units: RequestUnits;
   readonly latencies: RequestLatencies;
   readonly slowLog: SlowLog;
 }

@@ -38,8 +38,8 @@ export function batchHandler(
         else Promise.all(flushes).then(send).catch(reject);
       };
       const sender: ReplySender = {
-        // Most replies are empty, and an empty copy takes 180 bytes.
-        sendReply: ({ id }, body) => onReply(id, body.length === 0 ? body : new Uint8Array(body)),
+        // Most replies are empty, and an empty copy takes 180 bytes. The others go into Node's shared pool.
+        sendReply: ({ id }, body) => onReply(id, body.length === 0 ? body : Buffer.from(body)),
         sendFailure: ({ id, from }, error) => onReply(id, forProtocol(error, peers.protocolOf(from))),
       };
       const { from, nonce, method, deadlineMs } = batch;

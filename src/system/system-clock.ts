@@ -1,4 +1,5 @@
 import { uptime } from 'node:os';
+import { performance } from 'node:perf_hooks';
 import type { Clock, Timer } from '../contracts/ports.ts';
 
 /** In running time. The system freezes processes well before a suspension, and resumes them well after it. */

@@ -18,12 +18,12 @@ export interface Channel<Message, Reply> {
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone, message: Message): void;
   /** `body` is valid during the call only. Errors: DecodeError; the StoreError that the node has sent. */
   decode(body: ByteReader, message: Message): Reply;
-  /** Is told how long each reply took, this node's too. */
-  measured?(message: Message, tookMs: number, nowMs: number): void;
+  /** Is told how long each reply took, also this node's, and those that come after the end of the request. */
+  measured?(message: Message, tookMs: number, nowMs: number, from: NodeId): void;
 }
 
 /** For messages that a request sends only to this node. */
-export type LocalChannel<Message, Reply> = Pick<Channel<Message, Reply>, 'local' | 'hedge'>;
+export type LocalChannel<Message, Reply> = Pick<Channel<Message, Reply>, 'local' | 'hedge' | 'measured'>;
 
 export type Channels<Message, Reply> = (message: Message) => Channel<Message, Reply> | LocalChannel<Message, Reply>;
 

@@ -17,6 +17,7 @@ import type { Channel } from './channel.ts';
 import { type DrivenRequest, drive } from './driver.ts';
 import { Hedges } from './hedges.ts';
 import type { Effect, RequestEvent } from './machine.ts';
+import { RequestUnits } from './request-units.ts';
 
 /** Messages and replies are single bytes. */
 type Event = RequestEvent<number, number>;
@@ -35,6 +36,7 @@ let clock: ManualClock;
 let slowLog: SlowLog;
 let detector: FailureDetector;
 let hedges: Hedges;
+let units: RequestUnits;
 let channel: Channel<number, number>;
 let calls: { readonly to: NodeId; readonly body: number[]; readonly timeoutMs: number; readonly done: CallDone }[];
 let encodings: number;
@@ -51,6 +53,7 @@ beforeEach(() => {
     detector.heard(peer, clock.monotonicMs(), { mayCoordinate: true });
   }
   hedges = new Hedges(self, detector);
+  units = new RequestUnits(clock);
   calls = [];
   encodings = 0;
   events = [];
@@ -75,7 +78,7 @@ function run(script: Script, more: Partial<DrivenRequest<number, number, string,
   };
   const end = (outcome: unknown): void => void outcomes.push(outcome);
   const driven = { machine: { step }, channels: () => channel, timeoutMs: TIMEOUT_MS, done: end, failed: end };
-  drive({ self, clock, slowLog, hedges }, { ...driven, ...more });
+  drive({ self, clock, slowLog, hedges, units }, { ...driven, ...more });
 }
 
 const kinds = (): string => events.map(({ kind }) => kind).join(' ');
@@ -220,6 +223,32 @@ describe('the timer of a request', () => {
     run({ start: () => [send(a), send(b)] });
     for (const { done } of calls) done({ kind: 'failed', reason: 'timeout' });
     expect([kinds(), outcomes, clock.waiting]).toEqual(['start deadline failure failure', [LATE], 0]);
+  });
+});
+
+describe('requests that begin together', () => {
+  const waiting: Script = { start: () => [send(a)], reply: () => [RESPOND] };
+
+  it('share a timer, in units of a limited size', () => {
+    for (let i = 0; i < 600; i++) run(waiting);
+    expect(clock.waiting).toBe(3);
+    for (const { done } of calls) done(reply(0));
+    expect([outcomes.length, clock.waiting]).toEqual([600, 0]);
+  });
+
+  it('keep their own outcomes and deadlines', () => {
+    const ends: string[] = [];
+    const end = (how: string) => () => void ends.push(`${how} at ${clock.monotonicMs()}`);
+    for (const timeoutMs of [300, 100, 500, 200]) run(waiting, { timeoutMs, done: end('done'), failed: end('failed') });
+    clock.after(150, () => calls[3]?.done(reply(0)));
+    clock.advance(TIMEOUT_MS);
+    expect(ends).toEqual(['failed at 100', 'done at 150', 'failed at 300', 'failed at 500']);
+  });
+
+  it('are woken even if one begins as the last other one ends', () => {
+    run(waiting, { timeoutMs: 1, failed: () => run(waiting) });
+    clock.advance(TIMEOUT_MS + 1);
+    expect([outcomes, clock.waiting]).toEqual([[LATE], 0]);
   });
 });
 

@@ -1,5 +1,5 @@
 import { StoreError } from '../../contracts/errors.ts';
-import type { Clock, Timer } from '../../contracts/ports.ts';
+import type { Clock } from '../../contracts/ports.ts';
 import { appended } from '../../core/appended.ts';
 import { ByteWriter, DecodeError } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -13,12 +13,14 @@ import type { SlowLog } from '../slow-log.ts';
 import type { Channel, Channels, LocalChannel, LocalListener } from './channel.ts';
 import type { HedgePermit, Hedges } from './hedges.ts';
 import type { Effect, Failed, Failure, Machine, Replied, RequestEvent } from './machine.ts';
+import type { RequestUnit, RequestUnits, UnitMember } from './request-units.ts';
 
 export interface DriverDeps {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly slowLog: SlowLog;
   readonly hedges: Hedges;
+  readonly units: RequestUnits;
 }
 
 type Explanation = ReadExplanation | WriteExplanation;
@@ -73,15 +75,19 @@ const encoded = new ByteWriter();
  * 2. `done` or `failed` is called once, at the latest at the deadline. No timer is left after that.
  * 3. An error that is not a `StoreError` is a bug. It fails the request, and the machine gets no more events.
  */
-class Driver<Message, Reply, Result, Explained extends Explanation> {
+class Driver<Message, Reply, Result, Explained extends Explanation> implements UnitMember {
+  /** When the machine's timer is due, or else the deadline. */
+  dueMs: number;
   private readonly startedMs: number;
+  /** The time of the current event. */
+  private nowMs: number;
   private state: 'running' | 'ended' | 'aborted' = 'running';
-  private exchanges: readonly OpenExchange<Message, Reply>[] = NONE;
+  private readonly exchanges: OpenExchange<Message, Reply>[] = [];
   /** Events that came while effects were carried out, such as this node's own replies. Undefined between events. */
   private queued: readonly RequestEvent<Message, Reply>[] | undefined;
-  private timer: Timer | undefined;
-  /** The time until the machine wants its `timer` event, if it has just said so. */
-  private wakeInMs: number | undefined;
+  /** A request that ends in its first step joins none. */
+  private unit: RequestUnit | undefined;
+  private indexInUnit = 0;
   /** If the timer needs a permit to hedge: how long to wait again without one. */
   private deferralMs: number | undefined;
   private isCostly = false;
@@ -93,6 +99,8 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
     private readonly driven: DrivenRequest<Message, Reply, Result, Explained>,
   ) {
     this.startedMs = deps.clock.monotonicMs();
+    this.nowMs = this.startedMs;
+    this.dueMs = this.deadlineMs;
   }
 
   dispatch(first: RequestEvent<Message, Reply>): void {
@@ -124,21 +132,19 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
 
   replied(exchange: OpenExchange<Message, Reply>, reply: Reply): void {
     const { to: from, message, channel } = exchange;
-    const nowMs = this.deps.clock.monotonicMs();
-    const ms = nowMs - this.startedMs;
-    if ('call' in channel) {
-      // The replies of a slow node would raise the hedge delay until that node is no longer hedged.
-      const isTypical = channel.hedge !== undefined && from !== this.deps.self && !this.deps.hedges.isSlow(from, nowMs);
-      if (isTypical) channel.hedge?.record(ms - exchange.sentMs);
-      channel.measured?.(message, ms - exchange.sentMs, nowMs);
-    }
+    const nowMs = this.readClock();
+    const ms = this.elapsedMs;
+    // The replies of a slow node would raise the hedge delay until that node is no longer hedged.
+    const isTypical = channel.hedge !== undefined && from !== this.deps.self && !this.deps.hedges.isSlow(from, nowMs);
+    if (isTypical) channel.hedge?.record(ms - exchange.sentMs);
+    channel.measured?.(message, ms - exchange.sentMs, nowMs, from);
     exchange.outcome = { kind: 'reply', from, message, reply, ms };
     this.dispatch(exchange.outcome);
   }
 
   failed(exchange: OpenExchange<Message, Reply>, failure: Failure): void {
     const { to: from, message } = exchange;
-    exchange.outcome = { kind: 'failure', from, message, ...failure, ms: this.elapsedMs };
+    exchange.outcome = { kind: 'failure', from, message, ...failure, ms: this.readClock() - this.startedMs };
     this.dispatch(exchange.outcome);
   }
 
@@ -163,13 +169,13 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
         const { hedge } = this.driven.channels(effect.message);
         invariant(hedge !== undefined, 'only messages with a hedge delay are hedged');
         const delayMs = hedge.delayMs * 2 ** Math.min(effect.earlier, HEDGE_DOUBLINGS_MAX);
-        this.wakeInMs = effect.needsNoPermit === true ? Math.max(delayMs, this.batchMs) : delayMs;
+        this.wakeIn(effect.needsNoPermit === true ? Math.max(delayMs, this.batchMs) : delayMs);
         this.deferralMs = effect.needsNoPermit === true ? undefined : delayMs;
         this.isCostly = effect.isCostly === true;
         return;
       }
       case 'wait':
-        this.wakeInMs = effect.ms;
+        this.wakeIn(effect.ms);
         this.deferralMs = undefined;
         return;
       case 'respond':
@@ -183,7 +189,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
     const channel = this.driven.channels(message);
     const exchange = new OpenExchange(this, channel, to, message, this.elapsedMs);
     const leftMs = this.driven.timeoutMs - exchange.sentMs;
-    this.exchanges = appended(this.exchanges, exchange);
+    this.exchanges.push(exchange);
     if (to === this.deps.self) return exchange.handleLocally(leftMs);
     invariant('call' in channel, 'a local message is sent to this node');
     this.deps.hedges.sent(this.permit);
@@ -191,40 +197,35 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
     channel.call(to, encoded.view(), leftMs, (outcome) => exchange.onOutcome(channel, outcome), message);
   }
 
-  /** One timer serves the machine and then the deadline. A request that ends in its first step never sets it. */
-  private setTimer(): void {
-    const { wakeInMs } = this;
-    if (wakeInMs === undefined && this.timer !== undefined) return;
-    const { clock } = this.deps;
-    const leftMs = this.driven.timeoutMs - this.elapsedMs;
-    this.wakeInMs = undefined;
-    this.timer?.cancel();
-    this.timer =
-      wakeInMs === undefined || wakeInMs >= leftMs
-        ? clock.after(Math.ceil(leftMs), () => this.dispatch(DEADLINE))
-        : clock.after(wakeInMs, () => this.wakeAfterInput());
+  private wakeIn(delayMs: number): void {
+    this.dueMs = Math.min(this.deadlineMs, this.nowMs + delayMs);
   }
 
-  /** A busy process runs its timers before it reads its sockets, so the reply may have arrived already. */
-  private wakeAfterInput(): void {
-    this.timer = this.deps.clock.after(0, () => {
-      this.timer = undefined;
-      if (this.elapsedMs >= this.driven.timeoutMs) this.dispatch(DEADLINE);
-      else if (this.deferralMs === undefined) this.dispatch(TIMER);
-      else this.hedgeOrDefer(this.deferralMs);
-    });
+  private setTimer(): void {
+    if (this.unit === undefined) {
+      this.unit = this.deps.units.unitAt(this.nowMs);
+      this.indexInUnit = this.unit.join(this);
+    }
+    this.unit.wakeBy(this.dueMs);
+  }
+
+  wake(): void {
+    const isOver = Math.max(this.readClock(), this.dueMs) >= this.deadlineMs;
+    this.dueMs = this.deadlineMs;
+    if (isOver) this.dispatch(DEADLINE);
+    else if (this.deferralMs === undefined) this.dispatch(TIMER);
+    else this.hedgeOrDefer(this.deferralMs);
   }
 
   private hedgeOrDefer(deferralMs: number): void {
-    const { hedges, clock } = this.deps;
     const silent = this.exchanges.filter(
       ({ outcome, channel }) => outcome === undefined && channel.hedge !== undefined,
     );
     const awaited = silent.map(({ to, sentMs }) => ({ node: to, sinceMs: this.startedMs + sentMs }));
     const patienceMs = this.isCostly ? this.driven.timeoutMs / 2 : this.batchMs;
-    const permit = hedges.permit(awaited, clock.monotonicMs(), patienceMs);
+    const permit = this.deps.hedges.permit(awaited, this.nowMs, patienceMs);
     if (permit === 'later') {
-      this.wakeInMs = deferralMs;
+      this.wakeIn(deferralMs);
       return this.setTimer();
     }
     this.permit = permit;
@@ -259,8 +260,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
   private report(outcome: Result | StoreError): Explained | undefined {
     const { request } = this.driven;
     if (request === undefined) return undefined;
-    const nowMs = this.deps.clock.monotonicMs();
-    const tookMs = nowMs - this.startedMs;
+    const { nowMs, elapsedMs: tookMs } = this;
     if (this.deps.slowLog.isSlow(tookMs, nowMs)) this.logSlow(request, tookMs, outcome);
     return request.explain === true ? this.driven.explain?.(this.exchanges, outcome) : undefined;
   }
@@ -273,7 +273,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
 
   private stop(state: 'ended' | 'aborted'): void {
     this.state = state;
-    this.timer?.cancel();
+    this.unit?.leave(this.indexInUnit);
     for (const exchange of this.exchanges)
       if (exchange.outcome === undefined && exchange.cancel?.() === true) this.failed(exchange, CANCELLED);
   }
@@ -284,7 +284,16 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
   }
 
   private get elapsedMs(): number {
-    return this.deps.clock.monotonicMs() - this.startedMs;
+    return this.nowMs - this.startedMs;
+  }
+
+  private get deadlineMs(): number {
+    return this.startedMs + this.driven.timeoutMs;
+  }
+
+  private readClock(): number {
+    this.nowMs = this.deps.clock.monotonicMs();
+    return this.nowMs;
   }
 }
 

@@ -158,7 +158,7 @@ describe('the plan of a request', () => {
     const { owners, contacts } = plan();
     const tally = new ReplyTally(owners, [{ of: owners, total: 2, owners: 0 }], 'unqueried');
     const replaced = [];
-    for (let next = contacts[1]; next !== undefined; next = plan().replacement(next, tally)) replaced.push(next);
+    for (let next = contacts[1]; next !== undefined; next = plan().replacement(slot, next, tally)) replaced.push(next);
     expect(named(replaced)).toBe('n3, n4 for n3, n5 for n3');
   });
 });

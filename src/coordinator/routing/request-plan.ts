@@ -2,7 +2,9 @@ import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
 import type { Clock, Store } from '../../contracts/ports.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { MemberNumber, NodeId, Partition } from '../../core/ids.ts';
+import { memoized } from '../../core/memoized.ts';
 import {
+  isByZone,
   type Quorum,
   type QuorumLevel,
   type QuorumRequirement,
@@ -78,6 +80,14 @@ export function requirementsOf(
 
 const zoneOf = ({ zone }: Member): string => zone;
 
+interface ResolvedQuorum extends Quorum {
+  readonly zone: string;
+  readonly requirements: readonly QuorumRequirement<Member>[];
+}
+
+/** Most plans serve three quorums: those of reads, of writes, and of the read before a write. */
+const RESOLVED_MAX = 4;
+
 export interface PlanDeps {
   readonly self: NodeId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -103,9 +113,7 @@ export class RequestPlan {
   readonly owners: readonly Member[];
   /** The owners that serve reads. */
   private readonly readers: readonly Member[];
-  private lastRequirements:
-    | { quorum: Quorum; zone: string; requirements: readonly QuorumRequirement<Member>[] }
-    | undefined;
+  private resolved: readonly ResolvedQuorum[] = [];
   readonly contacts: readonly Contact[];
   /** This node's own role, if it has one. */
   readonly local: Contact | undefined;
@@ -122,20 +130,20 @@ export class RequestPlan {
   constructor(
     private readonly deps: PlanDeps,
     private readonly view: MembershipView,
-    private readonly partition: Partition,
+    partition: Partition,
     private readonly isSloppy: boolean,
     write: PlannedWrite | undefined,
+    nowMs: number,
   ) {
     const readers = view.servingOwnersOf(partition);
     this.readers = readers;
     this.owners = write === undefined ? readers : view.allOwnersOf(partition);
-    const nowMs = deps.clock.monotonicMs();
     const all = this.owners.map(
       (owner): Contact => ({ node: owner, owner, status: this.statusOf(owner, write, nowMs) }),
     );
     const reachable = all.filter(({ status }) => status !== 'down' && status !== 'full');
     const eligible = reachable.filter(
-      ({ owner, status }) => status !== 'suspect' && this.mayServe(owner, write, nowMs),
+      ({ owner, status }) => status !== 'suspect' && mayServe(deps, owner, partition, write, nowMs),
     );
     const steady = eligible.filter(({ owner }) => this.isSteady(owner, write, nowMs));
     const { zone, number = 0 } = view.member(deps.self) ?? {};
@@ -156,7 +164,12 @@ export class RequestPlan {
       status === 'up' ? deps.detector.peerLateness.slownessOf(node.id, nowMs) : 2;
     const unsteady = without(eligible, steady).toSorted((a, b) => slownessOf(a) - slownessOf(b));
     const eligibleInOrder = [...nearestFirst(byNumber), ...unsteady];
-    const fallbacks = inOrder(this.assignFallbacks(all.filter(({ status }) => status !== 'up')));
+    const fallbacks = inOrder(
+      this.assignFallbacks(
+        partition,
+        all.filter(({ status }) => status !== 'up'),
+      ),
+    );
     this.contacts = [...eligibleInOrder, ...fallbacks, ...without(reachable, eligible)];
     this.local = this.contacts.find(({ node }) => node.id === deps.self);
     const others = write === undefined ? view.transitionOwnersOf(partition) : [];
@@ -169,44 +182,38 @@ export class RequestPlan {
     this.skipped = without(all, reachable);
   }
 
-  /** The requirements on the readers. The last result is cached, as most requests have the same quorum. */
+  /** The requirements on the readers. */
   requirementsOf(quorum: Quorum, zone: string): readonly QuorumRequirement<Member>[] {
-    const last = this.lastRequirements;
-    if (last?.zone === zone && last.quorum.total === quorum.total && last.quorum.owners === quorum.owners)
-      return last.requirements;
+    const { total, owners } = quorum;
+    const dependsOnZone = isByZone(total) || isByZone(owners);
+    for (const one of this.resolved)
+      if (one.total === total && one.owners === owners && (!dependsOnZone || one.zone === zone))
+        return one.requirements;
     const requirements = requirementsOf(quorum, this.readers, zone);
-    this.lastRequirements = { quorum, zone, requirements };
+    this.resolved = [{ total, owners, zone, requirements }, ...this.resolved].slice(0, RESOLVED_MAX);
     return requirements;
-  }
-
-  /** Whether all owners are steady, so that a cached plan is valid. `partition` may be any with the same owners. */
-  isAllHealthy(write: PlannedWrite | undefined, partition = this.partition): boolean {
-    const nowMs = this.deps.clock.monotonicMs();
-    for (const owner of this.owners)
-      if (!this.isSteady(owner, write, nowMs) || !this.mayServe(owner, write, nowMs, partition)) return false;
-    return true;
   }
 
   /**
    * The next fallback for a lost owner or fallback. Call it before the tally learns of the loss. Undefined if none is
-   * left, or if the owner had a fallback from the start.
+   * left, or if the owner had a fallback from the start. Partitions that share a plan have different fallbacks.
    */
-  replacement(lost: Contact, tally: ReplyTally<Member>): Contact | undefined {
+  replacement(partition: Partition, lost: Contact, tally: ReplyTally<Member>): Contact | undefined {
     if (!this.isSloppy || (isOwner(lost) && lost.status !== 'up')) return undefined;
-    const placement = this.view.fallbackPlacementOf(this.partition);
-    const [next] = placement.assign([lost.owner], this.fallbacks(), tally.substitutions);
+    const placement = this.view.fallbackPlacementOf(partition);
+    const [next] = placement.assign([lost.owner], this.fallbacks(partition), tally.substitutions);
     if (next === undefined) return undefined;
     tally.addFallback(next.fallback, lost.owner);
     return { ...lost, node: next.fallback };
   }
 
   /** Unreachable owners get theirs first. */
-  private assignFallbacks(missed: readonly Contact[]): readonly Contact[] {
+  private assignFallbacks(partition: Partition, missed: readonly Contact[]): readonly Contact[] {
     if (!this.isSloppy || missed.length === 0) return [];
     const unreachable = missed.filter(isUnreachable);
     const impaired = without(missed, unreachable);
-    const fallbacks = this.fallbacks();
-    const placement = this.view.fallbackPlacementOf(this.partition);
+    const fallbacks = this.fallbacks(partition);
+    const placement = this.view.fallbackPlacementOf(partition);
     const first = placement.assign(unreachable.map(ownerOf), fallbacks);
     const all = [...first, ...placement.assign(impaired.map(ownerOf), fallbacks, first)];
     return [...unreachable, ...impaired].flatMap((contact) => {
@@ -216,11 +223,11 @@ export class RequestPlan {
   }
 
   /** Best first: those in the zones of unreachable owners, other steady ones, then flapping or stalled ones. */
-  private fallbacks(): readonly Member[] {
+  private fallbacks(partition: Partition): readonly Member[] {
     const { view } = this;
     const { self, detector, clock, store, servingState } = this.deps;
     const nowMs = clock.monotonicMs();
-    const list = view.preferenceOf(this.partition);
+    const list = view.preferenceOf(partition);
     const nameOf = (number: MemberNumber): NodeId => view.withNumber(number).id;
     // Only nodes with an incarnation keep hints.
     const eligible = list.fallbacks.filter((number) => {
@@ -261,64 +268,51 @@ export class RequestPlan {
         : detector.peerLateness.isSlow(owner.id, nowMs);
     return !isSlow && !detector.isFlapping(owner.id, nowMs);
   }
-
-  /** Whether the node has an incarnation, and is not resyncing. */
-  private mayServe(
-    { id }: Member,
-    write: PlannedWrite | undefined,
-    nowMs: number,
-    partition = this.partition,
-  ): boolean {
-    const { self, servingState, detector } = this.deps;
-    if (id !== self) return detector.mayCoordinate(id, nowMs);
-    return write === undefined ? servingState.isReadable(partition) : servingState.actorOf(partition) !== undefined;
-  }
 }
 
-/**
- * Plans requests. While all owners are healthy, partitions with the same owners share a cached plan. Validating it
- * takes 0.2 us with three owners; a new plan takes 0.9 us and 1 KB.
- */
+/** Plans requests. While all its owners are healthy, a request takes the one plan of all requests to these owners. */
 export class RequestPlans {
   private view: MembershipView | undefined;
-  private healthyPlans: RequestPlan[] = [];
-  /** The first partition with each list of owners. */
-  private firstPartitions = new Map<readonly Member[], Partition>();
+  /** By the view's list of owners. */
+  private readonly healthyPlans = new Map<readonly Member[], RequestPlan[]>();
 
   constructor(private readonly deps: PlanDeps) {}
 
   /** Call this when the distances of nodes have changed. */
   invalidate(): void {
-    this.healthyPlans = [];
+    this.healthyPlans.clear();
   }
 
   /** `write` is undefined for a read. */
   plan(view: MembershipView, partition: Partition, isSloppy: boolean, write?: PlannedWrite): RequestPlan {
-    if (view !== this.view) {
-      this.view = view;
-      this.healthyPlans = [];
-      this.firstPartitions = new Map();
-    }
-    const index =
-      this.cacheSlotOf(view, partition) * 8 +
-      Number(write !== undefined && view.transitionOwnersOf(partition).length > 0) * 4 +
-      Number(isSloppy) * 2 +
-      Number(isLocalFirst(this.deps, write));
-    const cached = this.healthyPlans[index];
-    if (cached?.isAllHealthy(write, partition)) return cached;
-    const plan = new RequestPlan(this.deps, view, partition, isSloppy, write);
-    if (cached === undefined && plan.isAllHealthy(write)) this.healthyPlans[index] = plan;
-    return plan;
-  }
-
-  /** If all nodes are owners, there are no fallbacks. Then a plan depends only on the owners and their order. */
-  private cacheSlotOf(view: MembershipView, partition: Partition): Partition {
+    const { deps } = this;
+    const nowMs = deps.clock.monotonicMs();
+    const isHealthy = (owner: Member): boolean =>
+      owner.id === deps.self
+        ? mayServe(deps, owner, partition, write, nowMs)
+        : deps.detector.isHealthy(owner.id, nowMs);
     const owners = view.servingOwnersOf(partition);
-    if (owners.length < view.state.members.length || view.transitionOwnersOf(partition).length > 0) return partition;
-    const slot = this.firstPartitions.get(owners) ?? partition;
-    if (slot === partition) this.firstPartitions.set(owners, partition);
-    return slot;
+    if (view.transitionOwnersOf(partition).length > 0 || !isLocalFirst(deps, write) || !owners.every(isHealthy))
+      return new RequestPlan(deps, view, partition, isSloppy, write, nowMs);
+    if (view !== this.view) this.invalidate();
+    this.view = view;
+    const plans = memoized(this.healthyPlans, owners, () => []);
+    const index = Number(isSloppy);
+    plans[index] ??= new RequestPlan(deps, view, partition, isSloppy, write, nowMs);
+    return plans[index];
   }
+}
+
+/** Whether the owner has an incarnation, and is not resyncing. */
+function mayServe(
+  { self, servingState, detector }: PlanDeps,
+  { id }: Member,
+  partition: Partition,
+  write: PlannedWrite | undefined,
+  nowMs: number,
+): boolean {
+  if (id !== self) return detector.mayCoordinate(id, nowMs);
+  return write === undefined ? servingState.isReadable(partition) : servingState.actorOf(partition) !== undefined;
 }
 
 const isLocalFirst = ({ store }: PlanDeps, write: PlannedWrite | undefined): boolean =>

@@ -25,8 +25,8 @@ import { explainWrite } from './explain-write.ts';
 import { rankOf } from './read-before-write.ts';
 import type { StoreDeps } from './store-here.ts';
 import type { TouchedBuckets } from './touched-buckets.ts';
-import { WriteMachine, type WriteTask } from './write-machine.ts';
-import type { AppliedWrite, WriteChannels } from './write-messages.ts';
+import { WriteMachine } from './write-machine.ts';
+import type { AppliedWrite, WriteChannels, WriteTask } from './write-messages.ts';
 
 export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly versions: Pick<NewVersions, 'digest'>;

@@ -11,8 +11,7 @@ import {
   type WrittenReplica,
 } from '../explanation.ts';
 import { requirementsOf } from '../routing/request-plan.ts';
-import type { WriteTask } from './write-machine.ts';
-import type { AppliedWrite, WriteMessage, WriteReply } from './write-messages.ts';
+import type { AppliedWrite, WriteMessage, WriteReply, WriteTask } from './write-messages.ts';
 
 type WriteExchange = Exchange<WriteMessage, WriteReply>;
 

@@ -72,7 +72,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     if (event.kind === 'reply' && event.reply.kind === 'behind')
       return [{ kind: 'send', to: event.from, message: { kind: 'replicate', request: this.request() } }];
     const effects = event.kind === 'reply' ? this.onAck(contact, event.ms) : this.onFailure(contact, event.reason);
-    return kind !== 'flush' && --this.inFlight === 0 ? [...effects, ...this.keepHints()] : effects;
+    return kind !== 'flush' && --this.inFlight === 0 ? this.withHints(effects) : effects;
   }
 
   private start(): WriteEffects {
@@ -87,7 +87,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     const { durability } = this.task.view.state.settings;
     const flush = { kind: 'flush', sequence: written.sequence, durability, asOwner: isOwner(local) } as const;
     sends.push({ kind: 'send', to: local.node.id, message: flush });
-    return this.inFlight === 0 ? [...sends, ...this.keepHints()] : sends;
+    return this.inFlight === 0 ? this.withHints(sends) : sends;
   }
 
   private onAck(contact: Contact, ms: number): WriteEffects {
@@ -109,7 +109,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
 
   private onFailure(contact: Contact, reason: string): WriteEffects {
     if (this.state === 'responded') return NO_EFFECTS;
-    const fallback = this.plan.replacement(contact, this.tally);
+    const fallback = this.plan.replacement(this.task.write.partition, contact, this.tally);
     if (this.tally.failed(contact.node, reason) === 'failed') return this.fail('before too many nodes were lost');
     if (fallback === undefined) return NO_EFFECTS;
     this.contacts = [...this.contacts, fallback];
@@ -125,15 +125,17 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     return [{ kind: 'fail', error: new StoreError('quorum-not-met', detail, details) }];
   }
 
-  private keepHints(): WriteEffects {
+  /** Adds a hint at this node for each owner that has neither the write nor a hint elsewhere. */
+  private withHints(effects: WriteEffects): WriteEffects {
     const unserved = this.plan.owners.filter((owner) => !this.served.includes(owner));
-    if (unserved.length === 0) return NO_EFFECTS;
+    if (unserved.length === 0) return effects;
     this.served.push(...unserved);
     const writes = hintedWrites(this.written.filled, dotSetOf(this.written.sentDots));
     const address = this.task.write;
-    return unserved.map(({ number: owner }) => {
+    const hints: WriteEffects = unserved.map(({ number: owner }) => {
       return { kind: 'send', to: this.local.node.id, message: { kind: 'keep', owner, address, writes } };
     });
+    return [...effects, ...hints];
   }
 
   private hintTo({ node, owner }: Contact): WriteEffects[number] {

@@ -2,7 +2,6 @@
 
 import { messageOf, StoreError } from '../../contracts/errors.ts';
 import { HedgeDelay, WRITES } from '../../core/hedging/hedge-delay.ts';
-import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { readSummary } from '../../core/kinds/key-summary.ts';
 import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
@@ -67,13 +66,8 @@ const storeChannel = (deps: StoreDeps): ChannelOf<'store'> => ({
 const replicateChannel = (deps: StoreDeps): ChannelOf<'replicate'> => ({
   local: notToSelf,
   encode: (out, { request }) => writeReplicateRequest(out, request),
-  call(to, body, timeoutMs, done) {
-    const sentMs = deps.clock.monotonicMs();
-    deps.batched.replicate.call(to, body, timeoutMs, (outcome) => {
-      if (outcome.kind === 'reply') recordLatency(deps, to, sentMs);
-      done(outcome);
-    });
-  },
+  call: (to, body, timeoutMs, done) => deps.batched.replicate.call(to, body, timeoutMs, done),
+  measured: (_, tookMs, nowMs, from) => deps.latencies.record('writes', from, tookMs, nowMs),
   // An owner that got a delta names the writes that it lacks. If one may be of this key, it needs the whole value.
   decode: (body, { request }) =>
     body.remaining > 0 && deps.replicas.of(request.partition).dotLog.mayConcern(request.key, readLackingWrites(body))
@@ -89,15 +83,14 @@ const hintChannel = ({ batched }: StoreDeps): ChannelOf<'hint'> => ({
 });
 
 const flushChannel = (deps: StoreDeps): LocalChannelOf<'flush'> => ({
-  local({ sequence, durability, asOwner }, _, listener) {
-    const begunMs = deps.clock.monotonicMs();
+  local({ sequence, durability }, _, listener) {
     deps.store.durable(sequence, durability).then(
-      () => {
-        if (asOwner) recordLatency(deps, deps.self, begunMs);
-        listener.done(ACK);
-      },
+      () => listener.done(ACK),
       (error: unknown) => listener.failed(new StoreError('storage-failed', messageOf(error))),
     );
+  },
+  measured({ asOwner }, tookMs, nowMs) {
+    if (asOwner) deps.latencies.record('writes', deps.self, tookMs, nowMs);
   },
 });
 
@@ -107,12 +100,6 @@ const keepChannel = ({ hints, currentView }: StoreDeps): LocalChannelOf<'keep'> 
     listener.done(ACK);
   },
 });
-
-/** Acknowledgements that come after the quorum count too, or the predictions of quorums would omit the slow nodes. */
-function recordLatency({ clock, latencies }: StoreDeps, node: NodeId, sinceMs: number): void {
-  const nowMs = clock.monotonicMs();
-  latencies.record('writes', node, nowMs - sinceMs, nowMs);
-}
 
 function notToSelf(): never {
   invariant(false, 'a coordinator has the write already');

@@ -1,5 +1,5 @@
 import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
-import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
+import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import type { KeySummary } from '../../core/kinds/key-summary.ts';
@@ -10,19 +10,10 @@ import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
-import {
-  asSeenBy,
-  isRetryDestructive,
-  mayBeRetry,
-  mayLackReceipts,
-  needsRead,
-  purposeOf,
-  SummaryRead,
-  withFields,
-  withSummary,
-} from './read-before-write.ts';
+import { mayBeRetry, mayLackReceipts, needsRead, withFields, withSummary } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { StoreAttempts } from './store-attempts.ts';
+import { SummaryRead } from './summary-read.ts';
 import type {
   AppliedWrite,
   StoreMessage,
@@ -30,6 +21,7 @@ import type {
   WriteEvent,
   WriteMessage,
   WriteReply,
+  WriteTask,
 } from './write-messages.ts';
 
 /** What the machine may ask of its node. */
@@ -41,25 +33,13 @@ export interface WriteQueries {
   readonly unique: () => string;
 }
 
-export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' | 'isBatched'> {
-  /** How many writes its batch has; 0 if it is in none. */
-  readonly batchSize: number;
-  readonly isLww: boolean;
-  /** The timestamp in the client's `Causal-Context`. */
-  readonly readAt: Timestamp | undefined;
-  readonly timeoutMs: number;
-}
-
 type State =
-  | { readonly name: 'reading'; readonly read: SummaryRead }
-  | { readonly name: 'confirming'; readonly read: SummaryRead }
+  | { readonly name: 'reading' | 'confirming'; readonly read: SummaryRead }
   | { readonly name: 'storing'; readonly mode: StoreMessage['mode'] }
   | { readonly name: 'replicating'; readonly replication: ReplicationMachine }
   | { readonly name: 'ended' };
 
 const ENDED: State = { name: 'ended' };
-const MAJORITY = { total: 'quorum', owners: 0 } as const;
-const LOCAL_MAJORITY = { total: 'local_quorum', owners: 0 } as const;
 
 /**
  * A PUT, DELETE or CRDT operation at the node that has received it. Its states, and the modes in which it stores:
@@ -132,7 +112,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     const read = this.readOf(message);
     if (read === undefined) return NO_EFFECTS;
     if (reply.summary.hasWrite) return this.store('repeat', from);
-    read.replied(from, asSeenBy(this.task.write, reply.summary));
+    read.replied(from, reply.summary);
     return this.continueRead(read);
   }
 
@@ -140,7 +120,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     const { state, attempts } = this;
     if (failure.message.kind !== 'store') {
       const read = this.readOf(failure.message);
-      read?.failed(failure.from, failure.reason);
+      read?.failed(failure.from, failure.reason, this.readPlan);
       return read === undefined ? NO_EFFECTS : this.continueRead(read);
     }
     attempts.failed(failure.from, failure);
@@ -154,37 +134,26 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   private readSummaries(name: 'reading' | 'confirming'): WriteEffects {
-    const { write, zone, isLww } = this.task;
-    const { epoch, partition, key, change, idempotencyKey } = write;
-    const plan = this.readPlan;
-    const [majority] = plan.requirementsOf(write.w === 'local_quorum' ? LOCAL_MAJORITY : MAJORITY, zone);
-    invariant(majority !== undefined, 'a majority is one requirement');
-    const { quorum } = this;
-    // A client with `w=1` has chosen latency. Only a possible retry waits longer, because it could undo later writes.
-    const isMajorityOptional = requiredBy(quorum) === 1 && !mayBeRetry(write, isLww);
-    const read = new SummaryRead(
-      { majority, quorum, isMajorityOptional, acceptsPartial: !isRetryDestructive(write, isLww) },
-      { epoch, partition, key, purpose: purposeOf(change), name: idempotencyKey, ofHints: false },
-    );
+    const read = new SummaryRead(this.task, this.readPlan);
     this.state = { name, read };
-    return this.continueAndHedge(read, plan);
+    return this.continueAndHedge(read);
   }
 
   private hedgeRead(read: SummaryRead): WriteEffects {
-    read.hedge();
-    return this.continueAndHedge(read, this.readPlan);
+    read.hedge(this.readPlan);
+    return this.continueAndHedge(read);
   }
 
-  private continueAndHedge(read: SummaryRead, plan: RequestPlan): WriteEffects {
+  private continueAndHedge(read: SummaryRead): WriteEffects {
     const before = this.state;
-    const effects = this.continueRead(read, plan);
+    const effects = this.continueRead(read);
     return this.state === before ? [...effects, read.timer] : effects;
   }
 
-  private continueRead(read: SummaryRead, plan = this.readPlan): WriteEffects {
-    switch (read.outcome(plan)) {
+  private continueRead(read: SummaryRead): WriteEffects {
+    switch (read.outcome()) {
       case 'pending':
-        return read.next(plan);
+        return read.next();
       case 'majority':
         return this.state.name === 'confirming' ? this.store('final') : this.onMajority(read);
       case 'minority':
@@ -200,9 +169,9 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    */
   private onMajority(read: SummaryRead): WriteEffects {
     const { write, view, zone, isLww } = this.task;
-    const { summary, spec } = read;
-    this.adopt(summary, spec.majority.of.length === view.servingOwnersOf(write.partition).length ? ALL_ZONES : zone);
-    this.needsConfirmation = mayBeRetry(write, isLww) && spec.majority.total > 1;
+    const { summary, majority } = read;
+    this.adopt(summary, majority.of.length === view.servingOwnersOf(write.partition).length ? ALL_ZONES : zone);
+    this.needsConfirmation = mayBeRetry(write, isLww) && majority.total > 1;
     return this.needsConfirmation && read.remoteReplies(this.queries.self) > 1 ? this.confirm() : this.store('final');
   }
 
@@ -309,9 +278,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
       const isRepeat = state.name === 'storing' && state.mode === 'repeat';
       return [{ kind: 'fail', error: attempts.error(this.writePlan, isRepeat, details) }];
     }
-    const plan = this.readPlan;
-    const problem = state.read.outcome(plan) === 'failed' ? 'are reachable' : 'have responded in time';
-    const all = { ...details, ...state.read.shortfall(plan), outcome: 'not_applied' } as const;
+    const problem = state.read.outcome() === 'failed' ? 'are reachable' : 'have responded in time';
+    const all = { ...details, ...state.read.shortfall(), outcome: 'not_applied' } as const;
     const error = new StoreError('quorum-impossible', `too few owners ${problem}; nothing was stored`, all);
     return [{ kind: 'fail', error }];
   }

@@ -5,6 +5,7 @@ import type { Container } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
+import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { MemberNumber } from '../../core/ids.ts';
 import type { SumState } from '../../core/kinds/crdt/sum-states.ts';
@@ -20,6 +21,15 @@ import type { QuorumReport } from '../api.ts';
 import type { Channels } from '../driver/channel.ts';
 import type { Effect, RequestEvent } from '../driver/machine.ts';
 import type { RequestPlan } from '../routing/request-plan.ts';
+
+export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' | 'isBatched'> {
+  /** How many writes its batch has; 0 if it is in none. */
+  readonly batchSize: number;
+  readonly isLww: boolean;
+  /** The timestamp in the client's `Causal-Context`. */
+  readonly readAt: Timestamp | undefined;
+  readonly timeoutMs: number;
+}
 
 export type WriteMessage =
   | SummaryMessage

@@ -149,7 +149,10 @@ export class FailureDetector {
   }
 
   seenAs(id: NodeId, nowMs: number): PeerState {
-    const peer = this.peers.get(id);
+    return this.stateOf(this.peers.get(id), nowMs);
+  }
+
+  private stateOf(peer: Peer | undefined, nowMs: number): PeerState {
     if (peer?.connected !== true) return 'down';
     if (peer.heardMs === undefined || nowMs - peer.heardMs > SUSPECT_AFTER_MS) return 'suspect';
     return peer.condition.isStalled || this.isSilent(peer, nowMs) ? 'stalled' : 'up';
@@ -179,7 +182,15 @@ export class FailureDetector {
 
   /** Up, and neither stalled nor flapping. */
   isSteady(id: NodeId, nowMs: number): boolean {
-    return this.seenAs(id, nowMs) === 'up' && !this.isFlapping(id, nowMs);
+    const peer = this.peers.get(id);
+    return this.stateOf(peer, nowMs) === 'up' && !isFlapping(peer, nowMs);
+  }
+
+  /** Steady, able to coordinate writes, and neither slow nor full: no request has a reason to treat it specially. */
+  isHealthy(id: NodeId, nowMs: number): boolean {
+    const peer = this.peers.get(id);
+    if (peer?.condition.mayCoordinate !== true || peer.condition.isFull === true) return false;
+    return this.stateOf(peer, nowMs) === 'up' && !isFlapping(peer, nowMs) && !this.peerLateness.isSlow(id, nowMs);
   }
 
   /** Steady, and not avoided for being slow. A peer that has recovered is preferred for a growing share of calls. */
@@ -188,11 +199,7 @@ export class FailureDetector {
   }
 
   isFlapping(id: NodeId, nowMs: number): boolean {
-    const peer = this.peers.get(id);
-    if (peer === undefined || peer.lostMs.length < FLAPS) return false;
-    const [first = 0] = peer.lostMs;
-    const isSteady = peer.connected && peer.heardMs !== undefined && nowMs - peer.steadySinceMs >= STEADY_MS;
-    return nowMs - first < FLAP_WINDOW_MS && !isSteady;
+    return isFlapping(this.peers.get(id), nowMs);
   }
 
   /** Up, and able to coordinate writes. */
@@ -224,4 +231,11 @@ export class FailureDetector {
     peer.lostMs.push(nowMs);
     if (peer.lostMs.length > FLAPS) peer.lostMs.shift();
   }
+}
+
+function isFlapping(peer: Peer | undefined, nowMs: number): boolean {
+  if (peer === undefined || peer.lostMs.length < FLAPS) return false;
+  const [first = 0] = peer.lostMs;
+  const isSteady = peer.connected && peer.heardMs !== undefined && nowMs - peer.steadySinceMs >= STEADY_MS;
+  return nowMs - first < FLAP_WINDOW_MS && !isSteady;
 }

@@ -1,5 +1,6 @@
 import { type ClusterDeps, type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
 import { Hedges } from '../../coordinator/driver/hedges.ts';
+import { RequestUnits } from '../../coordinator/driver/request-units.ts';
 import { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { readChannels } from '../../coordinator/read/read-channels.ts';
 import { NodeDistances } from '../../coordinator/routing/node-distances.ts';
@@ -71,6 +72,7 @@ function createSharedDeps({ config, ports, membership, common }: NodeBase, repli
     },
     hedge: new HedgeDelay(),
     hedges: new Hedges(common.self, common.detector),
+    units: new RequestUnits(clock),
     latencies,
     slowLog: new SlowLog(config.timeouts.slowMs, logger, clock),
     replicas,

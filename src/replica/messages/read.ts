@@ -6,8 +6,9 @@ import { EMPTY_DOTS, readDotSet, writeDotSet } from '../../core/causality/dot-se
 import { NO_VERSION } from '../../core/causality/partial-container.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { hasTouch } from '../../core/causality/touch.ts';
+import type { Partition } from '../../core/ids.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
-import type { RequestHandler } from '../../rpc/incoming.ts';
+import type { IncomingRequest, RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import type { Admit } from '../admission.ts';
 import type { ReadSnapshot, Replicas } from '../replicas.ts';
@@ -45,7 +46,7 @@ const FULL_REPLY_BYTES = 1024;
  * reply-after-flush).
  */
 export function readHandler(deps: ReadHandlerDeps): RequestHandler {
-  const { replicas, store, clock, admit, servingState, fullReplyBytes = FULL_REPLY_BYTES } = deps;
+  const { replicas, store, admit, servingState, fullReplyBytes = FULL_REPLY_BYTES } = deps;
   const out = new ByteWriter();
   return (body, request) => {
     const address = readReadRequest(body);
@@ -54,11 +55,20 @@ export function readHandler(deps: ReadHandlerDeps): RequestHandler {
     admit(acceptsPartial ? 'readPartial' : 'read', address);
     const servesPartial =
       acceptsPartial && servingState.isCatchingUp(partition) && servingState.acceptsWrites(partition);
-    return servesPartial || servingState.isReadable(partition) ? respond() : respondWhenReadable();
+    return servesPartial || servingState.isReadable(partition)
+      ? respond()
+      : whenReadable(deps, partition, request, respond);
 
-    async function respond(): Promise<void> {
+    function respond(): void | Promise<void> {
       const snapshot = replicas.read(address);
-      if (snapshot.sequence !== 0) await store.durable(snapshot.sequence, replicas.ownership.durability(address.epoch));
+      if (snapshot.sequence !== 0)
+        return store
+          .durable(snapshot.sequence, replicas.ownership.durability(address.epoch))
+          .then(() => reply(snapshot));
+      reply(snapshot);
+    }
+
+    function reply(snapshot: ReadSnapshot): void {
       const { stored } = snapshot;
       const large =
         mode === 'dots only' && stored !== undefined && stored.length > fullReplyBytes
@@ -69,21 +79,23 @@ export function readHandler(deps: ReadHandlerDeps): RequestHandler {
       else writeReadReply(out.reset(), snapshot, stored);
       request.reply(out.view());
     }
-
-    /** A node that has just started holds the read until it has checked its data folder, or the request times out. */
-    function respondWhenReadable(): Promise<void> {
-      return new Promise((resolve, reject) => {
-        const cancel = servingState.whenReadable(partition, () => {
-          timer.cancel();
-          respond().then(resolve, reject);
-        });
-        const timer = clock.after(request.deadlineMs - clock.monotonicMs(), () => {
-          cancel();
-          resolve();
-        });
-      });
-    }
   };
+}
+
+/** A node that has just started holds a read until it has checked its data folder, or the request times out. */
+export function whenReadable(
+  { servingState, clock }: { readonly servingState: Pick<ServingState, 'whenReadable'>; readonly clock: Clock },
+  partition: Partition,
+  { deadlineMs }: IncomingRequest,
+  respond: () => void | Promise<void>,
+): Promise<void> {
+  return new Promise<boolean>((resolve) => {
+    const cancel = servingState.whenReadable(partition, () => {
+      timer.cancel();
+      resolve(true);
+    });
+    const timer = clock.after(deadlineMs - clock.monotonicMs(), () => resolve(!cancel()));
+  }).then((isReadable) => (isReadable ? respond() : undefined));
 }
 
 export function writeReadRequest(out: ByteWriter, address: KeyAddress, mode: ReadRequest['mode']): void {

@@ -35,7 +35,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a put with w=1 reads one owner, and counts as checked',
     rule: 'read-before-write',
-    file: 'coordinator/write/write-machine.js',
+    file: 'coordinator/write/summary-read.js',
     find: 'LOCAL_MAJORITY : MAJORITY, zone)',
     replace: 'LOCAL_MAJORITY : { ...MAJORITY, total: write.w }, zone)',
     checkers: ['lost', 'empty'],
@@ -46,10 +46,10 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'an owner reads its own copy again after the others have replied',
     rule: 'read-before-write',
     file: 'coordinator/write/write-machine.js',
-    find: 'const { summary, spec } = read;',
+    find: 'const { summary, majority } = read;',
     replace: `const { self } = this.queries;
         if (view.owns(self, write.partition)) read.replied(self, this.queries.summaries.of(read.message.request));
-        const { summary, spec } = read;`,
+        const { summary, majority } = read;`,
     checkers: ['lost'],
     seedsMax: 1,
     scenario: 'a summary is late, while a retry is acknowledged and a later put follows',
@@ -58,7 +58,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'a keyed write does not read a second time',
     rule: 'idempotent-retries',
     file: 'coordinator/write/write-machine.js',
-    find: 'mayBeRetry(write, isLww) && spec.majority.total > 1',
+    find: 'mayBeRetry(write, isLww) && majority.total > 1',
     replace: 'false',
     checkers: ['lost'],
     seedsMax: 1,

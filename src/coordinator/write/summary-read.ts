@@ -1,0 +1,219 @@
+import type { ErrorDetails } from '../../contracts/errors.ts';
+import type { Member } from '../../core/cluster/cluster-state.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { invariant } from '../../core/invariant.ts';
+import { type KeySummary, mergeSummaries } from '../../core/kinds/key-summary.ts';
+import { type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
+import { NO_EFFECTS } from '../driver/machine.ts';
+import { type Contact, isOwner, type RequestPlan } from '../routing/request-plan.ts';
+import { asSeenBy, isRetryDestructive, mayBeRetry, purposeOf } from './read-before-write.ts';
+import type { SummaryMessage, WriteEffects, WriteTask } from './write-messages.ts';
+
+const MAJORITY = { total: 'quorum', owners: 0 } as const;
+const LOCAL_MAJORITY = { total: 'local_quorum', owners: 0 } as const;
+
+/** `minority`: no majority is in reach, but the nodes that have replied can store the write. */
+type SummaryOutcome = 'pending' | 'majority' | 'minority' | 'failed';
+
+interface Queried {
+  readonly contact: Contact;
+  state: 'pending' | 'complete' | 'partial' | 'failed';
+  reason: string;
+}
+
+/** Chooses the nodes whose summaries a write reads, and decides when it has enough. */
+export class SummaryRead {
+  /** A majority of these owners makes the read complete. */
+  readonly majority: QuorumRequirement<Member>;
+  /** The write's own quorum. Without a majority, the nodes that can meet it are read instead. */
+  private readonly quorum: readonly QuorumRequirement<Member>[];
+  /** A write that goes to more than a majority reads as many, so that `w=all` replaces even what `w=1` has written. */
+  private readonly exceedsMajority: boolean;
+  private merged: KeySummary | undefined;
+  private readonly queried: Queried[] = [];
+  /** To owners. */
+  private readonly message: SummaryMessage;
+  private ofHints: SummaryMessage | undefined;
+  private hedges = 0;
+
+  constructor(
+    private readonly task: WriteTask,
+    private plan: RequestPlan,
+  ) {
+    const { write, zone } = task;
+    const { epoch, partition, key, change, idempotencyKey: name } = write;
+    const [majority] = plan.requirementsOf(write.w === 'local_quorum' ? LOCAL_MAJORITY : MAJORITY, zone);
+    invariant(majority !== undefined, 'a majority is one requirement');
+    this.majority = majority;
+    this.quorum = plan.requirementsOf({ total: write.w, owners: write.pw }, zone);
+    this.exceedsMajority = exceeds(this.quorum, majority);
+    this.message = {
+      kind: 'summary',
+      request: { epoch, partition, key, purpose: purposeOf(change), name, ofHints: false },
+    };
+  }
+
+  /** The merge of all replies. */
+  get summary(): KeySummary {
+    invariant(this.merged !== undefined, 'a read ends with a reply');
+    return this.merged;
+  }
+
+  /** False for messages of an earlier read. */
+  hasSent(message: unknown): boolean {
+    return message === this.message || message === this.ofHints;
+  }
+
+  /** Returns the nodes to query now, which count as pending from here on. */
+  next(): WriteEffects {
+    const { of, total } = this.majority;
+    const wantsMajority = this.wantsMajority();
+    const majorityOnly = wantsMajority && !this.exceedsMajority;
+    // Summaries are small, so the first hedge asks all other owners.
+    let wanted = majorityOnly && this.hedges === 0 ? total - this.count(of, 'complete', 'pending') : Infinity;
+    if (wanted <= 0) return NO_EFFECTS;
+    const sends = [];
+    for (const contact of this.plan.contacts) {
+      const counts = !wantsMajority || (majorityOnly ? of.includes(contact.node) : isOwner(contact));
+      if (!counts || this.isLost(contact) || this.find(contact.node.id) !== undefined) continue;
+      this.queried.push({ contact, state: 'pending', reason: '' });
+      sends.push({ kind: 'send', to: contact.node.id, message: this.messageTo(contact) } as const);
+      if (--wanted === 0) break;
+    }
+    return sends;
+  }
+
+  /** Sets the timer for the next hedge. */
+  get timer(): WriteEffects[number] {
+    return { kind: 'hedge', message: this.message, earlier: this.hedges, needsNoPermit: this.isMajorityOptional };
+  }
+
+  /** `plan` is a new one, since the delay may have shown which nodes are unreachable. */
+  hedge(plan: RequestPlan): void {
+    this.plan = plan;
+    this.hedges++;
+  }
+
+  /** An owner that has lost data never counts for the majority, but it may for the write's own quorum. */
+  replied(node: NodeId, reply: KeySummary): void {
+    const { write, isLww } = this.task;
+    const summary = asSeenBy(write, reply);
+    this.merged = this.merged === undefined ? summary : mergeSummaries(this.merged, summary);
+    if (!summary.isPartial) this.settle(node, 'complete');
+    else this.settle(node, isRetryDestructive(write, isLww) ? 'failed' : 'partial', 'has lost data');
+  }
+
+  failed(node: NodeId, reason: string, plan: RequestPlan): void {
+    this.plan = plan;
+    this.settle(node, 'failed', reason);
+  }
+
+  outcome(): SummaryOutcome {
+    const { of, total } = this.majority;
+    if (this.count(of, 'complete') >= total)
+      return this.exceedsMajority && this.awaitsQuorum() ? 'pending' : 'majority';
+    if (this.wantsMajority()) return 'pending';
+    const contacts = this.responders();
+    if (this.meetsQuorum(contacts)) return 'minority';
+    return this.meetsQuorum([...contacts, ...this.awaited()]) ? 'pending' : 'failed';
+  }
+
+  /** How many other nodes have replied. */
+  remoteReplies(self: NodeId): number {
+    return this.queried.filter(({ contact, state }) => contact.node.id !== self && state !== 'pending').length;
+  }
+
+  shortfall(): Pick<ErrorDetails, 'failed' | 'pending'> {
+    const failed = this.queried.filter(({ state }) => state === 'failed');
+    const lost = [...this.plan.skipped, ...this.plan.contacts].filter(
+      (contact) => this.isLost(contact) && (this.find(contact.node.id)?.state ?? 'pending') === 'pending',
+    );
+    return {
+      failed: [
+        ...lost.map(({ node, status }) => ({ node: node.id, reason: status })),
+        ...failed.map(({ contact, reason }) => ({ node: contact.node.id, reason })),
+      ],
+      pending: this.awaited().flatMap(({ node }) => (this.find(node.id) === undefined ? [] : node.id)),
+    };
+  }
+
+  /**
+   * A client with `w=1` has chosen latency, so its write waits for a majority only for one hedge delay. A possible retry
+   * waits longer, because it could undo later writes.
+   */
+  private get isMajorityOptional(): boolean {
+    return requiredBy(this.quorum) === 1 && !mayBeRetry(this.task.write, this.task.isLww);
+  }
+
+  private awaitsQuorum(): boolean {
+    return !this.meetsQuorum(this.responders()) && this.awaited().some(({ status }) => status === 'up');
+  }
+
+  private responders(): readonly Contact[] {
+    return this.queried
+      .filter(({ state }) => state === 'complete' || state === 'partial')
+      .map(({ contact }) => contact);
+  }
+
+  private wantsMajority(): boolean {
+    const { of, total } = this.majority;
+    if (this.hedges > 0 && this.isMajorityOptional) return false;
+    let possible = this.count(of, 'complete');
+    for (const contact of this.plan.contacts) if (of.includes(contact.node) && this.mayReply(contact)) possible++;
+    return possible >= total;
+  }
+
+  /** The nodes that have not replied yet, and still may. */
+  private awaited(): readonly Contact[] {
+    return this.plan.contacts.filter((contact) => this.mayReply(contact));
+  }
+
+  private mayReply(contact: Contact): boolean {
+    return !this.isLost(contact) && (this.find(contact.node.id)?.state ?? 'pending') === 'pending';
+  }
+
+  /** On an overloaded machine, heartbeats may be late while replies are not. So a suspect gets one hedge delay. */
+  private isLost(contact: Contact): boolean {
+    return isOwner(contact) && (contact.status === 'down' || (contact.status === 'suspect' && this.hedges > 0));
+  }
+
+  private meetsQuorum(contacts: readonly Contact[]): boolean {
+    return this.quorum.every(({ of, total, owners }) => {
+      const served = of.filter((owner) => contacts.some((contact) => contact.owner === owner));
+      const direct = of.filter((owner) => contacts.some(({ node }) => node === owner));
+      return served.length >= total && direct.length >= owners;
+    });
+  }
+
+  private count(of: readonly Member[], state: Queried['state'], other = state): number {
+    let count = 0;
+    for (const one of this.queried)
+      if ((one.state === state || one.state === other) && of.includes(one.contact.node)) count++;
+    return count;
+  }
+
+  private settle(node: NodeId, state: Queried['state'], reason = ''): void {
+    const queried = this.find(node);
+    if (queried === undefined) return;
+    queried.state = state;
+    queried.reason = reason;
+  }
+
+  private find(node: NodeId): Queried | undefined {
+    for (const one of this.queried) if (one.contact.node.id === node) return one;
+    return undefined;
+  }
+
+  private messageTo(contact: Contact): SummaryMessage {
+    if (isOwner(contact)) return this.message;
+    this.ofHints ??= { kind: 'summary', request: { ...this.message.request, ofHints: true } };
+    return this.ofHints;
+  }
+}
+
+function exceeds(quorum: readonly QuorumRequirement<Member>[], majority: QuorumRequirement<Member>): boolean {
+  return (
+    requiredBy(quorum) > majority.total ||
+    quorum.some(({ of, owners }) => owners > majority.total || of.some((one) => !majority.of.includes(one)))
+  );
+}
