@@ -31,13 +31,35 @@ export function copyInto(reusable: Buffer | undefined, bytes: Uint8Array): Buffe
   return buffer;
 }
 
+type BufferClass = new (memory: ArrayBufferLike, offset: number, length: number) => Buffer;
+
+/** The class of the views that `Buffer.subarray` returns. */
+const BufferView: BufferClass = Reflect.get(Buffer, Symbol.species);
+
+/** A view of memory that the caller keeps at hand: 30 ns. `subarray` takes 90, because it asks V8's runtime for it. */
+export const viewOf = (memory: ArrayBufferLike, offset: number, length: number): Buffer =>
+  new BufferView(memory, offset, length);
+
 const INITIAL_BYTES = 512;
 /** The longest text for the ASCII fast path: 15 characters take 30 ns, against 120 in Node's UTF-8 encoder. */
 const SHORT_CHARS = 48;
 
+export function utf8Length(text: string): number {
+  if (text.length > SHORT_CHARS) return Buffer.byteLength(text);
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 0x7f) return Buffer.byteLength(text);
+  return text.length;
+}
+
+/** `length` is the text's {@link utf8Length}. */
+export function writeUtf8(target: Buffer, offset: number, text: string, length: number): void {
+  if (length > SHORT_CHARS || length !== text.length) target.write(text, offset, length, 'utf8');
+  else for (let i = 0; i < length; i++) target[offset + i] = text.charCodeAt(i);
+}
+
 /** A growable buffer. `reset` keeps the memory, so that a hot path can reuse one writer. */
 export class ByteWriter {
   private buffer: Buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
+  private memory = this.buffer.buffer;
   private position = 0;
 
   get length(): number {
@@ -61,12 +83,17 @@ export class ByteWriter {
     return this;
   }
 
+  /** Most numbers take one byte. That case is short enough for V8 to inline. */
   varint(value: number): this {
+    return (value & 0x7f) === value ? this.u8(value) : this.longVarint(value);
+  }
+
+  private longVarint(value: number): this {
     invariant(Number.isSafeInteger(value) && value >= 0, 'a varint is a whole number 0..2^53-1');
     this.reserve(8);
     let rest = value;
     while (rest >= 0x80) {
-      this.buffer[this.position++] = (rest % 0x80) | 0x80;
+      this.buffer[this.position++] = (rest & 0x7f) | 0x80;
       rest = rest < 0x8000_0000 ? rest >>> 7 : Math.floor(rest / 0x80);
     }
     this.buffer[this.position++] = rest;
@@ -97,17 +124,16 @@ export class ByteWriter {
 
   /** Writes text as UTF-8. It must be well-formed; keys are checked where they enter. */
   string(text: string): this {
-    if (text.length <= SHORT_CHARS && this.ascii(text)) return this;
-    const length = Buffer.byteLength(text);
+    const length = utf8Length(text);
     this.varint(length).reserve(length);
-    this.buffer.write(text, this.position, length, 'utf8');
+    writeUtf8(this.buffer, this.position, text, length);
     this.position += length;
     return this;
   }
 
   /** The written bytes, valid until the next `reset` or write. */
   view(): Uint8Array {
-    return this.buffer.subarray(0, this.position);
+    return viewOf(this.memory, 0, this.position);
   }
 
   base64url(): string {
@@ -117,32 +143,19 @@ export class ByteWriter {
   /** Copies into Node's shared pool if the copy is small: 0.2 us instead of 1 us. */
   copy(): Uint8Array {
     const copy = Buffer.allocUnsafe(this.position);
-    this.buffer.copy(copy, 0, 0, this.position);
+    copy.set(this.view());
     return copy;
   }
 
-  /** Writes pure ASCII text as {@link ByteWriter.string} does. Otherwise returns false and writes nothing. */
-  private ascii(text: string): boolean {
-    const { length } = text;
-    this.reserve(1 + length);
-    const { buffer } = this;
-    const start = this.position + 1;
-    buffer[this.position] = length;
-    for (let i = 0; i < length; i++) {
-      const code = text.charCodeAt(i);
-      if (code > 0x7f) return false;
-      buffer[start + i] = code;
-    }
-    this.position = start + length;
-    return true;
+  private reserve(bytes: number): void {
+    if (this.position + bytes > this.buffer.length) this.grow(this.position + bytes);
   }
 
-  private reserve(bytes: number): void {
-    const needed = this.position + bytes;
-    if (needed <= this.buffer.length) return;
+  private grow(needed: number): void {
     const larger = Buffer.allocUnsafeSlow(Math.max(needed, this.buffer.length * 2));
     this.buffer.copy(larger, 0, 0, this.position);
     this.buffer = larger;
+    this.memory = larger.buffer;
   }
 }
 
@@ -174,12 +187,15 @@ export class ByteReader {
   }
 
   varint(): number {
-    let byte = this.u8();
-    if (byte < 0x80) return byte;
-    let value = byte & 0x7f;
+    const first = this.u8();
+    return first < 0x80 ? first : this.longVarint(first);
+  }
+
+  private longVarint(first: number): number {
+    let value = first & 0x7f;
     let scale = 0x80;
     for (let length = 2; length <= 8; length++) {
-      byte = this.u8();
+      const byte = this.u8();
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
         if (byte === 0 || value > Number.MAX_SAFE_INTEGER) throw new DecodeError('varint out of range');
@@ -218,7 +234,7 @@ export class ByteReader {
     if (length > this.remaining) throw new DecodeError('truncated');
     const start = this.position;
     this.position += length;
-    return this.source.subarray(start, this.position);
+    return viewOf(this.source.buffer, this.source.byteOffset + start, length);
   }
 
   bytes(): Uint8Array {
@@ -259,7 +275,7 @@ export class ByteReader {
 
 /** Shares the memory. */
 export function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return bytes instanceof BufferView ? bytes : viewOf(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 /** Whether the text is well-formed UTF-16. Node would encode half a surrogate pair as a replacement character. */
@@ -267,6 +283,7 @@ export const isWellFormed = (text: string): boolean => text.isWellFormed();
 
 /** Reads a count, and that many items of at least one byte each. Errors: DecodeError. */
 export function readList<Item>(source: ByteReader, read: () => Item): Item[] {
-  const length = source.count('items');
-  return Array.from({ length }, read);
+  const items: Item[] = [];
+  for (let left = source.count('items'); left > 0; left--) items.push(read());
+  return items;
 }

@@ -1,8 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { compareKeys } from './ids.ts';
+import { bucketOf, compareKeys, objectKey } from './ids.ts';
 
 describe('keys', () => {
+  it('name their bucket, whichever key came before', () => {
+    const buckets = ['ab', 'ab', 'a', 'ab', 'ac', 'abc', 'a'];
+    expect(buckets.map((bucket) => bucketOf(objectKey(bucket, '\0\0')))).toEqual(buckets);
+  });
+
   it('are in the order of their UTF-8 bytes', () => {
     const near = fc.constantFrom(
       '',

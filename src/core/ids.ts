@@ -46,8 +46,13 @@ export function compareKeys(a: string, b: string): number {
 
 const isSurrogate = (unit: number): boolean => unit >= 0xd800 && unit <= 0xdfff;
 
+let lastBucket = '';
+
+/** A write looks up its bucket many times. V8 hashes each new string for that, so the last one is reused if it fits. */
 export function bucketOf(object: ObjectKey): string {
-  return object.slice(0, object.indexOf('\0'));
+  if (object.charCodeAt(lastBucket.length) !== 0 || !object.startsWith(lastBucket))
+    lastBucket = object.slice(0, object.indexOf('\0'));
+  return lastBucket;
 }
 
 export function keyOf(object: ObjectKey): string {

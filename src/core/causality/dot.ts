@@ -35,7 +35,7 @@ export const dotOf = (member: number, incarnation: number, counter: number): Dot
 });
 
 export const actorMember = (actor: Actor): MemberNumber => Math.floor(actor / INCARNATIONS) as MemberNumber;
-export const actorIncarnation = (actor: Actor): LogIndex => (actor % INCARNATIONS) as LogIndex;
+export const actorIncarnation = (actor: Actor): LogIndex => (actor >>> 0) as LogIndex;
 
 /** The lower bound of the member's actors, above those of all members before it. */
 export const firstActor = (actor: Actor): Actor => (Math.floor(actor / INCARNATIONS) * INCARNATIONS) as Actor;
@@ -69,7 +69,7 @@ export function parseDot(text: string): Dot | undefined {
 }
 
 export function writeActor(out: ByteWriter, actor: Actor): void {
-  out.varint(Math.floor(actor / INCARNATIONS)).varint(actor % INCARNATIONS);
+  out.varint(actorMember(actor)).varint(actorIncarnation(actor));
 }
 
 export function readActor(source: ByteReader): Actor {

@@ -1,6 +1,6 @@
 /** What a stored object adds to the counts of its bucket. It depends on neither the time nor the bucket's properties. */
 
-import { ByteReader, DecodeError, tryDecode } from '../bytes.ts';
+import { ByteReader, DecodeError, tryDecode, utf8Length } from '../bytes.ts';
 import { readDot } from '../causality/dot.ts';
 import { readDotSet } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
@@ -39,7 +39,7 @@ export function weightOf(key: ObjectKey, stored: Uint8Array | undefined): Weight
   const source = new ByteReader(stored);
   try {
     readDotSet(source);
-    const size = Buffer.byteLength(key) + source.remaining;
+    const size = utf8Length(key) + source.remaining;
     for (let left = source.varint(); left > 0; left--) {
       const sibling = { dot: readDot(source), version: source.bytes() };
       if (!isContent(sibling)) continue;
