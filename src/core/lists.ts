@@ -1,5 +1,16 @@
 export const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
 
+const NO_ITEMS: readonly never[] = [];
+
+/** `filter` for hot paths, where most lists have one item. Those need no new array, for which V8 reserves 17 slots. */
+export function filtered<Item extends object>(
+  items: readonly Item[],
+  isKept: (item: Item) => boolean,
+): readonly Item[] {
+  if (items.length > 1) return items.filter(isKept);
+  return items[0] === undefined || isKept(items[0]) ? items : NO_ITEMS;
+}
+
 /** `Map.groupBy`, which Node.js 20 lacks. The groups are in the order of their first items. */
 export function groupedBy<Item, Key>(items: readonly Item[], keyOf: (item: Item) => Key): ReadonlyMap<Key, Item[]> {
   const groups = new Map<Key, Item[]>();

@@ -24,7 +24,10 @@ import { compareCopies } from './touch.ts';
  */
 export function fillForKey(theirs: Container, theirClock: DotSet, mine: Container, dots: readonly Dot[]): Container {
   const shared = dotsOfSiblings(mine.siblings).filter((dot) => hasDot(theirClock, dot));
-  return { ...theirs, context: addDots(theirs.context, [...dots, ...dotsOfSiblings(theirs.siblings), ...shared]) };
+  return {
+    siblings: theirs.siblings,
+    context: addDots(theirs.context, [...dots, ...dotsOfSiblings(theirs.siblings), ...shared]),
+  };
 }
 
 /**

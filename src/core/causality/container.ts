@@ -26,6 +26,7 @@
 
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { invariant } from '../invariant.ts';
+import { filtered } from '../lists.ts';
 import { compareDots, type Dot, readDot, sameDot, writeDot } from './dot.ts';
 import {
   addDots,
@@ -57,15 +58,15 @@ export function fill({ siblings, context }: Container, causalClock: DotSet): Con
 /** Removes the clock's dots from the context, unless the clock has so many gaps that this would enlarge it. */
 export function strip({ siblings, context }: Container, causalClock: DotSet): Container {
   const rest = subtract(context, causalClock);
-  const isScattered = runCount(rest) > runCount(context) + EXTRA_RUNS_MAX;
+  const isScattered = rest.length > 0 && runCount(rest) > runCount(context) + EXTRA_RUNS_MAX;
   return { siblings, context: isScattered ? context : rest };
 }
 
 const EXTRA_RUNS_MAX = 16;
 
 export function merge(a: Container, b: Container): Container {
-  const removed = siblingsIn(a.siblings, b.context).filter(({ dot }) => !hasSibling(b, dot));
-  const added = b.siblings.filter(({ dot }) => !hasDot(a.context, dot) && !hasSibling(a, dot));
+  const removed = filtered(siblingsIn(a.siblings, b.context), ({ dot }) => !hasSibling(b, dot));
+  const added = filtered(b.siblings, ({ dot }) => !hasDot(a.context, dot) && !hasSibling(a, dot));
   const siblings = withLaterCopies(replaced(a.siblings, removed, added), b.siblings);
   return { siblings, context: union(a.context, b.context) };
 }
@@ -124,13 +125,13 @@ export function mergeRemote(
   remote: Container,
   dots: readonly Dot[],
 ): MergedWrite | undefined {
-  const named = dots.filter((dot) => !hasDot(causalClock, dot));
+  const named = filtered(dots, (dot) => !hasDot(causalClock, dot));
   const withNamed = addDots(causalClock, named);
-  const others = dotsOfSiblings(remote.siblings).filter((dot) => !hasDot(withNamed, dot));
+  const others = filtered(dotsOfSiblings(remote.siblings), (dot) => !hasDot(withNamed, dot));
   const added = others.length === 0 ? named : [...named, ...others];
   const merged = strip(merge(fill(stored, causalClock), remote), addDots(withNamed, others));
-  const isSame = sameSiblings(stored, merged) && equalDotSets(stored.context, merged.context);
-  return isSame && added.length === 0 ? undefined : { stored: merged, added };
+  const isSame = added.length === 0 && sameSiblings(stored, merged) && equalDotSets(stored.context, merged.context);
+  return isSame ? undefined : { stored: merged, added };
 }
 
 export function versionBytes(siblings: Siblings): number {

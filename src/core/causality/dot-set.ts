@@ -131,7 +131,7 @@ export function dotSetOf(dots: Iterable<Dot>): DotSet {
   if (sorted.length > 1) sorted.sort(compareDots);
   for (const { actor, counter } of sorted) {
     invariant(counter >= 1, 'a dot counts from 1');
-    const entry = set[set.length - 1];
+    const entry = set.at(-1);
     const end = entry?.runs.at(-1);
     if (entry === undefined || end === undefined || entry.actor !== actor)
       set.push({ actor, runs: [counter, counter] });
@@ -163,7 +163,8 @@ export function union(a: DotSet, b: DotSet): DotSet {
 
 /** Returns `a` itself if nothing is removed. */
 export function subtract(a: DotSet, b: DotSet): DotSet {
-  if (a === b) return EMPTY_DOTS;
+  if (a.length === 0) return a;
+  if (isSubset(a, b)) return EMPTY_DOTS;
   const rest: ActorDots[] = [];
   let isUnchanged = true;
   let at = 0;

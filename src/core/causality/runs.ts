@@ -27,6 +27,7 @@ export function runEnd(runs: Runs, counter: number): number {
 export function addCounter(runs: Runs, counter: number): Runs {
   const last = runs[runs.length - 1];
   if (last === undefined || counter !== last + 1) return insertCounter(runs, counter);
+  if (runs.length === 2) return [runs[0] ?? 0, counter];
   const longer = runs.slice();
   longer[runs.length - 1] = counter;
   return longer;
@@ -36,7 +37,7 @@ export function addCounter(runs: Runs, counter: number): Runs {
 function insertCounter(runs: Runs, counter: number): Runs {
   const at = boundAt(runs, counter);
   if (at % 2 === 1 || runs[at] === counter) return runs;
-  const joinsBefore = runs[at - 1] === counter - 1;
+  const joinsBefore = at > 0 && runs[at - 1] === counter - 1;
   const joinsAfter = runs[at] === counter + 1;
   if (joinsBefore && joinsAfter) return runs.toSpliced(at - 1, 2);
   if (joinsBefore) return runs.with(at - 1, counter);
@@ -54,7 +55,7 @@ export function unionRuns(a: Runs, b: Runs): Runs {
     const isFromA = (a[i] ?? Number.POSITIVE_INFINITY) <= (b[j] ?? Number.POSITIVE_INFINITY);
     const first = (isFromA ? a[i++] : b[j++]) ?? 0;
     const last = (isFromA ? a[i++] : b[j++]) ?? 0;
-    const end = merged[merged.length - 1];
+    const end = merged.at(-1);
     if (end !== undefined && first <= end + 1) merged[merged.length - 1] = Math.max(end, last);
     else merged.push(first, last);
   }

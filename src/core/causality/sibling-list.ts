@@ -5,6 +5,7 @@
  * list is copied from the one before it ({@link replaced}), without visiting the siblings that stay. Indexes of the old
  * list are handed on ({@link onListReplaced}).
  */
+import { filtered } from '../lists.ts';
 import { compareDots, type Dot, firstActor } from './dot.ts';
 import { type DotSet, hasDot } from './dot-set.ts';
 
@@ -64,7 +65,7 @@ export function spliced(siblings: Siblings, removed: Siblings, added: Siblings):
 }
 
 export function siblingsIn(siblings: Siblings, dots: DotSet): Siblings {
-  if (siblings.length < LONG_LIST) return siblings.filter(({ dot }) => hasDot(dots, dot));
+  if (siblings.length < LONG_LIST) return filtered(siblings, ({ dot }) => hasDot(dots, dot));
   const found: Sibling[] = [];
   for (const { actor, runs } of dots) {
     for (let i = 0; i < runs.length; i += 2) {
@@ -81,7 +82,8 @@ export function siblingsIn(siblings: Siblings, dots: DotSet): Siblings {
 
 /** Binary search for the first sibling whose dot is not below this one. */
 export function lowerBound(siblings: Siblings, dot: Dot): number {
-  let [low, high] = [0, siblings.length];
+  let low = 0;
+  let high = siblings.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     const sibling = siblings[middle];

@@ -14,9 +14,10 @@ import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, isSubset, lastCounter } from
 import { revealsLateTouch } from '../../core/causality/late-touch.ts';
 import { areSame, difference, type Sibling, type Siblings } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
+import { hasTouch } from '../../core/causality/touch.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { moveIndex } from '../../core/kinds/crdt/entry-index.ts';
-import { isTombstone } from '../../core/kinds/encoded-version.ts';
+import { isPlain, isTombstone } from '../../core/kinds/encoded-version.ts';
 import { type IsStable, LWW_FOREVER } from '../../core/kinds/kind.ts';
 import { tombstonesOfOrphans } from '../../core/kinds/orphaned-receipts.ts';
 import { deleteOfLosers } from '../../core/kinds/rank.ts';
@@ -192,6 +193,7 @@ export class PartitionReplica implements ReplicaKeys {
    * incarnation yet. The merge is then left to a later sync.
    */
   withRemnants(key: ObjectKey, merged: MergedWrite, mine: Siblings, theirs: Siblings): MergedWrite {
+    if (!mine.some(mayLeaveRemnant) && !theirs.some(mayLeaveRemnant)) return merged;
     const { stored, added } = merged;
     const sides = [...valuesIn(mine), ...valuesIn(theirs)];
     const siblings = withSharedTouches(stored.siblings, sides, () => this.deps.lwwUntil(key) === LWW_FOREVER);
@@ -378,3 +380,5 @@ export class PartitionReplica implements ReplicaKeys {
     if (!isReduced) this.deps.lwwProof.request('normal');
   }
 }
+
+const mayLeaveRemnant = ({ version }: Sibling): boolean => !isPlain(version) || hasTouch(version);

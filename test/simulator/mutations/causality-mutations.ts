@@ -33,7 +33,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
     name: "the clock takes in a message's whole context",
     rule: 'clock-matches-data',
     file: 'core/causality/container.js',
-    find: 'const named = dots.filter((dot) => !hasDot(causalClock, dot));',
+    find: 'const named = filtered(dots, (dot) => !hasDot(causalClock, dot));',
     replace: `const named = [];
     for (const { actor, runs } of remote.context)
         for (let i = 0; i < runs.length && runs[0] > 0; i += 2)

@@ -47,12 +47,12 @@ export function syncHandler(deps: SyncHandlerDeps): RequestHandler {
     const rejected: Partition[] = [];
     const clocks: ComparedPartition[] = [];
     for (const theirs of digests) {
-      const { partition } = theirs;
+      const { partition, content } = theirs;
       if (!mayShareClock(replicas, epoch, partition) || !mayShareWith(replicas, request.from, partition))
         rejected.push(partition);
       else {
         const { causalClock } = replicas.of(partition);
-        clocks.push({ ...theirs, causalClock, ownContent: contents.hashOf(partition) });
+        clocks.push({ partition, digest: theirs.digest, content, causalClock, ownContent: contents.hashOf(partition) });
       }
     }
     await store.durable(store.lastSequence, 'flush');
