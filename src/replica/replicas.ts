@@ -14,6 +14,7 @@ import { isTombstone } from '../core/kinds/encoded-version.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { reduce, visible } from '../core/kinds/reduction.ts';
 import { valuesIn } from '../core/kinds/sibling-stats.ts';
+import { PartitionMap } from '../core/partition-map.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { ExpiryIndex } from './expiry/expiry-index.ts';
 import type { KeyAddress } from './messages/key-address.ts';
@@ -78,7 +79,7 @@ export class Replicas {
   readonly expiryIndex: ExpiryIndex;
   readonly damaged = new DamageTotals();
   private readonly partitionDeps: PartitionReplicaDeps & SharedParts;
-  private readonly byPartition = new Map<Partition, PartitionReplica>();
+  private readonly byPartition = new PartitionMap<PartitionReplica>();
 
   constructor(private readonly deps: ReplicasDeps) {
     const { store, currentView } = deps;

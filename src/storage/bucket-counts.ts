@@ -10,6 +10,7 @@ import {
   type Weight,
   weightOf,
 } from '../core/kinds/weight.ts';
+import { PartitionMap } from '../core/partition-map.ts';
 import type { StateWrite } from './devices.ts';
 import { CountTable } from './state/count-table.ts';
 import { storedBytes } from './state/lmdb-file.ts';
@@ -25,7 +26,7 @@ interface Row {
 
 /** The rows that belong to one memtable. */
 class ChangedRows {
-  readonly rows = new Map<Partition, Map<string, Row>>();
+  readonly rows = new PartitionMap<Map<string, Row>>();
   readonly recounted = new Set<Partition>();
   size = 0;
 
@@ -226,8 +227,8 @@ export class StoredCounts implements BucketCounts {
 
   /** Yields the rows that still differ once all objects are written. Only those of stale partitions can. */
   *corrections(): Generator<readonly StateWrite[], void> {
-    for (const [partition, rows] of this.frozen?.rows ?? [])
-      for (const [bucket, row] of rows) {
+    for (const partition of this.frozen?.rows.keys() ?? [])
+      for (const [bucket, row] of this.frozen?.rows.get(partition) ?? []) {
         if (!this.table.stale.has(partition)) break;
         row.written = row.current;
         this.advanced.delete(row);

@@ -119,11 +119,10 @@ export class Checkpointer {
         this.contents.counts.replace(partition, oldRegion, region);
         buckets.advance(partition, key, entry.oldWeight, entry.weight);
         const left = oldRegion === region ? 'nowhere' : oldRegion;
-        yield [
-          ...(left === 'nowhere' ? [] : [this.table.entry(stateKeyAt(left, partition, key), undefined)]),
-          ...(region === 'nowhere' ? [] : [this.table.entry(stateKeyAt(region, partition, key), value)]),
-          ...outlines.writes(partition, key, region === 'values' ? outlines.of(value) : undefined),
-        ];
+        const writes = region === 'nowhere' ? [] : [this.table.entry(stateKeyAt(region, partition, key), value)];
+        if (left !== 'nowhere') writes.unshift(this.table.entry(stateKeyAt(left, partition, key), undefined));
+        writes.push(...outlines.writes(partition, key, region === 'values' ? outlines.of(value) : undefined));
+        yield writes;
       }
     }
     yield* buckets.corrections();
@@ -145,7 +144,7 @@ export class Checkpointer {
   /** Writes the chunks in one transaction or, if the disk has no space for that, one at a time, in order. */
   private async commit(chunks: readonly (readonly StateWrite[])[], mayWait: () => boolean): Promise<void> {
     const { clock, limits, state } = this.settings;
-    const batch = chunks.flat();
+    const batch = chunks.reduce((all, chunk) => all.concat(chunk));
     for (;;) {
       try {
         if (!(await endsWithin(clock, limits.commitTimeoutMs, state.write(batch))))

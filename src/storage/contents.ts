@@ -7,6 +7,7 @@ import { ASCENDING } from '../core/key-order.ts';
 import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
 import { NO_WEIGHT, weightOf } from '../core/kinds/weight.ts';
 import { sum } from '../core/lists.ts';
+import { PartitionMap } from '../core/partition-map.ts';
 import { StoredCounts } from './bucket-counts.ts';
 import type { StateWrite } from './devices.ts';
 import type { LogRecord, ObjectRecord } from './log/log-format.ts';
@@ -62,7 +63,7 @@ export class Contents {
   readonly outlines: Outlines;
   objects: number;
   private readonly splicedBytes: number;
-  private readonly clocks = new Map<Partition, DotSet>();
+  private readonly clocks = new PartitionMap<DotSet>();
   private active = new Memtable();
   private frozen: Memtable | undefined;
   /** Legacy: false before folder format 4, which stored tombstones with values. Can go when those need not open. */
@@ -99,7 +100,7 @@ export class Contents {
       case 'object': {
         const { partition, key, object, dots } = record;
         const before = this.recent(partition, key) ?? this.storedFootprint(partition, key);
-        const after = { region: this.regionFor(object), weight: weightOf(key, object) };
+        const after = this.footprintOf(key, object);
         this.objects += Number(after.region !== 'nowhere') - Number(before.region !== 'nowhere');
         this.buckets.change(partition, key, before.weight, after.weight);
         this.last = undefined;
@@ -340,9 +341,12 @@ export class Contents {
     return this.counts.hasTombstonesIn(partition) && has(tombstoneStateKey(partition, key)) ? 'tombstones' : 'nowhere';
   }
 
-  private regionFor(object: Uint8Array | undefined): Region {
-    if (object === undefined) return 'nowhere';
-    return this.areTombstonesApart && isTombstoneRecord(object) ? 'tombstones' : 'values';
+  private footprintOf(key: ObjectKey, object: Uint8Array | undefined): Footprint {
+    const weight = weightOf(key, object);
+    if (object === undefined) return { region: 'nowhere', weight };
+    // An object with a weight has a value, and need not be decoded again.
+    const isApart = weight === NO_WEIGHT && this.areTombstonesApart && isTombstoneRecord(object);
+    return { region: isApart ? 'tombstones' : 'values', weight };
   }
 }
 
@@ -359,7 +363,7 @@ class ObjectCounts {
   readonly vanished = new Set<Partition>();
   private readonly counts = new Map<Partition, number>();
   /** How many of them are tombstones that are stored apart. */
-  private readonly tombstones = new Map<Partition, number>();
+  private readonly tombstones = new PartitionMap<number>();
   private changed = new Set<Partition>();
 
   /** `partitions` are those with a clock. Legacy: early folders have no counts; goes when those need not open. */

@@ -1,8 +1,9 @@
 import type { Sequence } from '../contracts/ports.ts';
-import { copyInto } from '../core/bytes.ts';
+import { copyInto, viewOf } from '../core/bytes.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
 import { NO_WEIGHT, type Weight } from '../core/kinds/weight.ts';
+import { PartitionMap } from '../core/partition-map.ts';
 import { storedBytes } from './state/lmdb-file.ts';
 
 /**
@@ -21,7 +22,7 @@ const NO_FOOTPRINT: Footprint = { region: 'nowhere', weight: NO_WEIGHT };
 
 /** The latest change of each key that is in the log and not yet in the state table. */
 export class Memtable {
-  readonly objects = new Map<Partition, Map<ObjectKey, MemtableEntry>>();
+  readonly objects = new PartitionMap<Map<ObjectKey, MemtableEntry>>();
   readonly meta = new Map<string, MemtableEntry>();
   /** The latest change of each clock that came without an object. */
   readonly clocks = new Map<Partition, Sequence>();
@@ -36,6 +37,7 @@ export class Memtable {
   private readonly order = new Map<Partition, SortedKeys<ObjectKey>>();
   private readonly metaOrder = new SortedKeys(this.meta);
   private slab: Buffer = NO_SLAB;
+  private slabMemory = this.slab.buffer;
   private slabUsed = 0;
 
   /** `before`: what the table has without this change. `added`: how many of the object's bytes are new. */
@@ -120,10 +122,11 @@ export class Memtable {
     this.bytes += length;
     if (this.slabUsed + length > this.slab.length) {
       this.slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
+      this.slabMemory = this.slab.buffer;
       this.slabUsed = 0;
     }
     this.slab.set(value, this.slabUsed);
-    entry.set(sequence, this.slab, this.slabUsed, this.slabUsed + length);
+    entry.set(sequence, this.slabMemory, this.slabUsed, length);
     this.slabUsed += length;
   }
 }
@@ -131,9 +134,9 @@ export class Memtable {
 /** The latest change of one key. It keeps offsets into a slab, because a view takes more memory than most values. */
 export class MemtableEntry {
   sequence: Sequence = 0;
-  private memory: Buffer | undefined = undefined;
+  private memory: ArrayBufferLike | undefined = undefined;
   private start = 0;
-  private end = 0;
+  private length = 0;
   /** Whether the memory is this entry's alone, and no reader has got a view into it. */
   private isPrivate = false;
 
@@ -162,21 +165,21 @@ export class MemtableEntry {
 
   /** The value, for a caller that does not keep it: the next change may overwrite it. */
   peek(): Uint8Array | undefined {
-    return this.memory?.subarray(this.start, this.end);
+    return this.memory && viewOf(this.memory, this.start, this.length);
   }
 
-  set(sequence: Sequence, memory: Buffer | undefined, start: number, end: number): void {
+  set(sequence: Sequence, memory: ArrayBufferLike | undefined, start: number, length: number): void {
     this.sequence = sequence;
     this.memory = memory;
     this.start = start;
-    this.end = end;
+    this.length = length;
     this.isPrivate = false;
   }
 
   /** Copies the value, if possible over the last one: allocating and collecting large buffers costs more than a copy. */
   setLarge(sequence: Sequence, value: Uint8Array): void {
-    const memory = copyInto(this.isPrivate ? this.memory : undefined, value);
-    this.set(sequence, memory, 0, value.length);
+    const reusable = this.isPrivate ? this.memory && Buffer.from(this.memory) : undefined;
+    this.set(sequence, copyInto(reusable, value).buffer, 0, value.length);
     this.isPrivate = true;
   }
 }

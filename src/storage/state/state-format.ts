@@ -18,7 +18,7 @@
 
 import { StoreError } from '../../contracts/errors.ts';
 import type { Sequence } from '../../contracts/ports.ts';
-import { ByteReader, ByteWriter, bufferOf } from '../../core/bytes.ts';
+import { ByteReader, ByteWriter, bufferOf, utf8Length, writeUtf8 } from '../../core/bytes.ts';
 import { type DotSet, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import { decodedObjectKey, type ObjectKey, type Partition, partition as partitionOf } from '../../core/ids.ts';
 import { ASCENDING, type KeyOrder } from '../../core/key-order.ts';
@@ -74,9 +74,10 @@ export function metaKeyText(key: Uint8Array): string {
 export const metaBounds = (prefix: string): Bounds => startingWith(metaStateKey(prefix));
 
 export function objectStateKey(partition: Partition, key: ObjectKey): Buffer {
-  const bytes = Buffer.allocUnsafe(KEY_AT + Buffer.byteLength(key));
+  const length = utf8Length(key);
+  const bytes = Buffer.allocUnsafe(KEY_AT + length);
   bytes[0] = OBJECTS;
-  bytes.write(key, bytes.writeUInt16BE(partition, 1));
+  writeUtf8(bytes, bytes.writeUInt16BE(partition, 1), key, length);
   return bytes;
 }
 
@@ -179,9 +180,8 @@ function startingWith(prefix: Buffer): Bounds {
 }
 
 export function clockValue(causalClock: DotSet): Uint8Array {
-  const out = new ByteWriter();
-  writeDotSet(out, causalClock);
-  return out.copy();
+  writeDotSet(scratch.reset(), causalClock);
+  return scratch.copy();
 }
 
 export function readClock(value: Uint8Array): DotSet {
@@ -193,7 +193,10 @@ export function readClock(value: Uint8Array): DotSet {
 
 /** `count` is undefined if some objects have vanished. */
 export function countValue(count: number | undefined): Uint8Array {
-  return new ByteWriter().varint(count === undefined ? 0 : count + 1).copy();
+  return scratch
+    .reset()
+    .varint(count === undefined ? 0 : count + 1)
+    .copy();
 }
 
 export function readCount(value: Uint8Array): number | undefined {
@@ -266,15 +269,17 @@ export class CheckedTable {
     }
   }
 
-  /** Encodes an entry. Its key and value are in one buffer, over which the checksum is computed. */
+  /** Encodes an entry. The value is copied, but the key must not change until the entry is written. */
   entry(key: Uint8Array, value: Uint8Array | undefined): StateWrite {
     if (value === undefined) return { key, value: undefined };
-    const length = key.length + value.length;
-    const both = Buffer.allocUnsafe(length + CHECKSUM_BYTES);
-    both.set(key);
-    both.set(value, key.length);
-    both.writeUInt32LE(this.checksum32(both.subarray(0, length)) >>> 0, length);
-    return { key: both.subarray(0, key.length), value: both.subarray(key.length) };
+    const stored = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);
+    stored.set(value);
+    stored.writeUInt32LE(this.checksumOf(key, value) >>> 0, value.length);
+    return { key, value: stored };
+  }
+
+  private checksumOf(key: Uint8Array, value: Uint8Array): number {
+    return this.checksum32(scratch.reset().raw(key).raw(value).view());
   }
 
   private verified(key: Uint8Array, stored: Uint8Array): Uint8Array | undefined {
@@ -282,13 +287,13 @@ export class CheckedTable {
     const length = value.length - CHECKSUM_BYTES;
     if (length < 0) return undefined;
     const content = value.subarray(0, length);
-    const checksum = this.checksum32(checked.reset().raw(key).raw(content).view());
+    const checksum = this.checksumOf(key, content);
     return checksum >>> 0 === value.readUInt32LE(length) ? content : undefined;
   }
 }
 
 const CHECKSUM_BYTES = 4;
-const checked = new ByteWriter();
+const scratch = new ByteWriter();
 
 export function damaged(where: string): StoreError {
   return new StoreError('storage-failed', `Stored data is damaged: the checksum does not match (${where}).`);
