@@ -337,6 +337,44 @@ describe('a node that is no owner (hedge-same-write)', () => {
     expect(await settled()).toEqual(['later']);
   });
 
+  describe.each([
+    ['a put', put('k', 'later'), ['later']],
+    ['a delete', remove('k'), []],
+  ])('has no copy of its put survive %s that follows', (_, request, left) => {
+    it('long after the timeout, if a paused owner holds that copy', async () => {
+      const { cluster, owners, stranger, write, read, settled } = await start({ nodes: 4, zones: 1 });
+      const [slow, other] = owners;
+      cluster.loses = (from, to, message) =>
+        (from === slow && to !== stranger) ||
+        (to === slow && from !== stranger) ||
+        requestMethod(message) === METHOD.hint;
+      const { context } = await write(stranger, put('k', 'hedged', { sloppy: false }));
+      expect(valuesOf(await read(slow, 1))).toEqual(['hedged']);
+      cluster.pause(slow);
+      await cluster.pass(20_000);
+      await write(other, { ...request, context });
+      await cluster.pass(20_000);
+      cluster.resume(slow);
+      expect(await settled()).toEqual(left);
+    });
+
+    it('a jump of all clocks past the timeout, if that copy is in flight', async () => {
+      const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 });
+      const [slow, other] = owners;
+      const held: Uint8Array[] = [];
+      cluster.loses = (_, to, message) =>
+        to === slow && requestMethod(message) === METHOD.store && held.push(Uint8Array.from(message)) > 0;
+      const { context } = await write(stranger, put('k', 'hedged', { timeoutMs: 10_000 }));
+      for (const id of cluster.ids) cluster.wallAheadMs.set(id, 60_000);
+      await cluster.pass(5000);
+      await write(other, { ...request, context, w: 'all' });
+      cluster.loses = () => false;
+      expect(held).toHaveLength(1);
+      for (const message of held) cluster.send(stranger, slow, message);
+      expect(await settled()).toEqual(left);
+    });
+  });
+
   it('has an LWW put stamped by one owner if it takes over a second to get there', async () => {
     const { cluster, stranger, write, settled } = await start({ nodes: 4 }, 'lww');
     const delayed = new Set<string>();
