@@ -12,7 +12,7 @@ import {
 } from '../causality/version-flags.ts';
 
 /** In a linearizable version, the write's timestamp comes next. Then follows the expiry time, if any. */
-const TIMESTAMP_AT = 2;
+export const TIMESTAMP_AT = 2;
 /** Varint continuation bit. */
 export const CONTINUED = 0x80;
 

@@ -8,6 +8,11 @@
  * A node that forwards a put may send it to several owners, so it names a put that has no `Idempotency-Key`
  * ({@link forwardedName}). These receipts are counted apart: they never push out a client's.
  *
+ * Why does a write inherit them even after their timeout? An owner that has stored a copy in time, and was then paused,
+ * brings it any time later. Without the receipt, that copy would be a sibling, or outlive a delete. Causal stability
+ * rules out such an owner, but not a copy in flight: its deadline is monotonic time, while the receipt has wall time,
+ * which may jump. Counting later writes depends on no clock.
+ *
  * Laws, for either sort, with `r(H)` the latest 8 receipts of the writes `H`, one for each `Idempotency-Key`:
  * 1. `r(A ∪ B) = r(r(A) ∪ r(B))`. So it does not matter in which order siblings are joined, or at which owner.
  * 2. If the sibling `b` replaces `a`, `b` has every receipt of `a`, or 8 that are later.
@@ -24,7 +29,7 @@ import { NO_TIMESTAMP } from '../causality/timestamp.ts';
 import { isPlain } from './encoded-version.ts';
 import { withTimestamp } from './legacy-receipts.ts';
 import { type EncodedReceipt, GENERATED_PREFIX, NO_RECEIPTS } from './receipt.ts';
-import { type HeadWithReceipts, headWithReceipts, withHead } from './version.ts';
+import { type HeadWithReceipts, headWithReceipts, ownReceipt, withHead } from './version.ts';
 
 /** How many replaced writes with an `Idempotency-Key` are recognised, beside those whose value is still there. */
 const RECEIPTS_KEPT = 8;
@@ -32,9 +37,9 @@ const RECEIPTS_KEPT = 8;
 /** How long receipts outlive a deleted or expired value: clients may still retry the writes. */
 export const RECEIPTS_MS = 600_000;
 
-/** The name of a forwarded put. No copy of it is stored after its timeout, so it is needed only for that long. */
+/** The name of a forwarded put. No copy of it is stored after its timeout, which tells tombstones when to expire. */
 export const forwardedName = (unique: string, timeoutMs: number): string =>
-  `${GENERATED_PREFIX}${Math.ceil(timeoutMs / 1000)} ${unique}`;
+  `${GENERATED_PREFIX}${Math.ceil(timeoutMs / 1000)} ${unique.replace(GENERATED_PREFIX, '')}`;
 
 export const isForwardedName = (name: string): boolean => name.startsWith(GENERATED_PREFIX);
 
@@ -111,10 +116,8 @@ export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string
 /** Whether the sibling has replaced 8 later writes of the receipt's sort. */
 function isEvicted(receipt: EncodedReceipt, one: ReceiptHolder): boolean {
   const { isGenerated } = receipt;
-  const others = timestamped(one).filter(
-    (other) => other.isGenerated === isGenerated && !sameDot(other.dot, one.sibling.dot),
-  );
-  const last = others[RECEIPTS_KEPT - 1];
+  const own = ownReceipt(one, one.sibling.dot);
+  const last = one.receipts.filter((other) => other !== own && other.isGenerated === isGenerated)[RECEIPTS_KEPT - 1];
   return last !== undefined && compareReceipts(last, receipt) >= 0;
 }
 

@@ -30,7 +30,7 @@ import { linearizableKind } from './linearizable.ts';
 import { losersAmong } from './rank.ts';
 import { crdtEntriesIn, valuesIn } from './sibling-stats.ts';
 import { valueKind } from './value.ts';
-import { headOf } from './version.ts';
+import { timestampOf } from './version.ts';
 
 export function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   if (siblings.length < 2) return siblings;
@@ -87,7 +87,7 @@ export function masksOlder(sibling: Sibling, lwwUntil: Timestamp): boolean {
 /** The earliest time at which a collectable sibling may be dropped. A set may have thousands that expire. */
 export function dueMsOf({ version }: Sibling): number | undefined {
   if (mayExpire(version)) return expiryIn(version);
-  return isTombstone(version) ? timestampMs(headOf(version).timestamp) + IN_FLIGHT_MS_MAX : undefined;
+  return isTombstone(version) ? timestampMs(timestampOf(version)) + IN_FLIGHT_MS_MAX : undefined;
 }
 
 /** Older writes are rarely in flight for longer than this. */
@@ -128,5 +128,5 @@ export function permanentDifference(before: Siblings, after: Siblings, changed: 
 const areIndependent = (siblings: Siblings): boolean => arePermanent(siblings) || onlyReceiptsExpire(siblings);
 
 export function lastTimestamp(siblings: Siblings): Timestamp {
-  return siblings.reduce((last, { version }) => Math.max(last, headOf(version).timestamp) as Timestamp, NO_TIMESTAMP);
+  return siblings.reduce((last, { version }) => Math.max(last, timestampOf(version)) as Timestamp, NO_TIMESTAMP);
 }

@@ -8,11 +8,11 @@ import { areReceiptsInherited, receiptsLifeMs } from './receipts.ts';
 import {
   encodeVersion,
   type HeadWithReceipts,
-  headOf,
   headWithReceipts,
   isExpired,
   NO_CONTENT,
   type SiblingWithHead,
+  timestampOf,
   type VersionHead,
   withHead,
 } from './version.ts';
@@ -62,7 +62,7 @@ function permanent(siblings: Siblings): Siblings {
 }
 
 function masksOlder({ version }: Sibling, lwwUntil: Timestamp): boolean {
-  return lwwUntil !== NO_TIMESTAMP && headOf(version).timestamp <= lwwUntil;
+  return lwwUntil !== NO_TIMESTAMP && timestampOf(version) <= lwwUntil;
 }
 
 const isEarlier = (one: SiblingWithHead, other: SiblingWithHead): boolean =>

@@ -18,6 +18,7 @@ import {
   IS_TOMBSTONE,
 } from '../causality/version-flags.ts';
 import { PAGED_TYPE, totalsOfHead } from '../pages/head.ts';
+import { TIMESTAMP_AT, varintAt } from './encoded-version.ts';
 import { readLegacyReceipts, withTimestamps } from './legacy-receipts.ts';
 import { type EncodedReceipt, NO_RECEIPTS, readReceipts, writeReceipts } from './receipt.ts';
 
@@ -191,6 +192,14 @@ export function openCrdtEntry(version: Uint8Array): { readonly head: VersionHead
 
 /** Never fails: a version that cannot be read has no timestamp and no expiry, so that nothing drops it. */
 export const headOf = (version: Uint8Array): VersionHead => headWithReceipts(version, 0);
+
+/** Reads no further, and so spares the walk over the receipts. Never fails, like {@link headOf}. */
+export function timestampOf(version: Uint8Array): Timestamp {
+  const timestamp = varintAt(version, TIMESTAMP_AT);
+  return version[0] === FORMAT && Number.isSafeInteger(timestamp)
+    ? (timestamp as Timestamp)
+    : headOf(version).timestamp;
+}
 
 /** The head with at most `receiptsMax` receipts. Never fails, like {@link headOf}. */
 export function headWithReceipts(version: Uint8Array, receiptsMax = Number.POSITIVE_INFINITY): HeadWithReceipts {

@@ -15,7 +15,7 @@ import { EncodedReceipt } from '../../core/kinds/receipt.ts';
 import { isForwardedName, receiptsLifeMs, receiptsOf, receiptWith } from '../../core/kinds/receipts.ts';
 import { lastTimestamp, visible } from '../../core/kinds/reduction.ts';
 import { valuesIn } from '../../core/kinds/sibling-stats.ts';
-import { encodeVersion, headOf, NO_CONTENT } from '../../core/kinds/version.ts';
+import { encodeVersion, headOf, NO_CONTENT, timestampOf } from '../../core/kinds/version.ts';
 import type { HybridClock } from '../hybrid-clock.ts';
 import type { ClientWrite, FirstAttempt, MayContinue, NewWrite } from './client-write.ts';
 import { CrdtOperations, type CrdtOperationsDeps } from './crdt-operations.ts';
@@ -154,4 +154,4 @@ export class NewVersions {
 
 /** What an LWW put without a context replaces: not all siblings, since later writes may have arrived before it. */
 const earlierThan = (timestamp: Timestamp, { siblings }: Container): DotSet =>
-  dotsOf({ siblings: siblings.filter(({ version }) => headOf(version).timestamp < timestamp) });
+  dotsOf({ siblings: siblings.filter(({ version }) => timestampOf(version) < timestamp) });

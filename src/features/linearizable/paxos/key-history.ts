@@ -40,8 +40,9 @@ export class KeyHistory {
 
   /** Makes this the history of `version`, which need not be later than the previous one. */
   advanceTo(version: Sibling | undefined): this {
+    if (this.tryAppend(receiptLogOf(version, 2).receipts)) return this;
     const { receipts, roundSize } = receiptLogOf(version);
-    if (this.tryAppend(receipts) || this.tryInitialize(receipts, roundSize)) return this;
+    if (this.tryInitialize(receipts, roundSize)) return this;
     this.decode();
     const known = receipts.findIndex((receipt) => this.has(receipt));
     const shared = receipts[known];

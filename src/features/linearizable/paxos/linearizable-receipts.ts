@@ -16,8 +16,8 @@ type ReceiptLog = Pick<HeadWithReceipts, 'receipts' | 'roundSize'>;
 
 const EMPTY_LOG: ReceiptLog = { receipts: [], roundSize: 1 };
 
-export const receiptLogOf = (version: Pick<Sibling, 'version'> | undefined): ReceiptLog =>
-  version === undefined ? EMPTY_LOG : headWithReceipts(version.version);
+export const receiptLogOf = (version: Pick<Sibling, 'version'> | undefined, receiptsMax?: number): ReceiptLog =>
+  version === undefined ? EMPTY_LOG : headWithReceipts(version.version, receiptsMax);
 
 /** Latest first. */
 export const receiptsIn = (version: Sibling | undefined): readonly EncodedReceipt[] => receiptLogOf(version).receipts;
