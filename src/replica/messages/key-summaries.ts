@@ -22,6 +22,7 @@ import type { HybridClock } from '../hybrid-clock.ts';
 import type { Replicas } from '../replicas.ts';
 import type { NewVersions } from '../writes/new-versions.ts';
 import { type KeyAddress, readAddress, writeAddress } from './key-address.ts';
+import { whenReadable } from './read.ts';
 
 /** The read before a write: asks for all that a node knows of a key, except its values. */
 export const READ_SUMMARY = defineMethod('summary', 36, { batchId: 37, hasEpoch: true, latencyOf: 'reads' });
@@ -125,13 +126,7 @@ export function summaryHandler({ summaries, servingState, clock }: SummaryHandle
       request.reply(out.view());
     };
     if (servingState.mayRead || asked.ofHints || servingState.isCatchingUp(asked.partition)) return reply();
-    return new Promise<boolean>((resolve) => {
-      const cancel = servingState.whenReadable(asked.partition, () => {
-        timer.cancel();
-        resolve(true);
-      });
-      const timer = clock.after(request.deadlineMs - clock.monotonicMs(), () => resolve(!cancel()));
-    }).then((isReadable) => (isReadable ? reply() : undefined));
+    return whenReadable({ servingState, clock }, asked.partition, request, reply);
   };
 }
 
