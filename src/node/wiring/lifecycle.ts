@@ -28,7 +28,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
   const { linearizable, pageSweeper, quotaPolls, purge, backups } = layers.features;
   const { replicas, hints, recovery, lwwProof } = layers.replica;
   const { readRepairs, distances } = layers.coordinator;
-  const { antiEntropy, handoff, expiry } = layers.repair;
+  const { antiEntropy, deletePush, handoff, expiry } = layers.repair;
   const { antiEntropy: hasAntiEntropy = true } = ports;
   let isStopped = false;
   const lifecycle = {
@@ -63,6 +63,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       purge.stop();
       membership.stop();
       readRepairs.stop();
+      deletePush.stop();
       handoff.stop();
       distances.stop();
       expiry.stop();

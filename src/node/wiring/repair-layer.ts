@@ -7,6 +7,7 @@ import { AntiEntropy } from '../../repair/anti-entropy/anti-entropy.ts';
 import { CausalStability } from '../../repair/anti-entropy/causal-stability.ts';
 import { ContentChecks } from '../../repair/anti-entropy/content-checks.ts';
 import { ContentScan } from '../../repair/anti-entropy/content-scan.ts';
+import { DeletePush } from '../../repair/anti-entropy/delete-push.ts';
 import { InSyncPeers } from '../../repair/anti-entropy/in-sync-peers.ts';
 import { COMPARE, compareHandler } from '../../repair/anti-entropy/messages/compare.ts';
 import type { SyncHandlerDeps } from '../../repair/anti-entropy/messages/handler-deps.ts';
@@ -94,7 +95,7 @@ export function createRepairLayer(
   calls.serve(SEND_MISSING, missingHandler(handlerDeps));
   calls.serve(COMPARE, compareHandler(handlerDeps));
   const incoming = () => incomingTransfers({ ...deps, steps });
-  return { expiry, antiEntropy, handoff, incoming };
+  return { expiry, antiEntropy, deletePush: new DeletePush(deps), handoff, incoming };
 }
 
 /** The encoding is canonical, so equal clocks have equal digests. Cached, because every sync needs all of them. */

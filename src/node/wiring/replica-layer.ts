@@ -1,6 +1,6 @@
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
-import type { ObjectKey } from '../../core/ids.ts';
+import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { Recovery } from '../../recovery/recovery.ts';
 import { admission } from '../../replica/admission.ts';
 import { LwwProof } from '../../replica/expiry/lww-proof.ts';
@@ -23,6 +23,7 @@ export type ReplicaLayer = ReturnType<typeof createReplicaLayer>;
 
 interface Hooks {
   readonly observer: ReplicaObserver;
+  readonly onUnsentDelete: (partition: Partition, key: ObjectKey) => void;
   readonly isStopped: () => boolean;
 }
 
@@ -71,7 +72,7 @@ export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer
   replica.recovery.serve(calls);
 }
 
-function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, { observer }: Hooks) {
+function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, { observer, onUnsentDelete }: Hooks) {
   const { self, store, currentView, servingState } = common;
   const hlc = new HybridClock(store, nowMs);
   const lwwUntilOf = (key: ObjectKey): Timestamp => {
@@ -102,6 +103,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     onOwnWriteLost: (partition) => membership.onLostWrite(partition),
     dotLogMax: ports.dotLogMax,
     observer,
+    onUnsentDelete,
   });
   return { hlc, lwwUntilOf, lwwProof, versions, replicas };
 }

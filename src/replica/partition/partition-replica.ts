@@ -74,6 +74,7 @@ export interface PartitionReplicaDeps extends ReplicaSyncDeps {
   /** The wall clock that most nodes agree on. */
   readonly nowMs: () => number;
   readonly observer?: ReplicaObserver;
+  readonly onUnsentDelete?: (partition: Partition, key: ObjectKey) => void;
   /** Must be called when this process turns out to have lost a write of its own. */
   readonly onOwnWriteLost: (partition: Partition) => void;
 }
@@ -277,7 +278,10 @@ export class PartitionReplica implements ReplicaKeys {
     const kept = this.withRemnants(key, ended, current.siblings, arriving.siblings);
     const { stored, added } = this.settled(key, kept.stored, kept.added);
     if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, this.withoutLosers(key, stored), claim);
-    if (added !== merged.added) this.unsentDeletes.add(key, added.slice(merged.added.length));
+    if (added !== merged.added) {
+      this.unsentDeletes.add(key, added.slice(merged.added.length));
+      this.deps.onUnsentDelete?.(this.partition, key);
+    }
     return this.apply(key, mine, stored, added);
   }
 

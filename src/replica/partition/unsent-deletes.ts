@@ -5,9 +5,9 @@ const DOTS_MAX = 256;
 const NO_DOTS: readonly Dot[] = [];
 
 /**
- * The dots of the writes with which this owner has deleted the losers of races. They travel with its next write to the
- * same key, because each is a gap in the other owners' clocks until then. Anti-entropy brings them too, so they may be
- * forgotten at any time.
+ * The dots of the writes with which this owner has deleted the losers of races. Each is a gap in the other owners'
+ * clocks, so it travels with the next write to the same key, or else `DeletePush` sends it. A sync brings it too, so it
+ * may be forgotten at any time.
  */
 export class UnsentDeletes {
   private byKey: Map<ObjectKey, Dot[]> | undefined;

@@ -65,6 +65,16 @@ describe('blind puts (read-before-write, ranked-races)', () => {
     expect(decodeContainer(stored ?? new Uint8Array(0)).siblings).toHaveLength(1);
   });
 
+  it('that race leave no gaps in the clocks, so that the next write is stored only once, without a context', async () => {
+    const { cluster, owners, begin, write } = await start();
+    cluster.loses = (_from, _to, message) => REPAIRS.includes(requestMethod(message));
+    await cluster.settle(Promise.all(owners.map((id) => begin(id, put('k', id)))));
+    await cluster.pass(50);
+    await write(owners[0], put('other', 'v', { w: 'all' }));
+    const stored = owners.map((id) => cluster.store(id).read(partition(0), objectKey('b', 'other')));
+    expect(stored.map((bytes) => bytes && decodeContainer(bytes).context)).toEqual([[], [], []]);
+  });
+
   it('that race with an Idempotency-Key never reach the limit of siblings, and their retries change nothing', async () => {
     const { cluster, owners, begin, write, read } = await start();
     const keyed = (name: string) => put('k', name, { idempotencyKey: name });
