@@ -37,6 +37,7 @@ export interface ExpiryResult {
 
 /**
  * Causal stability: whether every write up to the timestamp has reached all owners and, if `known` is given, every
- * write by an owner that did not know of that dot.
+ * write by an owner that did not know of that dot. If the timestamp marks the end of a request's timeout, pass that
+ * as `timeoutMs`: a jump of the clocks does not shorten it.
  */
-export type IsStable = (timestamp: Timestamp, known?: Dot) => boolean;
+export type IsStable = (timestamp: Timestamp, known?: Dot, timeoutMs?: number) => boolean;

@@ -55,6 +55,13 @@ export function receiptsLifeMs(receipts: readonly EncodedReceipt[]): number {
   return Math.max(0, ...receipts.map(lifeMs));
 }
 
+/** The longest timeout of a request. */
+const TIMEOUT_MS_MAX = 60_000;
+
+/** For how long copies of these writes may be in flight. A client's name does not tell the timeout. */
+export const inFlightMs = (receipts: readonly EncodedReceipt[]): number =>
+  Math.min(TIMEOUT_MS_MAX, receiptsLifeMs(receipts));
+
 export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'receipts'> {
   readonly sibling: Pick<Sibling, 'dot'>;
 }

@@ -4,7 +4,7 @@ import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causa
 import type { Touch } from '../causality/touch.ts';
 import { type ExpiryResult, type IsStable, LWW_FOREVER, type SiblingKind } from './kind.ts';
 import { losersAmong } from './rank.ts';
-import { areReceiptsInherited, receiptsLifeMs } from './receipts.ts';
+import { areReceiptsInherited, inFlightMs, receiptsLifeMs } from './receipts.ts';
 import {
   encodeVersion,
   type HeadWithReceipts,
@@ -115,7 +115,8 @@ function withoutExpired(
 /** Whether no write can arrive any more that an expired or deleted version would suppress. */
 function canDrop(head: HeadWithReceipts, lwwUntil: Timestamp, isStable: IsStable): boolean {
   const { timestamp, expiresMs, receipts } = head;
-  if (expiresMs !== undefined && receipts.length > 0) return isStable(timestampAt(expiresMs));
+  if (expiresMs !== undefined && receipts.length > 0)
+    return isStable(timestampAt(expiresMs), undefined, inFlightMs(receipts));
   // Legacy: the delete with which 0.5.0 takes a duplicate back. No write is older.
   if (timestamp === NO_TIMESTAMP) return true;
   return timestamp > lwwUntil || isStable(timestamp);

@@ -34,9 +34,15 @@ export class PeerClocks {
   private wallAheadMs: number;
   /** This node's clock minus that of most nodes. */
   private ownSkewMs = 0;
+  /** {@link PeerClocks.nowMs} minus the monotonic clock, at the last comparison. */
+  private agreedAheadMs: number;
+  /** Since when {@link PeerClocks.nowMs} is known not to have jumped ahead, on the monotonic clock. */
+  steadySinceMs: number;
 
   constructor(private readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>) {
     this.wallAheadMs = clock.wallMs() - clock.monotonicMs();
+    this.agreedAheadMs = this.wallAheadMs;
+    this.steadySinceMs = clock.monotonicMs();
   }
 
   heard(peer: NodeId, theirWallMs: number): void {
@@ -120,5 +126,10 @@ export class PeerClocks {
   private compare(): void {
     const skews = [0, ...Array.from(this.skews.values(), (samples) => Math.max(...samples))].sort((a, b) => a - b);
     this.ownSkewMs = -(skews[(skews.length - 1) >> 1] ?? 0);
+    const monotonicMs = this.clock.monotonicMs();
+    const aheadMs = this.nowMs() - monotonicMs;
+    // Smaller steps occur whenever this node's clock begins or ceases to agree.
+    if (aheadMs - this.agreedAheadMs > 2 * SKEW_MS_MAX) this.steadySinceMs = monotonicMs;
+    this.agreedAheadMs = aheadMs;
   }
 }

@@ -55,7 +55,7 @@ export function createRepairLayer(
   const deps = { ...common, replicas, hints, calls };
   const { servingState } = common;
   const { peerClocks } = membership;
-  const stability = new CausalStability({ ...deps, nowMs });
+  const stability = new CausalStability({ ...deps, peerClocks });
   const expiry = new Expiry({
     ...deps,
     lwwUntil: lwwUntilOf,

@@ -7,6 +7,7 @@ import { dotSetOf, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { timestampAt } from '../../core/causality/timestamp.ts';
 import { nodeId, partition } from '../../core/ids.ts';
 import { FailureDetector, HEARTBEAT_MS } from '../../membership/failure-detection/failure-detector.ts';
+import { PeerClocks } from '../../membership/failure-detection/peer-clocks.ts';
 import { MembershipView } from '../../membership/membership-view.ts';
 import type { Replicas } from '../../replica/replicas.ts';
 import { CausalStability } from './causal-stability.ts';
@@ -17,17 +18,19 @@ const place = partition(0);
 
 let clock: ManualClock;
 let detector: FailureDetector;
+let peerClocks: PeerClocks;
 let stability: CausalStability;
 let replicas: Replicas;
 
 beforeEach(async () => {
   clock = new ManualClock();
+  peerClocks = new PeerClocks(clock);
   detector = new FailureDetector();
   for (const peer of others) detector.connected(peer);
   replicas = await openReplica(() => view);
   stability = new CausalStability({
     ...{ self: nodeId('n1'), clock, detector, currentView: () => view },
-    nowMs: () => clock.wallMs(),
+    peerClocks,
     hints: { emptySinceMs: 0 },
     replicas,
   });
@@ -95,6 +98,21 @@ describe('no older write can arrive any more', () => {
     syncWith(others);
     expect(stability.isStable(place, timestamp)).toBe(true);
   });
+});
+
+it('a jump of the clocks neither makes earlier syncs count, nor shortens a timeout', () => {
+  pass(30_000);
+  syncWith(others);
+  const end = timestampAt(clock.wallMs() + 10_000);
+  const verdicts = () => [stability.isStable(place, end), stability.isStable(place, end, undefined, 10_000)];
+  for (const peer of others) peerClocks.heard(peer, clock.wallMs() + 60_000);
+  expect(verdicts()).toEqual([false, false]);
+  pass(3000);
+  syncWith(others);
+  expect(verdicts()).toEqual([true, false]);
+  pass(10_000);
+  syncWith(others);
+  expect(verdicts()).toEqual([true, true]);
 });
 
 it('nothing can arrive of an owner that does not know of a write, once each has had it in the clock of which this node has all', () => {

@@ -1,9 +1,11 @@
 import type { Clock } from '../../contracts/ports.ts';
+import type { Dot } from '../../core/causality/dot.ts';
 import { hasDot } from '../../core/causality/dot-set.ts';
 import { timestampMs } from '../../core/causality/timestamp.ts';
 import type { Partition } from '../../core/ids.ts';
 import type { IsStable } from '../../core/kinds/kind.ts';
 import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
+import type { PeerClocks } from '../../membership/failure-detection/peer-clocks.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { HintStore } from '../../replica/hints/hint-store.ts';
 import type { PeerReplica } from '../../replica/partition/peer-replica.ts';
@@ -12,8 +14,7 @@ import type { RepairDeps } from '../repair-deps.ts';
 
 export interface StabilityDeps extends RepairDeps<'self' | 'currentView'> {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** The wall clock that most nodes agree on. */
-  readonly nowMs: () => number;
+  readonly peerClocks: Pick<PeerClocks, 'nowMs' | 'steadySinceMs'>;
   readonly detector: Pick<FailureDetector, 'hintlessSinceMs'>;
   readonly hints: Pick<HintStore, 'emptySinceMs'>;
   readonly replicas: Pick<Replicas, 'of'>;
@@ -34,6 +35,9 @@ const PAST_MS = 2000;
  *
  * For a removal from a counter, that is not enough: an owner that did not know of it may have written later. If all
  * clocks of these syncs have the removal (`known`), all such writes are here.
+ *
+ * If the clocks have jumped ahead, a timestamp from before the jump seems older than it is, and syncs that preceded
+ * its write would count. So the moment is never before the last jump, nor before the start of this process.
  */
 export class CausalStability {
   private awaitedMs = Number.NEGATIVE_INFINITY;
@@ -45,12 +49,18 @@ export class CausalStability {
     return this.deps.clock.monotonicMs() - this.awaitedMs < AWAITED_MS;
   }
 
-  isStable(partition: Partition, ...[timestamp, known]: Parameters<IsStable>): boolean {
-    const { self, clock, nowMs, currentView, replicas } = this.deps;
-    const view = currentView();
+  isStable(partition: Partition, ...[timestamp, known, timeoutMs = 0]: Parameters<IsStable>): boolean {
+    const { clock, peerClocks } = this.deps;
     const monotonicMs = clock.monotonicMs();
     this.awaitedMs = monotonicMs;
-    const pastMs = monotonicMs - (nowMs() - timestampMs(timestamp)) + PAST_MS;
+    const atMs = monotonicMs - (peerClocks.nowMs() - timestampMs(timestamp));
+    return this.hasWritesUntil(partition, Math.max(atMs, peerClocks.steadySinceMs + timeoutMs) + PAST_MS, known);
+  }
+
+  /** Whether this node has all that any node had stored by `pastMs`, on the monotonic clock. Starts no syncs. */
+  hasWritesUntil(partition: Partition, pastMs: number, known?: Dot): boolean {
+    const { self, currentView, replicas } = this.deps;
+    const view = currentView();
     const quietSinceMs = view && this.quietSinceMs(view, pastMs);
     if (view === undefined || quietSinceMs === undefined) return false;
     const sinceMs = Math.max(pastMs, quietSinceMs);

@@ -385,6 +385,47 @@ describe('a node that is no owner (hedge-same-write)', () => {
     });
   });
 
+  describe.each([undefined, 'a'])(
+    'has its put (key %s) stay deleted if all clocks then jump ahead',
+    (idempotencyKey) => {
+      const HOUR_MS = 3_600_000;
+
+      it.each([HOUR_MS, 0])('while a copy is in flight, which arrives when they are %i ms ahead', async (aheadMs) => {
+        const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 });
+        const [slow, other] = owners;
+        await cluster.pass(65_000);
+        const held: Uint8Array[] = [];
+        cluster.loses = (_, to, message) =>
+          to === slow && requestMethod(message) === METHOD.store && held.push(Uint8Array.from(message)) > 0;
+        const { context } = await write(stranger, put('k', 'hedged', { timeoutMs: 30_000, idempotencyKey }));
+        await write(other, remove('k', { context, w: 'all' }));
+        for (const ms of [HOUR_MS, aheadMs]) {
+          for (const id of cluster.ids) cluster.wallAheadMs.set(id, ms);
+          await cluster.pass(12_000);
+        }
+        cluster.loses = () => false;
+        expect(held).toHaveLength(1);
+        for (const message of held) cluster.send(stranger, slow, message);
+        expect(await settled()).toEqual([]);
+      });
+
+      it('while an owner has stored a copy that no sync has fetched', async () => {
+        const { cluster, owners, stranger, write, read, settled } = await start({ nodes: 4, zones: 1 });
+        const [slow, other] = owners;
+        await cluster.pass(65_000);
+        cluster.loses = (from, to, message) =>
+          REPAIRS.includes(requestMethod(message)) ||
+          ((from === slow || to === slow) && requestMethod(message) === METHOD.replicate);
+        const { context } = await write(stranger, put('k', 'hedged', { sloppy: false, idempotencyKey }));
+        await write(other, remove('k', { context, sloppy: false }));
+        expect(valuesOf(await read(slow, 1))).toEqual(['hedged']);
+        for (const id of cluster.ids) cluster.wallAheadMs.set(id, HOUR_MS);
+        await cluster.pass(5000);
+        expect(await settled()).toEqual([]);
+      });
+    },
+  );
+
   it('has an LWW put stamped by one owner if it takes over a second to get there', async () => {
     const { cluster, stranger, write, settled } = await start({ nodes: 4 }, 'lww');
     const delayed = new Set<string>();
