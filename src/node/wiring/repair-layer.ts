@@ -63,6 +63,7 @@ export function createRepairLayer(
     confirmView: (done) => void common.confirmView().then(done),
     receiptLimits: new ReceiptLimits({ ...deps, nowMs, objectBytes: config.limits.objectBytes }),
     nowMs: () => (peerClocks.agrees && servingState.actor !== undefined ? nowMs() : undefined),
+    steadySinceMs: () => peerClocks.steadySinceMs,
     isStable: (...write) => stability.isStable(...write),
     onBlocked: hooks.onBlockedExpiry,
   });
