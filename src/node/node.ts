@@ -30,6 +30,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   });
   const replica: ReplicaLayer = createReplicaLayer(base, {
     observer: replicaObserver(() => features),
+    withoutSpent: (partition, receipts) => repair.spentReceipts.withoutSpent(partition, receipts),
     onUnsentDelete: (partition, key) => repair.deletePush.add(partition, key),
     isStopped: () => isStopped(),
   });

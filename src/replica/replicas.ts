@@ -137,7 +137,7 @@ export class Replicas {
     const before = replica.container(key);
     const dot = replica.nextDot(actor);
     // No client has seen the losing siblings, so its context need not cover them.
-    const made = versions.make(write, dot, replica.reduced(key, before), replica.causalClock, mayContinue);
+    const made = versions.make(write, dot, replica.reduced(key, before), replica.causalClock, mayContinue, partition);
     const { stored, added } = replica.settled(key, made.stored, made.dots);
     if (write.change.kind !== 'delete') this.checkLimits(replica, key, before, stored);
     const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, added));
@@ -174,7 +174,7 @@ export class Replicas {
     const current = replica.reduced(key, before);
     if (versions.dotsOfFirstAttempt(write, current) !== undefined) return false;
     const dot = replica.nextDot(actor);
-    const { stored } = versions.make(write, dot, current, replica.causalClock, mayContinue);
+    const { stored } = versions.make(write, dot, current, replica.causalClock, mayContinue, partition);
     return isGrowth(before.siblings, replica.withoutLosers(key, replica.settled(key, stored, [dot]).stored).siblings);
   }
 

@@ -9,13 +9,12 @@
  * ({@link forwardedName}). These receipts are counted apart: they never push out a client's.
  *
  * Why does a write inherit them even after their timeout? An owner that has stored a copy in time, and was then paused,
- * brings it any time later. Without the receipt, that copy would be a sibling, or outlive a delete. Causal stability
- * rules out such an owner, but not a copy in flight: its deadline is monotonic time, while the receipt has wall time,
- * which may jump. Counting later writes depends on no clock.
+ * brings it any time later. Without the receipt, that copy would be a sibling, or outlive a delete. So a write omits
+ * only those that are proven to be *spent*: see `repair/anti-entropy/spent-receipts.ts`.
  *
  * Laws, for either sort, with `r(H)` the latest 8 receipts of the writes `H`, one for each `Idempotency-Key`:
  * 1. `r(A ∪ B) = r(r(A) ∪ r(B))`. So it does not matter in which order siblings are joined, or at which owner.
- * 2. If the sibling `b` replaces `a`, `b` has every receipt of `a`, or 8 that are later.
+ * 2. If the sibling `b` replaces `a`, `b` has every receipt of `a` that is not spent, or 8 that are later.
  *
  * Which receipt is later? Neither dots nor positions in a list can tell: two siblings may both have begun with the same
  * 7 writes, and the one that is joined last would push the other out. So receipts have the timestamps of their writes.

@@ -15,6 +15,7 @@ import { missingHandler, SEND_MISSING } from '../../repair/anti-entropy/messages
 import { SYNC_LIMITS } from '../../repair/anti-entropy/messages/sent-keys.ts';
 import { SYNC, syncHandler } from '../../repair/anti-entropy/messages/sync.ts';
 import { CHECK_UNCHANGED, unchangedHandler } from '../../repair/anti-entropy/messages/unchanged.ts';
+import { SpentReceipts } from '../../repair/anti-entropy/spent-receipts.ts';
 import { HintedHandoff } from '../../repair/hinted-handoff/hinted-handoff.ts';
 import { OwnershipSteps } from '../../repair/rebalancing/ownership-steps.ts';
 import { Expiry } from '../../replica/expiry/expiry.ts';
@@ -96,7 +97,8 @@ export function createRepairLayer(
   calls.serve(SEND_MISSING, missingHandler(handlerDeps));
   calls.serve(COMPARE, compareHandler(handlerDeps));
   const incoming = () => incomingTransfers({ ...deps, steps });
-  return { expiry, antiEntropy, deletePush: new DeletePush(deps), handoff, incoming };
+  const spentReceipts = new SpentReceipts({ ...deps, peerClocks }, stability);
+  return { expiry, spentReceipts, antiEntropy, deletePush: new DeletePush(deps), handoff, incoming };
 }
 
 /** The encoding is canonical, so equal clocks have equal digests. Cached, because every sync needs all of them. */

@@ -15,7 +15,7 @@ import { REPLICATE, replicateHandler, writeIngester } from '../../replica/messag
 import { siblingHash } from '../../replica/partition/content-hash.ts';
 import type { ReplicaObserver } from '../../replica/partition/partition-replica.ts';
 import { Replicas } from '../../replica/replicas.ts';
-import { NewVersions } from '../../replica/writes/new-versions.ts';
+import { NewVersions, type NewVersionsDeps } from '../../replica/writes/new-versions.ts';
 import type { Calls } from '../../rpc/calls.ts';
 import type { NodeBase } from './membership-layer.ts';
 
@@ -24,6 +24,7 @@ export type ReplicaLayer = ReturnType<typeof createReplicaLayer>;
 interface Hooks {
   readonly observer: ReplicaObserver;
   readonly onUnsentDelete: (partition: Partition, key: ObjectKey) => void;
+  readonly withoutSpent: NonNullable<NewVersionsDeps['withoutSpent']>;
   readonly isStopped: () => boolean;
 }
 
@@ -72,7 +73,8 @@ export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer
   replica.recovery.serve(calls);
 }
 
-function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, { observer, onUnsentDelete }: Hooks) {
+function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, hooks: Hooks) {
+  const { observer, onUnsentDelete, withoutSpent } = hooks;
   const { self, store, currentView, servingState } = common;
   const hlc = new HybridClock(store, nowMs);
   const lwwUntilOf = (key: ObjectKey): Timestamp => {
@@ -87,6 +89,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     hash64: ports.hash64,
     lwwUntil: lwwUntilOf,
     receiptMs: config.timeouts.idempotencyMs,
+    withoutSpent,
   });
   const replicas = new Replicas({
     ...common,

@@ -6,6 +6,7 @@ import type { Dot } from '../../core/causality/dot.ts';
 import { type DotSet, hasDot, union } from '../../core/causality/dot-set.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { expiryTimeMs, NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
+import type { Partition } from '../../core/ids.ts';
 import { encodeOperation } from '../../core/kinds/crdt/operation.ts';
 import { NO_STATES } from '../../core/kinds/crdt/sum-states.ts';
 import { hasCrdtEntries } from '../../core/kinds/encoded-version.ts';
@@ -24,6 +25,8 @@ import { touchValues } from './touch-values.ts';
 export interface NewVersionsDeps extends CrdtOperationsDeps {
   readonly hlc: Pick<HybridClock, 'next' | 'reserve'>;
   readonly checksum32: (bytes: Uint8Array) => number;
+  /** Omits the receipts of forwarded puts of which this owner has applied every copy. */
+  readonly withoutSpent?: (partition: Partition, receipts: readonly EncodedReceipt[]) => readonly EncodedReceipt[];
 }
 
 /** Creates versions of clients' writes, and recognises retries of applied writes. */
@@ -36,10 +39,17 @@ export class NewVersions {
   }
 
   /**
-   * The container after the write; stores nothing. A fallback's clock is empty. Errors: wrong-type, value-too-large,
-   * and those of {@link touchValues}.
+   * The container after the write; stores nothing. A fallback has an empty clock, and no `owned` partition.
+   * Errors: wrong-type, value-too-large, and those of {@link touchValues}.
    */
-  make(write: ClientWrite, dot: Dot, container: Container, causalClock: DotSet, mayContinue: MayContinue): NewWrite {
+  make(
+    write: ClientWrite,
+    dot: Dot,
+    container: Container,
+    causalClock: DotSet,
+    mayContinue: MayContinue,
+    owned?: Partition,
+  ): NewWrite {
     const { change } = write;
     if (change.kind === 'operate')
       return this.operations.make(write, change.operation, dot, { container, causalClock, mayContinue });
@@ -58,7 +68,7 @@ export class NewVersions {
     if (seen !== undefined && write.isBlind && change.kind === 'put' && this.deps.lwwUntil(write.key) === LWW_FOREVER)
       seen = union(seen, earlierThan(timestamp, container));
     const context = hasCrdtEntries(container.siblings) ? this.operations.coveredByValue(write, seen, container) : seen;
-    const version = this.encode(write, dot, container, context ?? dotsOf(container), timestamp);
+    const version = this.encode(write, dot, container, context ?? dotsOf(container), timestamp, owned);
     const { stored, covered } = coordinateWrite(container, causalClock, dot, version, context);
     const written = { stored, covered, dots: [dot], visibleDots: [dot], sums: NO_STATES, timestamp };
     if (change.kind === 'put') return written;
@@ -72,8 +82,9 @@ export class NewVersions {
     before: Container,
     covered: DotSet,
     timestamp: Timestamp,
+    owned: Partition | undefined,
   ): Uint8Array | undefined {
-    const { nowMs, lwwUntil } = this.deps;
+    const { nowMs, lwwUntil, withoutSpent } = this.deps;
     const { key, change, ttlMs, rank, majorityZone } = write;
     const isLww = lwwUntil(key) === LWW_FOREVER;
     // LWW losers leave their receipts in tombstones, which go once a later write has those. The receipt of a value is
@@ -81,7 +92,10 @@ export class NewVersions {
     const replaced = before.siblings.filter(
       (one) => hasDot(covered, one.dot) || (isLww && headOf(one.version).isTombstone),
     );
-    const receipts = this.receipts(write, dot, replaced, covered, timestamp);
+    const all = this.receipts(write, dot, replaced, covered, timestamp);
+    // A sibling that stays may be another copy of a put that the client has read. Only the receipt makes it lose.
+    const mayDrop = owned !== undefined && replaced.length === before.siblings.length;
+    const receipts = mayDrop && withoutSpent !== undefined ? withoutSpent(owned, all) : all;
     const isTombstone = change.kind === 'delete';
     if (isTombstone && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;
     const lifeMs = isTombstone && receipts.length > 0 ? receiptsLifeMs(receipts) : ttlMs;

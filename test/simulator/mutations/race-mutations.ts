@@ -197,6 +197,16 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     scenario: 'a forwarded LWW put reaches its first owner after its hedge was replaced',
   },
   {
+    name: 'the receipt of a forwarded put is spent by time alone',
+    rule: 'drop-on-proof',
+    file: 'repair/anti-entropy/spent-receipts.js',
+    find: '!this.stability.hasWritesUntil(partition, last.timedOutMs)',
+    replace: 'false',
+    checkers: ['twice', 'back'],
+    seedsMax: 1,
+    scenario: 'an owner is cut off with its copy of a forwarded put, whose hedge is deleted long after its timeout',
+  },
+  {
     name: 'a forwarded put has no name',
     rule: 'hedge-same-write',
     file: 'coordinator/write/write-machine.js',

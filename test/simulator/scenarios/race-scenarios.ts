@@ -213,6 +213,21 @@ export const RACE_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     ),
   ],
   [
+    'an owner is cut off with its copy of a forwarded put, whose hedge is deleted long after its timeout',
+    race(
+      [
+        { atMs: 0, node: 1, kind: 'get' },
+        { atMs: 20, node: 3, kind: 'put', context: 0 },
+        // With each of these writes, the owner tries to prove that the receipt is spent.
+        { atMs: 3000, node: 1, kind: 'put' },
+        { atMs: 10_000, node: 1, kind: 'put' },
+        { atMs: 17_000, node: 1, kind: 'delete' },
+      ],
+      [cut('0>1 0>2 1>0 2>0', 10, 17_500)],
+      { nodes: 4 },
+    ),
+  ],
+  [
     'the retry of each of two puts replaces the first attempt of the other, in another zone',
     race(
       [

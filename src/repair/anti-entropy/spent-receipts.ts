@@ -1,0 +1,71 @@
+import { type DotSet, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
+import { timestampMs } from '../../core/causality/timestamp.ts';
+import { olderMember } from '../../core/cluster/member-status.ts';
+import type { Epoch, Partition } from '../../core/ids.ts';
+import type { EncodedReceipt } from '../../core/kinds/receipt.ts';
+import { inFlightMs } from '../../core/kinds/receipts.ts';
+import type { CausalStability, StabilityDeps } from './causal-stability.ts';
+
+/** Puts with a longer timeout keep their receipts, so that one waiting time serves all others. */
+const TIMEOUT_MS_MAX = 5000;
+/** The margin is for clocks that differ in rate or time. */
+const WAIT_MS = TIMEOUT_MS_MAX + 1000;
+const CHECK_MS = 1000;
+const FIRST_WITH_SPENT_RECEIPTS = 18;
+
+interface Progress {
+  readonly epoch: Epoch;
+  /** The writes of which this owner has applied every copy. */
+  readonly settled: DotSet;
+  /** The causal clock that is settled next, and when its writes have timed out, on the monotonic clock. */
+  readonly next: DotSet;
+  readonly timedOutMs: number;
+  checkAtMs: number;
+}
+
+/**
+ * The receipt of a forwarded put is *spent* once this owner has applied every copy of the put (rule drop-on-proof).
+ *
+ * The owner notes its causal clock. All requests in it have begun, so no node stores a copy of them after one more
+ * timeout. Once that moment is stable, all copies are in the causal clock, which accompanies each later write to the
+ * other owners. The proof depends on no wall clock, and uses only the syncs that happen anyway.
+ */
+export class SpentReceipts {
+  private readonly progress = new Map<Partition, Progress>();
+
+  constructor(
+    private readonly deps: Pick<StabilityDeps, 'clock' | 'peerClocks' | 'currentView' | 'replicas'>,
+    private readonly stability: Pick<CausalStability, 'hasWritesUntil'>,
+  ) {}
+
+  withoutSpent(partition: Partition, receipts: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
+    if (!receipts.some(({ isGenerated }) => isGenerated)) return receipts;
+    const settled = this.settled(partition);
+    // Other owners would take a receipt with a later timestamp for an orphan, and keep it in a tombstone.
+    const untilMs = this.deps.peerClocks.nowMs() - WAIT_MS;
+    const isSpent = (one: EncodedReceipt): boolean =>
+      timestampMs(one.timestamp) < untilMs && hasDot(settled, one.dot) && inFlightMs([one]) <= TIMEOUT_MS_MAX;
+    return receipts.filter((one) => !one.isGenerated || !isSpent(one));
+  }
+
+  /** Begins again with each epoch, since the owners or their releases may have changed. */
+  private settled(partition: Partition): DotSet {
+    const { clock, currentView, replicas } = this.deps;
+    const view = currentView();
+    if (view === undefined) return EMPTY_DOTS;
+    const nowMs = clock.monotonicMs();
+    const last = this.progress.get(partition);
+    let settled = EMPTY_DOTS;
+    if (last?.epoch === view.epoch) {
+      if (nowMs < last.checkAtMs) return last.settled;
+      last.checkAtMs = nowMs + CHECK_MS;
+      if (olderMember(view.state, FIRST_WITH_SPENT_RECEIPTS) !== undefined) return last.settled;
+      if (!this.stability.hasWritesUntil(partition, last.timedOutMs)) return last.settled;
+      settled = last.next;
+    }
+    const next = replicas.of(partition).causalClock;
+    const timedOutMs = nowMs + WAIT_MS;
+    this.progress.set(partition, { epoch: view.epoch, settled, next, timedOutMs, checkAtMs: timedOutMs });
+    return settled;
+  }
+}
