@@ -33,7 +33,7 @@ export function drawDensePlan(seed: number): Plan {
   const races = Array.from({ length: agreedOperations.length > 0 ? 0 : RACES }, (_, key) =>
     drawRace(dice, shape, habits, key, between(dice, START_MS, 0.8 * healMs)),
   );
-  return {
+  const plan: Plan = {
     seed,
     shape,
     healMs,
@@ -43,6 +43,28 @@ export function drawDensePlan(seed: number): Plan {
     racingOperations: races.flat().map((operation, id) => ({ id, ...operation })),
     agreedOperations,
     faults: [...drawDelays(dice, shape, healMs), ...outages].sort((a, b) => a.atMs - b.atMs),
+  };
+  const hasForwardedPuts = shape.nodes > shape.n && races.length > 0 && shape.upgraded === undefined;
+  return hasForwardedPuts && dice.chance(0.2) ? inWaves(plan) : plan;
+}
+
+/** Long enough for the receipts of forwarded puts to be spent. */
+const WAVE_MS = 11_000;
+const WAVES = 4;
+
+/** Spreads the requests over several waves, each of which has the same faults. A disk is lost only in the first. */
+function inWaves({ healMs, racingOperations = [], faults, ...plan }: Plan): Plan {
+  const delayed = <T extends { atMs: number }>(one: T, wave: number): T => ({
+    ...one,
+    atMs: one.atMs + wave * WAVE_MS,
+  });
+  const faultsOf = (wave: number): readonly Fault[] =>
+    faults.filter(({ kind }) => wave === 0 || kind !== 'wipe').map((one) => delayed(one, wave));
+  return {
+    ...plan,
+    healMs: healMs + (WAVES - 1) * WAVE_MS,
+    racingOperations: racingOperations.map((one) => delayed(one, one.id % WAVES)),
+    faults: Array.from({ length: WAVES }, (_, wave) => faultsOf(wave)).flat(),
   };
 }
 
