@@ -87,11 +87,6 @@ export class MembershipView {
     return new FallbackPlacement(sides, (member) => this.machines.get(member) ?? member.id);
   }
 
-  sharesMachine(member: Member, node: NodeId): boolean {
-    const other = this.member(node);
-    return other !== undefined && this.machines.get(member) === this.machines.get(other);
-  }
-
   /** When the partition's owners last changed. A request from an older view is rejected (rule epoch-check). */
   since(partition: Partition): Epoch {
     const since = this.stages[partition];

@@ -8,7 +8,6 @@
 
 import { EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
-import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import type { KeyChange } from '../../core/key-change.ts';
 import { NO_FACTS } from '../../core/kinds/context-facts.ts';
@@ -19,7 +18,6 @@ import { latestReceipts } from '../../core/kinds/receipts.ts';
 import type { SummaryRequest } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { WriteRequest } from '../api.ts';
-import type { WriteTask } from './write-messages.ts';
 
 /**
  * Whether the write replaces values that its client has not read. Under LWW, a put does so by its timestamp alone, so
@@ -30,18 +28,6 @@ export function needsRead({ change, context, idempotencyKey }: WriteToStore, isL
     return context === undefined && change.operation.steps.some(({ kind }) => kind === 'remove' || kind === 'assign');
   if (!isLww) return context === undefined;
   return idempotencyKey !== undefined || (context === undefined && change.kind === 'delete');
-}
-
-/**
- * The key's only owner, if a blind put may leave the read to it: it is its own majority, and replaces what it holds.
- * That saves a round trip and a receipt. But if the owner then fails, the put cannot go on to a fallback, since its two
- * copies would replace different values. So this is only for another process of this machine.
- */
-export function soleOwnerOf({ write, view }: WriteTask, self: NodeId): NodeId | undefined {
-  if (view.state.n > 1 || write.change.kind !== 'put' || write.idempotencyKey !== undefined) return undefined;
-  const [owner, ...others] = view.allOwnersOf(write.partition);
-  const isSole = owner !== undefined && others.length === 0;
-  return isSole && owner.id !== self && view.sharesMachine(owner, self) ? owner.id : undefined;
 }
 
 export function purposeOf(change: KeyChange): SummaryRequest['purpose'] {

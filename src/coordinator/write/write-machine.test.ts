@@ -25,16 +25,13 @@ class Put {
   private readonly machine: WriteMachine;
   private readonly sent = new Map<string, WriteMessage>();
 
-  constructor(at: string, more: Partial<WriteToStore> = {}, isLww = false, { n = 3, areApart = false } = {}) {
+  constructor(at: string, more: Partial<WriteToStore> = {}, isLww = false) {
     const [first] = createCommand().members;
     const members = [1, 2, 3, 4].flatMap((i) =>
-      first ? { ...first, id: nodeId(`n${i}`), number: memberNumber(i), ...(areApart && { host: `h${i}` }) } : [],
+      first ? { ...first, id: nodeId(`n${i}`), number: memberNumber(i) } : [],
     );
-    const ownership = [
-      [1, 2, 3],
-      [2, 3, 4],
-    ].map((owners) => owners.slice(0, n).map(memberNumber));
-    const view = new MembershipView(new History(createCommand({ members, n, ownership })).present);
+    const ownership = [[1, 2, 3].map(memberNumber), [2, 3, 4].map(memberNumber)];
+    const view = new MembershipView(new History(createCommand({ members, n: 3, ownership })).present);
     const detector = new FailureDetector();
     for (const { id } of members) {
       detector.connected(id);
@@ -219,27 +216,5 @@ describe('at a node that is no owner', () => {
       ['final n2'],
     ]);
     expect([alone, hedged].map(({ stored }) => stored.at(-1)?.timestamp)).toEqual([70, OWN_TIMESTAMP]);
-  });
-});
-
-describe('with a single owner, a blind put', () => {
-  const single = (more = {}, areApart = false) => new Put('n4', { w: 1, ...more }, false, { n: 1, areApart });
-
-  it('is forwarded at once, and to no other node if the owner may have it (hedge-same-write)', () => {
-    const put = single();
-    expect([put.on('start'), put.on('timer'), put.fails('n1')]).toEqual([['final n1'], [], ['fail']]);
-    expect(put.stored).toMatchObject([{ context: undefined, majorityZone: ALL_ZONES }]);
-    expect([put.stored[0]?.idempotencyKey, put.error?.details.outcome]).toEqual([undefined, 'unknown']);
-  });
-
-  it('starts over with a read if the owner has rejected it', () => {
-    const put = single();
-    put.on('start');
-    expect([put.fails('n1', { mayHaveBegun: false }), put.summary('n1', 7)]).toEqual([['summary n1'], ['final n1']]);
-    expect(put.stored[1]).toMatchObject({ timestamp: 7, idempotencyKey: expect.stringContaining('name') });
-  });
-
-  it('reads first if it may be a retry, or the owner is on another machine', () => {
-    expect([single(KEYED).on('start'), single({}, true).on('start')]).toEqual([['summary n1'], ['summary n1']]);
   });
 });

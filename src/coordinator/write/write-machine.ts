@@ -10,7 +10,7 @@ import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
-import { mayBeRetry, mayLackReceipts, needsRead, soleOwnerOf, withFields, withSummary } from './read-before-write.ts';
+import { mayBeRetry, mayLackReceipts, needsRead, withFields, withSummary } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { StoreAttempts } from './store-attempts.ts';
 import { SummaryRead } from './summary-read.ts';
@@ -66,11 +66,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private readonly attempts = new StoreAttempts();
   /** The write must pass `confirming` before it is forwarded: see {@link WriteMachine.onMajority}. */
   private needsConfirmation = false;
-  /**
-   * Set if the owner completes the write, which must then go to no other. `read`: see {@link soleOwnerOf}. `timestamp`:
-   * an LWW write took so long to travel that its own was too old.
-   */
-  private leftToOwner: 'read' | 'timestamp' | undefined;
+  /** An LWW write took so long to travel that its timestamp was too old. One owner stamps it on arrival instead. */
+  private isStampedByOwner = false;
   /** For metrics only: the write went on without the summaries of a majority. */
   isUnchecked = false;
   hedges = 0;
@@ -88,7 +85,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     if (state.name === 'replicating') return state.replication.step(event);
     switch (event.kind) {
       case 'start':
-        return this.start();
+        return needsRead(this.write, this.task.isLww) ? this.readSummaries('reading') : this.store('tentative');
       case 'reply':
         return this.onReply(event);
       case 'failure':
@@ -98,16 +95,6 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
       case 'deadline':
         return this.fail();
     }
-  }
-
-  private start(): WriteEffects {
-    if (!needsRead(this.write, this.task.isLww)) return this.store('tentative');
-    const owner = soleOwnerOf(this.task, this.queries.self);
-    const isUp = owner !== undefined && this.writePlan.coordinators[0]?.status === 'up';
-    if (!isUp) return this.readSummaries('reading');
-    this.leftToOwner = 'read';
-    this.write = withFields(this.write, { isBlind: true, majorityZone: ALL_ZONES });
-    return this.store('final', owner);
   }
 
   private onReply({ from, message, reply, ms }: Replied<WriteMessage, WriteReply>): WriteEffects {
@@ -137,13 +124,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
       return read === undefined ? NO_EFFECTS : this.continueRead(read);
     }
     attempts.failed(failure.from, failure);
-    if (this.leftToOwner === 'read' && !attempts.mayHaveStored && attempts.decision === undefined) {
-      this.leftToOwner = undefined;
-      attempts.forget(failure.from);
-      return this.readSummaries('reading');
-    }
     if (failure.cause === 'stale-timestamp' && this.write.idempotencyKey === undefined && !attempts.mayHaveStored) {
-      this.leftToOwner = 'timestamp';
+      this.isStampedByOwner = true;
       this.write = withFields(this.write, { timestamp: undefined });
       attempts.forget(failure.from);
       return this.store('final');
@@ -261,7 +243,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private forwarded(): WriteToStore {
     const { write, queries } = this;
     const { isLww, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
-    if (write.change.kind === 'operate' || this.leftToOwner !== undefined) return write;
+    if (write.change.kind === 'operate' || this.isStampedByOwner) return write;
     const needsKey = write.idempotencyKey === undefined && write.change.kind === 'put' && !isLww;
     return withFields(write, {
       timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt),
@@ -275,7 +257,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    */
   private get isRepeatable(): boolean {
     const { change, idempotencyKey } = this.write;
-    if (change.kind !== 'operate') return this.leftToOwner === undefined;
+    if (change.kind !== 'operate') return !this.isStampedByOwner;
     const { type, steps } = change.operation;
     return idempotencyKey !== undefined && (type === 'counter' || steps.every(({ kind }) => kind === 'remove'));
   }
