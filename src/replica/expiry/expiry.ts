@@ -62,18 +62,16 @@ const PAUSE_PER_WASTED_MS = 9;
 const PAUSE_MS_MAX = 2000;
 const RETRY_MS_MIN = 5000;
 const RETRY_MS_MAX = 3_600_000;
-/** After a jump of the time, keys seem to have waited long, but only need a request's timeout and a sync. */
-const AFTER_JUMP_MS = 70_000;
 
 /**
  * When to retry a key that could not be dropped since `sinceMs`: within half the time that it has waited, because an
  * owner may be unreachable for days, while there are millions of deletes. The possible times depend on `sinceMs` alone.
  * So the second entry that each scan of the partition gives a postponed key falls together with its first.
  */
-function nextRetryMs(sinceMs: number, nowMs: number, stepMsMax: number): number {
+function nextRetryMs(sinceMs: number, nowMs: number, steadyMs: number): number {
   const waitedMs = nowMs - sinceMs;
-  const doublings = Math.floor(Math.log2(Math.max(1, waitedMs / 2 / RETRY_MS_MIN)));
-  const stepMs = Math.min(stepMsMax, RETRY_MS_MIN * 2 ** doublings);
+  const doublings = Math.floor(Math.log2(Math.max(1, Math.min(waitedMs, steadyMs) / 2 / RETRY_MS_MIN)));
+  const stepMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** doublings);
   return Math.ceil(sinceMs + stepMs * (Math.floor(waitedMs / stepMs) + 1));
 }
 
@@ -178,8 +176,8 @@ export class Expiry {
   private dropAll(keys: readonly DueKey[], sweep: Sweep, attempt: 'first' | 'retry'): number {
     const { untilMs: nowMs } = sweep;
     const { clock, steadySinceMs } = this.deps;
-    const isAfterJump = steadySinceMs !== undefined && clock.monotonicMs() - steadySinceMs() < AFTER_JUMP_MS;
-    const stepMsMax = isAfterJump ? RETRY_MS_MIN : RETRY_MS_MAX;
+    // Each jump of the time restarts the backoff, since the keys only seem to have waited long.
+    const steadyMs = clock.monotonicMs() - (steadySinceMs?.() ?? Number.NEGATIVE_INFINITY);
     let wastedMs = 0;
     const left = new Set<ObjectKey>();
     // A large set may be due once for each member, and each check takes milliseconds.
@@ -189,7 +187,7 @@ export class Expiry {
       const { blockedSinceMs: sinceMs, hasValue } = this.drop(one, nowMs, this.conditionsOf(one, sweep));
       if (sinceMs === undefined) continue;
       if (attempt === 'first' && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
-      else this.expiryIndex.postpone(one, nextRetryMs(sinceMs, nowMs, stepMsMax), hasValue);
+      else this.expiryIndex.postpone(one, nextRetryMs(sinceMs, nowMs, steadyMs), hasValue);
       if (this.dropped === dropped) wastedMs += clock.monotonicMs() - begunMs;
     }
     this.expiryIndex.remove(keys.filter(({ key }) => !left.has(key)));
