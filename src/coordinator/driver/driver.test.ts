@@ -159,6 +159,15 @@ describe('the messages of a request', () => {
     expect(calls.at(-1)?.timeoutMs).toBe(TIMEOUT_MS - HEDGE_MS_MAX);
   });
 
+  it('lose the time of a pause just before they are sent (no-late-writes)', () => {
+    const start = (): Step[] => {
+      clock.advance(700);
+      return [send(a)];
+    };
+    run({ start });
+    expect(calls[0]?.timeoutMs).toBe(TIMEOUT_MS - 700);
+  });
+
   it('are measured, and those to other nodes teach the hedge delay', () => {
     const measured: number[] = [];
     channel.measured = (_, tookMs) => measured.push(tookMs);

@@ -79,7 +79,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
   /** When the machine's timer is due, or else the deadline. */
   dueMs: number;
   private readonly startedMs: number;
-  /** The time of the current event. */
+  /** The last reading of the clock. */
   private nowMs: number;
   private state: 'running' | 'ended' | 'aborted' = 'running';
   private readonly exchanges: OpenExchange<Message, Reply>[] = [];
@@ -187,7 +187,8 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
 
   private send(to: NodeId, message: Message, isEncoded: boolean): void {
     const channel = this.driven.channels(message);
-    const exchange = new OpenExchange(this, channel, to, message, this.elapsedMs);
+    // The process may have been paused since the event, which must not prolong the deadline (rule no-late-writes).
+    const exchange = new OpenExchange(this, channel, to, message, this.readClock() - this.startedMs);
     const leftMs = this.driven.timeoutMs - exchange.sentMs;
     this.exchanges.push(exchange);
     if (to === this.deps.self) return exchange.handleLocally(leftMs);

@@ -7,7 +7,7 @@ export interface UnitMember {
   wake(): void;
 }
 
-/** As many as share a message. Each time the timer fires, all members are looked at. */
+/** Limits the work of a timer, which looks at every member. A batched call has at most as many requests. */
 const MEMBERS_MAX = 256;
 /** Timers have a resolution of a millisecond, so requests that begin within one are due together. */
 const OPEN_MS = 1;

@@ -141,7 +141,7 @@ export function readReceipts(reader: ByteReader, max = Number.POSITIVE_INFINITY)
   return receipts;
 }
 
-/** Like {@link readReceipts}, for a message, whose buffer will be reused. */
+/** Like {@link readReceipts}, for a message, whose body is valid only while it is handled. */
 export function copyReceipts(reader: ByteReader): readonly EncodedReceipt[] {
   const start = reader.position;
   readReceipts(reader, 0);

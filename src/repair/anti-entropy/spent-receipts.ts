@@ -7,9 +7,9 @@ import { inFlightMs } from '../../core/kinds/receipts.ts';
 import type { CausalStability, StabilityDeps } from './causal-stability.ts';
 
 /** Puts with a longer timeout keep their receipts, so that one waiting time serves all others. */
-const TIMEOUT_MS_MAX = 5000;
+const SHORT_TIMEOUT_MS = 5000;
 /** The margin is for clocks that differ in rate or time. */
-const WAIT_MS = TIMEOUT_MS_MAX + 1000;
+const WAIT_MS = SHORT_TIMEOUT_MS + 1000;
 const CHECK_MS = 1000;
 const FIRST_WITH_SPENT_RECEIPTS = 18;
 
@@ -41,10 +41,10 @@ export class SpentReceipts {
   withoutSpent(partition: Partition, receipts: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
     if (!receipts.some(({ isGenerated }) => isGenerated)) return receipts;
     const settled = this.settled(partition);
-    // Other owners would take a receipt with a later timestamp for an orphan, and keep it in a tombstone.
+    // This is no part of the proof. Until its timeout by the wall clock, the others would keep it in a tombstone.
     const untilMs = this.deps.peerClocks.nowMs() - WAIT_MS;
     const isSpent = (one: EncodedReceipt): boolean =>
-      timestampMs(one.timestamp) < untilMs && hasDot(settled, one.dot) && inFlightMs([one]) <= TIMEOUT_MS_MAX;
+      timestampMs(one.timestamp) < untilMs && hasDot(settled, one.dot) && inFlightMs([one]) <= SHORT_TIMEOUT_MS;
     return receipts.filter((one) => !one.isGenerated || !isSpent(one));
   }
 
