@@ -74,7 +74,7 @@ export async function sendTraffic(
     const record = (dueMs: number, latencyMs: number, failure?: Failure): void =>
       void outcomes.push({ kind: kind.name, dueMs, latencyMs, failure });
     const recorder = {
-      succeeded: record,
+      succeeded: (dueMs: number, latencyMs: number) => record(dueMs, latencyMs),
       failed: (dueMs: number, failure: Failure) => record(dueMs, performance.now() - dueMs, failure),
     };
     const startMs = nowMs + (1000 * turn) / ratePerS;

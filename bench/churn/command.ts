@@ -2,7 +2,6 @@
 import type { Command } from 'commander';
 import { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { checkMachine } from '../cluster/machine.ts';
-import { expectPackage, REDIS } from '../command/bench.ts';
 import { partOf, positive, several, whole } from '../command/options.ts';
 import { type Outcome, recorded } from '../report/long-runs.ts';
 import { machineText } from '../report/method.ts';
@@ -52,7 +51,6 @@ async function churn(options: ChurnOptions): Promise<Outcome> {
   const { minutes, part: kinds = BUCKET_KINDS, keys, value } = options;
   const seconds = 60 * minutes;
   const intervalS = Math.max(INTERVAL_S_MIN, Math.min(INTERVAL_S_MAX, seconds / INTERVALS));
-  if (kinds.includes('redis')) await expectPackage({ ...REDIS, option: '--part redis' });
   const setup = `3 nodes, n=3, ${count(keys)} keys of ${count(value)} bytes in each bucket; figures are of all nodes`;
   process.stdout.write(`${machineText(await checkMachine())}\n${setup}\n\n`);
   const cluster = await LocalCluster.start({ flags: COLLECTING_FLAGS });

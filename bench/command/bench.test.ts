@@ -2,8 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { parsePeer } from '../stores/peer.ts';
-import { AUTOCANNON, commandOf, expectInstalled, expectPackage, expectWritable, REDIS } from './bench.ts';
+import { AUTOCANNON, commandOf, expectPackage, expectWritable } from './bench.ts';
 
 it('tells what was measured, and not where the report went', () => {
   expect(commandOf(['--full', '--json', 'a.json', '--seconds', '20', '--html=b.html'])).toBe(
@@ -19,15 +18,14 @@ it('says how to install a package that is not there', async () => {
 });
 
 it('is content where the packages are installed', async () => {
-  await expectInstalled({ generator: 'autocannon', peer: [parsePeer('redis=127.0.0.1:6379')] });
+  await expect(expectPackage(AUTOCANNON)).resolves.toBeUndefined();
 });
 
 it('names versions that the package agrees with', () => {
   const { peerDependencies, peerDependenciesMeta } = JSON.parse(readFileSync('package.json', 'utf8'));
-  for (const { name, major } of [AUTOCANNON, REDIS]) {
-    expect(peerDependencies[name]).toMatch(new RegExp(`^\\^${major}\\.`));
-    expect(peerDependenciesMeta[name]).toEqual({ optional: true });
-  }
+  const { name, major } = AUTOCANNON;
+  expect(peerDependencies[name]).toMatch(new RegExp(`^\\^${major}\\.`));
+  expect(peerDependenciesMeta[name]).toEqual({ optional: true });
 });
 
 let folder: string;

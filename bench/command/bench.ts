@@ -10,10 +10,11 @@ import type { BenchReport, TargetInfo } from '../report/bench-report.ts';
 import { htmlReport } from '../report/page.ts';
 import { writeReport } from '../report/report-file.ts';
 import { liveLine } from '../report/table.ts';
-import { formatReport, formatSummary, progressText } from '../report/terminal.ts';
+import { formatReport, formatSummary } from '../report/terminal.ts';
+import { duration } from '../report/units.ts';
+import { runParts } from '../scenarios/parts.ts';
 import type { BenchOptions } from './options.ts';
-import { runParts } from './parts.ts';
-import { runnerOf } from './runner.ts';
+import { Runner } from './runner.ts';
 
 /**
  * Measures what the options ask for, and shows it. Rejects when something could not be measured, or a file not be
@@ -21,11 +22,13 @@ import { runnerOf } from './runner.ts';
  */
 export async function bench(options: BenchOptions): Promise<void> {
   const { json, html } = options;
-  await expectInstalled(options);
+  if (options.generator === 'autocannon') await expectPackage(AUTOCANNON);
   for (const file of [json, html]) if (file !== undefined) await expectWritable(file);
   const report = await benchReport(options).finally(() => liveLine(''));
   if (report.failure === undefined) {
-    process.stdout.write(options.quick ? formatSummary(report) : formatReport(report));
+    process.stdout.write(
+      options.quick && !options.part.includes('workload') ? formatSummary(report) : formatReport(report),
+    );
     if (json !== undefined) await writeReport(json, report);
     if (html !== undefined) await writeFile(html, htmlReport(report));
     return;
@@ -38,23 +41,13 @@ export async function bench(options: BenchOptions): Promise<void> {
 
 /** When something cannot be measured the report has what was measured by then, and says why. */
 async function benchReport(options: BenchOptions): Promise<BenchReport> {
-  const { url, data, part, warmup, generator } = options;
+  const { url, data, warmup, warmupRequests, generator } = options;
   const date = new Date().toISOString();
   const startMs = performance.now();
   const elapsedS = (): number => Math.round((performance.now() - startMs) / 1000);
-  let done = 0;
-  const runner = runnerOf(options, (text, now) =>
-    liveLine(progressText({ done, all: part.length, text, elapsedS: elapsedS(), now })),
-  );
+  const runner: Runner = new Runner(options, (text) => liveLine(`${duration(elapsedS())}  ${text}`));
   const where = await checkMachine(url.length === 0 ? (data ?? tmpdir()) : undefined);
-  let failure: string | undefined;
-  try {
-    await runParts(runner, options, (parts) => {
-      done = parts;
-    });
-  } catch (error) {
-    failure = messageOf(error);
-  }
+  const failure = await runParts(runner, options).then(() => undefined, messageOf);
   // Nothing that is flushed to memory outlives a power cut.
   const inMemory = (target: TargetInfo): TargetInfo =>
     where.isDiskInMemory && target.isOwn && target.store === 'quorate'
@@ -67,7 +60,8 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
     machine: where,
     command: commandOf(process.argv.slice(2)),
     version: versionAndCommit(),
-    warmupS: warmup,
+    warmupS: warmup ?? 0,
+    warmupRequests: warmup === undefined ? warmupRequests : undefined,
     generator,
     failure,
     targets: [...runner.targets.values()].map(inMemory),
@@ -84,17 +78,11 @@ export function commandOf(args: readonly string[]): string {
   return ['quorate bench', ...kept].join(' ');
 }
 
-/** Packages that only these options need: whoever only runs nodes does without them. */
+/** An optional package, since nodes do not need it. */
 export const AUTOCANNON = { option: '--generator autocannon', name: 'autocannon', major: 9 };
-export const REDIS = { option: '--peer redis', name: '@redis/client', major: 6 };
-
-export async function expectInstalled({ generator, peer }: Pick<BenchOptions, 'generator' | 'peer'>): Promise<void> {
-  if (generator === 'autocannon') await expectPackage(AUTOCANNON);
-  if (peer.some(({ store }) => store.name === 'redis')) await expectPackage(REDIS);
-}
 
 /** Rejects with the line that installs the package when it is not there. */
-export async function expectPackage({ option, name, major }: typeof REDIS): Promise<void> {
+export async function expectPackage({ option, name, major }: typeof AUTOCANNON): Promise<void> {
   await import(name).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error;
     throw new Error(`${option} needs a package that does not come with Quorate: npm install ${name}@${major}`);

@@ -38,7 +38,7 @@ describe('the options of the benchmark', () => {
   });
 
   it('are short with --quick, unless they are given', async () => {
-    expect(await parsed('--quick')).toMatchObject({ part: ['main'], keys: 5000, seconds: 2, repetitions: 1 });
+    expect(await parsed('--quick')).toMatchObject({ part: ['main'], keys: 5000, seconds: 1, repetitions: 3 });
     expect(await parsed('--keys', '7', '--quick', '--part', 'ycsb')).toMatchObject({ part: ['ycsb'], keys: 7 });
     expect((await refusal('--quick', '--full')).message).toContain("'--quick' cannot be used with option '--full'");
   });
@@ -70,6 +70,12 @@ describe('the options of the benchmark', () => {
     expect((await parsed('--url', 'https://a:8081/')).url).toEqual(['https://a:8081']);
   });
 
+  it('describe one workload, which replaces the parts', async () => {
+    expect(await parsed('--quick', '--r', '1', '--w', 'all')).toMatchObject({ part: ['workload'], r: 1, w: 'all' });
+    expect(await parsed('--reads', '0')).toMatchObject({ part: ['workload'], reads: 0 });
+    expect((await parsed('--workload', 'e')).workload?.name).toBe('YCSB E');
+  });
+
   it('name peers', async () => {
     const { peer } = await parsed('--peer', 'etcd=http://a:1,http://b:2', '--peer', 'redis=c:3');
     expect(peer.map(({ store, addresses }) => [store.name, addresses])).toEqual([
@@ -85,6 +91,15 @@ describe('the options of the benchmark', () => {
     [['--url', 'https://a/b'], 'Expected http://host:port'],
     [['--peer', 'riak=http://a:1'], 'expected etcd=, consul= or redis='],
     [['--durability', 'none'], 'Allowed choices are flush, os'],
+    [['--r', '4'], '--r 4: expected at most 3'],
+    [['--w', '0'], 'Expected a number of replicas'],
+    [['--w', 'one', '--conflict', 'linearizable'], '--w one: expected at least 2'],
+    [['--reads', '101'], 'from 0 to 100'],
+    [['--workload', 'g'], 'from a to f'],
+    [['--workload', 'a', '--reads', '5'], 'cannot be used with'],
+    [['--r', '1', '--part', 'ycsb'], 'cannot be used with'],
+    [['--workload', 'e', '--peer', 'redis=a:1'], '--peer redis cannot do'],
+    [['--sizes', '9,12,16'], 'at most 32 nodes'],
     [['fast'], 'too many arguments'],
   ])('%j are refused', async (args, message) => {
     const error = await refusal(...args);

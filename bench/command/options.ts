@@ -1,8 +1,12 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { Durability } from '../../src/contracts/ports.ts';
+import { type Mix, YCSB } from '../load/operations.ts';
+import type { Distribution } from '../report/bench-report.ts';
 import { httpAddress, type Peer, parsePeer } from '../stores/peer.ts';
+import { canScan } from '../stores/store.ts';
+import { type RunnerOptions, WARMUP_REQUESTS } from './runner.ts';
 
-export interface BenchOptions {
+export interface BenchOptions extends RunnerOptions {
   /** Of a cluster that is there already. None: one is started. */
   readonly url: readonly string[];
   readonly peer: readonly Peer[];
@@ -10,13 +14,15 @@ export interface BenchOptions {
   readonly nodes: number;
   readonly n: number;
   readonly durability: Durability;
-  readonly keys: number;
-  /** Bytes of a value. */
-  readonly value: number;
-  readonly connections: number;
-  readonly seconds: number;
-  readonly warmup: number;
-  readonly repetitions: number;
+  /** Of the clusters in the part `nodes`. */
+  readonly sizes: readonly number[];
+  readonly r?: Quorum;
+  readonly w?: Quorum;
+  /** In percent. */
+  readonly reads?: number;
+  readonly workload?: Mix;
+  readonly distribution?: Distribution;
+  readonly conflict?: 'siblings' | 'lww' | 'linearizable' | 'refuse';
   /** Of the open loop, a second; left out, a quarter, half and three quarters of what the closed loop reached. */
   readonly rate?: number;
   readonly generator: 'sessions' | 'autocannon';
@@ -27,22 +33,65 @@ export interface BenchOptions {
   readonly quick?: true;
 }
 
+type Quorum = number | 'one' | 'quorum' | 'all';
+
 /** What is asked of the cluster in question, and of those it is compared with, in this order. */
 export const SHARED_PARTS = ['main', 'open-loop', 'connections', 'ycsb', 'matrix', 'values'] as const;
 /** What needs clusters of its own, which follow. */
 export const OWN_PARTS = ['outage', 'durability', 'nodes', 'keys', 'costs'] as const;
 
-export type Part = (typeof SHARED_PARTS)[number] | (typeof OWN_PARTS)[number];
+/** `workload` is chosen by its own options, and runs alone. */
+export type Part = 'workload' | (typeof SHARED_PARTS)[number] | (typeof OWN_PARTS)[number];
 
 const PARTS: readonly Part[] = [...SHARED_PARTS, ...OWN_PARTS];
 const DEFAULT_PARTS: readonly Part[] = ['main', 'open-loop'];
-/** The defaults of `--quick`: seven measurements of 4 s, which leaves half a minute to start and fill the nodes. */
-const QUICK = { part: ['main'], keys: 5000, seconds: 2, warmup: 2, repetitions: 1 } satisfies Partial<BenchOptions>;
+/** The defaults of `--quick`: seven sides of 3 s, which leaves half a minute to start, fill and warm up the nodes. */
+const QUICK = { keys: 5000, seconds: 1, warmupRequests: 5000 } satisfies Partial<BenchOptions>;
+/** All clusters of the part `nodes` run at the same time. */
+const SIZES_NODES_MAX = 32;
 /** One is killed, the others must reach their quorums. */
 const OUTAGE_NODES_MIN = 3;
 
+/** Options that several commands have: flags, help and parser. */
+const LOAD_OPTIONS = {
+  keys: ['--keys <count>', 'keys to write first', whole(1, 100_000_000)],
+  value: ['--value <bytes>', 'size of a value', whole(0, 1_048_576)],
+  connections: ['--connections <count>', 'of the load generator', whole(1, 4096)],
+  seconds: ['--seconds <seconds>', 'of each measurement, in each round', seconds],
+  repetitions: ['--repetitions <count>', 'rounds', whole(1, 100)],
+  warmupRequests: ['--warmup-requests <count>', 'for each node, before the first round', whole(0, 10_000_000)],
+} as const;
+
+export type LoadDefaults = { readonly [Name in keyof typeof LOAD_OPTIONS]?: number };
+
+export const DEFAULT_LOAD = {
+  ...{ keys: 100_000, value: 100, connections: 64 },
+  ...{ seconds: 5, repetitions: 3, warmupRequests: WARMUP_REQUESTS },
+};
+
+/** Adds the options that have a default here. */
+export function addLoadOptions(command: Command, defaults: LoadDefaults): Command {
+  const given = new Map(Object.entries(defaults));
+  for (const [name, [flags, help, parse]] of Object.entries(LOAD_OPTIONS)) {
+    if (given.has(name)) command.option(flags, help, parse, given.get(name));
+  }
+  if (defaults.warmupRequests === undefined) return command;
+  return command.option('--warmup <seconds>', 'warm up each workload by time instead', whole(0, 600));
+}
+
+export const option = <T>(flags: string, help: string, parse: (text: string, earlier: T) => T, value?: T): Option =>
+  new Option(flags, help).argParser(parse).default(value);
+
 /** The options of `quorate bench`. Calls `run`, or ends the process with 2 and a line that says what was expected. */
 export function benchCommand(run: (options: BenchOptions) => Promise<void>): Command {
+  const workload = [
+    option('--r <quorum>', 'replicas for a read: a number, one, quorum (default) or all', quorum),
+    option('--w <quorum>', 'replicas for a write, likewise', quorum),
+    option('--reads <percent>', 'share of reads; the rest are writes (default: 50)', whole(0, 100)),
+    option('--workload <letter>', 'a YCSB workload, a to f', ycsb).conflicts('reads'),
+    new Option('--distribution <name>', 'of the keys').choices(['uniform', 'zipfian', 'latest']),
+    new Option('--conflict <kind>', 'of the bucket').choices(['siblings', 'lww', 'linearizable', 'refuse']),
+  ];
   const command = new Command('quorate bench')
     .description('measure a cluster: one that is started for it on this machine, or one that is there')
     .option('--url <url>', 'drive this cluster instead of starting one; again for its other nodes', several(url))
@@ -65,12 +114,7 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     .option('--nodes <count>', 'nodes to start', whole(1, 16), 3)
     .option('--n <count>', 'copies of each key (default: 3, or the number of nodes)', whole(1, 16))
     .addOption(new Option('--durability <mode>', 'of the nodes').choices(['flush', 'os']).default('flush'))
-    .option('--keys <count>', 'keys that are written before', whole(1, 100_000_000), 100_000)
-    .option('--value <bytes>', 'size of a value', whole(1, 1_048_576), 100)
-    .option('--connections <count>', 'of the load generator', whole(1, 4096), 64)
-    .option('--seconds <seconds>', 'of each measurement', seconds, 5)
-    .option('--warmup <seconds>', 'before each measurement', whole(0, 600), 2)
-    .option('--repetitions <count>', 'of each measurement', whole(1, 100), 3)
+    .option('--sizes <counts>', 'nodes of the clusters in --part nodes, with commas', sizes, [1, 3, 5, 7])
     .option(
       '--rate <perSecond>',
       'of the open loop (default: 25, 50 and 75 % of the closed loop)',
@@ -85,10 +129,55 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     .option('--json <file>', 'where the report goes as JSON')
     .option('--html <file>', 'where the report goes as a page')
     .allowExcessArguments(false);
+  addLoadOptions(command, DEFAULT_LOAD).optionsGroup('Options for one workload, instead of parts:');
+  for (const one of workload) command.addOption(one.conflicts(['part', 'full']));
   return command.action(async (given: Partial<BenchOptions> & { nodes: number; full?: true }) => {
     const options = { url: [], peer: [], part: [], n: Math.min(3, given.nodes), ...given } as BenchOptions;
-    await run({ ...options, part: partsOf(command, options, given.full === true) });
+    const part = partsOf(command, options, given.full === true);
+    const isWorkload = workload.some((one) => one.attributeName() in given);
+    // A running cluster tells its n later.
+    const problem = workloadProblem(options, options.url.length === 0 ? options.n : undefined);
+    if (problem !== undefined) command.error(`error: ${problem}`, { exitCode: 2 });
+    await run({ ...options, part: isWorkload ? ['workload'] : part });
   });
+}
+
+export const replicasOf = (n: number, asked: Quorum = 'quorum'): number =>
+  typeof asked === 'number' ? asked : { one: 1, quorum: Math.floor(n / 2) + 1, all: n }[asked];
+
+/** Says why the workload cannot be measured with `n` replicas, if so. */
+export function workloadProblem(options: BenchOptions, n: number | undefined): string | undefined {
+  const { workload, peer, conflict } = options;
+  const unable = workload?.scan ? peer.find(({ store }) => !canScan(store)) : undefined;
+  if (unable !== undefined) return `--workload e scans ranges of keys, which --peer ${unable.store.name} cannot do`;
+  if (n === undefined) return undefined;
+  const least = conflict === 'linearizable' || conflict === 'refuse' ? replicasOf(n) : 1;
+  for (const name of ['r', 'w'] as const) {
+    const [replicas, given] = [replicasOf(n, options[name]), `--${name} ${options[name]}`];
+    if (replicas > n) return `${given}: expected at most ${n}, the number of replicas`;
+    // The nodes would raise the quorum, and the report would name the wrong one.
+    const isRaised = replicas < least && (name === 'w' || replicas > 1);
+    if (isRaised) return `${given}: expected at least ${least} in a linearizable bucket`;
+  }
+  return undefined;
+}
+
+function quorum(text: string): Quorum {
+  if (text === 'one' || text === 'quorum' || text === 'all') return text;
+  if (/^[1-9]\d?$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('Expected a number of replicas, one, quorum or all.');
+}
+
+function ycsb(letter: string): Mix {
+  const mix = YCSB.find(({ name }) => name === `YCSB ${letter.toUpperCase()}`);
+  if (mix === undefined) throw new InvalidArgumentError('Expected a letter from a to f.');
+  return mix;
+}
+
+function sizes(text: string): readonly number[] {
+  const all = [...new Set(text.split(',').map(whole(1, 16)))].sort((a, b) => a - b);
+  if (all.reduce((sum, nodes) => sum + nodes) <= SIZES_NODES_MAX) return all;
+  throw new InvalidArgumentError(`Expected at most ${SIZES_NODES_MAX} nodes in all, since they run at the same time.`);
 }
 
 /** In an order of their own, each once. Of everything, what cannot be asked is left out; what was named is refused. */
@@ -101,7 +190,7 @@ function partsOf(command: Command, options: BenchOptions, isFull: boolean): read
   if (alien.length > 0) refuse(`--part ${alien.join(', ')} starts nodes of its own and goes without --url`);
   if (named.some(isTooSmall)) refuse(`--part outage needs --nodes ${OUTAGE_NODES_MIN} or more`);
   if (urls.length === 0 && n > nodes) refuse(`--n ${n} is more than --nodes ${nodes}`);
-  const asked = isFull ? PARTS : named.length > 0 ? named : DEFAULT_PARTS;
+  const asked = isFull ? PARTS : named.length > 0 ? named : options.quick ? ['main'] : DEFAULT_PARTS;
   return PARTS.filter((part) => asked.includes(part) && !isAlien(part) && !isTooSmall(part));
 }
 
@@ -117,7 +206,7 @@ export function partOf<T extends string>(parts: readonly T[]): (text: string) =>
   };
 }
 
-function url(text: string): string {
+export function url(text: string): string {
   const address = httpAddress(text.replace(/^https:/, 'http:'));
   if (address === undefined) throw new InvalidArgumentError('Expected http://host:port, or https://host:port.');
   return text.startsWith('https:') ? address.replace('http:', 'https:') : address;

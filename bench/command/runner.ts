@@ -1,188 +1,209 @@
 import { ProcessMeter } from '../cluster/process-meter.ts';
-import { type Measured, measure, type Workload } from '../load/measure.ts';
-import { GET, isPlain, type Mix, PUT } from '../load/operations.ts';
-import { newLatencies, percentileCurve } from '../load/recorder.ts';
-import type { Costs, Sample, Section, Series, TargetInfo, TimelinePoint } from '../report/bench-report.ts';
-import { median } from '../statistics.ts';
-import { type Store, type Way, wayOf } from '../stores/store.ts';
-import type { BenchOptions } from './options.ts';
-import type { Target } from './target.ts';
+import { fill } from '../load/fill.ts';
+import { generatorOf, type Load } from '../load/measure.ts';
+import type { Mix } from '../load/operations.ts';
+import { Recorder } from '../load/recorder.ts';
+import type { Costs, Section, Series, TargetInfo } from '../report/bench-report.ts';
+import { liveLine } from '../report/table.ts';
+import { count, percent } from '../report/units.ts';
+import { deviationsOf, orderOf, settingOf, summaryOf } from './rounds.ts';
+import { type Target, toldApart } from './target.ts';
 
-/** One workload against one target, in one setting: what becomes a {@link Series}. */
-export interface Measurement extends Workload {
-  readonly section: Section;
+/** One side of a comparison: a workload against a target. Its load defaults to the runner's options. */
+export interface Side extends Partial<Load> {
   readonly target: Target;
-  readonly workload: string;
+  readonly mix: Mix;
+  /** Default: the name of the mix, or of its only request. */
+  readonly workload?: string;
+  readonly section?: Section;
+  /** Keys in each request. Rates, processor times and the warm-up count each as an operation. */
+  readonly items?: number;
+  readonly events?: Series['events'];
+  /** Wraps each measured turn, to prepare it or to do something beside it. */
+  readonly around?: (turn: () => Promise<void>) => Promise<unknown>;
 }
 
-type Extent = Pick<BenchOptions, 'seconds' | 'repetitions'>;
-
-export interface Script {
-  readonly events: Series['events'];
-  onSecond(second: number): void;
+export interface Pace {
+  /** Of each side in each round. */
+  readonly seconds: number;
+  /** Of each side in each round, instead of `seconds`. */
+  readonly requests?: number;
+  /** Rounds. */
+  readonly repetitions: number;
+  readonly turnS?: number;
+  /** For each node, divided among the sides of a target: V8 optimizes code after a number of calls, not of seconds. */
+  readonly warmupRequests?: number;
+  /** Seconds for each side, instead of `warmupRequests`. */
+  readonly warmup?: number | undefined;
 }
 
-/** One repetition, and what the servers took for it. */
-export interface Repetition extends Measured {
-  readonly serverCpuUs: number | undefined;
+export interface RunnerOptions extends Pace, Pick<Load, 'keys' | 'connections' | 'generator'> {
+  /** Bytes of a value. */
+  readonly value: number;
 }
 
-export type Runner = ReturnType<typeof runnerOf>;
+export const WARMUP_REQUESTS = 10_000;
+const WARMUP_S_MAX = 60;
+/** Short against the changes in a shared machine's speed, and long against the latency of a request. */
+const TURN_S = 0.25;
+const TURN_REQUESTS = 250;
+/** If the sides have more connections together, each keeps them only for its turn: servers limit their number. */
+const KEPT_CONNECTIONS_MAX = 2048;
+const FILL_CONNECTIONS = 64;
 
-/**
- * Makes measurements, one at a time, and keeps what came of each. `say` tells people what is being done, and how the
- * last second went.
- */
-export function runnerOf(
-  options: Extent & Pick<BenchOptions, 'warmup' | 'generator'>,
-  say: (text: string, now?: TimelinePoint) => void,
-) {
-  const series: Series[] = [];
-  /** Whoever was measured, in this order. */
-  const targets = new Map<string, TargetInfo>();
+type Entry = ReturnType<typeof entryOf>;
 
-  const once = async (
-    { section, target, workload, ...load }: Measurement,
-    which: string,
-    seconds: number,
-    script: Script | undefined,
-  ): Promise<Repetition> => {
-    const { store, info } = target;
-    targets.set(info.name, info);
-    const title = `${section} (${which}): ${info.name}, ${workload}`;
-    let meter: ProcessMeter | undefined;
-    let cpuUs: number | undefined;
-    say(`${title}: warm-up`);
-    const suitsAutocannon = store.dialect !== undefined && load.loop.kind === 'closed' && isPlain(load.mix);
-    const measured = await measure({
-      ...load,
-      store,
-      addresses: target.addresses(),
-      seconds,
-      warmupS: options.warmup,
-      generator: suitsAutocannon ? options.generator : 'sessions',
-      onWindow: (moment) => {
-        if (moment === 'start') meter = new ProcessMeter(target.pids());
-        else cpuUs = meter?.used()?.cpuUs;
-      },
-      onSecond: (point) => {
-        say(title, point);
-        script?.onSecond(point.second);
-      },
-    });
-    const operations = measured.sample.operationsPerS * measured.sample.seconds;
-    const perOperation = cpuUs === undefined || operations === 0 ? undefined : cpuUs / operations;
-    return { ...measured, serverCpuUs: perOperation && Math.round(10 * perOperation) / 10 };
-  };
+/** Uses a runner that shows its progress, and stops its targets in the end. */
+export function withRunner<T>(options: RunnerOptions, use: (runner: Runner) => Promise<T>): Promise<T> {
+  const runner = new Runner(options, liveLine);
+  return runner.scope(() => use(runner)).finally(() => liveLine(''));
+}
 
-  /**
-   * Makes each measurement once in every repetition, one after the other, so that a slow moment of the machine hits
-   * them all, and in another order in each, see {@link orderOf}. Returns a series for each, in their own order. Rejects
-   * when one cannot be made; what was measured by then is kept.
-   */
-  const run = async (
-    measurements: readonly Measurement[],
-    { seconds, repetitions }: Extent = options,
-    script?: Script,
-  ): Promise<readonly Series[]> => {
-    const found = measurements.map((measurement) => ({ measurement, repetitions: [] as Repetition[] }));
-    try {
-      for (let round = 0; round < repetitions; round++) {
-        for (const [place, i] of orderOf(found.length, round).entries()) {
-          const one = found[i];
-          const which = `round ${round + 1} of ${repetitions}, ${place + 1} of ${found.length}`;
-          one?.repetitions.push(await once(one.measurement, which, seconds, script));
-        }
-      }
-    } finally {
-      const measured = found.filter((one) => one.repetitions.length > 0);
-      const events = script?.events ?? [];
-      series.push(...measured.map((one) => ({ ...settingOf(one.measurement), ...seriesOf(one.repetitions), events })));
+/** Measures sides against each other, and keeps the results, even if a later measurement fails. */
+export class Runner {
+  readonly series: Series[] = [];
+  readonly targets = new Map<string, TargetInfo>();
+  costs: Costs | undefined;
+  /** The default of the next sides. */
+  section: Section = 'main';
+  private readonly opened: Target[] = [];
+  private readonly warm = new Set<string>();
+
+  constructor(
+    private readonly options: RunnerOptions,
+    readonly say: (text: string) => void,
+  ) {}
+
+  /** Stops all targets that `work` has opened, however it ends. */
+  async scope<T>(work: () => Promise<T>): Promise<T> {
+    const outer = this.opened.length;
+    let outcome = work();
+    await Promise.allSettled([outcome]);
+    for (const { cluster, stop } of this.opened.splice(outer)) {
+      const before = outcome;
+      // A cluster adds the last output of nodes that have ended to an error.
+      outcome = cluster?.during(() => before) ?? before.finally(stop);
     }
-    return series.slice(-measurements.length);
-  };
-
-  return { series, targets, say, run, costs: undefined as Costs | undefined };
-}
-
-/**
- * The order in which `count` measurements are made in a round: in a balanced Latin square (Williams, "Experimental
- * designs balanced for the estimation of residual effects of treatments", 1949), so that what one leaves behind
- * (checkpoints, compactions, a hot machine) is not always paid for by the same next one.
- *
- * Law: in `count` rounds, twice as many where it is odd, each measurement stands at each place equally often, and comes
- * right after each other one equally often. Rounds count from 0.
- */
-export function orderOf(count: number, round: number): readonly number[] {
-  // 0, 1, count - 1, 2, count - 2, ...
-  const zigzag = (place: number): number => (place % 2 === 1 ? (place + 1) / 2 : count - place / 2);
-  const row = Array.from({ length: count }, (_, place) => (zigzag(place) + round) % count);
-  const isMirrored = count % 2 === 1 && Math.floor(round / count) % 2 === 1;
-  return isMirrored ? row.reverse() : row;
-}
-
-function settingOf({ section, target, workload, mix, read, write, ...load }: Measurement) {
-  const { info, store } = target;
-  const { loop, connections, keys, valueBytes, distribution } = load;
-  return {
-    section,
-    target: info.name,
-    workload,
-    kind: kindOf(store, mix, read),
-    loop,
-    connections,
-    nodes: info.nodes,
-    keys,
-    valueBytes,
-    distribution,
-    isRingAware: store.isRingAware,
-    r: mix.read + mix.readModifyWrite > 0 ? read.replicas : undefined,
-    w: mix.read < 1 ? write.replicas : undefined,
-  };
-}
-
-export function kindOf({ reads }: Pick<Store, 'reads'>, mix: Mix, { strength, replicas }: Way): Series['kind'] {
-  if (mix === PUT) return 'write';
-  if (mix !== GET) return 'mix';
-  if (strength === 'one' || replicas === 1) return 'local-read';
-  // A way with neither strength is Consul's default, which the leader answers, or has a number of replicas.
-  const majority = wayOf(reads, 'quorum').replicas ?? 1;
-  return strength === 'quorum' || replicas === undefined || replicas > majority ? 'agreed-read' : 'local-read';
-}
-
-/**
- * What all repetitions say together, at least one: medians, the spread, the curve of all latencies, and the last
- * timeline.
- */
-export function seriesOf(repetitions: readonly Repetition[]) {
-  const samples: Sample[] = repetitions.map(({ sample, serverCpuUs }) => ({ ...sample, serverCpuUs }));
-  const rates = samples.map(({ operationsPerS }) => operationsPerS);
-  const latencies = newLatencies();
-  for (const one of repetitions) latencies.add(one.latencies);
-  // Errors are added up and the maximum is the highest, since a median would hide those of a single repetition.
-  const errors: Record<string, number> = {};
-  for (const [why, count] of samples.flatMap((one) => Object.entries(one.errors))) {
-    errors[why] = (errors[why] ?? 0) + count;
+    return outcome;
   }
-  const serverCpu = samples.flatMap(({ serverCpuUs }) => serverCpuUs ?? []);
-  const of = (name: Exclude<keyof Sample, 'errors' | 'serverCpuUs'>): number => median(samples.map((one) => one[name]));
-  const middle: Sample = {
-    seconds: of('seconds'),
-    operationsPerS: of('operationsPerS'),
-    p50Ms: of('p50Ms'),
-    p90Ms: of('p90Ms'),
-    p99Ms: of('p99Ms'),
-    p999Ms: of('p999Ms'),
-    maxMs: Math.max(...samples.map(({ maxMs }) => maxMs)),
-    errors,
-    serverCpuUs: serverCpu.length === 0 ? undefined : median(serverCpu),
-    clientCpuUs: of('clientCpuUs'),
-  };
-  return {
-    repetitions: samples,
-    median: middle,
-    percentiles: percentileCurve(latencies),
-    spread: { minPerS: Math.min(...rates), maxPerS: Math.max(...rates) },
-    timeline: repetitions.at(-1)?.timeline ?? [],
+
+  async open<T extends Target>(opening: Promise<T>): Promise<T> {
+    this.say('starting');
+    const target = toldApart(await opening, this.opened);
+    this.opened.push(target);
+    return target;
+  }
+
+  /** Writes every key once, and waits until the store has finished the background work for them. */
+  async fill(target: Target, { keys = this.options.keys, valueBytes = this.options.value } = {}): Promise<void> {
+    const load = {
+      store: target.store,
+      addresses: target.addresses(),
+      connections: FILL_CONNECTIONS,
+      keys,
+      valueBytes,
+    };
+    await fill(load, (written) => this.say(`filling ${target.info.name}: ${count(written)} of ${count(keys)} keys`));
+    await target.settled?.();
+  }
+
+  /** Warms the sides up, and lets them take turns. Returns a series for each, in their order. */
+  async run(sides: readonly Side[], changes: Partial<Pace> = {}): Promise<readonly Series[]> {
+    const pace = { ...this.options, ...changes };
+    const entries = sides.map((side) => entryOf(side, this.options));
+    const first = this.series.length;
+    try {
+      await this.warmUp(entries, pace);
+      for (let round = 0; round < pace.repetitions; round++) await this.round(entries, pace, round);
+    } finally {
+      for (const { generator } of entries) generator.disconnect();
+      this.keep(entries.filter(({ rounds }) => rounds.length > 0));
+    }
+    return this.series.slice(first);
+  }
+
+  /** Lets only sides with the same mix take turns, so that reads do not pay for the deferred work of writes. */
+  async runByMix(sides: readonly Side[], changes?: Partial<Pace>): Promise<readonly Series[]> {
+    const first = this.series.length;
+    const groups = [...new Set(sides.map(({ mix }) => mix))].map((mix) => sides.filter((side) => side.mix === mix));
+    for (const group of groups) await this.run(group, changes);
+    return this.series.slice(first);
+  }
+
+  private async warmUp(entries: readonly Entry[], { warmup, warmupRequests = WARMUP_REQUESTS }: Pace): Promise<void> {
+    const cold = entries.filter(({ identity }) => warmup !== undefined || !this.warm.has(identity));
+    for (const [i, { side, generator, title, identity }] of cold.entries()) {
+      this.say(`warm-up ${i + 1} of ${cold.length}: ${title}`);
+      const { target, items = 1 } = side;
+      const sharing = cold.filter((other) => other.side.target.info === target.info).length;
+      const requests = Math.ceil((warmupRequests * target.info.nodes) / sharing / items);
+      if (warmup !== 0) await generator.run(warmup ? { seconds: warmup } : { requests, seconds: WARMUP_S_MAX });
+      if (isCrowded(entries)) generator.disconnect();
+      this.warm.add(identity);
+    }
+  }
+
+  private async round(entries: readonly Entry[], pace: Pace, round: number): Promise<void> {
+    const { seconds, requests, repetitions } = pace;
+    const turns = turnsOf(entries, pace);
+    const extent = requests === undefined ? { seconds: seconds / turns } : { requests: Math.ceil(requests / turns) };
+    // A side pays for its servers until their next turn, which includes deferred work such as checkpoints.
+    const accounts = new Map<TargetInfo, () => void>();
+    const settle = (info: TargetInfo): void => accounts.get(info)?.();
+    for (let turn = round * turns; turn < (round + 1) * turns; turn++) {
+      for (const { side, generator, rounds, title } of orderOf(entries.length, turn).flatMap((i) => entries[i] ?? [])) {
+        this.say(`round ${round + 1} of ${repetitions}, ${percent(turn / turns / repetitions)}: ${title}`);
+        const { target, around = (work) => work() } = side;
+        const recorder = rounds[round] ?? new Recorder(side.items);
+        settle(target.info);
+        await around(async () => {
+          accounts.set(target.info, openAccount(target, recorder));
+          rounds[round] = await generator.run(extent, recorder);
+        });
+        if (isCrowded(entries)) generator.disconnect();
+      }
+    }
+    for (const info of accounts.keys()) settle(info);
+  }
+
+  private keep(entries: readonly Entry[]): void {
+    const deviations = deviationsOf(entries.map(({ rounds }) => rounds.map((one) => one.sample().operationsPerS)));
+    for (const [i, { side, setting, rounds }] of entries.entries()) {
+      const { target, section = this.section, events = [] } = side;
+      this.targets.set(target.info.name, target.info);
+      this.series.push({ section, ...setting, ...summaryOf(rounds), deviation: deviations[i], events });
+    }
+  }
+}
+
+function entryOf(side: Side, { value: valueBytes, keys, connections, generator: sender }: RunnerOptions) {
+  const { store, info, addresses, pids } = side.target;
+  const defaults = { store, addresses: addresses(), keys, connections, valueBytes, generator: sender };
+  const generator = generatorOf({ ...defaults, ...side });
+  const found = settingOf(generator.load);
+  const setting = { target: info.name, nodes: info.nodes, ...found, workload: side.workload ?? found.workload };
+  const title = `${info.name}, ${setting.workload}`;
+  const rounds: Recorder[] = [];
+  return { side, generator, setting, title, rounds, identity: [title, pids(), setting.r, setting.w].join() };
+}
+
+const isCrowded = (entries: readonly Entry[]): boolean =>
+  entries.reduce((sum, { setting }) => sum + setting.connections, 0) > KEPT_CONNECTIONS_MAX;
+
+/** A pause would let the backlog of an open loop drain, and autocannon or many connections take long to start. */
+function turnsOf(entries: readonly Entry[], { seconds, requests, turnS = TURN_S }: Pace): number {
+  const isWhole = entries.some(
+    ({ generator: { load } }) => load.loop.kind === 'open' || load.generator === 'autocannon',
+  );
+  if (isWhole || isCrowded(entries) || entries.length === 1) return 1;
+  return Math.ceil(requests === undefined ? seconds / turnS : requests / TURN_REQUESTS);
+}
+
+/** Returns a function that charges the recorder with the target's processor time from now on. */
+function openAccount(target: Target, recorder: Recorder): () => void {
+  const meter = new ProcessMeter(target.pids());
+  return () => {
+    const used = meter.used();
+    recorder.serverCpuUs = used && (recorder.serverCpuUs ?? 0) + used.cpuUs;
   };
 }

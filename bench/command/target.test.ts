@@ -1,17 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { filled, toldApart } from './target.ts';
+import { toldApart } from './target.ts';
 import { aTestTarget } from './test-target.ts';
-
-describe('a fill', () => {
-  it('writes every key, and is over when the store has settled', async () => {
-    const seen: string[] = [];
-    const target = aTestTarget('test', async ({ key }) => void seen.push(key));
-    const settled = async (): Promise<void> => void seen.push('settled');
-    await filled({ ...target, settled }, 3, 1, () => {});
-    expect(seen.slice(0, 3).sort()).toEqual(['key-0', 'key-1', 'key-2']);
-    expect(seen.slice(3)).toEqual(['settled']);
-  });
-});
 
 describe('the name of a target', () => {
   it('is its own where no other has it', () => {

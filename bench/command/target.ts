@@ -1,12 +1,15 @@
+import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { messageOf } from '../../src/contracts/errors.ts';
 import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { settledMetrics } from '../cluster/cluster-metrics.ts';
-import { fill } from '../load/fill.ts';
+import { listeningPids } from '../cluster/listening-pids.ts';
+import { operatorAt } from '../cluster/operator.ts';
 import type { TargetInfo } from '../report/bench-report.ts';
-import { count, plural } from '../report/units.ts';
+import { plural } from '../report/units.ts';
 import type { Peer } from '../stores/peer.ts';
-import { quorate, quorateAt } from '../stores/quorate.ts';
-import { type Store, wayOf } from '../stores/store.ts';
+import { BUCKET, quorate, quorateAt, redisAddress, refusing } from '../stores/quorate.ts';
+import { redis } from '../stores/redis.ts';
+import type { Store } from '../stores/store.ts';
 
 /** A store that is driven, and what is known of the processes that are it. */
 export interface Target {
@@ -14,10 +17,11 @@ export interface Target {
   readonly store: Store;
   /** Where requests go now. */
   addresses(): readonly string[];
-  /** Of its processes that run now, where the benchmark started them. */
+  /** Of its processes that run now, if they are known. */
   pids(): readonly number[];
   /** Resolves once what writes left to be done is done, where that can be known. */
-  settled?(): Promise<unknown>;
+  readonly settled?: (() => Promise<unknown>) | undefined;
+  readonly cluster?: LocalCluster;
   stop(): Promise<void>;
 }
 
@@ -53,8 +57,11 @@ export async function runningTarget(addresses: readonly string[]): Promise<Targe
   return foreignTarget({ store, addresses }, `Quorate at ${plural(addresses.length, 'URL')}, n=${store.reads.length}`);
 }
 
-export const peerTarget = (peer: Peer): Promise<Target> =>
-  foreignTarget(peer, `${peer.store.name}, ${plural(peer.addresses.length, 'member')}`);
+export async function peerTarget(peer: Peer): Promise<Target> {
+  const target = await foreignTarget(peer, `${peer.store.name}, ${plural(peer.addresses.length, 'member')}`);
+  const pids = listeningPids(peer.store.name, peer.addresses);
+  return { ...target, pids: () => pids };
+}
 
 /** What somebody else started, and ends. */
 async function foreignTarget(peer: Peer, name: string): Promise<Target> {
@@ -74,28 +81,23 @@ export async function infoOf({ store, addresses }: Peer, isOwn: boolean, name: s
 }
 
 /** The same target under another name where one of `others` has its own already: "etcd, 3 members (2)". */
-export function toldApart(target: Target, others: readonly Target[]): Target {
+export function toldApart<T extends Target>(target: T, others: readonly Target[]): T {
   const taken = new Set(others.map(({ info }) => info.name));
   let { name } = target.info;
   for (let number = 2; taken.has(name); number++) name = `${target.info.name} (${number})`;
   return { ...target, info: { ...target.info, name } };
 }
 
-const FILL_CONNECTIONS = 64;
+/** Returns the same cluster with a bucket of this kind, which it creates. */
+export async function inBucket(target: Target, conflict: 'siblings' | 'lww' | 'refuse'): Promise<Target> {
+  const [bucket, n, urls] = [`${BUCKET}-${conflict}`, target.store.reads.length, target.addresses()];
+  const operator = operatorAt(urls[0] ?? '');
+  const client = new QuorateClient(urls, operator && { token: operator.token, ca: operator.ca });
+  await client.bucket(bucket).configure({ conflict });
+  return { ...target, store: conflict === 'refuse' ? refusing(n, bucket) : quorate(n, bucket) };
+}
 
-/**
- * Writes every key once, also those that were written before, and waits until the store has done all that they left to
- * be done.
- */
-export async function filled(
-  target: Target,
-  keys: number,
-  valueBytes: number,
-  progress: (text: string) => void,
-): Promise<void> {
-  const { store, info } = target;
-  const write = wayOf(store.writes, 'quorum');
-  const options = { store, addresses: target.addresses(), write, connections: FILL_CONNECTIONS, keys, valueBytes };
-  await fill(options, (written) => progress(`filling ${info.name}: ${count(written)} of ${count(keys)} keys`));
-  await target.settled?.();
+/** Returns the same cluster as Redis clients see one of its buckets. */
+export function overRedis(target: Target, bucket: string): Target {
+  return { ...target, store: redis(1), addresses: () => target.addresses().map((url) => redisAddress(url, bucket)) };
 }

@@ -1,5 +1,5 @@
 import { fill } from '../load/fill.ts';
-import { type MeasureOptions, measure } from '../load/measure.ts';
+import { type Load as AnyLoad, measure } from '../load/measure.ts';
 import { PUT } from '../load/operations.ts';
 import { failedOf } from '../report/series.ts';
 
@@ -16,18 +16,15 @@ export type Load = (
 /** Writes the first `keys` keys once each, and resolves when all are acknowledged. */
 export type Fill = (urls: readonly string[], keys: number) => Promise<void>;
 
-type PutOptions = Pick<MeasureOptions, 'store' | 'write' | 'valueBytes' | 'connections'>;
+type PutOptions = Pick<AnyLoad, 'store' | 'write' | 'valueBytes' | 'connections'>;
 
 /** Rejects when a put does not succeed: what it costs would be unknown. */
 export function putLoad(options: PutOptions): Load {
-  const load = { ...options, mix: PUT, distribution: 'uniform', loop: { kind: 'closed' }, warmupS: 0 } as const;
   return async (addresses, keys, seconds) => {
-    // Nothing is read.
-    const found = await measure({ ...load, read: options.write, addresses, keys, seconds });
-    const { errors, clientCpuUs } = found.sample;
-    const failed = failedOf({ median: found.sample });
+    const found = await measure({ ...options, mix: PUT, addresses, keys }, { seconds });
+    const { errors, clientCpuUs } = found.sample();
+    const failed = failedOf({ median: { errors } });
     if (failed > 0) throw new Error(`${failed} requests did not succeed: ${JSON.stringify(errors)}`);
-    // Those that were under way at the end are among these, and not among the rate.
     return { operations: found.latencies.count, clientCpuUs };
   };
 }

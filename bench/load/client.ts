@@ -32,6 +32,9 @@ export function clientOf({ store, addresses, session: options }: ClientOptions, 
    * only keep the machine busy.
    */
   const connect = async (): Promise<Session | undefined> => {
+    if (session?.isOpen) return session;
+    // A broken session may still have connections to other members.
+    session?.close();
     for (let attempt = 0; attempt < addresses.length && !isClosed; attempt++) {
       try {
         session = await store.open(addresses[member % addresses.length] ?? '', options);
@@ -65,11 +68,16 @@ export function clientOf({ store, addresses, session: options }: ClientOptions, 
   };
 }
 
-/** That many clients, each connected. Rejects when one cannot be: nothing is to be measured then. */
-export async function connectClients(options: ClientOptions, connections: number): Promise<Client[]> {
-  const clients = Array.from({ length: connections }, (_, number) => clientOf(options, number));
+export const clientsOf = (options: ClientOptions, connections: number): Client[] =>
+  Array.from({ length: connections }, (_, number) => clientOf(options, number));
+
+export const connectClients = (options: ClientOptions, connections: number): Promise<readonly Client[]> =>
+  connectAll(clientsOf(options, connections), options);
+
+/** Closes all clients, and rejects, if one of them cannot connect. */
+export async function connectAll(clients: readonly Client[], { store, addresses }: Omit<ClientOptions, 'session'>) {
   const sessions = await Promise.all(clients.map((client) => client.connect()));
   if (!sessions.includes(undefined)) return clients;
   for (const client of clients) client.close();
-  throw new Error(`cannot connect to ${options.store.name} at ${options.addresses.join(', ')}`);
+  throw new Error(`cannot connect to ${store.name} at ${addresses.join(', ')}`);
 }

@@ -1,41 +1,29 @@
-import { randomValues } from '../stores/store.ts';
-import { type Client, connectClients } from './client.ts';
-import { type MeasureOptions, TIMEOUT_MS } from './measure.ts';
-import { keyName } from './operations.ts';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Operation } from '../stores/store.ts';
+import { type Load, measure } from './measure.ts';
+import { keyName, PUT } from './operations.ts';
 
-type FillOptions = Pick<MeasureOptions, 'store' | 'addresses' | 'write' | 'connections' | 'keys' | 'valueBytes'>;
-
-const PROGRESS_MS = 100;
-const ATTEMPTS = 20;
-
-/**
- * Writes every key once: key-0 to key-(keys - 1). A write that fails is repeated; rejects when one fails too often.
- * `onProgress` is called about ten times a second.
- */
-export async function fill(options: FillOptions, onProgress?: (written: number) => void): Promise<void> {
-  const { store, addresses, write, connections, keys, valueBytes } = options;
-  // Nothing is read.
-  const session = { read: write, write, nextValue: randomValues(valueBytes), timeoutMs: TIMEOUT_MS };
-  const clients = await connectClients({ store, addresses, session }, Math.min(connections, keys));
-  let next = 0;
-  const timer = setInterval(() => onProgress?.(next), PROGRESS_MS);
-  const writeNext = async (client: Client): Promise<void> => {
-    while (next < keys) await writeKey(client, keyName(next++));
-  };
-  try {
-    await Promise.all(clients.map(writeNext));
-    onProgress?.(keys);
-  } finally {
-    clearInterval(timer);
-    for (const client of clients) client.close();
-  }
+interface FillOptions extends Omit<Load, 'mix'> {
+  /** Default: an update of key-i. */
+  readonly operationOf?: (i: number) => Operation;
 }
 
-async function writeKey(client: Client, key: string): Promise<void> {
-  let failure = await client.run({ kind: 'update', key });
-  for (let attempt = 1; failure !== undefined && attempt < ATTEMPTS; attempt++) {
-    await new Promise((resolve) => setTimeout(resolve, attempt * 10));
-    failure = await client.run({ kind: 'update', key });
-  }
-  if (failure !== undefined) throw new Error(`cannot write ${key}: ${failure}, ${ATTEMPTS} times`);
+const PROGRESS_KEYS = 500;
+const ATTEMPTS = 20;
+
+/** Writes every key once: key-0 to key-(keys - 1). Retries a failed write, and rejects if it fails too often. */
+export async function fill(options: FillOptions, onProgress?: (written: number) => void): Promise<void> {
+  const { connections, keys, operationOf = (i): Operation => ({ kind: 'update', key: keyName(i) }) } = options;
+  let next = 0;
+  const operate: Load['operate'] = async (_, client) => {
+    const operation = operationOf(next++);
+    if (next % PROGRESS_KEYS === 0 || next === keys) onProgress?.(next);
+    for (let attempt = 1; ; attempt++) {
+      const failure = await client.run(operation);
+      if (failure === undefined) return undefined;
+      if (attempt === ATTEMPTS) throw new Error(`cannot write ${operation.key}: ${failure}, ${ATTEMPTS} times`);
+      await pause(attempt * 10);
+    }
+  };
+  await measure({ ...options, mix: PUT, connections: Math.min(connections, keys), operate }, { requests: keys });
 }

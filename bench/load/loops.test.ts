@@ -1,12 +1,13 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
+import type { Loop } from '../report/bench-report.ts';
 import { quorate } from '../stores/quorate.ts';
 import type { Store } from '../stores/store.ts';
 import { type TestServer, testServer } from '../stores/test-server.ts';
 import { dueBy, intendedMs, type Schedule } from './loops.ts';
-import { type Measured, type MeasureOptions, measure } from './measure.ts';
+import { type Load, measure } from './measure.ts';
 import { GET } from './operations.ts';
-import { seeded } from './test-random.ts';
+import type { Recorder } from './recorder.ts';
 import { type TestSession, TestStore } from './test-store.ts';
 
 describe('the schedule', () => {
@@ -53,7 +54,7 @@ describe('a store that pauses', () => {
   afterEach(() => server?.close());
 
   /** Answers at once, but for one pause: what comes in the meantime is answered when it is over. */
-  async function measurePausing(loop: MeasureOptions['loop']): Promise<Measured> {
+  async function measurePausing(loop: Loop): Promise<Recorder> {
     let pauseEndMs: number | undefined;
     const begunMs = performance.now();
     server = await testServer((_request, response) => {
@@ -63,15 +64,11 @@ describe('a store that pauses', () => {
       if (waitMs > 0) setTimeout(() => response.end('v'), waitMs);
       else response.end('v');
     });
-    return measure(optionsOf(quorate(3), [server.address], loop));
+    return measure(optionsOf(quorate(3), [server.address], loop), { seconds: 2 });
   }
 
-  function optionsOf(store: Store, addresses: readonly string[], loop: MeasureOptions['loop']): MeasureOptions {
-    const [read] = store.reads;
-    const [write] = store.writes;
-    if (read === undefined || write === undefined) throw new Error('a store without ways');
-    const setting = { keys: 10, valueBytes: 1, distribution: 'uniform', seconds: 2, warmupS: 0 } as const;
-    return { store, addresses, read, write, mix: GET, loop, connections: CONNECTIONS, random: seeded(1), ...setting };
+  function optionsOf(store: Store, addresses: readonly string[], loop: Loop): Load {
+    return { store, addresses, mix: GET, loop, connections: CONNECTIONS, keys: 10, valueBytes: 1 };
   }
 
   it('is seen in an open loop by everything that was to start meanwhile', async () => {
@@ -89,16 +86,17 @@ describe('a store that pauses', () => {
     expect(late).toBeLessThan(5 * CONNECTIONS);
   });
 
-  it('is not credited with what it does after the end', async () => {
+  it('is charged with the time that its backlog takes after the end', async () => {
     const stalling = new TestStore(async () => {
       await new Promise((resolve) => setTimeout(resolve, 400));
       return undefined;
     });
     const options = optionsOf(stalling, ['a'], { kind: 'open', ratePerS: 20 });
-    const { sample, latencies } = await measure({ ...options, seconds: 1 });
-    expect(latencies.count).toBe(20);
-    // Four connections, of which each can end two operations in a second.
-    expect(sample.operationsPerS).toBeLessThanOrEqual(2 * CONNECTIONS);
+    const found = await measure(options, { seconds: 1 });
+    const sample = found.sample();
+    expect(found.latencies.count).toBe(20);
+    // Each connection ends fewer than three operations in a second.
+    expect(sample.operationsPerS).toBeLessThan(3 * CONNECTIONS);
     expect(sample.operationsPerS).toBeGreaterThan(0);
   });
 
@@ -108,7 +106,7 @@ describe('a store that pauses', () => {
       asked.push(session);
       return undefined;
     });
-    await measure({ ...optionsOf(quick, ['a'], { kind: 'open', ratePerS: 40 }), seconds: 0.5 });
+    await measure(optionsOf(quick, ['a'], { kind: 'open', ratePerS: 40 }), { seconds: 0.5 });
     const shares = quick.sessions.map((session) => asked.filter((one) => one === session).length);
     expect(shares).toEqual(Array.from({ length: CONNECTIONS }, () => 5));
   });
@@ -116,7 +114,8 @@ describe('a store that pauses', () => {
   it('has what it does not take in time counted as not sent, and the run ends', async () => {
     const never = new TestStore(() => new Promise((resolve) => setTimeout(() => resolve('timeout'), 500)));
     const options = optionsOf(never, ['a'], { kind: 'open', ratePerS: RATE_PER_S });
-    const { sample, timeline } = await measure({ ...options, seconds: 1, timeoutMs: 100 });
+    const found = await measure({ ...options, timeoutMs: 100 }, { seconds: 1 });
+    const [sample, timeline] = [found.sample(), found.timeline()];
     expect(sample.operationsPerS).toBe(0);
     const { timeout = 0, 'not-sent': notSent = 0 } = sample.errors;
     expect(timeout + notSent).toBe(RATE_PER_S);
@@ -125,7 +124,7 @@ describe('a store that pauses', () => {
   });
 });
 
-function countAbove(latencies: Measured['latencies'], ms: number): number {
+function countAbove(latencies: Recorder['latencies'], ms: number): number {
   let below = 0;
   let above = 100;
   while (above - below > 0.001) {

@@ -1,33 +1,44 @@
-import type { Client as Connected } from './client.ts';
-import type { OperationSource } from './operations.ts';
-import type { Recorder as WindowRecorder } from './recorder.ts';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Failure } from '../stores/store.ts';
+import type { DrawnOperation, OperationSource } from './operations.ts';
+import type { Recorder as FullRecorder } from './recorder.ts';
 
-type Client = Pick<Connected, 'run'>;
-type Recorder = Pick<WindowRecorder, 'succeeded' | 'failed'>;
+type Client = { run(operation: DrawnOperation): Promise<Failure | undefined> };
+type Recorder = Pick<FullRecorder, 'succeeded' | 'failed'>;
+
+/** A closed loop ends with the first of these limits. */
+export interface Extent {
+  readonly seconds?: number;
+  readonly requests?: number;
+  readonly signal?: AbortSignal;
+}
 
 /** Does the next operation. `startMs`: when it began, or was to begin. */
 async function next(client: Client, source: OperationSource, recorder: Recorder, startMs: number): Promise<void> {
   const operation = source.next();
   const failure = await client.run(operation);
   source.ended(operation);
-  if (failure === undefined) recorder.succeeded(startMs, performance.now() - startMs);
+  if (failure === undefined) recorder.succeeded(startMs, performance.now() - startMs, operation.kind);
   else recorder.failed(startMs, failure);
 }
 
 /**
- * Each client sends its next operation when the last one ended, until `endMs`, and waits for the end of its last one,
- * which counts when it began before. (While the store pauses, nothing is sent: what users would have waited during a
- * pause is seen by the open loop alone.)
+ * Each client sends its next operation when the last one has ended. While the store pauses, nothing is sent, so only
+ * the open loop shows how long users would have waited.
  */
 export async function closedLoop(
   clients: readonly Client[],
   source: OperationSource,
   recorder: Recorder,
-  endMs: number,
+  { seconds = Number.POSITIVE_INFINITY, requests = Number.POSITIVE_INFINITY, signal }: Extent,
+  thinkMs = 0,
 ): Promise<void> {
+  const endMs = performance.now() + 1000 * seconds;
+  let left = requests;
   const oneByOne = async (client: Client): Promise<void> => {
-    for (let nowMs = performance.now(); nowMs < endMs; nowMs = performance.now()) {
+    for (let nowMs = performance.now(); nowMs < endMs && left-- > 0 && !signal?.aborted; nowMs = performance.now()) {
       await next(client, source, recorder, nowMs);
+      if (thinkMs > 0) await pause(thinkMs);
     }
   };
   await Promise.all(clients.map(oneByOne));
@@ -91,7 +102,7 @@ export async function openLoop(
   };
   while (performance.now() < schedule.endMs || sent < dueBy(schedule, schedule.endMs)) {
     sendDue();
-    await new Promise((resolve) => setTimeout(resolve, TICK_MS));
+    await pause(TICK_MS);
   }
   await Promise.all(underWay);
 }

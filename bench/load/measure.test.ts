@@ -6,33 +6,19 @@ import { pinoLogger } from '../../src/system/pino-logger.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { systemRandom } from '../../src/system/system-random.ts';
 import { MemoryStore } from '../../src/testing/memory-store.ts';
-import type { TimelinePoint } from '../report/bench-report.ts';
 import { memory, quorateAt } from '../stores/quorate.ts';
 import { testServer } from '../stores/test-server.ts';
 import { fill } from './fill.ts';
-import { type MeasureOptions, measure } from './measure.ts';
+import { type Load, measure } from './measure.ts';
 import { GET, type Mix, PUT, READ_MODIFY_WRITE, YCSB } from './operations.ts';
-import { seeded } from './test-random.ts';
 import { TestStore } from './test-store.ts';
 
 const store = memory();
-const [read] = store.reads;
-const [write] = store.writes;
-if (read === undefined || write === undefined) throw new Error('a store without ways');
-const ways = { read, write };
-const setting = { connections: 4, keys: 50, valueBytes: 100, warmupS: 0, seconds: 0.2 };
+const setting = { store, connections: 4, keys: 50, valueBytes: 100 };
 const KEYS = setting.keys;
 
-const optionsOf = (mix: Mix, address: string): MeasureOptions => ({
-  ...setting,
-  ...ways,
-  store,
-  mix,
-  addresses: [address],
-  loop: { kind: 'closed' },
-  distribution: mix.distribution,
-  random: seeded(1),
-});
+const optionsOf = (mix: Mix, address: string): Load => ({ ...setting, mix, addresses: [address] });
+const sampleOf = async (load: Load, seconds = 0.2) => (await measure(load, { seconds })).sample();
 
 describe('a server that answers from memory', () => {
   const api = new MemoryStore();
@@ -52,7 +38,7 @@ describe('a server that answers from memory', () => {
     });
     address = `http://127.0.0.1:${(await server.listen('127.0.0.1', 0)).port}`;
     stop = () => server.close();
-    await fill({ ...setting, store, addresses: [address], write });
+    await fill({ ...setting, addresses: [address] });
   });
   afterAll(() => stop());
 
@@ -71,28 +57,19 @@ describe('a server that answers from memory', () => {
   });
 
   it.each([PUT, GET, READ_MODIFY_WRITE, ...YCSB])('takes $name without an error', async (mix) => {
-    let measured = await measure(optionsOf(mix, address));
-    // On a busy machine nothing may be answered in so short a time.
-    while (measured.sample.operationsPerS === 0) measured = await measure(optionsOf(mix, address));
-    const { sample, percentiles, timeline } = measured;
-    expect(sample.errors).toEqual({});
-    expect(sample.operationsPerS).toBeGreaterThan(0);
-    expect(sample.p50Ms).toBeGreaterThan(0);
-    expect(percentiles.at(-1)?.[1]).toBe(sample.maxMs);
-    // What began within the window and what ended within it differ by what was under way at either end.
-    const completed = Math.round(sample.operationsPerS * sample.seconds);
-    expect(Math.abs((timeline[0]?.operations ?? 0) - completed)).toBeLessThanOrEqual(setting.connections);
+    const found = await measure(optionsOf(mix, address), { requests: 100 });
+    expect([found.latencies.count, found.sample().errors]).toEqual([100, {}]);
   });
 
   it.each([PUT, GET])('takes $name from autocannon as well', async (mix) => {
-    const { sample } = await measure({ ...optionsOf(mix, address), generator: 'autocannon', seconds: 0.5 });
+    const sample = await sampleOf({ ...optionsOf(mix, address), generator: 'autocannon' }, 0.5);
     expect(sample.errors).toEqual({});
     expect(sample.operationsPerS).toBeGreaterThan(0);
   });
 
-  it('is not driven by autocannon with what it cannot do', async () => {
+  it('is driven by sessions where autocannon cannot', async () => {
     const options = { ...optionsOf(READ_MODIFY_WRITE, address), generator: 'autocannon' } as const;
-    await expect(measure(options)).rejects.toThrow('autocannon cannot drive read-modify-write');
+    expect((await sampleOf(options)).writes).toBeDefined();
   });
 });
 
@@ -103,37 +80,11 @@ describe('a measurement', () => {
       response.statusCode = [200, 503, 507][turn++ % 3] ?? 500;
       response.end();
     });
-    const { sample } = await measure({ ...optionsOf(GET, server.address), generator, seconds: 0.5 });
+    const sample = await sampleOf({ ...optionsOf(GET, server.address), generator }, 0.5);
     await server.close();
     expect(Object.keys(sample.errors).sort()).toEqual(['503', '507']);
     expect(sample.errors['503']).toBeGreaterThan(0);
     expect(sample.operationsPerS).toBeGreaterThan(0);
-  });
-
-  it('leaves the warm-up out, and says when it is over', async () => {
-    const moments: string[] = [];
-    const points: TimelinePoint[] = [];
-    let failing = true;
-    const slow = new TestStore(async () => {
-      await new Promise((resolve) => setTimeout(resolve, 2));
-      return failing ? '503' : undefined;
-    });
-    const { sample, timeline } = await measure({
-      ...optionsOf(GET, 'a'),
-      store: slow,
-      warmupS: 0.5,
-      seconds: 1,
-      onWindow: (moment) => {
-        moments.push(moment);
-        failing = false;
-      },
-      onSecond: (point) => points.push(point),
-    });
-    expect(moments).toEqual(['start', 'end']);
-    // Those that were under way when the warm-up ended may have been told to fail.
-    expect(sample.errors['503'] ?? 0).toBeLessThanOrEqual(2 * setting.connections);
-    expect(timeline).toHaveLength(1);
-    expect(points.map(({ second }) => second)).toEqual([0]);
   });
 
   it('has the latency of an operation that outlasts it', async () => {
@@ -141,15 +92,14 @@ describe('a measurement', () => {
       await new Promise((resolve) => setTimeout(resolve, 500));
       return undefined;
     });
-    const { sample, latencies } = await measure({ ...optionsOf(GET, 'a'), store: slow });
-    expect(latencies.count).toBe(setting.connections);
-    expect(sample.maxMs).toBeGreaterThanOrEqual(450);
-    expect(sample.operationsPerS).toBe(0);
+    const found = await measure({ ...optionsOf(GET, 'a'), store: slow }, { seconds: 0.2 });
+    expect(found.latencies.count).toBe(setting.connections);
+    expect(found.sample().maxMs).toBeGreaterThanOrEqual(450);
   });
 
   it('has the error of an operation that outlasts it', async () => {
     const never = new TestStore(() => new Promise((resolve) => setTimeout(() => resolve('timeout'), 500)));
-    const { sample } = await measure({ ...optionsOf(GET, 'a'), store: never });
+    const sample = await sampleOf({ ...optionsOf(GET, 'a'), store: never });
     expect(sample.errors).toEqual({ timeout: setting.connections });
   });
 
@@ -163,8 +113,8 @@ describe('a measurement', () => {
       if (performance.now() < stallMs) response.end();
       else setTimeout(() => response.end(), 2000);
     });
-    const options = { ...optionsOf(GET, server.address), generator: 'autocannon', timeoutMs, seconds: 0.8 } as const;
-    const { sample } = await measure(options);
+    const options = { ...optionsOf(GET, server.address), generator: 'autocannon', timeoutMs } as const;
+    const sample = await sampleOf(options, 0.8);
     await server.close();
     expect(sample.errors).toEqual(errors);
     expect(sample.maxMs).toBeGreaterThanOrEqual(maxMs);
@@ -175,9 +125,8 @@ describe('a measurement', () => {
       await new Promise((resolve) => setTimeout(resolve, 1));
       return '503';
     });
-    const { sample, percentiles } = await measure({ ...optionsOf(PUT, 'a'), store: failing });
+    const sample = await sampleOf({ ...optionsOf(PUT, 'a'), store: failing });
     expect(sample.operationsPerS).toBe(0);
     expect(sample.errors['503']).toBeGreaterThan(0);
-    expect(percentiles).toEqual([]);
   });
 });

@@ -1,99 +1,90 @@
-import type { RecordableHistogram } from 'node:perf_hooks';
-import type { Distribution, Loop, Sample, Series, TimelinePoint } from '../report/bench-report.ts';
-import { randomValues, type Store, type Way } from '../stores/store.ts';
-import { connectClients } from './client.ts';
-import { closedLoop, openLoop } from './loops.ts';
-import { isPlain, type Mix, operationSource } from './operations.ts';
-import { percentileCurve, type Recorder, recorderOf, type WindowListeners, watchWindow } from './recorder.ts';
+/** The load generator. */
+import type { Distribution, Loop, Sample } from '../report/bench-report.ts';
+import { type Failure, randomValues, type Store, type Way, wayOf } from '../stores/store.ts';
+import { type Client, clientsOf, connectAll } from './client.ts';
+import { closedLoop, type Extent, openLoop } from './loops.ts';
+import { type DrawnOperation, isPlain, type Mix, operationSource } from './operations.ts';
+import { Recorder } from './recorder.ts';
 
-export interface Workload {
+export interface Load {
+  readonly store: Store;
+  /** Connections are spread over all of them. */
+  readonly addresses: readonly string[];
   readonly mix: Mix;
-  readonly read: Way;
-  readonly write: Way;
-  readonly loop: Loop;
   readonly connections: number;
-  /** That were written before, see `fill`. */
+  /** The number of keys that `fill` has written. */
   readonly keys: number;
   readonly valueBytes: number;
-  readonly distribution: Distribution;
-}
-
-export interface MeasureOptions extends Workload, WindowListeners {
-  readonly store: Store;
-  /** Of its members: connections are spread over all of them. */
-  readonly addresses: readonly string[];
-  readonly seconds: number;
-  readonly warmupS: number;
+  readonly read?: Way;
+  readonly write?: Way;
+  readonly loop?: Loop;
+  readonly distribution?: Distribution;
   /** Each request's deadline. */
   readonly timeoutMs?: number;
-  /** How long a request of an open loop waits for a free connection at most. Left out: for its deadline. */
+  /** How long a request of an open loop waits for a free connection. Default: until its deadline. */
   readonly giveUpMs?: number;
-  /**
-   * What sends the requests of a closed loop. Our own sessions draw each operation when it is sent. autocannon, the
-   * reference that others can repeat a figure with, sends requests that were drawn before and takes more processor time
-   * for each; it drives HTTP and workloads of plain reads and updates only.
-   */
-  readonly generator?: 'sessions' | 'autocannon';
-  readonly random?: () => number;
-}
-
-export interface Measured {
-  readonly sample: Omit<Sample, 'serverCpuUs'>;
-  readonly percentiles: Series['percentiles'];
-  readonly timeline: readonly TimelinePoint[];
-  /** In microseconds: to be added to those of other repetitions. */
-  readonly latencies: RecordableHistogram;
+  /** The pause of a closed loop's client after each response. */
+  readonly thinkMs?: number;
+  /** autocannon draws its requests beforehand, so it sends only plain reads and updates over HTTP, in closed loops. */
+  readonly generator?: 'sessions' | 'autocannon' | undefined;
+  /** Runs, and is timed, instead of `client.run(operation)`. */
+  readonly operate?: (operation: DrawnOperation, client: Pick<Client, 'run'>) => Promise<Failure | undefined>;
 }
 
 export const TIMEOUT_MS = 10_000;
+const CLOSED: Loop = { kind: 'closed' };
 
-/** How much later than asked for a load may begin on a busy machine. */
-const LATE_S = 60;
+export type Generator = ReturnType<typeof generatorOf>;
 
-/**
- * Drives one workload against one store, and says what came of it. Rejects when there is no connection at the start;
- * later failures are counted.
- */
-export async function measure(options: MeasureOptions): Promise<Measured> {
-  const { store, addresses, mix, loop, connections, keys, valueBytes, seconds, warmupS } = options;
-  const { read, write, timeoutMs = TIMEOUT_MS, random = Math.random } = options;
-  const { giveUpMs = timeoutMs } = options;
-  const source = operationSource(mix, options.distribution, keys, random);
-  const session = { read, write, nextValue: randomValues(valueBytes), timeoutMs };
-  if (options.generator === 'autocannon') {
-    const { dialect } = store;
-    if (dialect === undefined || loop.kind === 'open' || !isPlain(mix)) {
-      throw new Error(`autocannon cannot drive ${mix.name} of ${store.name} in this way`);
-    }
-    // autocannon does not come with Quorate.
-    const { startAutocannon } = await import('./autocannon-loop.ts');
-    const secondsMax = 2 * (warmupS + seconds) + LATE_S;
-    const record = await startAutocannon(options, dialect, session, source, secondsMax);
-    return watched(options, (recorder, _startMs, endMs) => record(recorder, endMs));
-  }
-  const clients = await connectClients({ store, addresses, session }, connections);
-  try {
-    return await watched(options, (recorder, startMs, endMs) =>
-      loop.kind === 'closed'
-        ? closedLoop(clients, source, recorder, endMs)
-        : openLoop(clients, source, recorder, { startMs, endMs, ratePerS: loop.ratePerS }, giveUpMs),
-    );
-  } finally {
-    for (const client of clients) client.close();
-  }
+/** Sends one load in any number of turns, and keeps its connections between them. */
+export function generatorOf(given: Load) {
+  const { store, addresses, mix, keys, operate, timeoutMs = TIMEOUT_MS, giveUpMs = timeoutMs } = given;
+  const { read = wayOf(store.reads, 'quorum'), write = wayOf(store.writes, 'quorum') } = given;
+  const load = { loop: CLOSED, distribution: mix.distribution, ...given, read, write };
+  const source = operationSource(mix, load.distribution, keys, Math.random);
+  const session = { read, write, nextValue: randomValues(load.valueBytes), timeoutMs };
+  const autocannonDialect = load.generator === 'autocannon' && isPlain(mix) ? store.dialect : undefined;
+  let clients: readonly Client[] = [];
+  return {
+    load,
+
+    /** A number of requests is always sent in a closed loop. Rejects if it cannot connect; later failures are counted. */
+    async run(extent: Extent, recorder = new Recorder()): Promise<Recorder> {
+      const { seconds = 0, requests } = extent;
+      const loop = requests === undefined ? load.loop : CLOSED;
+      if (autocannonDialect !== undefined && loop.kind === 'closed' && requests === undefined) {
+        // autocannon does not come with Quorate.
+        const { runAutocannon } = await import('./autocannon-loop.ts');
+        await runAutocannon(load, autocannonDialect, session, source, recorder, seconds);
+        return recorder;
+      }
+      if (clients.length === 0) clients = clientsOf({ store, addresses, session }, load.connections);
+      await connectAll(clients, load);
+      const senders = operate ? clients.map((one) => ({ run: (next: DrawnOperation) => operate(next, one) })) : clients;
+      await recorder.turn((startMs) =>
+        loop.kind === 'closed'
+          ? closedLoop(senders, source, recorder, extent, load.thinkMs)
+          : openLoop(senders, source, recorder, { ...loop, startMs, endMs: startMs + 1000 * seconds }, giveUpMs),
+      );
+      return recorder;
+    },
+
+    disconnect(): void {
+      for (const client of clients) client.close();
+      clients = [];
+    },
+  };
 }
 
-/** Runs the load from now on, and records what comes after the warm-up. */
-async function watched(
-  options: MeasureOptions,
-  load: (recorder: Recorder, startMs: number, endMs: number) => Promise<void>,
-): Promise<Measured> {
-  const nowMs = performance.now();
-  const startMs = nowMs + options.warmupS * 1000;
-  const window = { startMs, endMs: startMs + options.seconds * 1000 };
-  const recorder = recorderOf(window);
-  const [cpuUs] = await Promise.all([watchWindow(window, recorder, options), load(recorder, nowMs, window.endMs)]);
-  const { latencies } = recorder;
-  const sample = recorder.sample(cpuUs);
-  return { sample, percentiles: percentileCurve(latencies), timeline: recorder.timeline(), latencies };
+/** Sends a load in a single turn. */
+export function measure(load: Load, extent: Extent, recorder?: Recorder): Promise<Recorder> {
+  const generator = generatorOf(load);
+  return generator.run(extent, recorder).finally(generator.disconnect);
+}
+
+/** Sends a load in a closed loop until `work` has ended. */
+export async function measureDuring<T>(load: Load, work: () => Promise<T>): Promise<readonly [Sample, T]> {
+  const end = new AbortController();
+  const [found, result] = await Promise.all([measure(load, { signal: end.signal }), work().finally(() => end.abort())]);
+  return [found.sample(), result];
 }

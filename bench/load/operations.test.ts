@@ -7,22 +7,23 @@ const DRAWS = 20_000;
 
 const sourceOf = (mix: Mix, seed = 1): OperationSource => operationSource(mix, mix.distribution, KEYS, seeded(seed));
 
-const inserting: Mix = { name: 'inserts', read: 0, update: 0, insert: 1, readModifyWrite: 0, distribution: 'latest' };
+const inserting: Mix = { ...PUT, update: 0, insert: 1, distribution: 'latest' };
 const half: Mix = { ...inserting, read: 0.5, insert: 0.5 };
 
 describe('the operations of a mix', () => {
   it.each([PUT, GET, READ_MODIFY_WRITE, ...YCSB])('are there in its shares: $name', (mix) => {
     const source = sourceOf(mix);
-    const counts = { read: 0, update: 0, insert: 0, 'read-modify-write': 0, delete: 0 };
+    const counts = { read: 0, scan: 0, update: 0, insert: 0, 'read-modify-write': 0, delete: 0 };
     for (let i = 0; i < DRAWS; i++) counts[source.next().kind]++;
     expect(counts.read / DRAWS).toBeCloseTo(mix.read, 1.7);
     expect(counts.update / DRAWS).toBeCloseTo(mix.update, 1.7);
+    expect(counts.scan / DRAWS).toBeCloseTo(mix.scan, 1.7);
     expect(counts.insert / DRAWS).toBeCloseTo(mix.insert, 1.7);
     expect(counts['read-modify-write'] / DRAWS).toBeCloseTo(mix.readModifyWrite, 1.7);
   });
 
   it.each([PUT, GET, READ_MODIFY_WRITE, ...YCSB])('have shares that make one together: $name', (mix) => {
-    expect(mix.read + mix.update + mix.insert + mix.readModifyWrite).toBeCloseTo(1, 9);
+    expect(mix.read + mix.update + mix.insert + mix.scan + mix.readModifyWrite).toBeCloseTo(1, 9);
   });
 
   it('are of keys that were filled', () => {

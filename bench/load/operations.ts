@@ -8,11 +8,12 @@ export interface Mix {
   readonly read: number;
   readonly update: number;
   readonly insert: number;
+  readonly scan: number;
   readonly readModifyWrite: number;
   readonly distribution: Distribution;
 }
 
-const NONE = { read: 0, update: 0, insert: 0, readModifyWrite: 0, distribution: 'uniform' } as const;
+const NONE = { read: 0, update: 0, insert: 0, scan: 0, readModifyWrite: 0, distribution: 'uniform' } as const;
 
 export const PUT: Mix = { ...NONE, name: 'PUT', update: 1 };
 export const CREATE: Mix = { ...NONE, name: 'PUT of new keys', insert: 1 };
@@ -20,23 +21,25 @@ export const GET: Mix = { ...NONE, name: 'GET', read: 1 };
 export const HALF_AND_HALF: Mix = { ...NONE, name: 'half reads, half writes', read: 0.5, update: 0.5 };
 export const READ_MODIFY_WRITE: Mix = { ...NONE, name: 'read-modify-write', readModifyWrite: 1 };
 
-/**
- * Cooper et al., "Benchmarking cloud serving systems with YCSB", SoCC 2010, table 2, and F of the YCSB distribution. E
- * scans, which is another question.
- */
+export function readsAndWrites(readPercent: number): Mix {
+  return { ...NONE, name: `${readPercent} % reads`, read: readPercent / 100, update: 1 - readPercent / 100 };
+}
+
+/** Cooper et al., "Benchmarking cloud serving systems with YCSB", SoCC 2010, table 2; F is from its distribution. */
 export const YCSB: readonly Mix[] = [
   { ...NONE, name: 'YCSB A', read: 0.5, update: 0.5, distribution: 'zipfian' },
   { ...NONE, name: 'YCSB B', read: 0.95, update: 0.05, distribution: 'zipfian' },
   { ...NONE, name: 'YCSB C', read: 1, distribution: 'zipfian' },
   { ...NONE, name: 'YCSB D', read: 0.95, insert: 0.05, distribution: 'latest' },
+  { ...NONE, name: 'YCSB E', scan: 0.95, insert: 0.05, distribution: 'zipfian' },
   { ...NONE, name: 'YCSB F', read: 0.5, readModifyWrite: 0.5, distribution: 'zipfian' },
 ];
 
-/**
- * Whether requests can be drawn before they are sent: none reads a key that an earlier one inserts, or writes what an
- * earlier one read.
- */
-export const isPlain = ({ insert, readModifyWrite }: Mix): boolean => insert === 0 && readModifyWrite === 0;
+/** As in YCSB E, the length of a scan is uniform from 1 to this. */
+const SCAN_KEYS_MAX = 100;
+
+/** Whether the mix has only reads and updates, which can be drawn before they are sent. */
+export const isPlain = ({ insert, scan, readModifyWrite }: Mix): boolean => insert + scan + readModifyWrite === 0;
 
 export const keyName = (key: number): string => `key-${key}`;
 
@@ -46,7 +49,7 @@ export type OperationSource = ReturnType<typeof operationSource>;
 
 /** Draws operations for all connections of a run. `keys`: so many were written before. */
 export function operationSource(
-  { read, update, insert }: Mix,
+  { read, update, insert, scan }: Mix,
   distribution: Distribution,
   keys: number,
   random: () => number,
@@ -67,13 +70,15 @@ export function operationSource(
     const u = random();
     if (u < read) return 'read';
     if (u < read + update) return 'update';
-    return u < read + update + insert ? 'insert' : 'read-modify-write';
+    if (u < read + update + insert) return 'insert';
+    return u < read + update + insert + scan ? 'scan' : 'read-modify-write';
   };
   return {
     next(): DrawnOperation {
       const kind = nextKind();
       const number = kind === 'insert' ? nextInsert++ : choose();
-      return { kind, number, key: number < keys ? keyName(number) : `${keyName(number)}-${tag}` };
+      const limit = kind === 'scan' ? 1 + Math.floor(random() * SCAN_KEYS_MAX) : undefined;
+      return { kind, number, limit, key: number < keys ? keyName(number) : `${keyName(number)}-${tag}` };
     },
     /** To be said of each operation when it ended, however it did. */
     ended({ kind, number }: DrawnOperation): void {

@@ -1,116 +1,87 @@
 import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Sample, TimelinePoint } from '../report/bench-report.ts';
-import type { Failure } from '../stores/store.ts';
+import type { Failure, OperationKind } from '../stores/store.ts';
 
 /**
- * What is measured, in milliseconds of `performance.now()`: start inclusive, end exclusive. The warm-up is before it.
+ * Counts the operations of one or more turns. A turn lasts until its last operation has ended, so a stall or a backlog
+ * at its end counts for both the latencies and the rate. The time between turns does not count.
  */
-export interface Window {
-  readonly startMs: number;
-  readonly endMs: number;
-}
+export class Recorder {
+  /** Processor time of the servers, if somebody has watched them. */
+  serverCpuUs: number | undefined;
+  /** Of all successful operations, in microseconds. */
+  readonly latencies = newLatencies();
+  private clientCpuUs = 0;
+  private elapsedMs = 0;
+  private turnStartMs = 0;
+  private readonly reads = newLatencies();
+  private readonly writes = newLatencies();
+  private readonly errors: Record<Failure, number> = {};
+  private readonly seconds: { errors: number; readonly latencies: RecordableHistogram }[] = [];
 
-/** Times that were added up are not exact, and must not make a second more or less of it. */
-const lengthMs = ({ startMs, endMs }: Window): number => Math.round(endMs - startMs);
+  /** `items`: the operations in each request. */
+  constructor(
+    private readonly items = 1,
+    private readonly nowMs = () => performance.now(),
+  ) {}
 
-export type Recorder = ReturnType<typeof recorderOf>;
-
-/**
- * Counts operations, second by second and in all.
- *
- * 1. An operation belongs to the window when it began within it: its latency or its error counts however long it took.
- *    Were it to count when it ends, a stall or a time-out that outlasts the window would be seen by nobody.
- * 2. The rate is of those that ended within the window, whenever they began: so many the store did in that time, and so
- *    many the processor time of the window was spent on. What a backlog owes after the window is none of it.
- */
-export function recorderOf(window: Window) {
-  const lengthS = lengthMs(window) / 1000;
-  const latencies = newLatencies();
-  const errors: Record<Failure, number> = {};
-  const seconds = Array.from({ length: Math.ceil(lengthS) }, () => ({ errors: 0, latencies: newLatencies(2) }));
-  const secondOf = (atMs: number) =>
-    atMs < window.startMs || atMs >= window.endMs ? undefined : seconds[Math.floor((atMs - window.startMs) / 1000)];
-  let completed = 0;
-  return {
-    latencies,
-
-    /** `startMs`: in a closed loop when it began, in an open one when it was to begin. */
-    succeeded(startMs: number, latencyMs: number): void {
-      if (secondOf(startMs + latencyMs) !== undefined) completed++;
-      const second = secondOf(startMs);
-      if (second === undefined) return;
-      recordMs(latencies, latencyMs);
-      recordMs(second.latencies, latencyMs);
-    },
-
-    failed(startMs: number, why: Failure): void {
-      const second = secondOf(startMs);
-      if (second === undefined) return;
-      second.errors++;
-      errors[why] = (errors[why] ?? 0) + 1;
-    },
-
-    /** So far: late answers still come to it. */
-    timeline: (): TimelinePoint[] =>
-      seconds.map((one, second) => ({
-        second,
-        operations: one.latencies.count,
-        errors: one.errors,
-        p50Ms: percentileMs(one.latencies, 50),
-        p99Ms: percentileMs(one.latencies, 99),
-      })),
-
-    /** `clientCpuUs`: processor time of the load generator within the window. */
-    sample(clientCpuUs: number): Omit<Sample, 'serverCpuUs'> {
-      const [p50Ms = 0, p90Ms = 0, p99Ms = 0, p999Ms = 0, maxMs = 0] = [50, 90, 99, 99.9, 100].map((percentile) =>
-        percentileMs(latencies, percentile),
-      );
-      return {
-        seconds: lengthS,
-        operationsPerS: completed / lengthS,
-        p50Ms,
-        p90Ms,
-        p99Ms,
-        p999Ms,
-        maxMs,
-        errors: { ...errors },
-        clientCpuUs: completed === 0 ? 0 : clientCpuUs / completed,
-      };
-    },
-  };
-}
-
-export interface WindowListeners {
-  /** The warm-up is over, or the measurement: for meters that watch the processes of the store. */
-  readonly onWindow?: ((moment: 'start' | 'end') => void) | undefined;
-  /** After each second that was measured, what is known of it by then. */
-  readonly onSecond?: ((point: TimelinePoint) => void) | undefined;
-}
-
-/**
- * Tells the listeners when the window begins and ends and what each second brought. Resolves after its end to the
- * processor time of this process within it, user and system, in microseconds.
- */
-export async function watchWindow(
-  { startMs, endMs }: Window,
-  recorder: Recorder,
-  { onWindow, onSecond }: WindowListeners,
-): Promise<number> {
-  const until = (atMs: number): Promise<void> => pause(Math.max(0, atMs - performance.now()));
-  await until(startMs);
-  const before = process.cpuUsage();
-  onWindow?.('start');
-  for (let second = 0; second < Math.floor(lengthMs({ startMs, endMs }) / 1000); second++) {
-    await until(startMs + (second + 1) * 1000);
-    const point = recorder.timeline()[second];
-    if (point !== undefined) onSecond?.(point);
+  async turn(work: (startMs: number) => Promise<void>): Promise<void> {
+    const before = process.cpuUsage();
+    this.turnStartMs = this.nowMs();
+    await work(this.turnStartMs);
+    this.elapsedMs += this.nowMs() - this.turnStartMs;
+    const { user, system } = process.cpuUsage(before);
+    this.clientCpuUs += user + system;
   }
-  await until(endMs);
-  const { user, system } = process.cpuUsage(before);
-  onWindow?.('end');
-  return user + system;
+
+  /** `startMs`: when the operation began, or in an open loop, when it was due. autocannon does not tell the `kind`. */
+  succeeded(startMs: number, latencyMs: number, kind?: OperationKind): void {
+    recordMs(this.latencies, latencyMs);
+    if (kind !== undefined) recordMs(kind === 'read' || kind === 'scan' ? this.reads : this.writes, latencyMs);
+    recordMs(this.secondOf(startMs).latencies, latencyMs);
+  }
+
+  failed(startMs: number, why: Failure): void {
+    this.secondOf(startMs).errors++;
+    this.errors[why] = (this.errors[why] ?? 0) + 1;
+  }
+
+  timeline(): TimelinePoint[] {
+    return Array.from(this.seconds, (found, second) => {
+      // A second in which no operation began is a hole in the array.
+      const { errors, latencies } = found ?? newSecond();
+      return { second, operations: latencies.count, errors, ...mainPercentiles(latencies) };
+    });
+  }
+
+  sample(): Sample {
+    const { latencies, reads, writes, serverCpuUs } = this;
+    const count = latencies.count * this.items;
+    const seconds = this.elapsedMs / 1000;
+    return {
+      seconds,
+      operationsPerS: count === 0 ? 0 : count / seconds,
+      ...mainPercentiles(latencies),
+      p90Ms: percentileMs(latencies, 90),
+      p999Ms: percentileMs(latencies, 99.9),
+      maxMs: percentileMs(latencies, 100),
+      reads: reads.count === 0 ? undefined : mainPercentiles(reads),
+      writes: writes.count === 0 ? undefined : mainPercentiles(writes),
+      errors: { ...this.errors },
+      serverCpuUs: count === 0 || serverCpuUs === undefined ? undefined : serverCpuUs / count,
+      clientCpuUs: count === 0 ? 0 : this.clientCpuUs / count,
+    };
+  }
+
+  private secondOf(startMs: number) {
+    const second = Math.floor((this.elapsedMs + startMs - this.turnStartMs) / 1000);
+    this.seconds[second] ??= newSecond();
+    return this.seconds[second];
+  }
 }
+
+const newSecond = () => ({ errors: 0, latencies: newLatencies(2) });
+const mainPercentiles = (of: RecordableHistogram) => ({ p50Ms: percentileMs(of, 50), p99Ms: percentileMs(of, 99) });
 
 /** Beyond it, a latency is recorded as this. */
 const HIGHEST_MS = 120_000;

@@ -1,16 +1,16 @@
-import { Agent } from 'node:http';
-import { setTimeout as pause } from 'node:timers/promises';
 import { z } from 'zod';
 import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { until } from '../../src/testing/until.ts';
-import { ask, get, getJson } from '../cluster/get.ts';
+import { get, getJson } from '../cluster/get.ts';
 import { type Metrics, metric, parseMetrics, sentBytes } from '../cluster/metrics.ts';
+import { fill } from '../load/fill.ts';
+import { keyName } from '../load/operations.ts';
+import { quorate } from '../stores/quorate.ts';
 
 /** The node that goes and comes back. */
 export const AWAY = 'n3';
 const HEALED_WITHIN_MS = 300_000;
-const WRITE_ATTEMPTS = 100;
-const RETRY_MS = 20;
+const CONNECTIONS = 64;
 
 const Sync = z.object({
   unheard: z.number(),
@@ -22,10 +22,12 @@ const Hints = z.object({ targets: z.array(z.object({ target: z.string() })) });
 export type RepairCluster = ReturnType<typeof repairCluster>;
 
 /** Three real nodes, each an owner of every key, one of which can be sent away. */
-export function repairCluster(nodes: LocalCluster) {
+export function repairCluster(nodes: LocalCluster, valueBytes: number) {
   const { ids } = nodes;
   const staying = ids.filter((id) => id !== AWAY);
-  const agent = new Agent({ keepAlive: true });
+  const loadOf = (at: readonly string[], bucket: string) => {
+    return { store: quorate(nodes.n, bucket), addresses: at.map((id) => nodes.url(id)), valueBytes };
+  };
   const metrics = async (id: string): Promise<Metrics> => parseMetrics(await get(`${nodes.url(id)}/metrics`));
   const healing = (isSo: () => Promise<boolean>): Promise<void> => until(isSo, HEALED_WITHIN_MS, String(isSo));
 
@@ -33,12 +35,6 @@ export function repairCluster(nodes: LocalCluster) {
   const sum = async (of: readonly string[], what: string | readonly string[]): Promise<number> => {
     const all = await Promise.all(of.map(metrics));
     return all.reduce((total, one) => total + (typeof what === 'string' ? metric(one, what) : sentBytes(one, what)), 0);
-  };
-
-  /** To the status of the answer; 0: none came. */
-  const askFor = (id: string, method: string, path: string, body?: Uint8Array): Promise<number> => {
-    const answer = ask(`${nodes.url(id)}/v1/kv/${path}`, { method, body, agent });
-    return answer.then(({ status }) => status).catch(() => 0);
   };
 
   /**
@@ -66,22 +62,17 @@ export function repairCluster(nodes: LocalCluster) {
     nodes,
     ids,
     staying,
-    agent,
     metrics,
     sum,
-    ask: askFor,
+    loadOf,
     differences,
     until: healing,
 
-    /** Until a majority has acknowledged it: what is written here may be written twice. Without a value it deletes. */
-    async write(id: string, key: string, value?: Uint8Array): Promise<void> {
-      const method = value === undefined ? 'DELETE' : 'PUT';
-      for (let attempt = 1; ; attempt++) {
-        const status = await askFor(id, method, `${key}?w=2`, value);
-        if (status === 204) return;
-        if (attempt === WRITE_ATTEMPTS) throw new Error(`${method} ${key} at ${id}: ${status} after ${attempt} times`);
-        await pause(RETRY_MS);
-      }
+    /** Writes or deletes the keys with these numbers at these nodes, until a majority has acknowledged each. */
+    write(at: readonly string[], bucket: string, numbers: readonly number[], isDeleted = (_number: number) => false) {
+      const operationOf = (i: number, number = numbers[i] ?? 0) =>
+        ({ kind: isDeleted(number) ? 'delete' : 'update', key: keyName(number) }) as const;
+      return fill({ ...loadOf(at, bucket), connections: CONNECTIONS, keys: numbers.length, operationOf });
     },
 
     /** Ends the node with -9, and waits until the others know. */
@@ -95,11 +86,4 @@ export function repairCluster(nodes: LocalCluster) {
   };
 }
 
-/** Does `work` for `from` .. `to` - 1, 64 at a time. */
-export async function each(from: number, to: number, work: (i: number) => Promise<void>): Promise<void> {
-  let next = from;
-  const worker = async (): Promise<void> => {
-    while (next < to) await work(next++);
-  };
-  await Promise.all(Array.from({ length: 64 }, worker));
-}
+export const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);

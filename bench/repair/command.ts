@@ -1,51 +1,30 @@
-import { writeFileSync } from 'node:fs';
-import type { Command } from 'commander';
-import { checkMachine } from '../cluster/machine.ts';
-import { partOf, positive, several, whole } from '../command/options.ts';
-import { machineText } from '../report/method.ts';
-import { formatTable, liveLine } from '../report/table.ts';
+import { option, partOf, positive, several } from '../command/options.ts';
+import { formatTable } from '../report/table.ts';
 import { count, digits, NOT_MEASURED, times } from '../report/units.ts';
+import { jsonOption, scenario } from '../scenarios/scenario.ts';
 import { median } from '../statistics.ts';
-import type { Latency } from './foreground.ts';
+import { type P99, p99Cells } from './foreground.ts';
 import { type Findings, measureRepair, PARTS, type RepairOptions } from './measure-repair.ts';
 import { PARTITIONS } from './writes.ts';
 
-export function addRepair(bench: Command): void {
-  bench
-    .command('repair')
-    .description('what it takes to make owners equal again, in clusters of three nodes that own all keys: ten minutes')
-    .option(
-      '--part <part>',
-      `what to measure; again for more (default: all): ${PARTS.join(', ')}`,
-      several(partOf(PARTS)),
-    )
-    .option('--keys <count>', 'written while the node is away', whole(1, 100_000_000), 100_000)
-    .option('--value <bytes>', 'size of a value', whole(1, 1_048_576), 100)
-    .option('--seconds <seconds>', 'of load in each calm window', positive('--seconds'), 8)
-    .option('--longest <seconds>', 'of load while a node is repaired', positive('--longest'), 120)
-    .option('--json <file>', 'where all figures go')
-    .addHelpText(
-      'after',
-      '\n--keys 2000 --value 4000 --seconds 2 makes it small. Of fewer bytes there is room for hints of all that is missed,\nand dot-log and comparison have nothing of their own to show.',
-    )
-    .action(repair);
-}
-
-async function repair(options: RepairOptions): Promise<void> {
-  const { keys, value, json } = options;
-  const where = machineText(await checkMachine());
-  const setup = `3 nodes, n=3, ${PARTITIONS} partitions, ${keys} keys, ${value}-byte values, durability flush`;
-  const findings = await measureRepair(options);
-  liveLine('');
-  process.stdout.write(
-    `${where}\n${setup}; the load generator runs on the same machine\n\n${formatFindings(findings)}`,
-  );
-  const date = new Date().toISOString().slice(0, 10);
-  if (json !== undefined)
-    writeFileSync(json, `${JSON.stringify({ machine: where, setup, date, ...findings }, null, 2)}\n`);
-  // The other figures depend on the machine; this one does not.
-  if (findings.deletion?.left.some(({ objects }) => objects > 0)) process.exitCode = 1;
-}
+export const addRepair = scenario<RepairOptions>({
+  name: 'repair',
+  description: 'resync a node that has missed --keys writes; dot-log and comparison need at least 8 MB of them',
+  defaults: { keys: 100_000, value: 100, seconds: 8 },
+  options: [
+    option('--part <part>', `${PARTS.join(', ')}; again for more (default: all)`, several(partOf(PARTS))),
+    option('--longest <seconds>', 'of load while a node is repaired', positive('--longest'), 120),
+    jsonOption(),
+  ],
+  async measure(_runner, options) {
+    const { keys, value } = options;
+    const data = await measureRepair(options);
+    // The other figures depend on the machine; this one does not.
+    if (data.deletion?.left.some(({ objects }) => objects > 0)) process.exitCode = 1;
+    const setup = `3 nodes, n=3, ${PARTITIONS} partitions, ${keys} keys, ${value}-byte values, durability flush`;
+    return { setup, table: formatFindings(data), data };
+  },
+});
 
 type Return = Findings['returns'][number];
 
@@ -64,15 +43,10 @@ function formatFindings({ atRest, returns, deletion }: Findings): string {
   return [...tables, ...(returns.length === 0 ? [] : [formatReturns(returns)])].join('\n');
 }
 
-type P99 = 'putP99Ms' | 'getP99Ms';
-
 function formatReturns(returns: readonly Return[]): string {
   // The middle window: a moment in which the machine had other work must not count as calm.
-  const calm = (of: P99): number => median(returns.map((one) => one.calm[of]));
-  const cells = (one: Pick<Latency, P99 | 'errors'>): readonly string[] => [
-    ...[digits(one.putP99Ms), times(one.putP99Ms / calm('putP99Ms'))],
-    ...[digits(one.getP99Ms), times(one.getP99Ms / calm('getP99Ms')), count(one.errors)],
-  ];
+  const middle = (of: P99): number => median(returns.map((one) => one.calm[of]));
+  const calm = { putP99Ms: middle('putP99Ms'), getP99Ms: middle('getP99Ms') };
   const none = (length: number): readonly string[] => Array.from({ length }, () => NOT_MEASURED);
   const kib = (bytes: number): string => count(bytes / 1024);
   const quietCells = (quiet: NonNullable<Return['quiet']>): readonly string[] => [
@@ -80,24 +54,18 @@ function formatReturns(returns: readonly Return[]): string {
     ...[times(quiet.timesDiffering), count(quiet.hints)],
   ];
   const errors = returns.reduce((sum, one) => sum + one.calm.errors, 0);
-  const head = [
-    '',
-    'PUT',
-    '×calm',
-    'GET',
-    '×calm',
-    'errors',
-    'healed',
-    'no load',
-    'differed',
-    'moved',
-    '×differed',
-    'hints',
-  ];
-  const calmRow = ['calm', ...cells({ putP99Ms: calm('putP99Ms'), getP99Ms: calm('getP99Ms'), errors }), ...none(6)];
+  const quietHead = ['no load', 'differed', 'moved', '×differed', 'hints'];
+  const head = ['', 'PUT', '×calm', 'GET', '×calm', 'errors', 'healed', ...quietHead];
+  const calmRow = ['calm', ...p99Cells(calm, calm), count(errors), ...none(6)];
   const rows = returns.map(({ name, busy, busyHealedS, quiet }) => {
     const healed = busyHealedS === undefined ? `> ${digits(busy.seconds)}` : digits(busyHealedS);
-    return [name, ...cells(busy), healed, ...(quiet === undefined ? none(5) : quietCells(quiet))];
+    return [
+      name,
+      ...p99Cells(busy, calm),
+      count(busy.errors),
+      healed,
+      ...(quiet === undefined ? none(5) : quietCells(quiet)),
+    ];
   });
   // Where these differ much, the machine had other work, and the ratios say little.
   const rangeOf = (of: P99): string => {

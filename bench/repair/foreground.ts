@@ -1,20 +1,12 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { quantile } from '../statistics.ts';
-import { AWAY, type RepairCluster } from './cluster.ts';
+import { measureDuring } from '../load/measure.ts';
+import { HALF_AND_HALF } from '../load/operations.ts';
+import { failedOf } from '../report/series.ts';
+import { digits, times } from '../report/units.ts';
+import { AWAY, type RepairCluster, range } from './cluster.ts';
 
-/** What clients feel, in milliseconds. */
-export interface Latency {
-  readonly seconds: number;
-  readonly operationsPerS: number;
-  readonly putP50Ms: number;
-  readonly putP99Ms: number;
-  readonly getP50Ms: number;
-  readonly getP99Ms: number;
-  /**
-   * Answers other than success, and none. Siblings are a success: a blind write at a node that is behind makes some.
-   */
-  readonly errors: number;
-}
+export type Latency = Awaited<ReturnType<typeof latencyDuring>>['latency'];
+export type P99 = 'putP99Ms' | 'getP99Ms';
 
 const CLIENTS = 8;
 /** Between a client's answer and its next request: a load that leaves the machine room to breathe. */
@@ -22,59 +14,30 @@ const THINK_MS = 8;
 const LOOK_MS = 250;
 /** Fewer requests would have no percentile to speak of. */
 const LEAST_S = 1;
-/** `foreground/key-0` and so on, which must be there. */
 export const FOREGROUND_KEYS = 200;
 
-/**
- * What a fixed number of clients feel while `work` is done. Each writes (w=2) and reads (r=2) in turn at all nodes in
- * turn, and pauses after each answer.
- */
-export async function latencyDuring<T>(
-  { ids, ask }: Pick<RepairCluster, 'ids' | 'ask'>,
-  value: Uint8Array,
-  work: () => Promise<T>,
-): Promise<{ readonly latency: Latency; readonly result: T }> {
-  const [puts, gets]: [number[], number[]] = [[], []];
-  let errors = 0;
-  let isOver = false;
-  const client = async (_: unknown, number: number): Promise<void> => {
-    for (let turn = number; !isOver; turn++) {
-      const [isPut, id] = [Math.floor(turn / ids.length) % 2 === 0, ids[turn % ids.length] ?? ''];
-      const key = `foreground/key-${Math.floor(Math.random() * FOREGROUND_KEYS)}`;
-      const sentMs = performance.now();
-      const status = await (isPut ? ask(id, 'PUT', `${key}?w=2`, value) : ask(id, 'GET', `${key}?r=2`));
-      (isPut ? puts : gets).push(performance.now() - sentMs);
-      if (!(isPut ? [204] : [200, 300]).includes(status)) errors++;
-      await pause(THINK_MS);
-    }
-  };
-  const startMs = performance.now();
-  const clients = Promise.all(Array.from({ length: CLIENTS }, client));
-  const result = await work().finally(() => {
-    isOver = true;
-  });
-  const lastedS = (performance.now() - startMs) / 1000;
-  await clients;
+export const fillForeground = ({ ids, write }: RepairCluster) => write(ids, 'foreground', range(0, FOREGROUND_KEYS));
+
+/** Measures a light load of quorum reads and writes at all nodes while `work` runs. Needs {@link fillForeground}. */
+export async function latencyDuring<T>({ ids, loadOf }: RepairCluster, work: () => Promise<T>) {
+  const clients = { mix: HALF_AND_HALF, connections: CLIENTS, keys: FOREGROUND_KEYS, thinkMs: THINK_MS };
+  const [sample, result] = await measureDuring({ ...loadOf(ids, 'foreground'), ...clients }, work);
+  const none = { p50Ms: Number.NaN, p99Ms: Number.NaN };
+  const { seconds, operationsPerS, writes = none, reads = none } = sample;
   const latency = {
-    seconds: round(lastedS),
-    operationsPerS: Math.round((puts.length + gets.length) / lastedS),
-    errors,
-    putP50Ms: round(quantile(puts, 0.5)),
-    putP99Ms: round(quantile(puts, 0.99)),
-    getP50Ms: round(quantile(gets, 0.5)),
-    getP99Ms: round(quantile(gets, 0.99)),
+    ...{ seconds: round(seconds), operationsPerS: Math.round(operationsPerS), errors: failedOf({ median: sample }) },
+    ...{ putP50Ms: writes.p50Ms, putP99Ms: writes.p99Ms, getP50Ms: reads.p50Ms, getP99Ms: reads.p99Ms },
   };
   return { latency, result };
 }
 
+/** The p99 of PUT and of GET, each with its ratio to the calm one. */
+export const p99Cells = (busy: Pick<Latency, P99>, calm: Pick<Latency, P99>): readonly string[] =>
+  (['putP99Ms', 'getP99Ms'] as const).flatMap((of) => [digits(busy[of]), times(busy[of] / calm[of])]);
+
 /** Until the node that was away lacks nothing, or for `seconds` at most. A calm load always lasts for `seconds`. */
-export async function foregroundLoad(
-  cluster: RepairCluster,
-  value: Uint8Array,
-  seconds: number,
-  isCalm: boolean,
-): Promise<{ readonly latency: Latency; readonly healedS: number | undefined }> {
-  const { latency, result: healedS } = await latencyDuring(cluster, value, async () => {
+export async function foregroundLoad(cluster: RepairCluster, seconds: number, isCalm: boolean) {
+  const { latency, result: healedS } = await latencyDuring(cluster, async () => {
     const startMs = performance.now();
     const passedS = (): number => (performance.now() - startMs) / 1000;
     let lacking: readonly string[] | undefined;

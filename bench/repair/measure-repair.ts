@@ -4,8 +4,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { type Metrics, metric, sentBytes } from '../cluster/metrics.ts';
 import { liveLine } from '../report/table.ts';
-import { AWAY, each, type RepairCluster, repairCluster } from './cluster.ts';
-import { FOREGROUND_KEYS, foregroundLoad, round } from './foreground.ts';
+import { AWAY, type RepairCluster, range, repairCluster } from './cluster.ts';
+import { FOREGROUND_KEYS, fillForeground, foregroundLoad, round } from './foreground.ts';
 import { PARTITIONS, storedBytes, type Writes, writesTo } from './writes.ts';
 
 /** How hints are brought to their owner, unless there are clients. */
@@ -66,7 +66,6 @@ export interface RepairOptions {
   readonly value: number;
   readonly seconds: number;
   readonly longest: number;
-  readonly json?: string;
 }
 
 export type Findings = Awaited<ReturnType<typeof measureRepair>>;
@@ -88,10 +87,9 @@ async function withCluster<T>(
 ): Promise<T> {
   liveLine('starting three nodes');
   const nodes = await LocalCluster.start({ settings });
-  const cluster = repairCluster(nodes);
-  const value = Buffer.alloc(valueBytes, 'quorate');
-  const work = nodes.during(() => use({ cluster, writes: writesTo(cluster, keys, value), value }));
-  return work.finally(() => cluster.agent.destroy());
+  const cluster = repairCluster(nodes, valueBytes);
+  const value = Buffer.alloc(valueBytes);
+  return nodes.during(() => use({ cluster, writes: writesTo(cluster, keys, value), value }));
 }
 
 /** All that is measured in one cluster. */
@@ -99,10 +97,10 @@ async function comeBack(settings: object, options: RepairOptions, absences: type
   if (absences.length === 0 && !isRestWanted)
     return { atRest: undefined, returns: [] as Awaited<ReturnType<typeof returnFrom>>[] };
   return withCluster(settings, options, async (prepared) => {
-    const { cluster, writes, value } = prepared;
+    const { cluster, writes } = prepared;
     liveLine(`writing ${options.keys} keys`);
     await writes.prepare();
-    await each(0, FOREGROUND_KEYS, (i) => cluster.write('n1', `foreground/key-${i}`, value));
+    await fillForeground(cluster);
     await cluster.healed();
     liveLine('at rest');
     const atRest = isRestWanted ? await restOf(cluster, options.seconds) : undefined;
@@ -114,16 +112,16 @@ async function comeBack(settings: object, options: RepairOptions, absences: type
 
 /** Once with no clients, to count bytes, and once with them. */
 async function returnFrom([, name, happens]: (typeof HINTED)[number], prepared: Prepared, options: RepairOptions) {
-  const { cluster, value } = prepared;
+  const { cluster } = prepared;
   liveLine(`${name}: clients, all calm`);
-  const { latency: calm } = await foregroundLoad(cluster, value, options.seconds, true);
+  const { latency: calm } = await foregroundLoad(cluster, options.seconds, true);
   liveLine(`${name}: without clients`);
   const quiet = happens === undefined ? undefined : await quietReturn(happens, prepared);
   liveLine(`${name}: with clients`);
   await cluster.sendAway();
   await happens?.(prepared);
   await cluster.nodes.startOne(AWAY);
-  const { latency: busy, healedS: busyHealedS } = await foregroundLoad(cluster, value, options.longest, false);
+  const { latency: busy, healedS: busyHealedS } = await foregroundLoad(cluster, options.longest, false);
   await cluster.healed();
   // `busyHealedS`: until the node lacked nothing any more; undefined when that took longer than it was given.
   return { name, calm, quiet, busy, busyHealedS };
@@ -193,20 +191,20 @@ async function quietReturn(happens: Happening, prepared: Prepared) {
  * writes and half of the deletes: of a quarter of the keys it misses both, of a quarter the write, of a quarter the
  * delete, of a quarter nothing.
  */
-async function deletes({ cluster, value }: Prepared, keys: number) {
+async function deletes({ cluster }: Prepared, keys: number) {
   liveLine(`deleting ${keys} keys`);
   const { ids, staying } = cluster;
   const quarter = Math.floor(keys / 4);
-  const write = (at: readonly string[], from: number, to: number, what?: Uint8Array): Promise<void> =>
-    each(from, to, (i) => cluster.write(at[i % at.length] ?? '', `deletion/key-${i}`, what));
-  await write(ids, 0, 2 * quarter, value);
-  await write(ids, 0, quarter);
+  const write = (at: readonly string[], from: number, to: number) => cluster.write(at, 'deletion', range(from, to));
+  const remove: typeof write = (at, from, to) => cluster.write(at, 'deletion', range(from, to), () => true);
+  await write(ids, 0, 2 * quarter);
+  await remove(ids, 0, quarter);
   await cluster.sendAway();
-  await write(staying, quarter, 2 * quarter);
-  await write(staying, 2 * quarter, keys, value);
-  await write(staying, 2 * quarter, 3 * quarter);
+  await remove(staying, quarter, 2 * quarter);
+  await write(staying, 2 * quarter, keys);
+  await remove(staying, 2 * quarter, 3 * quarter);
   const healedS = await bringBack(cluster);
-  await write(ids, 3 * quarter, keys);
+  await remove(ids, 3 * quarter, keys);
   await cluster.healed();
   await cluster.until(async () => (await cluster.sum(ids, 'residues')) === 0);
   const left = ids.map(async (node) => {

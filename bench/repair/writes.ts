@@ -5,7 +5,7 @@ import { EMPTY_DOTS } from '../../src/core/causality/dot-set.ts';
 import { timestampAt } from '../../src/core/causality/timestamp.ts';
 import { logIndex, memberNumber, objectKey } from '../../src/core/ids.ts';
 import { encodeVersion } from '../../src/core/kinds/version.ts';
-import { each, type RepairCluster } from './cluster.ts';
+import { type RepairCluster, range } from './cluster.ts';
 
 export const PARTITIONS = 256;
 const [NEW, DELETE, KINDS] = [0, 2, 3];
@@ -20,19 +20,17 @@ export function writesTo({ ids, staying, write }: RepairCluster, keys: number, v
   let round = 0;
   /** What the coming round does with the key. */
   const kindOf = (i: number): number => (i + round) % KINDS;
-  const numbers = Array.from({ length: keys }, (_, i) => i);
+  const numbers = range(0, keys);
   const present = (): readonly number[] => numbers.filter((i) => kindOf(i) !== NEW);
   const presentBytes = (): number => present().reduce((sum, i) => sum + storedBytes('repair', i, value), 0);
-  const send = (at: readonly string[], i: number, what?: Uint8Array): Promise<void> =>
-    write(at[i % at.length] ?? '', `repair/key-${i}`, what);
   return {
     present,
     presentBytes,
     /** Writes what the first round finds. */
-    prepare: () => each(0, keys, async (i) => (kindOf(i) === NEW ? undefined : send(ids, i, value))),
+    prepare: () => write(ids, 'repair', present()),
     /** Writes at the nodes that stay. Resolves to the bytes of what was changed, as it is stored. */
     async next(): Promise<number> {
-      await each(0, keys, (i) => send(staying, i, kindOf(i) === DELETE ? undefined : value));
+      await write(staying, 'repair', numbers, (i) => kindOf(i) === DELETE);
       round++;
       // What is to be written anew now was deleted by this round.
       const deleted = numbers.filter((i) => kindOf(i) === NEW);

@@ -13,6 +13,7 @@ interface SectionText {
 
 /** Each section answers one question. In the order of the page. */
 export const SECTION_NAMES = [
+  'workload',
   'main',
   'open-loop',
   'connections',
@@ -27,6 +28,7 @@ export const SECTION_NAMES = [
 export type Section = (typeof SECTION_NAMES)[number];
 
 export const SECTIONS: Readonly<Record<Section, SectionText>> = {
+  workload: { title: 'One workload', lead: 'The mix, quorums and bucket that the command names.' },
   main: {
     title: 'Side by side',
     lead: 'Fastest first. Pale bars are writes that are acknowledged before they are on disk: a power cut may lose them. The curves are closed loops: a connection waits for its answer before it asks again, so a slow moment holds back the very requests that would have felt it. The open loop has no such blind spot.',
@@ -53,7 +55,7 @@ export const SECTIONS: Readonly<Record<Section, SectionText>> = {
   keys: { title: 'Number of keys', lead: 'The same load on more and more data.', by: 'keys' },
   ycsb: {
     title: 'Mixes after YCSB',
-    lead: 'After the Yahoo! Cloud Serving Benchmark: A is half reads and half updates, B 95 % reads, C reads alone, D 95 % reads of what was inserted last, F half reads and half read-modify-writes.',
+    lead: 'After the Yahoo! Cloud Serving Benchmark: A is half reads and half updates, B 95 % reads, C reads alone, D 95 % reads of what was inserted last, E 95 % scans of up to 100 keys, F half reads and half read-modify-writes.',
   },
   matrix: {
     title: 'Every R and W',
@@ -99,24 +101,26 @@ const targetInfo = z.object({
   store: text,
   version: text,
   nodes: positive,
-  /** Started by the benchmark on this machine, so that its processes can be watched. */
+  /** Started by the benchmark on this machine. */
   isOwn: z.boolean(),
   /** In its own words: "flush", "os", "appendfsync always" ... */
   durability: text,
 });
 
+const latency = z.object({ p50Ms: amount, p99Ms: amount });
+
 const sample = z.object({
   seconds: amount,
-  /**
-   * Successful ones that ended within these seconds. Latencies and errors are of those that began, or were to begin,
-   * within them.
-   */
+  /** Successful ones. */
   operationsPerS: amount,
   p50Ms: amount,
   p90Ms: amount,
   p99Ms: amount,
   p999Ms: amount,
   maxMs: amount,
+  /** Scans count as reads, and read-modify-writes as writes. */
+  reads: latency.optional(),
+  writes: latency.optional(),
   /** Requests that did not succeed, by what came instead: an HTTP status, or "timeout", "connection". */
   errors: z.record(text, whole),
   /** Processor time of all servers together, microseconds an operation. */
@@ -159,6 +163,8 @@ const series = z.object({
   /** Of each figure by itself; but errors are added up, and the maximum is the highest. */
   median: sample,
   spread: z.object({ minPerS: amount, maxPerS: amount }),
+  /** How much the rounds disagree, as a share: see `deviationsOf`. */
+  deviation: amount.optional(),
   /** Of all repetitions together, ascending: [percentile, latency]. */
   percentiles: z.array(z.tuple([z.number().min(0).max(100), amount])),
   /** Of the last repetition. */
@@ -206,6 +212,8 @@ export const benchReport = z
     /** Of the Quorate whose benchmark this is: "0.1.0 (1a2b3c4)". Each target says its own. */
     version: text,
     warmupS: amount,
+    /** For each node, instead of `warmupS`. */
+    warmupRequests: whole.optional(),
     /** What sent plain reads and writes in closed loops; `sessions` sent all else. */
     generator: z.enum(['sessions', 'autocannon']),
     /** Why it ended early: not all is here that was asked for. */

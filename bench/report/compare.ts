@@ -1,8 +1,9 @@
 import type { BenchReport, Series } from './bench-report.ts';
 import { readReport } from './report-file.ts';
-import { failedOf, settingColumns, tableOf } from './series.ts';
+import { FIGURES, failedOf, settingColumns, tableOf } from './series.ts';
 import { formatTable, printable } from './table.ts';
-import { count, digits, NOT_MEASURED, times } from './units.ts';
+import { warningLines } from './terminal.ts';
+import { digits, NOT_MEASURED, times } from './units.ts';
 
 /** Series of the same target, workload and setting, in two reports; and those that have no counterpart. */
 export interface Comparison {
@@ -65,6 +66,7 @@ export function formatComparison({ both, onlyBefore, onlyAfter, isSameGenerator 
   return [
     formatTable({ rows: [[...head, ...titles], ...figures], words }),
     `apart: all repetitions of one are above all of the other; not said of fewer than ${APART_REPETITIONS_MIN} each\n`,
+    warningLines(both.flatMap(({ before, after }) => [before, after])),
     isSameGenerator
       ? ''
       : 'nothing is paired: the reports are of different load generators, whose own limits and costs differ\n',
@@ -77,8 +79,8 @@ function figuresOf({ before, after }: Comparison['both'][number]): readonly stri
   const ratio = (a: number, b: number): string => (b === 0 ? '' : times(a / b));
   const apart = isApart(before, after);
   return [
-    count(before.median.operationsPerS),
-    count(after.median.operationsPerS),
+    FIGURES.rate.cell(before),
+    FIGURES.rate.cell(after),
     ratio(after.median.operationsPerS, before.median.operationsPerS),
     digits(before.median.p99Ms),
     digits(after.median.p99Ms),

@@ -60,6 +60,16 @@ describe('the command', () => {
     expect(await update(true)).toBe(0);
   });
 
+  it.each([
+    ['ycsb', '| YCSB A | quorate | 11,200 |'],
+    ['nodes', '| 7 | 0.65× | 1× |'],
+  ] as const)('writes the table of %s.json', async (part, row) => {
+    await writeFile(join(root, 'docs/inside/results.md'), EMPTY + markersOf(part).join(''));
+    for (const file of [results, join(root, `${part}.json`)]) await writeReport(file, REPORT);
+    await update(false);
+    expect((await pages())[1]).toContain(row);
+  });
+
   it('writes the plot, and notices when it is missing', async () => {
     const plot = join(root, 'docs', 'bad-node.svg');
     await writeReport(results, REPORT);

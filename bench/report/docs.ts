@@ -1,26 +1,26 @@
 /** `bench docs`: writes the measured parts of the manual. */
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
-import { join, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { badNodeHeadline, badNodePlot, badNodeSection, PLOT_FILE, readBadNodeReports } from '../bad-node/docs.ts';
 import type { BenchReport } from './bench-report.ts';
 import { longRunsTable, readLongRuns, releaseOfClone } from './long-runs.ts';
 import { BUSY_SHARE_MAX, isBusy } from './method.ts';
 import { readReport } from './report-file.ts';
-import { headline, resultsSection } from './results-text.ts';
+import { headline, type PublishedPart, resultsSection } from './results-text.ts';
 import { inSection } from './series.ts';
 import { printable } from './table.ts';
 import { percent } from './units.ts';
 
 /** A page has at most one generated section of each name. */
-type SectionName = 'bench' | 'bad-node';
+type SectionName = 'bench' | 'bad-node' | PublishedPart;
 
 export const markersOf = (name: SectionName) => [`<!-- ${name}:begin -->`, `<!-- ${name}:end -->`] as const;
 
 export interface DocsOptions {
   /** The top folder of the repository. */
   readonly root: string;
-  /** The report of the benchmark. */
+  /** The report of the part `main`. Those of other parts are beside it, and named after them. */
   readonly results: string;
   /** The folder with the reports of `bad-node`. */
   readonly badNode: string;
@@ -47,11 +47,19 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
   };
   const linkTo = (path: string): string => relative(inside, path).replaceAll('\\', '/');
   await update(join(inside, 'evidence.md'), runs, longRunsTable(readLongRuns(runs), releaseOfClone()));
-  const report = await readReport(results);
-  const reason = reasonToRefuse(report);
-  if (reason !== undefined) throw new Error(`${results} cannot be published: ${reason}`);
+  const report = await publishable(results, 'main');
   await update(join(inside, 'results.md'), results, resultsSection(report, linkTo(results)));
   await update(join(root, 'README.md'), results, headline(report));
+  for (const part of ['ycsb', 'nodes'] as const) {
+    const file = join(dirname(results), `${part}.json`);
+    if (!existsSync(file)) continue;
+    await update(
+      join(inside, 'results.md'),
+      file,
+      resultsSection(await publishable(file, part), linkTo(file), part),
+      part,
+    );
+  }
   const reports = await readBadNodeReports(badNode);
   await update(join(inside, 'results.md'), badNode, badNodeSection(reports, linkTo(badNode)), 'bad-node');
   await update(join(root, 'README.md'), badNode, badNodeHeadline(reports), 'bad-node');
@@ -60,7 +68,14 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
   return code;
 }
 
-function reasonToRefuse(report: BenchReport): string | undefined {
+async function publishable(file: string, part: PublishedPart): Promise<BenchReport> {
+  const report = await readReport(file);
+  const reason = reasonToRefuse(report, part);
+  if (reason !== undefined) throw new Error(`${file} cannot be published: ${reason}`);
+  return report;
+}
+
+function reasonToRefuse(report: BenchReport, part: PublishedPart): string | undefined {
   const { machine, failure } = report;
   if (machine.busyShare === undefined) return 'it does not say whether the machine was busy; measure again';
   if (isBusy(machine)) {
@@ -68,7 +83,7 @@ function reasonToRefuse(report: BenchReport): string | undefined {
     return `other programs used ${used}; measure again on a quiet machine`;
   }
   if (failure !== undefined) return `the run ended early: ${printable(failure)}`;
-  return inSection(report, 'main').length === 0 ? 'it has no measurement of --part main' : undefined;
+  return inSection(report, part).length === 0 ? `it has no measurement of --part ${part}` : undefined;
 }
 
 /** Replaces the text between the markers. Throws unless there is one marker of each kind, in order. */

@@ -1,6 +1,6 @@
 /** How a report was measured, and what a reader has to know to be fair to its figures. */
-import type { BenchReport, Machine } from './bench-report.ts';
-import { inSection } from './series.ts';
+import type { BenchReport, Machine, Series } from './bench-report.ts';
+import { DEVIATION_MAX, isGeneratorLimited, isUnsteady } from './series.ts';
 import { count, decimalBytes, digits, duration, milliseconds, percent, plural } from './units.ts';
 
 /** All that the figures depend on, in one line. */
@@ -25,7 +25,7 @@ export const BUSY_SHARE_MAX = 0.1;
 export const isBusy = ({ busyShare = 0 }: Machine): boolean => busyShare > BUSY_SHARE_MAX;
 
 /** "Each measurement was made 2 to 3 times, for 30 s, after a warm-up of 5 s. ..." */
-export function runText({ series, warmupS, generator }: Pick<BenchReport, 'series' | 'warmupS' | 'generator'>): string {
+export function runText({ series, warmupS, warmupRequests, generator }: BenchReport): string {
   const range = (values: readonly number[], first: (n: number) => string, last: (n: number) => string): string => {
     const [least, most] = values.length === 0 ? [0, 0] : [Math.min(...values), Math.max(...values)];
     return least === most ? last(most) : `${first(least)} to ${last(most)}`;
@@ -33,7 +33,8 @@ export function runText({ series, warmupS, generator }: Pick<BenchReport, 'serie
   const repetitions = series.map((one) => one.repetitions.length);
   const times = range(repetitions, count, (most) => plural(most, 'time'));
   const seconds = series.map(({ median }) => Math.round(median.seconds));
-  const warmup = warmupS === 0 ? 'without a warm-up' : `after a warm-up of ${duration(warmupS)}`;
+  const amount = warmupRequests ? `${plural(warmupRequests, 'request')} for each node` : duration(warmupS);
+  const warmup = warmupRequests || warmupS ? `after a warm-up of ${amount}` : 'without a warm-up';
   const sender =
     generator === 'sessions'
       ? 'The load generator’s own sessions sent the requests.'
@@ -41,8 +42,13 @@ export function runText({ series, warmupS, generator }: Pick<BenchReport, 'serie
   return `Each measurement was made ${times}, for ${range(seconds, duration, duration)}, ${warmup}. ${sender}`;
 }
 
-/** Nodes write a checkpoint every 10 s: a shorter window than two of them holds one or none by chance. */
-const WINDOW_S_MIN = 20;
+/** Explains the marks of these series. */
+export function warningsOn(series: readonly Series[]): readonly string[] {
+  const worst = percent(Math.max(0, ...series.map(({ deviation = 0 }) => deviation)));
+  const unsteady = `Warning: rounds disagree by more than ${percent(DEVIATION_MAX)} in rows with ~ (up to ${worst}). Measure for more --seconds, on a quiet machine.`;
+  const limited = 'The load generator limits rows with *: the store can do more. Compare its processor time instead.';
+  return [...(series.some(isUnsteady) ? [unsteady] : []), ...(series.some(isGeneratorLimited) ? [limited] : [])];
+}
 
 /** Those notes that concern what is in this report. */
 export function notesOn(report: Pick<BenchReport, 'targets' | 'series' | 'costs'>): readonly string[] {
@@ -58,10 +64,6 @@ export function notesOn(report: Pick<BenchReport, 'targets' | 'series' | 'costs'
       'Ring-aware clients know who owns which key and ask an owner directly; all others ask whichever node they are connected to.',
     ],
     [
-      inSection(report, 'main').some(({ median }) => Math.round(median.seconds) < WINDOW_S_MIN),
-      `Some windows are shorter than ${WINDOW_S_MIN} s: whether they hold the work that Quorate does every 10 s is left to chance. Decide by longer ones (--seconds ${WINDOW_S_MIN}).`,
-    ],
-    [
       series.some(({ kind, target }) => kind === 'mix' && peers.has(target)),
       'In a read-modify-write, a peer refuses to write what somebody else has written meanwhile (compare-and-set), and that counts as an error; Quorate keeps both as siblings, and that counts as a success.',
     ],
@@ -74,5 +76,5 @@ export function notesOn(report: Pick<BenchReport, 'targets' | 'series' | 'costs'
       'A start is one with a warm page cache: what the node reads from its disk is in memory.',
     ],
   ];
-  return notes.flatMap(([concerns, note]) => (concerns ? [note] : []));
+  return [...warningsOn(series), ...notes.flatMap(([concerns, note]) => (concerns ? [note] : []))];
 }

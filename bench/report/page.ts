@@ -10,6 +10,7 @@ import {
   inSection,
   isDurable,
   KINDS,
+  marksOf,
   seriesTable,
   sharedSettings,
 } from './series.ts';
@@ -154,7 +155,7 @@ function bars({ targets }: BenchReport, series: readonly Series[], slots: Readon
     const errors = failedOf(one) === 0 ? '' : plural(failedOf(one), 'error');
     const words = [kind === 'mix' ? '' : workload, kind === 'write' ? durabilityOf(one) : '', errors].filter(Boolean);
     const line = html`<path d="M${(100 * spread.minPerS) / rateMax} 5H${(100 * spread.maxPerS) / rateMax}"/>`;
-    return html`<tr><th scope="row">${target}<small>${words.join(', ')}</small></th>${bar(one, median.operationsPerS / rateMax, line)}<td class="figure">${perSecond(median.operationsPerS)}</td>${bar(one, median.p99Ms / p99Max)}<td class="figure">${milliseconds(median.p99Ms)}</td></tr>`;
+    return html`<tr><th scope="row">${target}<small>${words.join(', ')}</small></th>${bar(one, median.operationsPerS / rateMax, line)}<td class="figure">${marksOf(one)}${perSecond(median.operationsPerS)}</td>${bar(one, median.p99Ms / p99Max)}<td class="figure">${milliseconds(median.p99Ms)}</td></tr>`;
   };
   const fastest = [...series].sort((a, b) => b.median.operationsPerS - a.median.operationsPerS);
   const groups = [...new Set([safe, lossy, ...reads, ...series.map(groupOf)])].map((title) => {
@@ -174,7 +175,7 @@ function matrix(series: readonly Series[]): Markup {
     if (one === undefined) return html`<td></td>`;
     const { operationsPerS, p99Ms } = one.median;
     const share = 5 + (45 * (operationsPerS - least)) / (most - least || 1);
-    return html`<td class="${r + w > levels.length ? 'framed' : ''}" style="--share:${share}%"><b>${short(operationsPerS)}</b>p99 ${milliseconds(p99Ms)}</td>`;
+    return html`<td class="${r + w > levels.length ? 'framed' : ''}" style="--share:${share}%"><b>${marksOf(one)}${short(operationsPerS)}</b>p99 ${milliseconds(p99Ms)}</td>`;
   };
   const head = levels.map((r) => html`<th scope="col">r = ${r}</th>`);
   const rows = levels.map((w) => html`<tr><th scope="row">w = ${w}</th>${levels.map((r) => cell(r, w))}</tr>`);

@@ -48,13 +48,19 @@ describe('the headline', () => {
       rates('quorate', 4000, 9000),
       rates('memory', 1, 1),
       rates('etcd', 2000, 3000),
-      rates('redis', 8000, 30_000),
+      rates('redis', 8000, 18_000),
     ];
     const text = headline(aReport({ targets, series: series.flat() }));
     expect(text).toContain('3 nodes that share 2 cores with their clients complete [4,000 writes or 9,000 reads');
     expect(text).toContain(
-      'That is 2.0 and 3.0 times the rates of etcd through its JSON gateway, and 0.5 and 0.3 times the rates of Redis with `appendfsync always`.',
+      'That is 2.0 and 3.0 times the rates of etcd through its JSON gateway, and 0.5 and 0.5 times the rates of Redis with `appendfsync always`.',
     );
+  });
+
+  it('has no ratio to a peer that the load generator limits', () => {
+    const targets = [aTarget(), aTarget({ name: 'redis', store: 'redis' })];
+    const series = [...rates('quorate', 4000, 9000), ...rates('redis', 8000, 30_000)];
+    expect(headline(aReport({ targets, series }))).not.toContain('Redis');
   });
 
   it('compares nothing without a peer', () => {

@@ -1,31 +1,74 @@
-/** The main part of a report as Markdown: a table for the page of results, and a headline for the README. */
+/** Reports as Markdown: tables for the page of results, and a headline for the README. */
 import type { BenchReport, Series } from './bench-report.ts';
-import { machineText, runText } from './method.ts';
-import { FIGURES, inSection, sharedSettings, TARGET, tableOf, WORKLOAD } from './series.ts';
-import { markdownTable, markdownText } from './table.ts';
-import { capital, count, plural, size } from './units.ts';
+import { machineText, runText, warningsOn } from './method.ts';
+import {
+  FIGURES,
+  failedOf,
+  inSection,
+  isGeneratorLimited,
+  LATENCIES,
+  marksOf,
+  sharedSettings,
+  TARGET,
+  tableOf,
+  WORKLOAD,
+} from './series.ts';
+import { markdownTable, markdownText, type Table } from './table.ts';
+import { capital, count, NOT_MEASURED, plural, size, times } from './units.ts';
+
+const { rate, spread, p50, p99, errors, serverCpu, clientCpu } = FIGURES;
+
+const TABLES = {
+  main: (all) => tableOf([TARGET, WORKLOAD, rate, spread, p50, p99, errors, serverCpu, clientCpu], all),
+  ycsb(all) {
+    const names = new Set(all.map(({ target }) => target)).size > 1 ? [WORKLOAD, TARGET] : [WORKLOAD];
+    return tableOf([...names, rate, ...LATENCIES, errors, serverCpu], all);
+  },
+  /** Only ratios to the smallest cluster, since the main table has the rates. */
+  nodes(all) {
+    const [least, ...sizes] = new Set(all.map(({ nodes }) => nodes));
+    const bases = all.filter(({ nodes }) => nodes === least);
+    const ratio = (a?: number, b?: number): string => (a && b ? times(a / b) : NOT_MEASURED);
+    const rows = sizes.map((nodes) => {
+      const own = all.filter((one) => one.nodes === nodes);
+      const cells = bases.flatMap((base) => {
+        const one = own.find(({ kind }) => kind === base.kind);
+        const marks = [...new Set(marksOf(base) + marksOf(one ?? base))].join('');
+        return [
+          marks + ratio(one && rateOf(one), rateOf(base)),
+          ratio(one?.median.serverCpuUs, base.median.serverCpuUs),
+        ];
+      });
+      return [count(nodes), ...cells, count(own.reduce((sum, one) => sum + failedOf(one), 0))];
+    });
+    const titles = bases.flatMap(({ workload }) => [`${workload}: rate`, 'server time']);
+    return { rows: [[`nodes, against ${least}`, ...titles, 'errors'], ...rows] };
+  },
+} satisfies Record<string, (series: readonly Series[]) => Table>;
+
+export type PublishedPart = keyof typeof TABLES;
 
 /** `link` is the path of the report, relative to the page. */
-export function resultsSection(report: BenchReport, link: string): string {
-  const main = inSection(report, 'main');
-  const { rate, spread, p50, p99, errors, serverCpu, clientCpu } = FIGURES;
+export function resultsSection(report: BenchReport, link: string, part: PublishedPart = 'main'): string {
+  const series = inSection(report, part);
   const stores = report.targets
-    .filter(({ name, store }) => store !== 'memory' && main.some(({ target }) => target === name))
+    .filter(({ name, store }) => store !== 'memory' && series.some(({ target }) => target === name))
     .map(({ name, version, durability }) => `${name} (${version}, ${durability})`);
   const method = [
+    ...warningsOn(series),
     `Machine: ${markdownText(machineText(report.machine))}`,
     `Stores: ${markdownText(stores.join('; '))}`,
-    `Method: ${runText({ ...report, series: main })}`,
+    `Method: ${runText({ ...report, series })}`,
     `Command: \`${markdownText(report.command.replaceAll('`', ''))}\`. All figures are in the [report](${link})`,
   ];
   return [
-    `${capital(sharedSettings(main))}; medians:`,
-    markdownTable(tableOf([TARGET, WORKLOAD, rate, spread, p50, p99, errors, serverCpu, clientCpu], main)),
+    `${capital(sharedSettings(series))}; medians:`,
+    markdownTable(TABLES[part](series)),
     method.map((line) => `- ${line}`).join('\n'),
   ].join('\n\n');
 }
 
-/** The rates with default quorums, and their ratios to those of each peer. */
+/** The rates with default quorums, and their ratios to those of each peer, unless the load generator limits either. */
 export function headline(report: BenchReport): string {
   const main = inSection(report, 'main');
   // The first write of a target is the one that a majority acknowledges.
@@ -33,14 +76,15 @@ export function headline(report: BenchReport): string {
     const first = (kind: Series['kind']) => main.find((one) => one.target === info.name && one.kind === kind);
     const [write, read] = [first('write'), first('agreed-read')];
     if (write === undefined || read === undefined || info.store === 'memory') return [];
-    return [{ ...info, size: size(write.valueBytes), writes: rateOf(write), reads: rateOf(read) }];
+    const isLimited = [write, read].some(isGeneratorLimited);
+    return [{ ...info, isLimited, size: size(write.valueBytes), writes: rateOf(write), reads: rateOf(read) }];
   });
   const own = measured.find(({ store }) => store === 'quorate');
   if (own === undefined) throw new Error('the report has no quorum reads and writes of Quorate');
   const cluster = `${plural(own.nodes, 'node')} that share ${plural(report.machine.cores, 'core')} with their clients`;
   const rates = `${count(own.writes)} writes or ${count(own.reads)} reads per second`;
   const ratios = measured
-    .filter((peer) => peer !== own)
+    .filter((peer) => peer !== own && !peer.isLimited && !own.isLimited)
     .map(({ store, durability, writes, reads }) => {
       const both = `${(own.writes / writes).toFixed(1)} and ${(own.reads / reads).toFixed(1)}`;
       return `${both} times the rates of ${markdownText(peerText(store, durability))}`;

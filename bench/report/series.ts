@@ -31,6 +31,22 @@ export const inSection = ({ series }: Pick<BenchReport, 'series'>, section: Sect
 export const failedOf = ({ median }: { readonly median: Pick<Sample, 'errors'> }): number =>
   Object.values(median.errors).reduce((sum, failed) => sum + failed, 0);
 
+/** The generator has one thread. Above this share of a core, responses often wait for it. */
+const GENERATOR_SHARE_MAX = 0.7;
+export const DEVIATION_MAX = 0.1;
+
+/** Whether the rate says more about the load generator than about the store. */
+export function isGeneratorLimited({ loop, median: { clientCpuUs, serverCpuUs, operationsPerS } }: Series): boolean {
+  if ((clientCpuUs * operationsPerS) / 1e6 > GENERATOR_SHARE_MAX) return true;
+  // On shared cores the generator may never get that share, and still take most of the time.
+  return loop.kind === 'closed' && serverCpuUs !== undefined && clientCpuUs > serverCpuUs;
+}
+
+export const isUnsteady = ({ deviation = 0 }: Series): boolean => deviation > DEVIATION_MAX;
+
+/** `warningsOn` explains these marks. */
+export const marksOf = (one: Series): string => `${isUnsteady(one) ? '~' : ''}${isGeneratorLimited(one) ? '*' : ''}`;
+
 export interface Column {
   readonly title: string;
   readonly isText?: true;
@@ -74,17 +90,14 @@ export const WORKLOAD: Column = { title: 'workload', isText: true, cell: ({ work
 
 /** What was found. */
 export const FIGURES = {
-  rate: { title: 'ops/s', cell: ({ median }) => count(median.operationsPerS) },
+  rate: { title: 'ops/s', cell: (one) => `${marksOf(one)}${count(one.median.operationsPerS)}` },
   spread: { title: 'min–max', cell: ({ spread }) => `${count(spread.minPerS)}–${count(spread.maxPerS)}` },
   p50: { title: 'p50 ms', cell: ({ median }) => digits(median.p50Ms) },
   p90: { title: 'p90 ms', cell: ({ median }) => digits(median.p90Ms) },
   p99: { title: 'p99 ms', cell: ({ median }) => digits(median.p99Ms) },
   p999: { title: 'p99.9 ms', cell: ({ median }) => digits(median.p999Ms) },
   max: { title: 'max ms', cell: ({ median }) => digits(median.maxMs) },
-  serverCpu: {
-    title: 'server µs/op',
-    cell: ({ median }) => (median.serverCpuUs === undefined ? NOT_MEASURED : digits(median.serverCpuUs)),
-  },
+  serverCpu: { title: 'server µs/op', cell: ({ median }) => figure(median.serverCpuUs) },
   clientCpu: { title: 'client µs/op', cell: ({ median }) => digits(median.clientCpuUs) },
   errors: {
     title: 'errors',
@@ -94,6 +107,14 @@ export const FIGURES = {
     },
   },
 } as const satisfies Record<string, Column>;
+
+export const figure = (value: number | undefined): string => (value === undefined ? NOT_MEASURED : digits(value));
+
+/** The latencies of a mix's reads and writes. */
+export const LATENCIES: readonly Column[] = (['read', 'write'] as const).flatMap((kind): Column[] => [
+  { title: `${kind} p50 ms`, cell: ({ median }) => figure(median[`${kind}s`]?.p50Ms) },
+  { title: 'p99 ms', cell: ({ median }) => figure(median[`${kind}s`]?.p99Ms) },
+]);
 
 /** Target, workload, and the settings in which these series differ; words first. */
 export function settingColumns(series: readonly Series[]): readonly Column[] {
@@ -110,7 +131,10 @@ export function sharedSettings(series: readonly Series[]): string {
 }
 
 export function seriesTable(series: readonly Series[]): Table {
-  return tableOf([...settingColumns(series), ...Object.values(FIGURES)], series);
+  const { rate, spread, max, serverCpu, clientCpu, errors } = FIGURES;
+  const isMixed = series.every(({ kind, median }) => kind === 'mix' && (median.reads ?? median.writes) !== undefined);
+  const figures = isMixed ? [rate, spread, ...LATENCIES, max, serverCpu, clientCpu, errors] : Object.values(FIGURES);
+  return tableOf([...settingColumns(series), ...figures], series);
 }
 
 export function tableOf(columns: readonly Column[], series: readonly Series[]): Table {

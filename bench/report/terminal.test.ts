@@ -3,7 +3,7 @@ import { aFullReport } from './full-report-builder.ts';
 import { htmlReport } from './page.ts';
 import { aRate, aReport, aSample, aSeries, aTarget, someCosts } from './report-builders.ts';
 import { type LiveOutput, liveLine } from './table.ts';
-import { formatReport, formatSummary, progressText } from './terminal.ts';
+import { formatReport, formatSummary } from './terminal.ts';
 
 describe('a report in a terminal', () => {
   it('has a table for each section, and the costs', () => {
@@ -52,6 +52,17 @@ describe('a report in a terminal', () => {
     expect(formatReport(aReport({ series: cells }))).toContain('uniform keys, r=1\n');
   });
 
+  it.each([formatReport, formatSummary, htmlReport])(
+    'marks unsteady rows, and those the generator limits',
+    (format) => {
+      const text = (one = aRate(900)) => format(aReport({ series: [one] }));
+      expect(text(aRate(900, { deviation: 0.3 }))).toMatch(/~900.*rounds disagree.*up to 30 %/s);
+      expect(text(aRate(30_000))).toMatch(/\*30,000.*generator limits/s);
+      expect(text(aSeries({ median: aSample({ serverCpuUs: 20 }) }))).toContain('*10,000');
+      expect(text()).not.toMatch(/disagree|generator limits/);
+    },
+  );
+
   it('counts errors by what came', () => {
     const series = aSeries({ median: aSample({ errors: { '503': 2, timeout: 1 } }) });
     expect(formatReport(aReport({ series: [series] }))).toContain('503: 2, timeout: 1');
@@ -88,8 +99,6 @@ describe('a report in a terminal', () => {
 });
 
 describe('the live line', () => {
-  const progress = { done: 10, all: 40, text: 'quorate, PUT w=2', elapsedS: 60 };
-
   function written(text: string, output: Partial<LiveOutput>): readonly string[] {
     const texts: string[] = [];
     liveLine(text, { ...output, write: (one) => texts.push(one) });
@@ -105,13 +114,5 @@ describe('the live line', () => {
   it('obeys nothing in what it shows, and is cut before it wraps', () => {
     expect(written('a\x1b[2J', { isTTY: true })[0]?.slice(4)).not.toMatch(/\p{Cc}/u);
     expect(written('10/40  quorate', { isTTY: true, columns: 12 })).toEqual(['\r\x1b[K10/40  quor']);
-  });
-
-  it('tells what goes on and how long it takes', () => {
-    expect(progressText(progress)).toBe('10/40  quorate, PUT w=2  1 min');
-    const now = { operations: 9820, p99Ms: 9.78, errors: 3 };
-    expect(progressText({ ...progress, done: 0, now })).toBe(
-      '0/40  quorate, PUT w=2  9,820/s  p99 9.78 ms  3 errors  1 min',
-    );
   });
 });

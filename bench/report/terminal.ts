@@ -1,5 +1,5 @@
-import { type BenchReport, SECTIONS, type Section, type TimelinePoint } from './bench-report.ts';
-import { machineText } from './method.ts';
+import { type BenchReport, SECTIONS, type Section, type Series } from './bench-report.ts';
+import { machineText, warningsOn } from './method.ts';
 import {
   COSTS_TITLE,
   costTable,
@@ -11,7 +11,7 @@ import {
   tableOf,
 } from './series.ts';
 import { formatTable, printable } from './table.ts';
-import { count, duration, milliseconds, perSecond } from './units.ts';
+import { count, duration } from './units.ts';
 
 /** The whole report for a terminal: a table for each section, and the costs. */
 export function formatReport(report: BenchReport): string {
@@ -20,7 +20,7 @@ export function formatReport(report: BenchReport): string {
   const end = failure === undefined ? '' : `\nENDED EARLY: ${printable(failure)}`;
   const sections = [...new Set(series.map(({ section }) => section))].map((section: Section) => {
     const found = inSection(report, section);
-    return `${SECTIONS[section].title}\n${sharedSettings(found)}\n${formatTable(seriesTable(found))}`;
+    return `${SECTIONS[section].title}\n${sharedSettings(found)}\n${formatTable(seriesTable(found))}${warningLines(found)}`;
   });
   return [
     `\n${printable(command)}, version ${printable(version)}\n${printable(machineText(machine))}\ntook ${duration(tookS)}${end}\n`,
@@ -35,24 +35,9 @@ export function formatSummary({ series, machine, tookS }: BenchReport): string {
   const { rate, p50, p99, errors } = FIGURES;
   return [
     `${sharedSettings(series)}\n`,
-    formatTable(tableOf([...settingColumns(series), rate, p50, p99, errors], series)),
+    formatTable(tableOf([...settingColumns(series), rate, p50, p99, errors], series)) + warningLines(series),
     `${printable(machineText(machine))}\ntook ${duration(tookS)}\n`,
   ].join('\n');
 }
 
-/** What a run is doing. Parts differ in length, so it does not say how long the rest will take. */
-export interface Progress {
-  readonly done: number;
-  readonly all: number;
-  readonly text: string;
-  readonly elapsedS: number;
-  /** The second just past. */
-  readonly now?: Pick<TimelinePoint, 'operations' | 'p99Ms' | 'errors'> | undefined;
-}
-
-/** "2/10  quorate, PUT w=2  9,820/s  p99 9.8 ms  1 min 5 s" */
-export function progressText({ done, all, text, elapsedS, now }: Progress): string {
-  const live = now === undefined ? [] : [perSecond(now.operations), `p99 ${milliseconds(now.p99Ms)}`];
-  const errors = now === undefined || now.errors === 0 ? [] : [`${now.errors} errors`];
-  return [`${done}/${all}`, text, ...live, ...errors, duration(elapsedS)].join('  ');
-}
+export const warningLines = (series: readonly Series[]): string => [...warningsOn(series), ''].join('\n');

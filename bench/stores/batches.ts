@@ -52,16 +52,17 @@ const FORMATS = {
   },
 } as const;
 
-/**
- * The same store, asked for `size` keys in each request: that of the operation, and others far from it among the `keys`
- * that were written.
- */
+/** Returns `key`, and others far from it among the `keys` that were written: `size` in all. */
+export function batchKeys(key: string, size: number, keys: number): readonly string[] {
+  const [first, step] = [Number(key.slice('key-'.length)), Math.max(1, Math.floor(keys / size))];
+  return Array.from({ length: size }, (_, i) => `key-${(first + i * step) % keys}`);
+}
+
+/** The same store, asked for `size` keys in each request. */
 export function inBatches(store: Store, format: BatchFormat, size: number, keys: number): Store {
   const { path, type, body, read, written } = FORMATS[format];
-  const step = Math.max(1, Math.floor(keys / size));
   const request = (key: string, way: Way, item: (key: string) => Item): HttpRequest => {
-    const first = Number(key.slice('key-'.length));
-    const items = Array.from({ length: size }, (_, i) => item(`key-${(first + i * step) % keys}`));
+    const items = batchKeys(key, size, keys).map(item);
     return { method: 'POST', path: path(way), headers: { 'Content-Type': type }, body: body(items, way) };
   };
   const dialect = (nextValue: () => Value): HttpDialect => ({

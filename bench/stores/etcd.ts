@@ -10,6 +10,10 @@ import { CONFLICT, type HttpDialect, NOT_FOUND, type Store, type Value, type Way
 const DIALECT: HttpDialect = {
   read: (key, way) => post('range', rangeOf(key, way)),
   write: (key, value) => post('put', putOf(key, value)),
+  scan(key, limit, { parameter }) {
+    const range = `"key":"${nameOf(key)}","range_end":"${nameOf('\xff')}"`;
+    return post('range', `{${range},"limit":${limit},"serializable":${parameter}}`);
+  },
   readBeforeWrite: (key, way) => DIALECT.read(key, way),
   writeAfter(key, value, _way, { body }) {
     const revision = /"mod_revision":"(\d+)"/.exec(body.toString('latin1'))?.[1] ?? '0';
@@ -22,7 +26,7 @@ const DIALECT: HttpDialect = {
    */
   failureOf(step, answer) {
     if (!isSuccess(answer)) return `${answer.status}`;
-    if (step === 'read' && !answer.body.includes('"kvs"')) return NOT_FOUND;
+    if ((step === 'read' || step === 'scan') && !answer.body.includes('"kvs"')) return NOT_FOUND;
     if (step === 'write-after' && !answer.body.includes('"succeeded":true')) return CONFLICT;
     return undefined;
   },

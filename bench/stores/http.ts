@@ -1,17 +1,14 @@
-import { once } from 'node:events';
-import { connect } from 'node:net';
-import { connect as secureConnect } from 'node:tls';
 import { operatorAt } from '../cluster/operator.ts';
-import {
-  CONNECTION,
-  type Failure,
-  type HttpAnswer,
-  type HttpDialect,
-  type HttpRequest,
-  type Operation,
-  type Session,
-  type SessionOptions,
-  TIMEOUT,
+import { openConnection } from './connection.ts';
+import type {
+  Failure,
+  HttpAnswer,
+  HttpDialect,
+  HttpRequest,
+  Operation,
+  Session,
+  SessionOptions,
+  Step,
 } from './store.ts';
 
 export const isSuccess = ({ status }: HttpAnswer): boolean => status >= 200 && status < 300;
@@ -23,11 +20,7 @@ export async function openHttpSession(
 ): Promise<Session> {
   const connection = await connectHttp(address, options.timeoutMs);
   const { read, write, nextValue, explain } = options;
-  const ask = async (
-    operation: Operation,
-    step: 'read' | 'write' | 'write-after',
-    request: HttpRequest,
-  ): Promise<Failure | undefined> => {
+  const ask = async (operation: Operation, step: Step, request: HttpRequest): Promise<Failure | undefined> => {
     const answer = await connection.ask(request);
     if (typeof answer === 'string') return answer;
     const failure = dialect.failureOf(step, answer);
@@ -48,89 +41,30 @@ export async function openHttpSession(
       return connection.isOpen();
     },
     run(operation: Operation) {
-      const { kind, key, ttlS } = operation;
+      const { kind, key, ttlS, limit = 1 } = operation;
       if (kind === 'read') return ask(operation, 'read', dialect.read(key, read));
       if (kind === 'read-modify-write') return readModifyWrite(operation);
-      if (kind !== 'delete') return ask(operation, 'write', dialect.write(key, nextValue(), write, ttlS));
-      if (dialect.delete === undefined) throw new Error('nothing is deleted in this store');
-      return ask(operation, 'write', dialect.delete(key, write));
+      if (kind === 'update' || kind === 'insert')
+        return ask(operation, 'write', dialect.write(key, nextValue(), write, ttlS));
+      const request = kind === 'scan' ? dialect.scan?.(key, limit, read) : dialect.delete?.(key, write);
+      if (request === undefined) throw new Error(`this store cannot ${kind}`);
+      return ask(operation, kind === 'scan' ? kind : 'write', request);
     },
     close: () => connection.close(),
   };
 }
 
-/**
- * One kept connection, one request at a time, each with a deadline. After a failure the connection is closed for good:
- * a late answer to one request must never be taken for the answer to the next. Rejects when there is no connection
- * after `timeoutMs`.
- */
 export async function connectHttp(address: string, timeoutMs: number) {
-  const { hostname, port, host } = new URL(address);
-  const operator = operatorAt(address);
-  const to = { host: hostname, port: Number(port || (operator ? 443 : 80)), noDelay: true };
-  const socket = operator ? secureConnect({ ...to, ca: operator.ca }) : connect(to);
-  const common = Object.entries({ Host: host, ...operator?.headers }).map(([name, value]) => `${name}: ${value}\r\n`);
-  const commonHead = common.join('');
-  await once(socket, operator ? 'secureConnect' : 'connect', { signal: AbortSignal.timeout(timeoutMs) }).catch(
-    (error: Error) => {
-      socket.destroy();
-      throw error;
-    },
-  );
-  const reader = new AnswerReader();
-  let isOpen = true;
-  let settle: ((answer: HttpAnswer | Failure) => void) | undefined;
-  const answered = (answer: HttpAnswer | Failure): void => {
-    const waiting = settle;
-    settle = undefined;
-    waiting?.(answer);
+  const common = Object.entries({ Host: new URL(address).host, ...operatorAt(address)?.headers });
+  const commonHead = common.map(([name, value]) => `${name}: ${value}\r\n`).join('');
+  const { send, ...connection } = await openConnection(address, timeoutMs, new AnswerReader());
+  const ask = ({ method, path, headers, body }: HttpRequest): Promise<HttpAnswer | Failure> => {
+    let head = `${method} ${path} HTTP/1.1\r\n${commonHead}`;
+    for (const name in headers) head += `${name}: ${headers[name]}\r\n`;
+    if (body !== undefined) head += `Content-Length: ${body.length}\r\n`;
+    return typeof body === 'object' ? send(`${head}\r\n`, body) : send(`${head}\r\n${body ?? ''}`);
   };
-  const end = (): void => {
-    isOpen = false;
-    clearTimeout(timer);
-    socket.destroy();
-  };
-  const fail = (why: Failure): void => {
-    end();
-    answered(why);
-  };
-  // One timer for all requests of the connection, put back by each: a timer for each request costs the client more.
-  const timer = setTimeout(() => settle && fail(TIMEOUT), timeoutMs);
-  socket.on('error', () => fail(CONNECTION));
-  socket.on('close', () => fail(CONNECTION));
-  socket.on('data', (chunk) => {
-    try {
-      const answer = reader.push(chunk);
-      if (answer === undefined) return;
-      if (/\r\nconnection: *close/i.test(answer.head)) end();
-      answered(answer);
-    } catch {
-      fail(CONNECTION);
-    }
-  });
-  return {
-    isOpen: () => isOpen,
-    close: () => fail(CONNECTION),
-    /** The answer, or why there is none. */
-    ask({ method, path, headers, body }: HttpRequest): Promise<HttpAnswer | Failure> {
-      if (!isOpen) return Promise.resolve(CONNECTION);
-      let head = `${method} ${path} HTTP/1.1\r\n${commonHead}`;
-      for (const name in headers) head += `${name}: ${headers[name]}\r\n`;
-      if (body !== undefined) head += `Content-Length: ${body.length}\r\n`;
-      timer.refresh();
-      return new Promise((resolve) => {
-        settle = resolve;
-        if (typeof body !== 'object') {
-          socket.write(`${head}\r\n${body ?? ''}`, 'latin1');
-          return;
-        }
-        socket.cork();
-        socket.write(`${head}\r\n`, 'latin1');
-        socket.write(body);
-        socket.uncork();
-      });
-    },
-  };
+  return { ...connection, ask };
 }
 
 const EMPTY: Buffer = Buffer.alloc(0);
@@ -158,6 +92,10 @@ export class AnswerReader {
     this.received = EMPTY;
     this.head = undefined;
     return { status, head: text, body };
+  }
+
+  isLast({ head }: HttpAnswer): boolean {
+    return /\r\nconnection: *close/i.test(head);
   }
 
   private readHead(): typeof this.head {

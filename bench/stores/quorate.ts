@@ -19,13 +19,20 @@ function dialectOf(bucket: string): HttpDialect {
       return { method: 'PUT', path: ttlS === undefined ? path : `${path}&ttl=${ttlS}s`, body: bytes };
     },
     delete: (key, way) => ({ method: 'DELETE', path: pathOf(key, way) }),
+    scan: (key, limit, { parameter }) => ({
+      method: 'GET',
+      path: `/v1/kv/${bucket}?start=${key}&limit=${limit}&values=true&${parameter}`,
+    }),
     readBeforeWrite: (key, way) => dialect.read(key, way),
     writeAfter(key, value, way, { head }) {
       const context = /^causal-context: *(.*?) *$/im.exec(head)?.[1];
       return { ...dialect.write(key, value, way), headers: context === undefined ? {} : { 'Causal-Context': context } };
     },
-    /** 300 is a value, and its siblings. */
-    failureOf: (_step, answer) => (isSuccess(answer) || answer.status === 300 ? undefined : `${answer.status}`),
+    failureOf(step, answer) {
+      if (step === 'scan' && answer.body.includes('"complete":false')) return 'incomplete';
+      // 300 is a value, and its siblings.
+      return isSuccess(answer) || answer.status === 300 ? undefined : `${answer.status}`;
+    },
   };
   return dialect;
 }
@@ -39,8 +46,7 @@ function refusingDialect(bucket: string): HttpDialect {
       const etag = /^etag: *(.*?) *$/im.exec(head)?.[1] ?? '*';
       return { ...dialect.write(key, value, way), headers: { 'If-Match': etag } };
     },
-    failureOf: (_step, answer) =>
-      isSuccess(answer) ? undefined : answer.status === 412 ? CONFLICT : `${answer.status}`,
+    failureOf: (step, answer) => (answer.status === 412 ? CONFLICT : dialect.failureOf(step, answer)),
   };
 }
 

@@ -1,7 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { infoOf } from '../command/target.ts';
+import { primaryTarget } from '../scenarios/redis.ts';
 import { parsePeer } from './peer.ts';
 import { redis } from './redis.ts';
+import { ReplyReader } from './resp.ts';
 import { newValue, type Session } from './store.ts';
 import { type TestRedis, testRedis } from './test-redis.ts';
 
@@ -131,6 +133,15 @@ describe('a session with redis', () => {
   });
 });
 
+it('reads the replies to a pipeline wherever they are split', () => {
+  const bytes = Buffer.from(`+OK\r\n*3\r\n${bulk('a\r\n-b')}:1\r\n$-1\r\n-ERR no\r\n${bulk('')}`);
+  const reader = Object.assign(new ReplyReader(), { expected: 4 });
+  for (let at = 0; at < bytes.length; at++) {
+    expect(reader.push(bytes.subarray(0, at))).toBeUndefined();
+    expect(reader.push(bytes.subarray(at))).toEqual(['OK', ['a\r\n-b', '1', null], new Error('ERR no'), '']);
+  }
+});
+
 describe('what redis says of itself', () => {
   const info = { 'INFO server': bulk('# Server\r\nredis_version:7.0.15\r\nredis_mode:standalone\r\n') };
   const aof = (enabled: number) => ({ 'INFO persistence': bulk(`# Persistence\r\naof_enabled:${enabled}\r\n`) });
@@ -140,6 +151,13 @@ describe('what redis says of itself', () => {
     const server = await serverWith({ ...info, ...aof(1), ...setting });
     const peer = parsePeer(`redis=127.0.0.1:${server.port}`);
     expect(await infoOf(peer, false, 'redis')).toMatchObject({ version: '7.0.15', durability: 'appendfsync always' });
+  });
+
+  it.each([0, 2])('is its %i replicas, for which the writes of `bench redis` wait', async (replicas) => {
+    const lines = 'slave0:ip=127.0.0.1,port=1,state=online\r\n'.repeat(replicas);
+    const server = await serverWith({ ...info, ...aof(0), 'INFO replication': bulk(`role:master\r\n${lines}`) });
+    const { store } = await primaryTarget(parsePeer(`redis=127.0.0.1:${server.port}`));
+    expect(store.writes[0]?.parameter).toBe(`${replicas}`);
   });
 
   it('is said for each member when they differ', async () => {

@@ -1,34 +1,33 @@
+import { type Command, connectResp, type RespConnection } from './resp.ts';
 import {
   CONFLICT,
-  CONNECTION,
-  type Failure,
   NOT_FOUND,
   type Operation,
   type Session,
   type SessionOptions,
   type Store,
-  TIMEOUT,
   type Way,
 } from './store.ts';
 
 const ONE: Way = { label: 'GET', parameter: 'any', strength: 'one' };
 const AT_PRIMARY: Way = { label: 'GET at the primary', parameter: 'primary', strength: 'quorum' };
 const SET: Way = { label: 'SET', parameter: '0', strength: 'one', replicas: 1 };
+/** Keeps the benchmark's keys apart from whatever else the store has. */
+export const PREFIX = 'bench/';
 const TOO_FEW = 'too few replicas';
 
 /**
  * A Redis primary and its replicas, `members` together, over RESP. A write goes to the primary wherever the session is;
- * with WAIT it is acknowledged when a majority has received it, which is not the same as having it on disk.
+ * with WAIT it is acknowledged when `others` have received it, which is not the same as having it on disk.
  */
-export function redis(members: number): Store {
-  const others = Math.floor(members / 2);
+export function redis(members: number, others = Math.floor(members / 2)): Store {
   const wait = { label: `SET, WAIT ${others}`, parameter: `${others}`, replicas: others + 1 };
   return {
     name: 'redis',
     reads: others === 0 ? [ONE] : [AT_PRIMARY, ONE],
     writes: others === 0 ? [SET] : [{ ...wait, strength: 'quorum' }, SET],
     dialect: undefined,
-    open: openSession,
+    open: openRedisSession,
     versionOf: async (address) => fieldOf(await answerTo(address, ['INFO', 'server']), 'redis_version'),
     durabilityOf: async (address) => {
       const info = await answerTo(address, ['INFO', 'persistence']);
@@ -47,97 +46,61 @@ function fieldOf(info: unknown, name: string): string {
   return value;
 }
 
-type Client = Awaited<ReturnType<typeof openClient>>;
-type Command = (string | Buffer)[];
-
-/** With one member, and, where that is a replica, also with its primary for what only a primary does. */
-async function openSession(address: string, options: SessionOptions): Promise<Session> {
-  const { read, write, nextValue, timeoutMs, explain } = options;
-  const clients = [await openClient(address, timeoutMs)];
-  let isOpen = true;
+/**
+ * Connects to one member, and to its primary if it is a replica. Reads and writes send a pipeline, with a command for
+ * each of `keysOf`.
+ */
+export async function openRedisSession(
+  address: string,
+  { read, write, nextValue, timeoutMs, explain }: SessionOptions,
+  keysOf = (key: string): readonly string[] => [key],
+): Promise<Session> {
+  const member = await connectResp(address, timeoutMs);
+  // ROLE answers `master ...`, or `slave`, host and port of the primary.
+  const [role, host, port] = String(await member.call('ROLE')).split(',');
+  const opening = role === 'slave' ? connectResp(`redis://${host}:${port}`, timeoutMs) : Promise.resolve(member);
+  opening.catch(member.close);
+  const primary = await opening;
   const close = (): void => {
-    isOpen = false;
-    for (const client of clients) if (client.isOpen) client.destroy();
+    member.close();
+    primary.close();
   };
-  try {
-    // ROLE answers `master ...`, or `slave`, host and port of the primary.
-    const [role] = await ask(clients[0], timeoutMs, ['ROLE']);
-    const [name, host, port] = Array.isArray(role) ? role.map(String) : [];
-    if (name === 'slave') clients.push(await openClient(`redis://${host}:${port}`, timeoutMs));
-  } catch (error) {
-    close();
-    throw error;
-  }
-  for (const client of clients) client.on('error', close);
-  const isEnough = (acknowledged: unknown): boolean => Number(acknowledged ?? 0) >= Number(write.parameter);
   const wait: readonly Command[] = write.parameter === '0' ? [] : [['WAIT', write.parameter, `${timeoutMs}`]];
-  const send = async ({ kind, key, ttlS }: Operation): Promise<Failure | undefined> => {
-    const primary = clients.at(-1);
-    // Apart from whatever else the store keeps.
-    const name = `bench/${key}`;
-    if (kind === 'read') {
-      const [value] = await ask(read.parameter === 'primary' ? primary : clients[0], timeoutMs, ['GET', name]);
-      return value === null ? NOT_FOUND : undefined;
+  const ask = async (at: RespConnection, operation: Operation, commands: readonly Command[], ifNull?: string) => {
+    const replies = await at.ask(commands);
+    if (typeof replies === 'string') return replies;
+    const error = replies.find((reply) => reply instanceof Error);
+    if (error !== undefined) {
+      explain?.(operation, error.message);
+      return error.message.split(' ')[0];
     }
-    const set: Command = ['SET', name, nextValue().bytes, ...(ttlS === undefined ? [] : ['EX', `${ttlS}`])];
-    if (kind !== 'read-modify-write') {
-      const [, acknowledged] = await ask(primary, timeoutMs, kind === 'delete' ? ['DEL', name] : set, ...wait);
-      return isEnough(acknowledged) ? undefined : TOO_FEW;
-    }
-    // Optimistic: EXEC answers null when the key was written since WATCH.
-    await ask(primary, timeoutMs, ['WATCH', name], ['GET', name]);
-    const [, , done, acknowledged] = await ask(primary, timeoutMs, ['MULTI'], set, ['EXEC'], ...wait);
-    if (done === null) return CONFLICT;
-    return isEnough(acknowledged) ? undefined : TOO_FEW;
+    if (replies.includes(null)) return ifNull;
+    return commands.at(-1) === wait[0] && Number(replies.at(-1)) < Number(write.parameter) ? TOO_FEW : undefined;
   };
   return {
     get isOpen() {
-      return isOpen;
+      return member.isOpen() && primary.isOpen();
     },
-    run: (operation) =>
-      send(operation).catch((error: Error) => {
-        explain?.(operation, error.message);
-        // An error that the server answered leaves the connection as it is; any other ends it.
-        const code = /^[A-Z]+(?= )/.exec(error.message)?.[0];
-        if (code === undefined) close();
-        return code ?? (error instanceof LateError ? TIMEOUT : CONNECTION);
-      }),
+    async run(operation) {
+      const { kind, key, ttlS } = operation;
+      const commands = keysOf(key).map((one): Command => {
+        if (kind === 'read' || kind === 'delete') return [kind === 'read' ? 'GET' : 'DEL', PREFIX + one];
+        return ['SET', PREFIX + one, nextValue().bytes.toString('latin1'), ...(ttlS ? ['EX', `${ttlS}`] : [])];
+      });
+      if (kind === 'read') return ask(read.parameter === 'primary' ? primary : member, operation, commands, NOT_FOUND);
+      if (kind !== 'read-modify-write') return ask(primary, operation, [...commands, ...wait]);
+      // Optimistic: EXEC answers null when the key was written since WATCH.
+      const watch = ['WATCH', 'GET'].map((name) => [name, PREFIX + key]);
+      const failure = await ask(primary, operation, watch);
+      return failure ?? ask(primary, operation, [['MULTI'], ...commands, ['EXEC'], ...wait], CONFLICT);
+    },
     close,
   };
 }
 
 const TIMEOUT_MS = 5000;
 
-async function answerTo(address: string, command: Command): Promise<unknown> {
-  const client = await openClient(address, TIMEOUT_MS);
-  return ask(client, TIMEOUT_MS, command)
-    .then(([answer]) => answer)
-    .finally(() => client.destroy());
-}
-
-/**
- * RESP 2 and nothing said of the client: one command less on each new connection. A broken connection is not opened
- * again.
- */
-async function openClient(address: string, timeoutMs: number) {
-  // The package does not come with Quorate.
-  const { createClient } = await import('@redis/client');
-  const socket = { connectTimeout: timeoutMs, reconnectStrategy: false, noDelay: true } as const;
-  const options = { url: address, RESP: 2, disableClientInfo: true, maintNotifications: 'disabled', socket } as const;
-  const client = createClient(options);
-  client.on('error', () => {});
-  await client.connect();
-  return client;
-}
-
-class LateError extends Error {}
-
-/** All at once: one round trip. The client's own deadline for a command ends when it is sent. */
-async function ask(client: Client | undefined, timeoutMs: number, ...commands: readonly Command[]): Promise<unknown[]> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new LateError(`no answer after ${timeoutMs} ms`)), timeoutMs);
-  });
-  const answers = Promise.all(commands.map((command) => client?.sendCommand(command)));
-  return Promise.race([answers, late]).finally(() => clearTimeout(timer));
+export async function answerTo(address: string, command: Command): Promise<unknown> {
+  const connection = await connectResp(address, TIMEOUT_MS);
+  return connection.call(...command).finally(connection.close);
 }

@@ -16,9 +16,7 @@ export async function ringAware(store: Store, addresses: readonly string[]): Pro
   if (ring.urls.length === 1 || ring.urls.some((url) => !addresses.includes(url))) return undefined;
   const router = new RingRouter(addresses, { ring });
   return {
-    name: store.name,
-    reads: store.reads,
-    writes: store.writes,
+    ...store,
     dialect: undefined,
     isRingAware: true,
     open: async (_address, options) => {
@@ -28,8 +26,6 @@ export async function ringAware(store: Store, addresses: readonly string[]): Pro
       if (sessions.size === 0) throw new Error(`no connection to any of ${ring.urls.join(', ')}`);
       return ringAwareSession(sessions, router);
     },
-    versionOf: (address) => store.versionOf(address),
-    durabilityOf: (address) => store.durabilityOf(address),
   };
 }
 

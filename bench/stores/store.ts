@@ -61,6 +61,8 @@ export interface HttpDialect {
   /** `ttlS` and {@link delete}: of stores that churn is measured with. */
   write(key: string, value: Value, way: Way, ttlS?: number): HttpRequest;
   delete?(key: string, way: Way): HttpRequest;
+  /** Reads `limit` keys with their values, in order, from `key` on. */
+  scan?(key: string, limit: number, way: Way): HttpRequest;
   /** A read whose answer tells what {@link writeAfter} needs. */
   readBeforeWrite(key: string, way: Way): HttpRequest;
   /**
@@ -68,8 +70,12 @@ export interface HttpDialect {
    */
   writeAfter(key: string, value: Value, way: Way, seen: HttpAnswer): HttpRequest;
   /** Undefined: it succeeded. */
-  failureOf(step: 'read' | 'write' | 'write-after', answer: HttpAnswer): Failure | undefined;
+  failureOf(step: Step, answer: HttpAnswer): Failure | undefined;
 }
+
+export type Step = 'read' | 'scan' | 'write' | 'write-after';
+
+export const canScan = ({ dialect }: Store): boolean => dialect?.scan !== undefined;
 
 export interface HttpRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
@@ -116,13 +122,15 @@ export function randomValues(valueBytes: number): () => Value {
   return () => values[turn++ % VALUES] ?? newValue(randomBytes(valueBytes));
 }
 
-export type OperationKind = 'read' | 'update' | 'insert' | 'read-modify-write' | 'delete';
+export type OperationKind = 'read' | 'scan' | 'update' | 'insert' | 'read-modify-write' | 'delete';
 
 export interface Operation {
   readonly kind: OperationKind;
   readonly key: string;
   /** Of an update or insert: seconds until the value expires. */
   readonly ttlS?: number | undefined;
+  /** Of a scan: the number of keys. */
+  readonly limit?: number | undefined;
 }
 
 /** One connection to one member: one operation at a time. */

@@ -48,7 +48,7 @@ describe('the benchmark', { timeout: 240_000 }, () => {
       'GET r=2',
       'GET r=1',
     ]);
-    expect(workloads(found, 'ycsb', 'Quorate')).toHaveLength(6);
+    expect(workloads(found, 'ycsb', 'Quorate')).toHaveLength(7);
     const matrix = found.series.filter(({ section }) => section === 'matrix');
     expect(new Set(matrix.map(({ r, w }) => `${r}/${w}`)).size).toBe(9);
     const open = found.series.flatMap(({ loop }) => (loop.kind === 'open' ? [loop.ratePerS] : []));
@@ -88,6 +88,12 @@ describe('the benchmark', { timeout: 240_000 }, () => {
     const { targets, series } = await report('running', '--part', 'main', ...urls);
     expect(targets[0]).toMatchObject({ store: 'quorate', isOwn: false, nodes: 3 });
     expect(series[0]?.median.serverCpuUs).toBeUndefined();
+  });
+
+  it('measures one workload, with the latencies of its reads and writes', async () => {
+    const { series } = await report('one', '--reads', '60', '--r', '1', '--w', 'all', '--conflict', 'linearizable');
+    expect(series).toMatchObject([{ section: 'workload', workload: '60 % reads, linearizable', r: 1, w: 3 }]);
+    expect(series[0]?.median.reads ?? series[0]?.median.writes).toBeDefined();
   });
 
   it('keeps what was measured when it cannot go on', async () => {

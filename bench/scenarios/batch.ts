@@ -1,0 +1,50 @@
+import { InvalidArgumentError } from 'commander';
+import { DEFAULT_LOAD, option, whole } from '../command/options.ts';
+import type { Side } from '../command/runner.ts';
+import { inBucket, ownTarget, peerTarget, type Target } from '../command/target.ts';
+import { GET, type Mix, PUT } from '../load/operations.ts';
+import { FIGURES, settingColumns, tableOf } from '../report/series.ts';
+import { type BatchFormat, inBatches } from '../stores/batches.ts';
+import { type Peer, parsePeer } from '../stores/peer.ts';
+import { wayOf } from '../stores/store.ts';
+import { expectSuccess, scenario } from './scenario.ts';
+
+export const addBatch = scenario<{ readonly size: number; readonly peer?: Peer }>({
+  name: 'batch',
+  description: 'compare batches with single requests, which come over 64 connections',
+  defaults: { ...DEFAULT_LOAD, connections: 8, seconds: 10 },
+  options: [
+    option('--size <count>', 'keys in a batch', whole(1, 1000), 100),
+    option('--peer <peer>', 'beside it, etcd=URL,...: --size may be as high as its --max-txn-ops', etcdPeer),
+  ],
+  async measure(runner, { keys, size: items, peer }) {
+    const peers = peer ? [await peerTarget(peer)] : [];
+    const own = await runner.open(ownTarget({}));
+    for (const target of [own, ...peers]) await runner.fill(target);
+    const sides = (target: Target, mix: Mix, formats: readonly BatchFormat[], how = 'one by one'): Side[] => {
+      const read = wayOf(target.store.reads, 'one');
+      const { label } = mix === GET ? read : wayOf(target.store.writes, 'quorum');
+      const batches = formats.map((format) => {
+        const store = inBatches(target.store, format, items, keys);
+        return { target, mix, read, store, items, workload: `${label}, ${items} in ${format}` };
+      });
+      return [{ target, mix, read, connections: 64, workload: `${label}, ${how}` }, ...batches];
+    };
+    const all = [
+      ...[GET, PUT].flatMap((mix) => sides(own, mix, ['JSON', 'MessagePack'])),
+      ...sides(await inBucket(own, 'lww'), PUT, [], 'where the last write wins'),
+      ...[GET, PUT].flatMap((mix) => peers.flatMap((target) => sides(target, mix, ['a transaction']))),
+    ];
+    const series = await runner.runByMix(all, { turnS: 1 });
+    expectSuccess(series);
+    const { rate, p50, p99, serverCpu, clientCpu } = FIGURES;
+    const figures = [{ ...rate, title: 'keys/s' }, p50, p99, serverCpu, clientCpu];
+    return { table: tableOf([...settingColumns(series), ...figures], series) };
+  },
+});
+
+function etcdPeer(text: string): Peer {
+  const peer = parsePeer(text);
+  if (peer.store.name === 'etcd') return peer;
+  throw new InvalidArgumentError('Batches are compared with those of etcd alone.');
+}

@@ -1,0 +1,60 @@
+import { writeFile } from 'node:fs/promises';
+import { type Command, Option } from 'commander';
+import { checkMachine } from '../cluster/machine.ts';
+import { expectWritable } from '../command/bench.ts';
+import { addLoadOptions, DEFAULT_LOAD, type LoadDefaults } from '../command/options.ts';
+import { type Runner, type RunnerOptions, withRunner } from '../command/runner.ts';
+import type { Series } from '../report/bench-report.ts';
+import { machineText } from '../report/method.ts';
+import { jsonReport } from '../report/report-file.ts';
+import { FIGURES, failedOf, sharedSettings } from '../report/series.ts';
+import { formatTable, type Table } from '../report/table.ts';
+import { warningLines } from '../report/terminal.ts';
+
+/** A subcommand that measures one feature. */
+interface Scenario<Own> {
+  readonly name: string;
+  readonly description: string;
+  /** The common options that it has. */
+  readonly defaults: LoadDefaults;
+  readonly options?: readonly Option[];
+  measure(runner: Runner, options: RunnerOptions & Own): Promise<Findings>;
+}
+
+interface Findings {
+  readonly table: Table | string;
+  /** The series in the table. Default: all of the runner's. */
+  readonly series?: readonly Series[];
+  /** Default: the settings that the series share. */
+  readonly setup?: string;
+  /** For {@link jsonOption}. */
+  readonly data?: object;
+}
+
+export const jsonOption = (): Option => new Option('--json <file>', 'write all figures as JSON');
+
+/** Returns a function that adds the subcommand. */
+export function scenario<Own>({ name, description, defaults, options = [], measure }: Scenario<Own>) {
+  const action = async (given: Own & { readonly json?: string }): Promise<void> => {
+    const all = { ...DEFAULT_LOAD, ...given };
+    if (given.json !== undefined) await expectWritable(given.json);
+    const machine = machineText(await checkMachine());
+    const found = await withRunner(all, async (runner) => ({ series: runner.series, ...(await measure(runner, all)) }));
+    const { table, series, data, setup = `${sharedSettings(series)}; medians of ${all.repetitions}` } = found;
+    const text = typeof table === 'string' ? table : formatTable(table);
+    process.stdout.write(`${machine}\n${setup}\n\n${text}${warningLines(series)}`);
+    const date = new Date().toISOString().slice(0, 10);
+    if (given.json !== undefined) await writeFile(given.json, jsonReport({ machine, setup, date, ...data }));
+  };
+  return (bench: Command): void => {
+    const command = bench.command(name).description(description).action(action);
+    for (const option of options) command.addOption(option);
+    addLoadOptions(command, defaults);
+  };
+}
+
+/** For tables that have no column for errors. */
+export function expectSuccess(series: readonly Series[]): void {
+  const failed = series.find((one) => failedOf(one) > 0);
+  if (failed) throw new Error(`${failed.target}, ${failed.workload}: failed with ${FIGURES.errors.cell(failed)}`);
+}
