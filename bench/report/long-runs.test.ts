@@ -1,12 +1,14 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type LongRun, longRunsTable, readLongRuns, recorded } from './long-runs.ts';
+import { commitOf, type LongRun, longRunsTable, readLongRuns, recorded } from './long-runs.ts';
 
 const RUN: LongRun = {
   command: 'npm run simulate',
   version: '1.2.0',
+  commit: '1a2b3c4d',
   seconds: 3600,
   seeds: 1000,
   operations: 50_000,
@@ -27,7 +29,7 @@ describe('a long run', () => {
     for (const command of ['one', 'other']) expect(await recorded(file, command, async () => found)).toBe(found);
     expect(readLongRuns(file)).toMatchObject([
       { command: 'one', version: JSON.parse(readFileSync('package.json', 'utf8')).version, ...found },
-      { command: 'other', ...found },
+      { command: 'other', commit: commitOf('.'), ...found },
     ]);
   });
 
@@ -49,24 +51,37 @@ describe('a long run', () => {
   });
 });
 
+it('marks a commit as dirty if code has changed, but not if results have', () => {
+  const author = ['-c', 'user.name=Test', '-c', 'user.email=test@example.org'];
+  const git = (...args: string[]) => execFileSync('git', [...author, ...args], { cwd: folder, stdio: 'pipe' });
+  git('init');
+  expect(commitOf(folder)).toBe('unknown');
+  mkdirSync(join(folder, 'bench/results'), { recursive: true });
+  for (const name of ['main.ts', 'bench/results/runs.jsonl']) writeFileSync(join(folder, name), '');
+  git('add', '.');
+  git('commit', '--no-gpg-sign', '-m', 'Begin');
+  const commit = String(git('rev-parse', 'HEAD')).slice(0, 8);
+
+  writeFileSync(join(folder, 'bench/results/runs.jsonl'), 'changed');
+  expect(commitOf(folder)).toBe(commit);
+  writeFileSync(join(folder, 'main.ts'), 'changed');
+  expect(commitOf(folder)).toBe(`${commit}-dirty`);
+});
+
 describe('the table of long runs', () => {
-  it('adds up the runs of each command, and counts their failures without listing them', () => {
-    const failed = { ...RUN, seeds: 500, failures: ['lost k1', 'lost k2'] };
+  it('has the latest run of each kind, even if that one failed', () => {
+    const failed = { ...RUN, commit: '5e6f7a8b', seeds: 500, failures: ['lost k1', 'lost k2'] };
     const churn = { ...RUN, command: 'churn', seeds: undefined, faults: undefined };
     expect(longRunsTable([RUN, churn, failed], '1.2.0').split('\n')).toEqual([
-      'Release 1.2.0:',
-      '',
-      '| run | time | seeds | faults | operations | failures |',
-      '|---|---|---|---|---|---|',
-      '| `npm run simulate` | 2 h | 1,500 | 1,200 | 100,000 | 2 |',
-      '| `churn` | 1 h | – | – | 50,000 | 0 |',
+      '| run | commit | time | seeds | faults | operations | failures |',
+      '|---|---|---|---|---|---|---|',
+      '| `npm run simulate` | 5e6f7a8b | 1 h | 500 | 600 | 50,000 | 2 |',
+      '| `churn` | 1a2b3c4d | 1 h | – | – | 50,000 | 0 |',
     ]);
   });
 
-  it('leaves out other releases', () => {
-    const other = { ...RUN, version: '1.1.0' };
-    expect(longRunsTable([RUN, other], '1.2.0')).toBe(longRunsTable([RUN], '1.2.0'));
-    expect(longRunsTable([other], '1.2.0')).toBe('No long run of release 1.2.0 has been recorded yet.');
+  it('says so if the latest run is of another release', () => {
+    expect(longRunsTable([RUN], '1.3.0')).toContain('| 1a2b3c4d, **not this release** |');
   });
 });
 

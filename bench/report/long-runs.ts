@@ -2,6 +2,7 @@
  * Long runs look for broken guarantees: simulations, faults on real processes, and churn. Each can append its outcome
  * to a file, from which `bench docs` makes the table of docs/inside/evidence.md.
  */
+import { execFileSync } from 'node:child_process';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { z } from 'zod';
 import { messageOf } from '../../src/contracts/errors.ts';
@@ -19,9 +20,11 @@ const outcome = z.object({
   failures: z.array(z.string()),
 });
 const longRun = outcome.extend({
-  /** Without what only says for how long, or with which seed. Equal ones share a row. */
+  /** The kind of run: its command, without the options for duration and seed. */
   command: z.string(),
   version: z.string(),
+  /** As from {@link commitOf}. If a run did not record it, `before` and the commit that added the line. */
+  commit: z.string(),
   seconds: whole,
 });
 export type Outcome = z.infer<typeof outcome>;
@@ -38,13 +41,14 @@ export async function recorded(
 ): Promise<Outcome> {
   if (file === undefined) return run();
   const version = releaseOfClone();
+  const commit = commitOf('.');
   // Hours of work must not end in a file that cannot be written.
   appendFileSync(file, '');
   const startMs = performance.now();
   const append = (found: Outcome): void => {
     const seconds = Math.round((performance.now() - startMs) / 1000);
     const failures = found.failures.map((text) => text.slice(0, FAILURE_MAX));
-    const line: LongRun = { command, version, seconds, ...found, failures };
+    const line: LongRun = { command, version, commit, seconds, ...found, failures };
     appendFileSync(file, `${JSON.stringify(line)}\n`);
   };
   const found = await run().catch((error: unknown) => {
@@ -66,6 +70,22 @@ export function releaseOfClone(): string {
   }
 }
 
+/**
+ * Returns the commit of a clone, with `-dirty` if it has uncommitted changes. Results and pages do not count, because
+ * recording one run would otherwise mark the next.
+ */
+export function commitOf(clone: string): string {
+  const git = (...args: string[]): string =>
+    execFileSync('git', args, { cwd: clone, encoding: 'utf8', stdio: 'pipe' }).trim();
+  try {
+    const changes = git('status', '--porcelain', '--untracked-files=no', '--', ':!bench/results', ':!docs', ':!*.md');
+    return `${git('rev-parse', '--short=8', 'HEAD')}${changes === '' ? '' : '-dirty'}`;
+  } catch {
+    // An unpacked archive of the sources has no history.
+    return 'unknown';
+  }
+}
+
 /** Throws if a line is no run, and names it. */
 export function readLongRuns(file: string): readonly LongRun[] {
   const lines = readFileSync(file, 'utf8').split('\n');
@@ -79,20 +99,17 @@ export function readLongRuns(file: string): readonly LongRun[] {
   });
 }
 
-/** Adds up the runs of one release, with a row for each command. */
-export function longRunsTable(all: readonly LongRun[], release: string): string {
-  const runs = all.filter(({ version }) => version === release);
+/** Returns a row for the latest run of each kind, and marks those that are not of `release`. */
+export function longRunsTable(runs: readonly LongRun[], release: string): string {
   if (runs.length === 0) return `No long run of release ${release} has been recorded yet.`;
-  const rows = [...new Set(runs.map(({ command }) => command))].map((command) => {
-    const same = runs.filter((run) => run.command === command);
-    const sum = (of: (run: LongRun) => number | undefined): string =>
-      same.every((run) => of(run) === undefined)
-        ? NOT_MEASURED
-        : count(same.reduce((total, run) => total + (of(run) ?? 0), 0));
-    const seconds = same.reduce((total, run) => total + run.seconds, 0);
-    const counts = [sum(({ seeds }) => seeds), sum(({ faults }) => faults), sum(({ operations }) => operations)];
-    return [`\`${command}\``, duration(seconds), ...counts, sum(({ failures }) => failures.length)];
-  });
-  const head = ['run', 'time', 'seeds', 'faults', 'operations', 'failures'];
-  return `Release ${release}:\n\n${markdownTable({ rows: [head, ...rows] })}`;
+  const latest = new Map(runs.map((run) => [run.command, run]));
+  const rows = Array.from(latest.values(), (run) => [
+    `\`${run.command}\``,
+    run.version === release ? run.commit : `${run.commit}, **not this release**`,
+    duration(run.seconds),
+    ...[run.seeds, run.faults, run.operations, run.failures.length].map((number) =>
+      number === undefined ? NOT_MEASURED : count(number),
+    ),
+  ]);
+  return markdownTable({ rows: [['run', 'commit', 'time', 'seeds', 'faults', 'operations', 'failures'], ...rows] });
 }
