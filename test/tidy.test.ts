@@ -8,6 +8,7 @@ import {
   brokenLinks,
   citedRules,
   describedRules,
+  earlierReleaseFindings,
   headersIn,
   lostPlaces,
   machineFindings,
@@ -71,6 +72,10 @@ describe('this repository', () => {
 
   it('names only places in the code that are there', () => {
     expect(lostPlaces(documents(), (path) => projectFile(path).text)).toEqual([]);
+  });
+
+  it('keeps earlier releases out of the manual', () => {
+    expect(earlierReleaseFindings(documents(), projectFile('CHANGELOG.md'))).toEqual([]);
   });
 
   it('describes every rule that the code cites', () => {
@@ -193,6 +198,16 @@ describe('the rule of documents', () => {
       'docs/a.md: names `src/a.ts#walk`, which is not there',
       'docs/a.md: names `src/b.ts`, which is not there',
     ]);
+  });
+
+  it.each([
+    ['docs/a.md', 'Unlike 0.1.0. Install quorate-0.1.0.tgz', 2],
+    ['docs/a.md', '0.2.0, etcd 3.4.16, 10.0.1.0 and 0.1.0.7', 0],
+    ['docs/a.md', '<!-- bench:begin -->\n0.1.0\n<!-- bench:end -->\n0.1.0', 1],
+    ['docs/upgrade.md', 'From 0.1.0', 0],
+  ])('finds earlier releases in %s: %j', (path, text, found) => {
+    const changelog = file('CHANGELOG.md', '## 0.2.0 - unreleased\n\n## 0.1.0 - 2020-01-01');
+    expect(earlierReleaseFindings([file(path, text)], changelog)).toHaveLength(found);
   });
 
   it('finds the rules that are cited, and those that a page describes', () => {

@@ -146,7 +146,7 @@ export interface ClusterView {
     /** Null for a node that waits for admission. */
     readonly number: number | null;
     readonly zone: string;
-    /** Nodes with the same value share a machine. Absent from nodes of release 0.4.0. */
+    /** Nodes with the same value share a machine. Absent from older nodes. */
     readonly machine?: string;
     readonly weight: number;
     /** Empty for a member of a restored cluster that has not started yet, unless `cluster.yaml` has its address. */
@@ -250,13 +250,13 @@ export interface PlanView {
     readonly bytes: number | null;
   }[];
   readonly bytes: number;
-  /** For each member that fetches replicas. Absent from nodes of release 0.6.0. */
+  /** For each member that fetches replicas. Absent from older nodes. */
   readonly space?: Readonly<Record<string, PlanSpace>>;
   readonly balance: Readonly<Record<string, BeforeAndAfter<Holding>>>;
   readonly zones: Readonly<Record<string, BeforeAndAfter<Holding>>>;
   /** The minimum number of zones over which a partition's replicas are spread. */
   readonly spread: BeforeAndAfter<number>;
-  /** The minimum number of machines that a partition's replicas span. Absent from nodes of release 0.4.0. */
+  /** The minimum number of machines that a partition's replicas span. Absent from older nodes. */
   readonly machines?: BeforeAndAfter<number>;
   readonly warnings: readonly PlanWarning[];
 }

@@ -204,7 +204,7 @@ function recoveryMetrics({ gauge, total }: Metrics, { replicas, recovery }: Node
     'Keys whose record on this node cannot be read, and has yet to be restored from the other owners.',
     () => replicas.damaged.count,
   );
-  gauge('incomplete_keys', 'Always 0. Kept for dashboards of release 0.1.0: see quorate_damaged_keys.', () => 0);
+  gauge('incomplete_keys', 'Always 0. Kept for existing dashboards: see quorate_damaged_keys.', () => 0);
   total('mended_keys', 'Damaged records restored from the other owners', () => recovery.restored);
   gauge(
     'residues',

@@ -66,6 +66,26 @@ function anchorsOf(text: string): ReadonlySet<string> {
   return new Set([...names, ...Array.from(text.matchAll(/<a id="([\w-]+)">/g), ([, name = '']) => name)]);
 }
 
+const HISTORY_PAGES = ['CHANGELOG.md', 'docs/upgrade.md', 'docs/inside/formats.md'];
+const GENERATED = /<!-- ([\w-]+):begin -->[\s\S]*?<!-- \1:end -->/g;
+/** Three numbers that are not part of an IP address. */
+const VERSION = /(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g;
+
+/**
+ * Finds pages that name one of the changelog's releases other than the newest. Generated sections are exempt, because a
+ * measurement must say which release it is of.
+ */
+export function earlierReleaseFindings(pages: readonly SourceFile[], changelog: SourceFile): Finding[] {
+  const [, ...earlier] = Array.from(changelog.text.matchAll(/^## (\d\S+)/gm), ([, release]) => release);
+  return pages
+    .filter(({ path }) => !HISTORY_PAGES.includes(path))
+    .flatMap(({ path, text }) =>
+      (text.replace(GENERATED, '').match(VERSION) ?? [])
+        .filter((version) => earlier.includes(version))
+        .map((version) => `${path}: names the earlier release ${version}, which belongs in docs/upgrade.md`),
+    );
+}
+
 const RULE_NAME = /[a-z]+(?:-[a-z]+)+/g;
 const CITATION = new RegExp(String.raw`\b[Rr]ules?(?:(?:: '|,?[\s*/]+(?:and )?)${RULE_NAME.source})+`, 'g');
 
