@@ -8,6 +8,8 @@ import { addBadNode } from './bad-node/command.ts';
 import { addChurn } from './churn/command.ts';
 import { bench } from './command/bench.ts';
 import { benchCommand } from './command/options.ts';
+import { addQuorums } from './quorums/command.ts';
+import { addStaleness } from './quorums/staleness.ts';
 import { addRepair } from './repair/command.ts';
 import { compareFiles } from './report/compare.ts';
 import { type DocsOptions, updateDocs } from './report/docs.ts';
@@ -20,7 +22,6 @@ import { addLayers } from './scenarios/layers.ts';
 import { addOverload } from './scenarios/overload.ts';
 import { addRebalance } from './scenarios/rebalance.ts';
 import { addRedis } from './scenarios/redis.ts';
-import { addStaleness } from './staleness.ts';
 
 setSignalDefaults();
 
@@ -31,6 +32,7 @@ const command = benchCommand(bench)
   .exitOverride()
   .configureOutput({ outputError: (text, write) => write(`quorate bench: ${text.replace(/^error: /, '')}`) });
 command.commandsGroup('Commands:');
+addQuorums(command);
 addBadNode(command);
 for (const add of [addBatch, addConditional, addRedis, addCache, addChanges, addDataTypes]) add(command);
 for (const add of [addOverload, addRepair, addRebalance]) add(command);
@@ -46,7 +48,11 @@ command
   .command('docs')
   .alias('readme')
   .description('in a clone: write the measured parts of README.md and of the manual')
-  .option('--results <file>', 'the main report; ycsb.json and nodes.json are beside it', 'bench/results/report.json')
+  .option(
+    '--results <file>',
+    'the main report; quorums.json, ycsb.json and nodes.json are beside it',
+    'bench/results/report.json',
+  )
   .option('--bad-node <folder>', 'the reports of `bad-node`', 'bench/results/bad-node')
   .option('--runs <file>', 'what long runs have appended with --report', 'bench/results/long-runs.jsonl')
   .option('--check', 'write nothing, and exit with 1 if a page is out of date')

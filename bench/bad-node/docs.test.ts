@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { badNodeHeadline, badNodePlot, badNodeSection, readBadNodeReports } from './docs.ts';
+import type { Figures } from './report.ts';
 import { aBadNodeReport, aMeasured, aRun } from './report-builders.ts';
 
 const LEADER = aRun({
@@ -12,7 +13,6 @@ const LEADER = aRun({
   skipped: [{ fault: 'slow-disk', reason: 'it cannot be made' }],
 });
 const QUORATE = aRun({
-  hedgeShare: 0.012,
   trials: [
     { fault: 'slow-disk', ...aMeasured() },
     { fault: 'freeze', ...aMeasured({ p99Ms: 8 }) },
@@ -24,45 +24,54 @@ const FIVE = aBadNodeReport({
   runs: [aRun({ setup: { store: 'quorate', nodes: 5, processes: 1, isThroughClient: false } })],
 });
 
+const frozen = (put: Partial<Figures>) =>
+  aBadNodeReport({ runs: [aRun({ trials: [{ fault: 'freeze', ...aMeasured(put) }] })] });
+const THRICE = [
+  frozen({ p99Ms: 90, errors: { 503: 3 } }),
+  frozen({ p99Ms: 8 }),
+  frozen({ p99Ms: 11, maxMs: 50 }),
+] as const;
+
 describe('the headline', () => {
   it('states the worst figures of each store, whatever they are', () => {
-    expect(badNodeHeadline([BESIDE]).split('\n').slice(-2)).toEqual([
-      '- **Quorate**, over 2 faults: the highest p99 is 8 ms (6 ms without a fault), and no request fails.',
-      '- **etcd with a bad leader**, over 1 fault: the highest p99 is 7 s (6 ms without a fault), and 0.5 % fail.',
+    expect(
+      badNodeHeadline([[BESIDE]])
+        .split('\n')
+        .slice(-2),
+    ).toEqual([
+      '- **Quorate**, over 2 faults: the highest p99 is 8 ms, against 6 ms without a fault, and no request fails.',
+      '- **etcd with a bad leader**, over 1 fault: the highest p99 is 7,000 ms, against 6 ms without a fault, and 0.5 % fail.',
     ]);
   });
 
-  it('warns exactly if the machine was busy', () => {
+  it('warns exactly if the machine was busy in any run', () => {
     const withShare = (busyShare: number) =>
-      badNodeHeadline([{ ...BESIDE, machine: { ...BESIDE.machine, busyShare } }]);
+      badNodeHeadline([[BESIDE, { ...BESIDE, machine: { ...BESIDE.machine, busyShare } }]]);
     expect(withShare(0.5)).toContain('unreliable');
     expect(withShare(0.01)).not.toContain('unreliable');
   });
 });
 
-describe('the section of results', () => {
-  const section = badNodeSection([BESIDE, FIVE], 'reports');
+it('has a column for each setup, and says what was measured and what was skipped', () => {
+  const section = badNodeSection([[BESIDE], [FIVE]], 'reports');
+  expect(section).toContain('| the node | Quorate, 3 nodes | etcd, 3 members, bad leader | Quorate, 5 nodes |');
+  expect(section).toContain('| takes 300 ms per flush | 6 | – | – |\n| freezes | 8 | 7,000; 0.5 % fail | 8 |');
+  expect(section).toMatch(/etcd 3.4.16.*\n- 1 run of .* 0.7.0 \(abc\).*\n- Skipped `slow-disk`: it cannot be made/);
+});
 
-  it('has a column for each run, and a dash for a fault that was not measured', () => {
-    expect(section).toContain('| the node | Quorate, 3 nodes | Quorate, 5 nodes | etcd, 3 members, bad leader |');
-    expect(section).toContain('| takes 300 ms per flush | 6 ms | – | – |');
-    expect(section).toContain('| freezes | 8 ms | 8 ms | 7 s; 0.5 % fail |');
-    expect(section).toContain('| **largest rise of any p99** | 2 ms | 2 ms | 6.99 s |');
-  });
-
-  it('says what each report was measured on, what was skipped, and how much was hedged', () => {
-    expect(section).toContain('Quorate 0.7.0 (abc); 200 requests a second for 1 s.');
-    expect(section).toContain(', etcd 3.4.16;');
-    expect(section).toContain('- Skipped `slow-disk`: it cannot be made.');
-    expect(section).toContain('without a fault: 1.2 % (Quorate, 3 nodes).');
-  });
+it('shows the median and range of several runs, the failures of all, and the plot of the median one', () => {
+  expect(badNodeSection([THRICE], 'reports')).toContain('| freezes | 11 (8–90); 0.5 % fail |');
+  expect(badNodeHeadline([THRICE])).toContain('the highest p99 is 11 (8–90) ms');
+  expect(badNodePlot([THRICE])).toBe(badNodePlot([[THRICE[2]]]));
 });
 
 describe('the plot', () => {
-  const panels = badNodePlot([BESIDE]).split('<g ').slice(1);
+  const panels = badNodePlot([[BESIDE]])
+    .split('<g ')
+    .slice(1);
 
   it('has a panel for each fault, with a line for each run that measured it', () => {
-    const linesOf = (panel: string) => [...panel.matchAll(/<path class="(quorate|leader)"/g)].map(([, name]) => name);
+    const linesOf = (panel: string) => [...panel.matchAll(/<path class="(quorate|leader) /g)].map(([, name]) => name);
     expect(panels.map(linesOf)).toEqual([['quorate'], ['leader', 'quorate']]);
     expect(panels.map((panel) => panel.includes('etcd was not measured'))).toEqual([true, false]);
   });
@@ -79,10 +88,13 @@ describe('a folder of reports', () => {
   });
   afterEach(() => rm(folder, { recursive: true }));
 
-  it('is read with the simplest setup first', async () => {
+  it('is grouped by setup, the simplest first, and must not mix versions', async () => {
     await writeFile(join(folder, 'a.json'), JSON.stringify(FIVE));
     await writeFile(join(folder, 'b.json'), JSON.stringify(BESIDE));
-    expect(await readBadNodeReports(folder)).toEqual([BESIDE, FIVE]);
+    await writeFile(join(folder, 'c.json'), JSON.stringify(FIVE));
+    expect(await readBadNodeReports(folder)).toEqual([[BESIDE], [FIVE, FIVE]]);
+    await writeFile(join(folder, 'c.json'), JSON.stringify({ ...FIVE, version: '0.8.0' }));
+    await expect(readBadNodeReports(folder)).rejects.toThrow('expected one command and version for each setup');
   });
 
   it('must have one, and only well-formed ones', async () => {

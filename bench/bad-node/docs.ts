@@ -4,27 +4,36 @@ import { join } from 'node:path';
 import { isBusy, machineText } from '../report/method.ts';
 import { parseAs } from '../report/report-file.ts';
 import { markdownTable, markdownText } from '../report/table.ts';
-import { count, digits, milliseconds, NOT_MEASURED, plural } from '../report/units.ts';
+import { count, digits, NOT_MEASURED, plural, smallPercent } from '../report/units.ts';
+import { median } from '../statistics.ts';
 import { FAULT_NAMES, FAULTS, type FaultName } from './faults.ts';
 import { failedIn, requestsIn, worstP99Ms } from './figures.ts';
 import { latencyPlot } from './plot.ts';
 import { type BadNodeReport, badNodeReport, type Figures, type Run } from './report.ts';
-import { hedgeText, setupName, verdictOf } from './text.ts';
+import { setupName } from './text.ts';
 
 /** Within `docs`. */
 export const PLOT_FILE = 'bad-node.svg';
 const PLOT_TEXT = 'Latency over time while one node is bad, with a panel for each fault';
 
-/** The first has the plot and the headline. */
-export type Reports = readonly [BadNodeReport, ...BadNodeReport[]];
+type Some<T> = readonly [T, ...T[]];
 
-/** Reads all reports of a folder, the simplest setup first. Rejects if there is none, or if one is malformed. */
+/** The reports of each setup. The first setup has the plot and the headline. */
+export type Reports = Some<Some<BadNodeReport>>;
+
+/** Reads a folder, the simplest setup first. Rejects if reports are missing, malformed, or not comparable. */
 export async function readBadNodeReports(folder: string): Promise<Reports> {
   const files = (await readdir(folder)).filter((name) => name.endsWith('.json')).map((name) => join(folder, name));
   const read = async (file: string) => parseAs(badNodeReport, await readFile(file, 'utf8'), file);
   const reports: BadNodeReport[] = await Promise.all(files.sort().map(read));
-  const [first, ...others] = reports.sort((a, b) => complexityOf(a) - complexityOf(b));
+  reports.sort((a, b) => complexityOf(a) - complexityOf(b));
+  const [first, ...others] = grouped(reports, ({ runs: [run] }) => run && setupName(run.setup));
   if (first === undefined) throw new Error(`${folder}: expected a report of \`quorate bench bad-node --json\``);
+  for (const ofSetup of [first, ...others]) {
+    const origins = [...new Set(ofSetup.map(originOf))];
+    if (origins.length > 1)
+      throw new Error(`${folder}: expected one command and version for each setup, not ${origins.join(' and ')}`);
+  }
   return [first, ...others];
 }
 
@@ -34,99 +43,90 @@ function complexityOf({ runs: [run] }: BadNodeReport): number {
   return (isThroughClient ? 1000 : 0) + nodes * processes;
 }
 
-export const badNodePlot = ([{ runs, seconds }]: Reports): string => latencyPlot(runs, seconds);
+function grouped<T>(items: readonly T[], keyOf: (item: T) => unknown): readonly Some<T>[] {
+  const groups = new Map<unknown, Some<T>>();
+  for (const item of items) {
+    const earlier = groups.get(keyOf(item));
+    groups.set(keyOf(item), earlier === undefined ? [item] : [...earlier, item]);
+  }
+  return [...groups.values()];
+}
+
+/** The runs of each store and role. */
+function repeatsIn(reports: Some<BadNodeReport>): readonly Some<Run>[] {
+  const runs = reports.flatMap((report) => report.runs);
+  return grouped(runs, ({ setup }) => setupName(setup));
+}
+
+const whileCalm = ({ calm }: Run): readonly Figures[] => calm.kinds;
+const whileBad = ({ trials }: Run): readonly Figures[] => trials.flatMap(({ kinds }) => kinds);
+
+/** Draws each store's median run by its highest p99. A median of timelines would erase the spikes of all of them. */
+export function badNodePlot([reports]: Reports): string {
+  const middleOf = (runs: Some<Run>): Run =>
+    [...runs].sort((a, b) => worstP99Ms(whileBad(a)) - worstP99Ms(whileBad(b)))[Math.floor(runs.length / 2)] ?? runs[0];
+  return latencyPlot(repeatsIn(reports).map(middleOf), reports[0].seconds);
+}
 
 /** For the README: the plot, and what it amounts to. */
-export function badNodeHeadline([{ runs, ratePerS, machine }]: Reports): string {
-  const sentences = runs.flatMap((run) => {
-    const { setup, calm, trials } = run;
-    const verdict = verdictOf(run);
-    if (verdict === undefined) return [];
+export function badNodeHeadline([reports]: Reports): string {
+  const sentences = repeatsIn(reports).map((runs) => {
+    const [{ setup, trials }] = runs;
     const who = setup.store === 'etcd' ? `etcd with a bad ${setup.role}` : 'Quorate';
-    const p99 = `the highest p99 is ${milliseconds(verdict.p99Ms)} (${milliseconds(worstP99Ms(calm.kinds))} without a fault)`;
-    const failed = verdict.failed === 0 ? 'no request fails' : `${shareText(verdict.failed, verdict.requests)} fail`;
-    return [`- **${who}**, over ${plural(trials.length, 'fault')}: ${p99}, and ${failed}.`];
+    const p99 = `${p99Text(runs.map(whileBad))} ms, against ${p99Text(runs.map(whileCalm))} ms without a fault`;
+    const failed = failedText(runs.flatMap(whileBad)) ?? 'no request fails';
+    return `- **${who}**, over ${plural(trials.length, 'fault')}: the highest p99 is ${p99}, and ${failed}.`;
   });
-  const busy = isBusy(machine) ? ' **Other programs kept the machine busy, so these figures are unreliable.**' : '';
-  const load = `Clients send ${count(ratePerS)} reads and writes per second to the healthy nodes, while one of ${runs[0]?.setup.nodes} [goes bad](docs/inside/results.md#one-bad-node).`;
-  return [`${load}${busy}`, `![${PLOT_TEXT}](docs/${PLOT_FILE})`, sentences.join('\n')].join('\n\n');
+  const [{ runs, ratePerS }] = reports;
+  const lead = [
+    `Clients send ${count(ratePerS)} reads and writes per second to the healthy nodes, while one of ${runs[0]?.setup.nodes} [goes bad](docs/inside/results.md#one-bad-node).`,
+    reports.length > 1 && `The figures are the median and range of ${reports.length} runs.`,
+    reports.some(wasBusy) && '**Other programs kept the machine busy, so these figures are unreliable.**',
+  ];
+  return [lead.filter(Boolean).join(' '), `![${PLOT_TEXT}](docs/${PLOT_FILE})`, sentences.join('\n')].join('\n\n');
 }
 
 /** For the page of results. `link` is the path of the reports' folder, relative to the page. */
 export function badNodeSection(reports: Reports, link: string): string {
-  const runs = reports.flatMap((report) => report.runs);
-  const ofStore = (store: string) => runs.filter(({ setup }) => setup.store === store);
+  const columns = reports.flatMap(repeatsIn);
+  const cells = (kindsOf: (run: Run) => readonly Figures[]): readonly string[] =>
+    columns.map((runs) => [p99Text(runs.map(kindsOf)), failedText(runs.flatMap(kindsOf))].filter(Boolean).join('; '));
+  const during = (name: FaultName) => (run: Run) => run.trials.find(({ fault }) => fault === name)?.kinds ?? [];
+  const faults = FAULT_NAMES.filter((name) => columns.flat().flatMap(during(name)).length > 0);
+  const rows = [
+    ['the node', ...columns.map(([{ setup }]) => setupName(setup))],
+    ['is healthy', ...cells(whileCalm)],
+    ...faults.map((name) => [FAULTS[name].title, ...cells(during(name))]),
+  ];
+  const skipped = columns.flat().flatMap((run) => run.skipped.map((one) => `Skipped \`${one.fault}\`: ${one.reason}.`));
   return [
     `![${PLOT_TEXT}](../${PLOT_FILE})`,
-    'The p99 of the slowest kind of request, and the share of all requests that failed, if any did:',
-    overview([...ofStore('quorate'), ...ofStore('etcd')]),
-    ...runs.slice(0, 1).flatMap((run) => [`${setupName(run.setup)}, as p50 / p99 / maximum in ms:`, byKind(run)]),
-    notesOn(runs),
-    `Each of the [reports](${link}) has all figures of one command:`,
-    reports.map(provenance).join('\n'),
-  ]
-    .filter((part) => part !== '')
-    .join('\n\n');
+    `The plot shows each store's median run. The table has the p99 of the slowest kind of request in ms, as the median (and range) of the [runs](${link}), and the share of all their requests that failed:`,
+    markdownTable({ rows }),
+    [...reports.map(provenance), ...new Set(skipped)].map((note) => `- ${markdownText(note)}`).join('\n'),
+  ].join('\n\n');
 }
 
-const CALM = 'is healthy';
-
-function overview(runs: readonly Run[]): string {
-  const cell = (kinds: readonly Figures[] | undefined): string =>
-    kinds === undefined ? NOT_MEASURED : `${milliseconds(worstP99Ms(kinds))}${failures(kinds)}`;
-  const kindsOf = ({ trials }: Run, name: FaultName) => trials.find(({ fault }) => fault === name)?.kinds;
-  const faults = FAULT_NAMES.filter((name) => runs.some((run) => kindsOf(run, name) !== undefined));
-  const rises = runs.map(verdictOf).map((verdict) => (verdict ? milliseconds(verdict.extraMs) : NOT_MEASURED));
-  const rows = [
-    ['the node', ...runs.map(({ setup }) => setupName(setup))],
-    [CALM, ...runs.map(({ calm }) => cell(calm.kinds))],
-    ...faults.map((name) => [FAULTS[name].title, ...runs.map((run) => cell(kindsOf(run, name)))]),
-    ['**largest rise of any p99**', ...rises],
-  ];
-  return markdownTable({ rows });
+/** The highest p99 of each run, as "median (least–most)". */
+function p99Text(ofRuns: readonly (readonly Figures[])[]): string {
+  const all = ofRuns.filter((kinds) => kinds.length > 0).map(worstP99Ms);
+  if (all.length === 0) return NOT_MEASURED;
+  return `${digits(median(all))}${all.length === 1 ? '' : ` (${digits(Math.min(...all))}–${digits(Math.max(...all))})`}`;
 }
 
-function byKind({ calm, trials }: Run): string {
-  const cell = (one: Figures): string =>
-    `${[one.p50Ms, one.p99Ms, one.maxMs].map(digits).join(' / ')}${failures([one])}`;
-  const rows = [
-    ['the node', ...calm.kinds.map(({ kind }) => kind)],
-    [CALM, ...calm.kinds.map(cell)],
-    ...trials.map(({ fault, kinds }) => [FAULTS[fault].title, ...kinds.map(cell)]),
-  ];
-  return markdownTable({ rows });
-}
+/** Of all runs together, since a median would hide the failures of a single one. */
+const failedText = (kinds: readonly Figures[]): string | undefined =>
+  failedIn(kinds) === 0 ? undefined : `${smallPercent(failedIn(kinds) / requestsIn(kinds))} fail`;
 
-const failures = (kinds: readonly Figures[]): string =>
-  failedIn(kinds) === 0 ? '' : `; ${shareText(failedIn(kinds), requestsIn(kinds))} fail`;
+const wasBusy = ({ machine }: BadNodeReport): boolean => isBusy(machine);
 
-/** Never rounds a failure away. */
-const shareText = (part: number, all: number): string => `${Number(((100 * part) / all).toPrecision(2))} %`;
+const originOf = ({ command, version }: BadNodeReport): string =>
+  `\`${command.replaceAll('`', '')}\` with Quorate ${version}`;
 
-function notesOn(runs: readonly Run[]): string {
-  const listed = (title: string, textOf: (run: Run) => string | undefined): readonly string[] => {
-    const items = runs.flatMap((run) =>
-      textOf(run) === undefined ? [] : [`${textOf(run)} (${setupName(run.setup)})`],
-    );
-    return items.length === 0 ? [] : [`${title}: ${items.join('; ')}.`];
-  };
-  const notes = [
-    ...listed('Hedges among the messages of requests, without a fault', ({ hedgeShare }) =>
-      hedgeShare === undefined ? undefined : hedgeText(hedgeShare),
-    ),
-    ...listed('Time until the returning node served', ({ trials }) => {
-      const servesAfterMs = trials.find(({ fault }) => fault === 'return')?.servesAfterMs;
-      return servesAfterMs === undefined ? undefined : milliseconds(servesAfterMs);
-    }),
-    ...new Set(runs.flatMap(({ skipped }) => skipped.map(({ fault, reason }) => `Skipped \`${fault}\`: ${reason}.`))),
-  ];
-  return notes.map((note) => `- ${markdownText(note)}`).join('\n');
-}
-
-function provenance({ command, date, version, machine, ratePerS, seconds, runs }: BadNodeReport): string {
-  const etcd = runs.find(({ setup }) => setup.store === 'etcd');
-  const stores = `Quorate ${version}${etcd === undefined ? '' : `, etcd ${etcd.version}`}`;
-  const load = `${count(ratePerS)} requests a second for ${digits(seconds)} s`;
-  const text = `\`${command.replaceAll('`', '')}\`, ${date.slice(0, 10)}: ${stores}; ${load}. ${machineText(machine)}`;
-  return `- ${markdownText(text)}`;
+function provenance(reports: Some<BadNodeReport>): string {
+  const report = reports.find(wasBusy) ?? reports[0];
+  const etcd = report.runs.find(({ setup }) => setup.store === 'etcd');
+  const origin = `${originOf(report)}${etcd === undefined ? '' : ` and etcd ${etcd.version}`}`;
+  const load = `${count(report.ratePerS)} requests a second, ${digits(report.seconds)} s for each fault`;
+  return `${plural(reports.length, 'run')} of ${origin}, ${report.date.slice(0, 10)}: ${load}. ${machineText(report.machine)}`;
 }

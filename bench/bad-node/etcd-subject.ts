@@ -8,9 +8,10 @@ import { freePorts } from '../../src/testing/free-ports.ts';
 import { withPriority } from '../../src/testing/server-process.ts';
 import { until } from '../../src/testing/until.ts';
 import { ask } from '../cluster/get.ts';
+import { RELAY_HOST } from '../cluster/relay.ts';
 import { removedAtTheEnd } from '../cluster/removed-at-the-end.ts';
 import { ETCD } from '../stores/etcd.ts';
-import { PeerLinks, RELAY_HOST } from './peer-links.ts';
+import { PeerLinks } from './peer-links.ts';
 import type { Setup } from './report.ts';
 import { type Needs, NOT_REQUESTED, type Subject } from './subject.ts';
 import { fillKeys, putAndGet } from './traffic.ts';
@@ -39,7 +40,7 @@ export async function withEtcd<T>(
   parent: string,
   use: (subject: Subject) => Promise<T>,
 ): Promise<T> {
-  const links = needs.links ? PeerLinks.create() : NOT_REQUESTED;
+  const links = needs.links ? new PeerLinks() : NOT_REQUESTED;
   const ports = await freePorts(2 * setup.nodes);
   const folder = mkdtempSync(join(parent, 'quorate-bench-etcd-'));
   const peerHost = 'reason' in links ? '127.0.0.1' : RELAY_HOST;
@@ -129,7 +130,8 @@ class Member {
   }
 
   get peerUrl(): string {
-    return `http://${this.options.peerHost}:${this.options.peerPort}`;
+    const { peerHost, peerPort } = this.options;
+    return `http://${peerHost.includes(':') ? `[${peerHost}]` : peerHost}:${peerPort}`;
   }
 
   private get isRunning(): boolean {

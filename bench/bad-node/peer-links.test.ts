@@ -2,7 +2,8 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../src/testing/free-ports.ts';
-import { PeerLinks, RELAY_HOST } from './peer-links.ts';
+import { RELAY_HOST } from '../cluster/relay.ts';
+import { PeerLinks } from './peer-links.ts';
 
 const LOST = Number.POSITIVE_INFINITY;
 const read = async (socket: Socket): Promise<string> => `${(await once(socket, 'data'))[0]}`;
@@ -25,18 +26,13 @@ async function connection(links: PeerLinks, dialer: string, listener: string): P
 }
 
 function newLinks(): PeerLinks {
-  const links = PeerLinks.create();
-  if ('reason' in links) throw new Error(links.reason);
+  const links = new PeerLinks();
   links.recognize((piece, isFirst) => isFirst && `${piece}` === 'bad');
   onTestFinished(() => links.close());
   return links;
 }
 
-it('says why it cannot be made', () => {
-  expect(PeerLinks.create('darwin')).toEqual({ reason: expect.stringContaining('needs Linux') });
-});
-
-describe.runIf(process.platform === 'linux')('loss towards the bad node', () => {
+describe('loss towards the bad node', () => {
   it.each([
     ['bad', 'healthy'],
     ['healthy', 'bad'],

@@ -1,8 +1,4 @@
-import { type Delay, SlowLink } from '../cluster/slow-link.ts';
-import type { Unavailable } from './subject.ts';
-
-/** The address at which nodes dial each other. They listen at 127.0.0.1, on the same ports. */
-export const RELAY_HOST = '127.0.1.1';
+import { type Delay, Relay } from '../cluster/relay.ts';
 
 /** In milliseconds. Infinity loses everything. */
 export interface LinkDelays {
@@ -20,20 +16,14 @@ const NO_DELAYS: LinkDelays = { toBadMs: 0, fromBadMs: 0 };
  * relayed too: otherwise the bad node would be the slowest even before its fault, and might be avoided already.
  */
 export class PeerLinks {
-  private readonly links: SlowLink[] = [];
+  private readonly links = new Relay();
   private readonly signs: Sign[] = [];
   private delays = NO_DELAYS;
   private delayedPieces = 0;
 
-  private constructor() {}
-
-  static create(platform = process.platform): PeerLinks | Unavailable {
-    return platform === 'linux' ? new PeerLinks() : { reason: `it needs Linux, to relay connections at ${RELAY_HOST}` };
-  }
-
   /** Relays the connections to one port of a node. */
   async relay(port: number, isOfBadNode: boolean): Promise<void> {
-    this.links.push(await SlowLink.listen(RELAY_HOST, port, port, () => this.newDelay(isOfBadNode)));
+    await this.links.listen(port, () => this.newDelay(isOfBadNode));
   }
 
   /** Call it before the bad node dials. */
@@ -49,12 +39,12 @@ export class PeerLinks {
   /** Ends the fault, and returns the number of pieces that it has delayed. */
   restore(): number {
     this.delays = NO_DELAYS;
-    for (const link of this.links) link.release();
+    this.links.release();
     return this.delayedPieces;
   }
 
   close(): void {
-    for (const link of this.links) link.close();
+    this.links.close();
   }
 
   private newDelay(isBadListening: boolean): Delay {

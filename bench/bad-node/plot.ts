@@ -1,49 +1,33 @@
 /** Latency over time as a static SVG: a panel for each fault, a line for each run. */
-import { DARK, html, LIGHT, type Markup } from '../report/page-parts.ts';
+import { html, type Markup } from '../report/page-parts.ts';
+import { SVG_WIDTH, svgPlot } from '../report/svg.ts';
 import { FAULT_NAMES, FAULTS, type FaultName } from './faults.ts';
 import { BEFORE_MS, type Run, STEP_MS, type Trial } from './report.ts';
 import { setupName } from './text.ts';
 
-const WIDTH = 880;
 const COLUMNS = 4;
 const MARGIN = { left: 62, right: 14, top: 84, bottom: 24 };
 const GAP = 14;
-const PANEL = { width: (WIDTH - MARGIN.left - MARGIN.right - (COLUMNS - 1) * GAP) / COLUMNS, height: 132 };
+const PANEL = { width: (SVG_WIDTH - MARGIN.left - MARGIN.right - (COLUMNS - 1) * GAP) / COLUMNS, height: 132 };
 /** With the title above a panel, and the seconds below it. */
 const ROW_HEIGHT = PANEL.height + 52;
 /** The scale is logarithmic, with a label for each power of ten from 1 ms on. */
 const DECADES = ['1 ms', '10 ms', '100 ms', '1 s', '10 s'];
 const HEADROOM = 0.2;
 
-const theme = (paper: string, ink: string, soft: string, hair: string, shade: string, colours: readonly string[]) =>
-  `.paper{fill:${paper}}text{fill:${ink}}.soft{fill:${soft}}.hair{stroke:${hair}}.fault{fill:${shade}}` +
-  `.quorate{stroke:${colours[0]}}.leader{stroke:${colours[1]}}.follower{stroke:${colours[7]}}`;
+const STYLE = '.quorate{stroke-width:2.4}.leader,.follower{stroke-width:1.5}';
+const CLASSES = { quorate: 'quorate s0', leader: 'leader s1', follower: 'follower s7' };
 
-/** The plot has its own background, so it is legible even on a page whose theme differs from the system's. */
-const STYLE = [
-  'text{font:12.5px system-ui,-apple-system,"Segoe UI",Helvetica,Arial,sans-serif}.title{font-weight:600}',
-  '.head{font-size:15px}.soft{font-size:11.5px}path{fill:none;stroke-linejoin:round}',
-  '.quorate{stroke-width:2.4}.leader,.follower{stroke-width:1.5}',
-  theme('#fff', '#16202c', '#566273', '#dfe4ea', '#f5f7fa', LIGHT),
-  `@media (prefers-color-scheme:dark){${theme('#10151b', '#e8edf3', '#9aa7b6', '#2d3844', '#19212a', DARK)}}`,
-].join('\n');
-
-const classOf = ({ setup }: Run): string => (setup.store === 'etcd' ? setup.role : 'quorate');
+const classOf = ({ setup }: Run): string => CLASSES[setup.store === 'etcd' ? setup.role : 'quorate'];
 
 /** `runs`: at most one of Quorate, and one for each role of etcd. */
 export function latencyPlot(runs: readonly Run[], seconds: number): string {
   const faults = FAULT_NAMES.filter((name) => runs.some(({ trials }) => trials.some(({ fault }) => fault === name)));
   const height = MARGIN.top + Math.ceil(faults.length / COLUMNS) * ROW_HEIGHT + MARGIN.bottom - 18;
   const title = `The slowest request in each ${STEP_MS} ms, while one node …`;
-  return html`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" width="${WIDTH}" height="${height}" role="img">
-<title>Latency over time while one node is bad</title>
-<style>${{ markup: STYLE }}</style>
-<rect class="paper" width="${WIDTH}" height="${height}" rx="6"/>
-<text class="title head" x="14" y="25">${title}</text>
-${legend(runs)}
-${faults.map((fault, i) => panel(fault, i, runs, seconds))}<text class="soft" x="${WIDTH - MARGIN.right}" y="${height - 12}" text-anchor="end">seconds since the fault began</text>
-</svg>
-`.markup;
+  const body = html`${legend(runs)}
+${faults.map((fault, i) => panel(fault, i, runs, seconds))}<text class="soft" x="${SVG_WIDTH - MARGIN.right}" y="${height - 12}" text-anchor="end">seconds since the fault began</text>`;
+  return svgPlot(title, height, body, STYLE);
 }
 
 function legend(runs: readonly Run[]): Markup {
@@ -76,11 +60,11 @@ function panel(fault: FaultName, place: number, runs: readonly Run[], seconds: n
     const trial = run.trials.find((one) => one.fault === fault);
     return trial && line(trial, classOf(run), xOf);
   });
-  const lacksEtcd = runs.some((run) => classOf(run) !== 'quorate' && run.trials.every((one) => one.fault !== fault));
+  const lacksEtcd = runs.some((run) => run.setup.store === 'etcd' && run.trials.every((one) => one.fault !== fault));
   const note = html`<text class="soft" x="${xOf(0) + 6}" y="${yOf(3000) + 4}">etcd was not measured</text>`;
   return html`<g transform="translate(${MARGIN.left + column * (PANEL.width + GAP)} ${MARGIN.top + row * ROW_HEIGHT})">
 <text class="title" y="-8">${FAULTS[fault].title}</text>
-<rect class="fault" x="${xOf(0)}" width="${PANEL.width - xOf(0)}" height="${PANEL.height}"/>${grid}${ticks}
+<rect class="shade" x="${xOf(0)}" width="${PANEL.width - xOf(0)}" height="${PANEL.height}"/>${grid}${ticks}
 ${lines}${lacksEtcd ? note : undefined}</g>
 `;
 }

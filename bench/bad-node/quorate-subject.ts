@@ -4,10 +4,11 @@ import { ByteWriter } from '../../src/core/bytes.ts';
 import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { get } from '../cluster/get.ts';
 import { parseMetrics } from '../cluster/metrics.ts';
+import { RELAY_HOST } from '../cluster/relay.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
 import { BUCKET, quorate, refusing } from '../stores/quorate.ts';
 import { NOT_FOUND } from '../stores/store.ts';
-import { PeerLinks, RELAY_HOST } from './peer-links.ts';
+import { PeerLinks } from './peer-links.ts';
 import type { Setup } from './report.ts';
 import { SlowDisk } from './slow-disk.ts';
 import { type Hedging, type Needs, NOT_REQUESTED, type Subject } from './subject.ts';
@@ -27,7 +28,7 @@ export async function withQuorate<T>(
   use: (subject: Subject) => Promise<T>,
 ): Promise<T> {
   const disk = needs.disk ? SlowDisk.compile() : NOT_REQUESTED;
-  const links = needs.links ? PeerLinks.create() : NOT_REQUESTED;
+  const links = needs.links ? new PeerLinks() : NOT_REQUESTED;
   try {
     const env = 'reason' in disk ? {} : { [BAD]: disk.env };
     const relay = 'reason' in links ? {} : relayedBy(links);

@@ -1,6 +1,6 @@
 /** A run of `bad-node` in words, and as a table for the terminal. */
 import { formatTable } from '../report/table.ts';
-import { count, digits, milliseconds, plural } from '../report/units.ts';
+import { count, digits, milliseconds, plural, smallPercent } from '../report/units.ts';
 import { extraP99Ms, failedIn, requestsIn } from './figures.ts';
 import type { Figures, Run, Setup } from './report.ts';
 
@@ -10,28 +10,6 @@ export function setupName(setup: Setup): string {
   const size = processes === 1 ? plural(nodes, 'node') : `${plural(nodes, 'machine')} of ${processes} processes`;
   return `Quorate, ${size}${isThroughClient ? ', client of the bad node' : ''}`;
 }
-
-export interface Verdict {
-  readonly requests: number;
-  readonly failed: number;
-  /** The highest p99 of any fault and kind, and the most by which one exceeds its calm p99. */
-  readonly p99Ms: number;
-  readonly extraMs: number;
-}
-
-/** Over all faults. Undefined if none was measured. */
-export function verdictOf({ trials, calm }: Run): Verdict | undefined {
-  const all = trials.flatMap(({ kinds }) => kinds);
-  if (all.length === 0) return undefined;
-  return {
-    requests: requestsIn(all),
-    failed: failedIn(all),
-    p99Ms: Math.max(...all.map(({ p99Ms }) => p99Ms)),
-    extraMs: Math.max(0, ...all.map((one) => extraP99Ms(one, calm))),
-  };
-}
-
-export const hedgeText = (share: number): string => `${(100 * share).toFixed(1)} %`;
 
 export function formatRun(run: Run): string {
   const { setup, version, calm, trials, skipped, hedgeShare } = run;
@@ -46,14 +24,15 @@ export function formatRun(run: Run): string {
     ...calm.kinds.map((one) => row('none', one, '')),
     ...trials.flatMap(({ fault, kinds }) => kinds.map((one) => row(fault, one, signed(extraP99Ms(one, calm))))),
   ];
-  const verdict = verdictOf(run);
+  const all = trials.flatMap(({ kinds }) => kinds);
+  const extraMs = Math.max(0, ...all.map((one) => extraP99Ms(one, calm)));
   const servesAfterMs = trials.find(({ fault }) => fault === 'return')?.servesAfterMs;
   const notes = [
     ...skipped.map(({ fault, reason }) => `skipped ${fault}: ${reason}`),
     servesAfterMs !== undefined && `the returning node served after ${milliseconds(servesAfterMs)}`,
-    hedgeShare !== undefined && `hedges on the calm cluster: ${hedgeText(hedgeShare)} of the messages of requests`,
-    verdict &&
-      `${count(verdict.failed)} of ${count(verdict.requests)} requests failed; p99 rose by ${milliseconds(verdict.extraMs)} at most`,
+    hedgeShare !== undefined && `hedges on the calm cluster: ${smallPercent(hedgeShare)} of the messages of requests`,
+    all.length > 0 &&
+      `${count(failedIn(all))} of ${count(requestsIn(all))} requests failed; p99 rose by ${milliseconds(extraMs)} at most`,
   ];
   const lines = notes.flatMap((note) => (note ? [`${note}\n`] : []));
   return `\n${setupName(setup)} (${version})\n${formatTable({ rows, words: 2 })}${lines.join('')}`;

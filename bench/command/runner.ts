@@ -82,7 +82,7 @@ export class Runner {
     for (const { cluster, stop } of this.opened.splice(outer)) {
       const before = outcome;
       // A cluster adds the last output of nodes that have ended to an error.
-      outcome = cluster?.during(() => before) ?? before.finally(stop);
+      outcome = (cluster?.during(() => before) ?? before).finally(stop);
     }
     return outcome;
   }

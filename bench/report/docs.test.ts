@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { aBadNodeReport } from '../bad-node/report-builders.ts';
+import { aQuorumsReport } from '../quorums/report-builder.ts';
 import { markersOf, updateDocs, withSection } from './docs.ts';
 import { aFullReport } from './full-report-builder.ts';
 import { writeReport } from './report-file.ts';
@@ -89,6 +90,17 @@ describe('the command', () => {
     await writeReport(results, { ...REPORT, ...changes });
     await expect(update(false)).rejects.toThrow(`${results} cannot be published: ${reason}`);
     expect((await pages()).slice(0, 2)).toEqual([EMPTY, EMPTY]);
+  });
+
+  it('writes the table and the plot of quorums, unless requests have failed', async () => {
+    await writeReport(results, REPORT);
+    for (const page of PAGES) await writeFile(join(root, page), `${EMPTY}${markersOf('quorums').join('')}`);
+    await writeFile(join(root, 'quorums.json'), JSON.stringify(aQuorumsReport()));
+    await update(false);
+    expect((await pages()).join()).toMatch(/\(docs\/quorums.svg\).*\| 2 \| 2 \| 900 \|/s);
+    expect(await readFile(join(root, 'docs', 'quorums.svg'), 'utf8')).toContain('r=2 w=2');
+    await writeFile(join(root, 'quorums.json'), JSON.stringify(aQuorumsReport({ errors: { 503: 1 } })));
+    await expect(update(false)).rejects.toThrow('cannot be published: r=1 w=1: 1 request failed');
   });
 
   it('says that there is no report', async () => {

@@ -3,19 +3,24 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { badNodeHeadline, badNodePlot, badNodeSection, PLOT_FILE, readBadNodeReports } from '../bad-node/docs.ts';
-import type { BenchReport } from './bench-report.ts';
+import { quorumsPlot } from '../quorums/plot.ts';
+import { quorumsReport } from '../quorums/report.ts';
+import { problemsOf, quorumsSection } from '../quorums/text.ts';
+import type { BenchReport, Machine } from './bench-report.ts';
 import { longRunsTable, readLongRuns, releaseOfClone } from './long-runs.ts';
 import { BUSY_SHARE_MAX, isBusy } from './method.ts';
-import { readReport } from './report-file.ts';
+import { parseAs, readReport } from './report-file.ts';
 import { headline, type PublishedPart, resultsSection } from './results-text.ts';
 import { inSection } from './series.ts';
 import { printable } from './table.ts';
 import { percent } from './units.ts';
 
 /** A page has at most one generated section of each name. */
-type SectionName = 'bench' | 'bad-node' | PublishedPart;
+type SectionName = 'bench' | 'bad-node' | 'quorums' | PublishedPart;
 
 export const markersOf = (name: SectionName) => [`<!-- ${name}:begin -->`, `<!-- ${name}:end -->`] as const;
+
+const QUORUMS_IMAGE = '![Latency, stale reads and tolerated failures for each r and w](docs/quorums.svg)';
 
 export interface DocsOptions {
   /** The top folder of the repository. */
@@ -45,6 +50,10 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
     const before = await readFile(page, 'utf8');
     await replace(page, source, before, withSection(before, section, page, name));
   };
+  const draw = async (name: string, source: string, svg: string): Promise<void> => {
+    const plot = join(root, 'docs', name);
+    await replace(plot, source, existsSync(plot) ? await readFile(plot, 'utf8') : '', svg);
+  };
   const linkTo = (path: string): string => relative(inside, path).replaceAll('\\', '/');
   await update(join(inside, 'evidence.md'), runs, longRunsTable(readLongRuns(runs), releaseOfClone()));
   const report = await publishable(results, 'main');
@@ -63,26 +72,36 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
   const reports = await readBadNodeReports(badNode);
   await update(join(inside, 'results.md'), badNode, badNodeSection(reports, linkTo(badNode)), 'bad-node');
   await update(join(root, 'README.md'), badNode, badNodeHeadline(reports), 'bad-node');
-  const plot = join(root, 'docs', PLOT_FILE);
-  await replace(plot, badNode, existsSync(plot) ? await readFile(plot, 'utf8') : '', badNodePlot(reports));
+  await draw(PLOT_FILE, badNode, badNodePlot(reports));
+  const quorums = join(dirname(results), 'quorums.json');
+  if (existsSync(quorums)) {
+    const found = parseAs(quorumsReport, await readFile(quorums, 'utf8'), quorums);
+    expectNoReason(quorums, reasonToDistrust(found.machine) ?? problemsOf(found)[0]);
+    await update(join(inside, 'results.md'), quorums, quorumsSection(found, linkTo(quorums)), 'quorums');
+    await update(join(root, 'README.md'), quorums, QUORUMS_IMAGE, 'quorums');
+    await draw('quorums.svg', quorums, quorumsPlot(found));
+  }
   return code;
 }
 
 async function publishable(file: string, part: PublishedPart): Promise<BenchReport> {
   const report = await readReport(file);
-  const reason = reasonToRefuse(report, part);
-  if (reason !== undefined) throw new Error(`${file} cannot be published: ${reason}`);
+  expectNoReason(file, reasonToDistrust(report.machine) ?? reasonToRefuse(report, part));
   return report;
 }
 
-function reasonToRefuse(report: BenchReport, part: PublishedPart): string | undefined {
-  const { machine, failure } = report;
+function expectNoReason(file: string, reason: string | undefined): void {
+  if (reason !== undefined) throw new Error(`${file} cannot be published: ${printable(reason)}`);
+}
+
+function reasonToDistrust(machine: Machine): string | undefined {
   if (machine.busyShare === undefined) return 'it does not say whether the machine was busy; measure again';
-  if (isBusy(machine)) {
-    const used = `${percent(machine.busyShare)} of the processors (at most ${percent(BUSY_SHARE_MAX)} is allowed)`;
-    return `other programs used ${used}; measure again on a quiet machine`;
-  }
-  if (failure !== undefined) return `the run ended early: ${printable(failure)}`;
+  const used = `${percent(machine.busyShare)} of the processors (at most ${percent(BUSY_SHARE_MAX)} is allowed)`;
+  return isBusy(machine) ? `other programs used ${used}; measure again on a quiet machine` : undefined;
+}
+
+function reasonToRefuse(report: BenchReport, part: PublishedPart): string | undefined {
+  if (report.failure !== undefined) return `the run ended early: ${report.failure}`;
   return inSection(report, part).length === 0 ? `it has no measurement of --part ${part}` : undefined;
 }
 

@@ -182,7 +182,7 @@ function matrix(series: readonly Series[]): Markup {
   return html`<div class="scroll"><table class="matrix"><caption>Operations a second</caption><thead><tr><td></td>${head}</tr></thead><tbody>${rows}</tbody></table></div>`;
 }
 
-function dataTable({ rows: [head = [], ...rows], words = 1 }: Table, caption = ''): Markup {
+export function dataTable({ rows: [head = [], ...rows], words = 1 }: Table, caption = ''): Markup {
   const text = (i: number): Part => (i < words ? html` class="text"` : undefined);
   const heads = head.map((title, i) => html`<th scope="col"${text(i)}>${title}</th>`);
   const body = rows.map((row) => html`<tr>${row.map((cell, i) => html`<td${text(i)}>${cell}</td>`)}</tr>\n`);

@@ -24,6 +24,9 @@ export const milliseconds = (value: number): string =>
 /** 0.25 is 25 % */
 export const percent = (share: number): string => `${count(100 * share)} %`;
 
+/** With two significant digits, so that a rare event is never rounded away: 0.063 %. */
+export const smallPercent = (share: number): string => `${Number((100 * share).toPrecision(2))} %`;
+
 export const times = (ratio: number): string => `${digits(ratio)}×`;
 
 /** Of values and pages, which come in powers of two: 100 B, 4 KiB, 1 MiB. */

@@ -48,7 +48,8 @@ it('sends the aim, and names the setting that meets it', async () => {
 it('says what is missing while too little is known', async () => {
   const idle = { ...KNOWN, rows: [], runs: 0, waitsFor: ['writes from n1 to n2: 12 of 100 measured'] };
   expect((await against(idle)).text).toBe(
-    'predictions need a few hundred recent writes and reads. Still missing:\n  writes from n1 to n2: 12 of 100 measured\n',
+    'predictions need a few hundred recent writes and reads. Still missing:\n  writes from n1 to n2: 12 of 100 measured\n' +
+      'to measure each r and w now, run `quorate bench quorums`; with `--url URL` it loads this cluster\n',
   );
 });
 

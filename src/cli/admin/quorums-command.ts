@@ -33,10 +33,12 @@ async function quorums(options: QuorumsOptions): Promise<number> {
   return show(await clientOf(options).quorums(aim), options.json, describe);
 }
 
+const MEASURE = 'to measure each r and w now, run `quorate bench quorums`; with `--url URL` it loads this cluster\n';
+
 function describe({ rows, waitsFor, aim, best, samples, runs }: QuorumsView): string {
   const [first] = rows;
   if (first === undefined)
-    return `predictions need a few hundred recent writes and reads. Still missing:\n${waitsFor.map((line) => `  ${line}\n`).join('')}`;
+    return `predictions need a few hundred recent writes and reads. Still missing:\n${waitsFor.map((line) => `  ${line}\n`).join('')}${MEASURE}`;
   const after = first.stale.map(({ afterMs }, i) => `${i === 0 ? 'STALE AFTER ' : ''}${afterMs} MS`);
   const head = ['R', 'W', 'READ MS', '99 %', 'WRITE MS', '99 %', 'MAY LOSE', ...after];
   const lines = rows.map((row) => {

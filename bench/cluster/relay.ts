@@ -6,41 +6,36 @@ export type Direction = 'there' | 'back';
 
 /**
  * The delay of one piece of a connection, in milliseconds. Its end is an empty piece. Infinity holds it until
- * {@link SlowLink.release}, as TCP retransmits what a network has lost.
+ * {@link Relay.release}, as TCP retransmits what a network has lost.
  */
 export type Delay = (direction: Direction, piece: Buffer) => number;
 
 const END = Buffer.alloc(0);
 
 /**
- * Stands in front of a node's port, and passes on what it gets in either direction, late: as a longer way would.
- * Nothing overtakes what came before it.
+ * Where nodes dial each other. A node has one port number to listen on and to announce, so the relay needs a second
+ * loopback address. macOS has only one for IPv4, and Linux containers often have none for IPv6.
  */
-export class SlowLink {
+export const RELAY_HOST = process.platform === 'linux' ? '127.0.1.1' : '::1';
+
+/** Forwards TCP connections with a delay in each direction, as a longer network path would. Keeps the order of bytes. */
+export class Relay {
   private readonly sockets = new Set<Socket>();
   private readonly pipes = new Set<Pipe>();
-  private readonly server: Server;
+  private readonly servers: Server[] = [];
 
-  private constructor(targetPort: number, newDelay: () => Delay) {
-    this.server = createServer({ noDelay: true }, (socket) => {
-      const target = connect({ host: '127.0.0.1', port: targetPort, noDelay: true });
+  /** Forwards this port of {@link RELAY_HOST} to the same port of 127.0.0.1. Calls `newDelay` for each connection. */
+  async listen(port: number, newDelay: () => Delay): Promise<void> {
+    const server = createServer({ noDelay: true }, (socket) => {
+      const target = connect({ host: '127.0.0.1', port, noDelay: true });
       const delay = newDelay();
       this.passOn(socket, target, (piece) => delay('there', piece));
       this.passOn(target, socket, (piece) => delay('back', piece));
     });
-  }
-
-  /** `newDelay` is called for each connection. */
-  static async listen(host: string, port: number, targetPort: number, newDelay: () => Delay): Promise<SlowLink> {
-    const link = new SlowLink(targetPort, newDelay);
-    link.server.listen(port, host);
-    await once(link.server, 'listening');
-    return link;
-  }
-
-  get port(): number {
-    const address = this.server.address();
-    return address !== null && typeof address === 'object' ? address.port : Number.NaN;
+    this.servers.push(server);
+    await once(server.listen(port, RELAY_HOST), 'listening').catch((cause: Error) => {
+      throw new Error(`delays between nodes need the loopback address ${RELAY_HOST}: ${cause.message}`, { cause });
+    });
   }
 
   /** Delivers all waiting pieces now. */
@@ -49,7 +44,7 @@ export class SlowLink {
   }
 
   close(): void {
-    this.server.close();
+    for (const server of this.servers) server.close();
     for (const socket of this.sockets) socket.destroy();
     this.release();
   }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { expect, it } from 'vitest';
-import { SlowLink } from './slow-link.ts';
+import { RELAY_HOST, Relay } from './relay.ts';
 
 it('passes everything on in order, in both directions, and ends both connections', async () => {
   const echo = createServer((socket) => socket.pipe(socket));
@@ -11,8 +11,9 @@ it('passes everything on in order, in both directions, and ends both connections
   if (address === null || typeof address === 'string') throw new Error('no port');
   const delaysMs = [9, 0, 4];
   let asked = 0;
-  const link = await SlowLink.listen('127.0.0.1', 0, address.port, () => () => delaysMs[asked++ % 3] ?? 0);
-  const client = connect({ host: '127.0.0.1', port: link.port, noDelay: true });
+  const relay = new Relay();
+  await relay.listen(address.port, () => () => delaysMs[asked++ % 3] ?? 0);
+  const client = connect({ host: RELAY_HOST, port: address.port, noDelay: true });
   const sent = Array.from({ length: 50 }, (_, i) => `${i} `.repeat(i)).join('\n');
   let heard = '';
   client.setEncoding('utf8').on('data', (text: string) => {
@@ -25,7 +26,7 @@ it('passes everything on in order, in both directions, and ends both connections
   while (heard.length < sent.length) await once(client, 'data');
   expect(heard).toBe(sent);
   expect(asked).toBeGreaterThan(1);
-  const [ended] = await Promise.all([once(client, 'close'), link.close()]);
+  const [ended] = await Promise.all([once(client, 'close'), relay.close()]);
   expect(ended).toBeDefined();
   echo.close();
 });

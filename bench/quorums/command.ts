@@ -1,0 +1,154 @@
+import { writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import type { RecordableHistogram } from 'node:perf_hooks';
+import type { Command } from 'commander';
+import { checkMachine } from '../cluster/machine.ts';
+import { commandOf, expectWritable, versionAndCommit } from '../command/bench.ts';
+import { seconds, several, url, whole } from '../command/options.ts';
+import { type Runner, withRunner } from '../command/runner.ts';
+import { newLatencies, percentileMs, recordMs } from '../load/recorder.ts';
+import type { Series } from '../report/bench-report.ts';
+import { warningsOn } from '../report/method.ts';
+import { jsonReport } from '../report/report-file.ts';
+import { marksOf } from '../report/series.ts';
+import { duration } from '../report/units.ts';
+import { quorumsPage } from './plot.ts';
+import { type Setting, type Trial, VALUE_BYTES } from './probe.ts';
+import { jittered, ownCluster, runningCluster, sideOf } from './probed-cluster.ts';
+import type { Latency, QuorumsReport, Row } from './report.ts';
+import { formatQuorums, problemsOf } from './text.ts';
+
+interface QuorumsOptions {
+  readonly url?: readonly string[];
+  readonly delay: number;
+  readonly jitter: number;
+  readonly nodes: number;
+  readonly n?: number;
+  readonly connections: number;
+  readonly seconds: number;
+  readonly repetitions: number;
+  readonly warmupRequests: number;
+  readonly data?: string;
+  readonly json?: string;
+  readonly html?: string;
+}
+
+const OF_OWN_CLUSTER = ['delay', 'jitter', 'nodes', 'n', 'data', 'warmupRequests'];
+const WARM_UP_CLIENTS = 64;
+/** Trials for each node. Nodes hedge by the median of their last 256 replies, which must include the delay. */
+const SETTLING_TRIALS = 250;
+
+export function addQuorums(bench: Command): void {
+  bench
+    .command('quorums')
+    .description('choose r and w: the rate, latency, stale reads and fault tolerance of each, in about a minute')
+    .option(
+      '--delay <ms>',
+      'add this to each message between nodes, so twice to a round trip',
+      (text) => whole(0, 100)(text.replace(/ms$/, '')),
+      0,
+    )
+    .option('--jitter <percent>', 'by which the delay varies', whole(0, 100), 20)
+    .option('--url <url>', 'measure the running cluster of this node, in a temporary bucket', several(url))
+    .option('--html <file>', 'write a page that plots the trade-off')
+    .option('--json <file>', 'write the report as JSON')
+    .option('--nodes <count>', 'nodes to start', whole(2, 16), 3)
+    .option('--n <count>', 'replicas of each key (default: 3, or the number of nodes)', whole(2, 7))
+    .option('--data <folder>', 'where nodes keep their data (default: a temporary folder)')
+    .option('--connections <count>', 'clients, each with one request at a time', whole(1, 1024), 8)
+    .option('--seconds <seconds>', 'of each r and w in each round', seconds, 1.5)
+    .option('--repetitions <count>', 'rounds', whole(1, 100), 3)
+    .option('--warmup-requests <count>', 'for each node that is started', whole(0, 1_000_000), 5000)
+    .action(quorums);
+}
+
+async function quorums(options: QuorumsOptions, command: Command): Promise<void> {
+  const { url: urls, nodes, n = 0, data = tmpdir(), json, html } = options;
+  for (const option of urls === undefined ? [] : command.options) {
+    const name = option.attributeName();
+    if (OF_OWN_CLUSTER.includes(name) && command.getOptionValueSource(name) === 'cli')
+      command.error(`${option.long} applies only to nodes that the benchmark starts: leave it out, or --url`);
+  }
+  if (n > nodes) command.error(`--n ${n} is more than --nodes ${nodes}`);
+  for (const file of [json, html]) if (file !== undefined) await expectWritable(file);
+  const report: QuorumsReport = {
+    format: 1,
+    date: new Date().toISOString(),
+    machine: await checkMachine(urls === undefined ? data : undefined),
+    command: commandOf(process.argv.slice(2)),
+    ...(await withRunner({ ...options, keys: 1, value: VALUE_BYTES }, (runner) => measure(runner, options))),
+  };
+  process.stdout.write(formatQuorums(report));
+  if (json !== undefined) await writeFile(json, jsonReport(report));
+  if (html !== undefined) await writeFile(html, quorumsPage(report));
+  if (problemsOf(report).length > 0) process.exitCode = 1;
+}
+
+async function measure(runner: Runner, options: QuorumsOptions) {
+  const { url: urls, nodes, delay, jitter, data: folder } = options;
+  // The delay begins after the warm-up, which it would stretch to minutes.
+  let delayMs = 0;
+  const own = { nodes, n: options.n ?? Math.min(3, nodes), folder };
+  const cluster = await runner.open(
+    urls ? runningCluster(urls) : ownCluster(own, delay > 0 ? () => jittered(delayMs, jitter) : undefined),
+  );
+  const { info, members } = cluster;
+  const n = cluster.store.reads.length;
+  if (n === 1) throw new Error('--url: this cluster has one replica of each key, so r and w are always 1');
+  const settings = Array.from({ length: n * n }, (_, i) => ({ r: 1 + Math.floor(i / n), w: 1 + (i % n) }));
+  const totalS = settings.length * options.seconds * options.repetitions;
+  runner.say('');
+  process.stdout.write(`Measuring ${settings.length} settings in turns for ${duration(totalS)}, after a warm-up.\n`);
+  const connections = info.isOwn ? WARM_UP_CLIENTS : options.connections;
+  const warmUp = (workload: string, trials: number) => {
+    const sides = settings.map((setting) => ({ ...sideOf(cluster, setting), workload, connections }));
+    return runner.run(sides, { warmupRequests: trials, repetitions: 0 });
+  };
+  if (info.isOwn) await warmUp('at full speed', options.warmupRequests / 2);
+  delayMs = delay;
+  await warmUp('settling', SETTLING_TRIALS);
+  const tallies = settings.map(tallyOf);
+  const series = await runner.run(
+    tallies.map(({ setting, record }) => sideOf(cluster, setting, record)),
+    // A trial takes up to six delays, and a turn should hold ten.
+    { warmupRequests: 0, turnS: Math.max(0.1, 0.06 * delay) },
+  );
+  return {
+    version: info.isOwn ? versionAndCommit() : info.version,
+    nodes: members,
+    urls: info.nodes,
+    n,
+    durability: info.durability,
+    delay: info.isOwn ? { ms: delay, jitterPercent: jitter } : undefined,
+    clients: options.connections,
+    rows: series.flatMap((one, i) => tallies[i]?.row(one) ?? []),
+    warnings: warningsOn(series),
+  };
+}
+
+function tallyOf(setting: Setting) {
+  const [reads, blindWrites, contextWrites] = [newLatencies(), newLatencies(), newLatencies()];
+  let staleReads = 0;
+  return {
+    setting,
+    record({ isBlind, writeMs, readMs, isStale }: Trial): void {
+      recordMs(isBlind ? blindWrites : contextWrites, writeMs);
+      recordMs(reads, readMs);
+      if (isStale) staleReads++;
+    },
+    row: (series: Series): Row => ({
+      ...setting,
+      requestsPerS: Math.round(2 * series.median.operationsPerS),
+      marks: marksOf(series),
+      read: latencyOf(reads),
+      blindWrite: latencyOf(blindWrites),
+      contextWrite: latencyOf(contextWrites),
+      staleReads,
+      errors: series.median.errors,
+    }),
+  };
+}
+
+function latencyOf(all: RecordableHistogram): Latency {
+  return { requests: all.count, p50Ms: percentileMs(all, 50), p99Ms: percentileMs(all, 99) };
+}

@@ -1,0 +1,105 @@
+/** The trade-off as a static SVG, with a line of bars for each r and w, and the page around it. */
+import { dataTable } from '../report/page.ts';
+import { html, type Markup, STYLE } from '../report/page-parts.ts';
+import { SVG_WIDTH, svgPlot } from '../report/svg.ts';
+import type { Latency, QuorumsReport, Row } from './report.ts';
+import {
+  adviceTable,
+  figuresTable,
+  LEGEND,
+  latencyText,
+  METHOD,
+  majorityOf,
+  notesOn,
+  originText,
+  setupText,
+  staleText,
+  USAGE,
+} from './text.ts';
+
+const TITLE = 'What r and w cost, and what they buy';
+const TOP = 100;
+const ROW_HEIGHT = 26;
+const BAR_WIDTH = 70;
+
+interface Column {
+  readonly x: number;
+  readonly head: readonly [string, string];
+  /** `share`: of the longest bar. */
+  readonly bar?: { readonly slot: number; share(row: Row): number };
+  text(row: Row): string;
+}
+
+function columnsOf({ rows, n }: QuorumsReport): readonly Column[] {
+  const slowestMs = Math.max(...rows.flatMap((row) => [row.read.p50Ms, row.blindWrite.p50Ms, row.contextWrite.p50Ms]));
+  const latency = (x: number, title: string, slot: number, of: (row: Row) => Latency): Column => ({
+    x,
+    head: [title, 'p50 / p99 in ms'],
+    bar: { slot, share: (row) => of(row).p50Ms / slowestMs },
+    text: (row) => latencyText(of(row)),
+  });
+  const staleShare = ({ staleReads, read }: Row): number => staleReads / Math.max(1, read.requests);
+  return [
+    { x: 14, head: ['', ''], text: ({ r, w }) => `r=${r} w=${w}` },
+    latency(90, 'Read', 0, (row) => row.read),
+    latency(226, 'Write', 2, (row) => row.blindWrite),
+    latency(388, 'Write with a context', 2, (row) => row.contextWrite),
+    {
+      x: 548,
+      head: ['Stale reads', 'just after the write'],
+      bar: { slot: 1, share: staleShare },
+      text: (row) => staleText(row, n).replace(/:.*/, ''),
+    },
+    { x: 706, head: ['May be down', 'read / write'], text: ({ r, w }) => `${n - r} / ${n - w}` },
+    { x: 808, head: ['Survives', 'lost disks'], text: ({ w }) => `${w - 1}` },
+  ];
+}
+
+export function quorumsPlot(report: QuorumsReport): string {
+  const { rows, n } = report;
+  const columns = columnsOf(report);
+  const heads = columns.map(
+    ({ x, head: [title, unit] }) =>
+      html`<text class="title" x="${x}" y="${TOP - 24}">${title}</text><text class="soft" x="${x}" y="${TOP - 9}">${unit}</text>`,
+  );
+  const lines = rows.map((row, i) => {
+    const isDefault = row.r === majorityOf(n) && row.w === majorityOf(n);
+    const shade = isDefault
+      ? html`<rect class="shade" x="8" width="${SVG_WIDTH - 16}" height="${ROW_HEIGHT}"/>`
+      : undefined;
+    const rule = row.w === 1 ? html`<path class="hair" d="M8 0H${SVG_WIDTH - 8}"/>` : undefined;
+    return html`<g transform="translate(0 ${TOP + i * ROW_HEIGHT})">${shade}${rule}${columns.map((column) => cell(column, row, isDefault))}</g>\n`;
+  });
+  const bottom = TOP + rows.length * ROW_HEIGHT;
+  const body = html`<text class="soft" x="14" y="45">${setupText(report)}</text>
+${heads}
+${lines}<text class="soft" x="14" y="${bottom + 20}">The default is bold. Bars show p50. A write without a context first asks a majority what it replaces, even with w=1.</text>`;
+  return svgPlot(TITLE, bottom + 34, body);
+}
+
+function cell({ x, bar, text }: Column, row: Row, isBold: boolean): Markup {
+  const width = Math.ceil(BAR_WIDTH * (bar?.share(row) || 0));
+  const rect = width > 0 ? html`<rect class="s${bar?.slot}" x="${x}" y="7" width="${width}" height="12"/>` : undefined;
+  return html`${rect}<text${isBold ? html` class="title"` : undefined} x="${rect ? x + width + 5 : x}" y="17.5">${text(row)}</text>`;
+}
+
+/** One page without scripts, which loads nothing. */
+export function quorumsPage(report: QuorumsReport): string {
+  const paragraph = (text: string): Markup =>
+    html`<p>${text.split('`').map((part, i) => (i % 2 === 1 ? html`<code>${part}</code>` : part))}</p>`;
+  return html`<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
+<title>${TITLE}</title>
+<style>${{ markup: STYLE }}main{max-width:${SVG_WIDTH + 48}px}.data th{white-space:pre}.scroll{margin:16px 0}</style>
+<main>
+<header><h1>Quorate's quorums</h1>${[METHOD, ...notesOn(report)].map(paragraph)}</header>
+<div class="scroll">${{ markup: quorumsPlot(report) }}</div>
+<section><h2>Which to choose</h2>${dataTable(adviceTable(report))}${paragraph(USAGE)}</section>
+<section><h2>All figures</h2>${dataTable(figuresTable(report))}${dataTable(LEGEND)}${paragraph(originText(report))}</section>
+</main>
+</html>
+`.markup;
+}

@@ -1,0 +1,49 @@
+/** What one `quorate bench quorums` has found: the form of its JSON file. */
+import { z } from 'zod';
+import { type Frozen, machine } from '../report/bench-report.ts';
+
+const amount = z.number().nonnegative();
+const whole = z.int().nonnegative();
+const positive = z.int().positive();
+
+/** Of all rounds together. Only trials whose write and read both succeeded count. */
+const latency = z.object({ requests: whole, p50Ms: amount, p99Ms: amount });
+
+const row = z.object({
+  r: positive,
+  w: positive,
+  /** Reads and writes together: the median of the rounds. */
+  requestsPerS: amount,
+  /** The signs for the `warnings` that concern this rate. */
+  marks: z.string(),
+  read: latency,
+  blindWrite: latency,
+  contextWrite: latency,
+  /** Out of `read.requests`. */
+  staleReads: whole,
+  /** By HTTP status, or by what came instead. */
+  errors: z.record(z.string(), whole),
+});
+
+export const quorumsReport = z.object({
+  format: z.literal(1),
+  date: z.iso.datetime({ offset: true }),
+  machine,
+  command: z.string(),
+  /** Of the nodes, with the commit if the benchmark has started them. */
+  version: z.string(),
+  nodes: positive,
+  /** The number of addresses to which requests were sent. */
+  urls: positive,
+  n: positive,
+  durability: z.string(),
+  /** Added to each message between nodes. Absent for a running cluster. */
+  delay: z.object({ ms: amount, jitterPercent: amount }).optional(),
+  clients: positive,
+  rows: z.array(row).min(1),
+  warnings: z.array(z.string()),
+});
+
+export type QuorumsReport = Frozen<z.infer<typeof quorumsReport>>;
+export type Row = QuorumsReport['rows'][number];
+export type Latency = Row['read'];

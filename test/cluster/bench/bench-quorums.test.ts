@@ -1,0 +1,67 @@
+/** `quorate bench quorums`, briefly. Its latencies mean nothing here. */
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { quorumsReport } from '../../../bench/quorums/report.ts';
+import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import { LocalCluster } from '../../../src/testing/local-cluster.ts';
+import { until } from '../../../src/testing/until.ts';
+import { Program } from '../../support/child-process.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'quorate-quorums-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const start = (...options: readonly string[]) => new Program('bench/run.js', ['quorums', ...options]);
+
+async function measure(...options: readonly string[]) {
+  const json = join(folder, 'report.json');
+  const { code, stdout, stderr } = await start('--repetitions', '1', '--json', json, ...options).finish();
+  expect({ code, stderr }, `${stdout}`).toEqual({ code: 0, stderr: '' });
+  return quorumsReport.parse(JSON.parse(readFileSync(json, 'utf8')));
+}
+
+describe('the benchmark of quorums', { timeout: 240_000 }, () => {
+  it('finds stale reads only where quorums do not overlap, and leaves no data', async () => {
+    const page = join(folder, 'page.html');
+    const briefly = ['--nodes', '2', '--seconds', '1', '--warmup-requests', '0', '--connections', '16'];
+    const { rows } = await measure(...briefly, '--delay', '50ms', '--data', folder, '--html', page);
+    expect(rows.map(({ staleReads }) => staleReads > 0)).toEqual([true, false, false, false]);
+    for (const { blindWrite, contextWrite } of rows) expect([blindWrite.requests, contextWrite.requests]).not.toContain(0);
+    expect(readFileSync(page, 'utf8').match(/<g /g)).toHaveLength(4);
+    expect(readdirSync(folder)).toEqual(['page.html', 'report.json']);
+  });
+
+  it('finds all nodes of a running cluster, needs them, and deletes its bucket even after Ctrl-C', async () => {
+    const cluster = await LocalCluster.start();
+    await cluster.during(async () => {
+      const url = ['--url', cluster.url('n1')];
+      const client = new QuorateClient(cluster.urls);
+      const hasBucket = async () => (await client.buckets()).usage?.length !== 0;
+      const untilDeleted = () => until(async () => !(await hasBucket()), 60_000, 'the bucket is deleted');
+      expect(await measure(...url, '--seconds', '0.1')).toMatchObject({ urls: 3, rows: { length: 9 } });
+      await untilDeleted();
+
+      const interrupted = start(...url);
+      await until(hasBucket, 60_000, 'the benchmark writes');
+      interrupted.child.kill('SIGINT');
+      expect(await interrupted.ended()).toMatchObject({ signal: 'SIGINT', stderr: '' });
+      await untilDeleted();
+
+      await cluster.kill(['n3']);
+      await cluster.untilSeen('n1', (members) => members.some(({ seenAs }) => seenAs === 'down'), 'n3 is down');
+      expect(await start(...url).finish()).toMatchObject({ code: 1, stderr: expect.stringContaining('Down: n3') });
+      expect((await start(...url, '--delay', '5').finish()).stderr).toContain('--delay applies only to nodes that');
+    });
+  });
+
+  it.each([
+    [['--delay', '1s'], 'from 0 to 100'],
+    [['--n', '4'], '--n 4 is more than --nodes 3'],
+    [['--html', join(folder, 'missing', 'page.html')], 'ENOENT'],
+  ])('rejects %j before it starts a node', async (options, message) => {
+    const { code, stdout, stderr } = await start(...options).finish();
+    expect({ hasFailed: code !== 0, stdout: `${stdout}` }).toEqual({ hasFailed: true, stdout: '' });
+    expect(stderr).toContain(message);
+  });
+});
