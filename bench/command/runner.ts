@@ -45,7 +45,7 @@ export interface RunnerOptions extends Pace, Pick<Load, 'keys' | 'connections' |
 export const WARMUP_REQUESTS = 10_000;
 const WARMUP_S_MAX = 60;
 /** Short against the changes in a shared machine's speed, and long against the latency of a request. */
-const TURN_S = 0.25;
+const TURN_S = 0.1;
 const TURN_REQUESTS = 250;
 /** If the sides have more connections together, each keeps them only for its turn: servers limit their number. */
 const KEPT_CONNECTIONS_MAX = 2048;
