@@ -138,7 +138,7 @@ function tallyOf(setting: Setting) {
     },
     row: (series: Series): Row => ({
       ...setting,
-      requestsPerS: Math.round(2 * series.median.operationsPerS),
+      requestsPerS: Math.round((2 * reads.count) / series.repetitions.reduce((sum, one) => sum + one.seconds, 0)),
       marks: marksOf(series),
       read: latencyOf(reads),
       blindWrite: latencyOf(blindWrites),

@@ -12,7 +12,7 @@ const latency = z.object({ requests: whole, p50Ms: amount, p99Ms: amount });
 const row = z.object({
   r: positive,
   w: positive,
-  /** Reads and writes together: the median of the rounds. */
+  /** Reads and writes of all rounds. The medians of two rows could come from a slow and a fast round. */
   requestsPerS: amount,
   /** The signs for the `warnings` that concern this rate. */
   marks: z.string(),
