@@ -21,8 +21,9 @@ export function operatorAt(address: string): Operator | undefined {
   return operator;
 }
 
-/** Errors: FatalError, without a secret. */
+/** Throws without a valid secret. */
 function operatorOf(environment: NodeJS.ProcessEnv): Operator {
+  if (!environment[SECRET_VARIABLE]) throw new Error(`an https --url needs the cluster's secret in ${SECRET_VARIABLE}`);
   const { operatorTokens, authoritySeeds } = readClusterSecret(SECRET_VARIABLE, environment);
   const [token] = operatorTokens;
   const ca = authoritySeeds.map((seed) => certificateAuthority(seed).cert).join('');

@@ -110,8 +110,8 @@ async function measure(runner: Runner, options: QuorumsOptions) {
   const tallies = settings.map(tallyOf);
   const series = await runner.run(
     tallies.map(({ setting, record }) => sideOf(cluster, setting, record)),
-    // A trial takes up to six delays, and a turn should hold ten.
-    { warmupRequests: 0, turnS: Math.max(0.1, 0.06 * delay) },
+    // A trial takes up to six delays, and a turn should hold ten. Those of a running cluster are unknown.
+    { warmupRequests: 0, turnS: info.isOwn ? Math.max(0.1, 0.06 * delay) : 0.5 },
   );
   return {
     version: info.isOwn ? versionAndCommit() : info.version,
