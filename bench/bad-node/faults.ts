@@ -45,7 +45,7 @@ export const FAULTS: Readonly<Record<FaultName, Fault>> = {
       return async () => (disk.restore() > 0 ? undefined : { reason: 'no flush of the node was delayed' });
     },
   },
-  'slow-link': linkFault(`has ${LINK_DELAY_MS} ms of network delay`, {
+  'slow-link': linkFault(`has ${LINK_DELAY_MS} ms of link delay`, {
     toBadMs: LINK_DELAY_MS,
     fromBadMs: LINK_DELAY_MS,
   }),
