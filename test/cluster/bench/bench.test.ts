@@ -10,8 +10,11 @@ import type { BenchReport, Section } from '../../../bench/report/bench-report.ts
 import { isBusy } from '../../../bench/report/method.ts';
 import { readReport } from '../../../bench/report/report-file.ts';
 import { Program } from '../../support/child-process.ts';
+import { freePort } from '../../support/tcp-cluster.ts';
 import { eventually } from '../support/http-request.ts';
 import { sharedCluster } from '../support/shared-cluster.ts';
+
+const CLOSED = `127.0.0.1:${await freePort()}`;
 
 const SMALL = ['--keys', '200', '--seconds', '0.2', '--warmup', '0', '--repetitions', '1', '--connections', '8'];
 
@@ -137,7 +140,7 @@ describe('the benchmark', { timeout: 240_000 }, () => {
   it.each([
     [['--json', '/none/report.json'], 1, /ENOENT.*\/none\/report\.json/],
     [['--keys', 'many'], 2, /Expected a whole number/],
-    [['--url', 'http://127.0.0.1:9', '--part', 'main'], 1, /127\.0\.0\.1:9/],
+    [['--url', `http://${CLOSED}`, '--part', 'main'], 1, CLOSED],
     [['compare', 'no.json', 'no.json'], 1, /no\.json/],
   ])('says in one line why %j cannot be done', async (args, code, message) => {
     const result = await run(...args);
