@@ -41,12 +41,15 @@ export function checkMetadata(simulation: Simulation): void {
 const historyOfGroup = (calls: readonly RegisterCall[], group: number) =>
   calls.flatMap((call) => operationOf(call.group === group ? call : { ...call, result: undefined }));
 
+/** Nearly a hundred requests may wait for one key at once. Such a history has taken over three million steps. */
+const LIMITS = { stepsMax: 10_000_000 };
+
 /** Undefined only if an order was found. */
 function problemOf<S extends Defined, I, O extends Defined>(
   model: Model<S, I, O>,
   history: readonly Operation<I, O>[],
 ): string | undefined {
-  const verdict = checkLinearizable(model, history);
+  const verdict = checkLinearizable(model, history, LIMITS);
   if (verdict.kind === 'unknown')
     return `the search for an order of ${history.length} operations has reached its limit`;
   return verdict.kind === 'violation' ? describeViolation(model, verdict) : undefined;
