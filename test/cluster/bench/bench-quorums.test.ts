@@ -27,7 +27,8 @@ describe('the benchmark of quorums', { timeout: 240_000 }, () => {
     const briefly = ['--nodes', '2', '--seconds', '1', '--warmup-requests', '0', '--connections', '16'];
     const { rows } = await measure(...briefly, '--delay', '50ms', '--data', folder, '--html', page);
     expect(rows.map(({ staleReads }) => staleReads > 0)).toEqual([true, false, false, false]);
-    for (const { blindWrite, contextWrite } of rows) expect([blindWrite.requests, contextWrite.requests]).not.toContain(0);
+    for (const { blindWrite, contextWrite } of rows)
+      expect([blindWrite.requests, contextWrite.requests]).not.toContain(0);
     expect(readFileSync(page, 'utf8').match(/<g /g)).toHaveLength(4);
     expect(readdirSync(folder)).toEqual(['page.html', 'report.json']);
   });
