@@ -77,6 +77,15 @@ export class Buckets {
       const rejection = await this.awaitServing(bucket, failure === undefined ? CREATE_MS : 0);
       if (rejection !== undefined) throw failure ?? rejection;
     }
+    // A bucket also serves keys again if the other node has reverted its conversion.
+    if (api.consistency(bucket) !== 'linearizable') {
+      const details = { outcome: 'not_applied', retryable: true } as const;
+      throw new StoreError(
+        'conflict',
+        `${bucket} cannot become linearizable: another node's attempt has failed`,
+        details,
+      );
+    }
     this.ready.add(bucket);
   }
 
