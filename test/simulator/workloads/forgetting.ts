@@ -12,6 +12,9 @@ const MINUTES_MAX = 25;
 const MINUTES_PUT_BACK = 60;
 /** Promises are looked for every ten seconds, a hundred at a time. */
 const FORGOTTEN_MS = 150_000;
+/** Only syncs after the last jump of the clocks count for stability, so nodes need a rest from the jumps to drop anything. */
+const REST_MS = 12_000;
+const MINUTES_BETWEEN_RESTS = 12;
 
 /**
  * Something of a deleted key is remembered for minutes. In runs where many keys come and go, this puts the clocks
@@ -21,15 +24,17 @@ export async function forgetDeletedKeys(simulation: Simulation): Promise<number>
   const { churn, violations, world } = simulation;
   if (churn.waves.length === 0 || violations.length > 0) return 0;
   const minutesPutBack = simulation.areClocksRight ? 0 : MINUTES_PUT_BACK;
-  const endMs = world.nowMs + minutesPutBack * SHORT_MINUTE_MS + FORGOTTEN_MS;
+  let endMs = world.nowMs + minutesPutBack * SHORT_MINUTE_MS + FORGOTTEN_MS;
   let left = remembered(simulation);
   let minutes = 0;
   while (left !== undefined && world.nowMs < endMs) {
+    let waitMs = SHORT_MINUTE_MS;
     if (minutes < minutesPutBack + minutesMax(simulation)) {
       passMinute(simulation);
-      minutes++;
+      if (++minutes % MINUTES_BETWEEN_RESTS === 0) waitMs += REST_MS;
+      endMs += waitMs - SHORT_MINUTE_MS;
     }
-    await simulation.until(SHORT_MINUTE_MS, () => false);
+    await simulation.until(waitMs, () => false);
     if (violations.length > 0) return minutes * MINUTE_MS;
     left = remembered(simulation);
   }
