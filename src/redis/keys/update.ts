@@ -61,8 +61,7 @@ export function readUpdate(input: Uint8Array, valueBytesMax: number): Update {
 }
 
 function countIn(source: ByteReader): number {
-  const count = source.count('arguments');
-  return count;
+  return source.count('arguments');
 }
 
 /** Commands on one key as one change. The key's coordinator applies it to the version that its Paxos round finds. */

@@ -65,7 +65,7 @@ const RETRY_MS_MAX = 3_600_000;
 
 /**
  * When to retry a key that could not be dropped since `sinceMs`: within half the time that it has waited, because an
- * owner may be unreachable for days, while there are millions of deletes. The possible times depend on `sinceMs` alone.
+ * owner may be unreachable for days, while there are millions of deletes. The possible times depend on no earlier retry.
  * So the second entry that each scan of the partition gives a postponed key falls together with its first.
  */
 function nextRetryMs(sinceMs: number, nowMs: number, steadyMs: number): number {
