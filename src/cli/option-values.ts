@@ -1,8 +1,10 @@
 /** Option values are parsed strictly, so that a typo is not ignored. Commander turns errors into exit code 2. */
+
 import { InvalidArgumentError } from 'commander';
 import { formatDuration, parseDurationMs } from '../config/units.ts';
 import { parseTtl, TTL_FORMS } from '../core/cluster/bucket-properties.ts';
 import { LEVEL_NAMES, parseLevel, type QuorumLevel } from '../core/quorum/quorum-spec.ts';
+import { TIMEOUT_MS_MAX } from '../core/timeout.ts';
 
 export function expecting<Value>(what: string, read: (text: string) => Value | undefined): (text: string) => Value {
   return (text) => {
@@ -14,8 +16,6 @@ export function expecting<Value>(what: string, read: (text: string) => Value | u
 
 export const levelFrom = (least: 0 | 1): ((text: string) => QuorumLevel) =>
   expecting(`a number from ${least}, ${LEVEL_NAMES}`, (text) => parseLevel(text, least));
-
-const TIMEOUT_MS_MAX = 60_000;
 
 export const timeoutMs = expecting(`1ms..${formatDuration(TIMEOUT_MS_MAX)}, such as 250ms or 2s`, (text) => {
   const ms = parseDurationMs(text);

@@ -6,6 +6,7 @@ import { DELETE } from '../../src/core/key-change.ts';
 import { GENERATED_PREFIX } from '../../src/core/kinds/receipt.ts';
 import { withoutExpired } from '../../src/core/kinds/reduction.ts';
 import { headWithReceipts } from '../../src/core/kinds/version.ts';
+import { TIMEOUT_MS_MAX } from '../../src/core/timeout.ts';
 import {
   type AcceptorState,
   acceptNack,
@@ -19,7 +20,7 @@ import {
 import { type Ballot, ballotOf, NO_BALLOT } from '../../src/features/linearizable/paxos/ballot.ts';
 import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
 import { KeyHistory } from '../../src/features/linearizable/paxos/key-history.ts';
-import { type PlainWrite, REQUEST_MS_MAX } from '../../src/features/linearizable/paxos/linearizable-write.ts';
+import type { PlainWrite } from '../../src/features/linearizable/paxos/linearizable-write.ts';
 import { type ProposedRequest, Proposer, type Step } from '../../src/features/linearizable/paxos/proposer.ts';
 import { RoundMachine } from '../../src/features/linearizable/proposer/round-machine.ts';
 import { knowing, swapFor, versionBy } from '../support/paxos.ts';
@@ -186,9 +187,9 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     () => {
       const write = { ...create(`${GENERATED_PREFIX}delete`), change: DELETE, condition: undefined };
       const tombstone = versionBy(write, ballot(7), versionBy(create(`${GENERATED_PREFIX}put`), ballot(5)));
-      const [present] = withoutExpired([tombstone], NO_TIMESTAMP, REQUEST_MS_MAX, () => true).siblings;
+      const [present] = withoutExpired([tombstone], NO_TIMESTAMP, TIMEOUT_MS_MAX, () => true).siblings;
       const proposer = new Proposer<string>('a', [request(write)], knowing());
-      return proposer.evaluate(present, REQUEST_MS_MAX)[0]?.verdict !== 'repeated';
+      return proposer.evaluate(present, TIMEOUT_MS_MAX)[0]?.verdict !== 'repeated';
     },
   ],
   [

@@ -6,11 +6,11 @@ import type { ObjectKey } from '../../src/core/ids.ts';
 import { DELETE, type Delete, type Put } from '../../src/core/key-change.ts';
 import { GENERATED_PREFIX } from '../../src/core/kinds/receipt.ts';
 import { decodeVersion, headOf } from '../../src/core/kinds/version.ts';
+import { TIMEOUT_MS_MAX } from '../../src/core/timeout.ts';
 import { receiptsIn } from '../../src/features/linearizable/paxos/linearizable-receipts.ts';
 import {
   hasClientKey,
   type LinearizableWrite,
-  REQUEST_MS_MAX,
   writeDotOf,
 } from '../../src/features/linearizable/paxos/linearizable-write.ts';
 import type { ProposerReply } from '../../src/features/linearizable/proposer/key-queues.ts';
@@ -158,7 +158,7 @@ export class Clients {
   ): Client {
     const record: Record = { process: this.all.length, input, calledAt: this.time++, returned: undefined };
     const isNamed = write?.idempotencyKey.startsWith(GENERATED_PREFIX) === false;
-    const endMs = this.nowMs() + (isNamed ? 8 * MINUTE_MS : REQUEST_MS_MAX);
+    const endMs = this.nowMs() + (isNamed ? 8 * MINUTE_MS : TIMEOUT_MS_MAX);
     const sent = timestampAt(this.sentMs());
     const client = {
       key,

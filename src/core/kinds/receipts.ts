@@ -25,6 +25,7 @@
 import { compareDots, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../causality/timestamp.ts';
+import { TIMEOUT_MS_MAX } from '../timeout.ts';
 import { isPlain } from './encoded-version.ts';
 import { withTimestamp } from './legacy-receipts.ts';
 import { type EncodedReceipt, GENERATED_PREFIX, NO_RECEIPTS } from './receipt.ts';
@@ -53,9 +54,6 @@ export function receiptsLifeMs(receipts: readonly EncodedReceipt[]): number {
       : RECEIPTS_MS;
   return Math.max(0, ...receipts.map(lifeMs));
 }
-
-/** The longest timeout of a request. */
-const TIMEOUT_MS_MAX = 60_000;
 
 /** For how long copies of these writes may be in flight. A client's name does not tell the timeout. */
 export const inFlightMs = (receipts: readonly EncodedReceipt[]): number =>

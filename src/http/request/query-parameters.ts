@@ -5,6 +5,7 @@ import { isAbsoluteExpiry } from '../../core/causality/timestamp.ts';
 import { parseTtl, TTL_FORMS, UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import { KEY_BYTES_MAX } from '../../core/ids.ts';
 import { type CountLevel, LEVEL_NAMES, parseLevel, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
+import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import { decodeQueryText } from './request-target.ts';
 
 const READ_NAMES = ['r', 'pr', 'sloppy', 'timeout', 'dot', 'explain'];
@@ -14,7 +15,6 @@ const TOUCH_NAMES = ['ttl', 'expires', 'r', 'w', 'pw', 'sloppy', 'timeout'];
 const BATCH_NAMES = ['r', 'pr', 'w', 'pw', 'sloppy', 'timeout', 'ttl', 'expires', 'returnvalue', 'explain'];
 const LIST_NAMES = ['prefix', 'start', 'end', 'reverse', 'limit', 'cursor', 'values', 'partition', 'r', 'timeout'];
 const NOTHING: ReadonlyMap<string, string> = new Map();
-export const TIMEOUT_MS_MAX = 60_000;
 
 export function readParameters(query: string | undefined) {
   return readOf(readQuery(query, READ_NAMES));

@@ -3,11 +3,11 @@ import type { Dot } from '../../core/causality/dot.ts';
 import type { Condition } from '../../core/condition.ts';
 import { isUnchanged, type KeyState, type WatchedState } from '../../core/condition.ts';
 import type { Epoch } from '../../core/ids.ts';
+import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import { typeOf, valueIn } from '../../features/collections/types/stored-value.ts';
-import { REQUEST_MS_MAX } from '../../features/linearizable/paxos/linearizable-write.ts';
 
 /** The owners remember a delete for this long, plus the maximum clock skew (rule floor-before-forgetting). */
-const MISSING_KEY_MS_MAX = REQUEST_MS_MAX;
+const MISSING_KEY_MS_MAX = TIMEOUT_MS_MAX;
 
 /** What `WATCH` has seen of a key. `EXEC` sends it to the coordinator as the condition of its write. */
 export class WatchedKey {

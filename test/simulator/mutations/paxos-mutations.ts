@@ -200,7 +200,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     name: 'a delete is forgotten while a request from before it goes on',
     rule: 'floor-before-forgetting',
     file: 'features/linearizable/paxos/linearizable-write.js',
-    find: 'REQUEST_MS_MAX + 2 * CLOCK_SKEW_MS_MAX',
+    find: 'TIMEOUT_MS_MAX + 2 * CLOCK_SKEW_MS_MAX',
     replace: '0',
     ...COMMON,
     seedsMax: 1,

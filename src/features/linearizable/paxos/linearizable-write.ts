@@ -29,6 +29,7 @@ import {
   isExpired,
   NO_CONTENT,
 } from '../../../core/kinds/version.ts';
+import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
 import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import type { Ballot } from './ballot.ts';
 import { inheritedReceipts, RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
@@ -48,8 +49,6 @@ export interface PlainWrite extends LinearizableWrite {
 }
 
 export const isPlainWrite = (write: LinearizableWrite): write is PlainWrite => write.change.kind !== 'update';
-
-export const REQUEST_MS_MAX = 60_000;
 
 /** Whether a client has chosen the `Idempotency-Key`, and so may send the write again. */
 export const hasClientKey = ({ idempotencyKey }: Pick<LinearizableWrite, 'idempotencyKey'>): boolean =>
@@ -185,7 +184,7 @@ function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyK
   return Math.min(RECEIPTS_MS, Math.max(TOMBSTONE_MS_MIN, leftMs));
 }
 
-const TOMBSTONE_MS_MIN = REQUEST_MS_MAX + 2 * CLOCK_SKEW_MS_MAX;
+const TOMBSTONE_MS_MIN = TIMEOUT_MS_MAX + 2 * CLOCK_SKEW_MS_MAX;
 
 export function receiptOf(
   version: Sibling | undefined,

@@ -6,13 +6,13 @@ import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/kinds/linearizable.ts';
+import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import { rethrowIfBug, tryRead } from '../../../replica/partition/damaged-records.ts';
 import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
 import { RAISE_FLOOR, writeFloorRequest } from '../acceptor/paxos-messages.ts';
 import type { PromiseStore } from '../acceptor/promise-store.ts';
 import { ballotOf, compareBallots } from '../paxos/ballot.ts';
-import { REQUEST_MS_MAX } from '../paxos/linearizable-write.ts';
 import { type LinearizableDeps, readLinearizable } from '../requests/requests.ts';
 
 /** The interval starts short, since promises may be in doubt after a crash, and doubles each time. */
@@ -53,7 +53,7 @@ export class PromiseResolver {
     // Once this incarnation has begun, the view has all earlier changes of owners.
     if (servingState.actor !== undefined) this.promises.onRestart(view.partitionsOf(self));
     this.recovery.poll(view);
-    for (const { partition, key } of this.promises.olderThan(peerClocks.nowMs() - REQUEST_MS_MAX, KEYS_PER_POLL)) {
+    for (const { partition, key } of this.promises.olderThan(peerClocks.nowMs() - TIMEOUT_MS_MAX, KEYS_PER_POLL)) {
       const stored = tryRead(() => replicas.of(partition).container(key));
       // A damaged record is restored from the other owners first.
       if (stored instanceof StoreError) continue;
