@@ -2,9 +2,10 @@ import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { type Command, InvalidArgumentError } from 'commander';
 import { checkMachine } from '../cluster/machine.ts';
-import { commandOf, expectWritable, versionAndCommit } from '../command/bench.ts';
+import { expectWritable } from '../command/bench.ts';
 import { seconds, whole } from '../command/options.ts';
 import { machineText } from '../report/method.ts';
+import { newOrigin } from '../report/origin.ts';
 import { jsonReport } from '../report/report-file.ts';
 import { liveLine } from '../report/table.ts';
 import { expectEtcd, withEtcd } from './etcd-subject.ts';
@@ -64,51 +65,27 @@ function faultsOf(text: string, earlier: readonly FaultName[] = []): readonly Fa
 }
 
 async function badNode(options: BadNodeOptions): Promise<void> {
-  const {
-    fault: faults = DEFAULT_FAULTS,
-    nodes,
-    processes,
-    etcd,
-    rate: ratePerS,
-    data = tmpdir(),
-    json,
-    svg,
-  } = options;
+  const { fault: faults = DEFAULT_FAULTS, nodes, processes, etcd, data = tmpdir(), json, svg } = options;
+  const { rate: ratePerS, seconds, nice, warmup: warmupS, rest: restS } = options;
   if (etcd !== undefined) expectEtcd(etcd);
-  for (const file of [json, svg]) if (file !== undefined) await expectWritable(file);
+  await expectWritable(json, svg);
   const runs: Run[] = [];
-  const report: BadNodeReport = {
-    format: 1,
-    date: new Date().toISOString(),
-    machine: await checkMachine(data),
-    command: commandOf(process.argv.slice(2)),
-    version: versionAndCommit(),
-    ratePerS,
-    seconds: options.seconds,
-    runs,
-  };
-  process.stdout.write(
-    `${machineText(report.machine)}\nopen loop, ${ratePerS} requests a second, ${report.seconds} s\n`,
-  );
+  const report: BadNodeReport = { ...newOrigin(), machine: await checkMachine(data), ratePerS, seconds, runs };
+  process.stdout.write(`${machineText(report.machine)}\nopen loop, ${ratePerS} requests a second, ${seconds} s\n`);
   // Each run is printed and stored as it ends, so that a later failure does not lose it.
   const measure = async (subject: Subject): Promise<void> => {
     const say = (text: string): void => liveLine(`${setupName(subject.setup)}: ${text}`);
-    const times = { seconds: report.seconds, warmupS: options.warmup, restS: options.rest };
-    const run = await measureRun(subject, { faults, ratePerS, ...times, nice: options.nice, say });
+    const run = await measureRun(subject, { faults, ratePerS, seconds, warmupS, restS, nice, say });
     runs.push(run);
     liveLine('');
     process.stdout.write(formatRun(run));
     if (json !== undefined) await writeFile(json, jsonReport(report));
-    if (svg !== undefined) await writeFile(svg, latencyPlot(runs, report.seconds));
+    if (svg !== undefined) await writeFile(svg, latencyPlot(runs, seconds));
   };
   const needs = needsOf(faults);
   liveLine('starting nodes');
-  await withQuorate(
-    { store: 'quorate', nodes, processes, isThroughClient: options.client === true },
-    needs,
-    data,
-    measure,
-  );
+  const isThroughClient = options.client === true;
+  await withQuorate({ store: 'quorate', nodes, processes, isThroughClient }, needs, data, measure);
   if (etcd === undefined) return;
   for (const role of ['leader', 'follower'] as const) {
     liveLine('starting etcd');

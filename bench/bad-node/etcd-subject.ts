@@ -7,11 +7,11 @@ import { messageOf } from '../../src/contracts/errors.ts';
 import { freePorts } from '../../src/testing/free-ports.ts';
 import { withPriority } from '../../src/testing/server-process.ts';
 import { until } from '../../src/testing/until.ts';
-import { ask } from '../cluster/get.ts';
 import { RELAY_HOST } from '../cluster/relay.ts';
-import { removedAtTheEnd } from '../cluster/removed-at-the-end.ts';
+import { requestText } from '../cluster/request.ts';
 import { ETCD } from '../stores/etcd.ts';
 import { PeerLinks } from './peer-links.ts';
+import { removedAtTheEnd } from './removed-at-the-end.ts';
 import type { Setup } from './report.ts';
 import { type Needs, NOT_REQUESTED, type Subject } from './subject.ts';
 import { fillKeys, putAndGet } from './traffic.ts';
@@ -180,8 +180,8 @@ class Member {
 
   /** Calls the maintenance API. Undefined if that fails: callers poll. */
   post(call: string, body: object): Promise<unknown> {
-    return ask(`${this.url}/v3/maintenance/${call}`, { method: 'POST', body: Buffer.from(JSON.stringify(body)) })
-      .then((response) => JSON.parse(response.body))
+    return requestText(`${this.url}/v3/maintenance/${call}`, JSON.stringify(body))
+      .then(JSON.parse)
       .catch(() => undefined);
   }
 }

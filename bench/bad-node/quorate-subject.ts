@@ -2,8 +2,7 @@ import { ClientError } from '../../src/client/client-error.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { ByteWriter } from '../../src/core/bytes.ts';
 import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-cluster.ts';
-import { get } from '../cluster/get.ts';
-import { parseMetrics } from '../cluster/metrics.ts';
+import { metric, metricsOf } from '../cluster/metrics.ts';
 import { RELAY_HOST } from '../cluster/relay.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
 import { BUCKET, quorate, refusing } from '../stores/quorate.ts';
@@ -98,9 +97,7 @@ function readsThrough(client: QuorateClient, bucket: string, reads: RequestKind)
   };
 }
 
-async function hedgingOf(urls: readonly string[]): Promise<Hedging | undefined> {
-  const all = await Promise.all(urls.map(async (url) => parseMetrics(await get(`${url}/metrics`))));
-  const total = (name: string): number => all.reduce((sum, one) => sum + (one.get(name) ?? Number.NaN), 0);
-  const [hedges, messages] = [total('quorate_hedges'), total('quorate_request_messages')];
-  return Number.isNaN(hedges + messages) ? undefined : { hedges, messages };
+async function hedgingOf(urls: readonly string[]): Promise<Hedging> {
+  const all = await metricsOf(urls);
+  return { hedges: metric(all, 'hedges'), messages: metric(all, 'request_messages') };
 }

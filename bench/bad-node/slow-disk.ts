@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../src/contracts/errors.ts';
-import { removedAtTheEnd } from '../cluster/removed-at-the-end.ts';
+import { removedAtTheEnd } from './removed-at-the-end.ts';
 import type { Unavailable } from './subject.ts';
 
 export const FLUSH_DELAY_MS = 300;

@@ -3,9 +3,9 @@ import { ClientError } from '../../src/client/client-error.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { folderBytes } from '../cluster/folder-size.ts';
-import { get } from '../cluster/get.ts';
-import { metric, parseMetrics } from '../cluster/metrics.ts';
+import { metric, metricsOf } from '../cluster/metrics.ts';
 import { ProcessMeter, readings } from '../cluster/process-meter.ts';
+import { requestText } from '../cluster/request.ts';
 import { median } from '../statistics.ts';
 import type { ChurnedBucket } from './churned-bucket.ts';
 
@@ -74,12 +74,11 @@ export async function readingOver(
     await pause(Math.max(0, Math.min(LOOK_MS, leftMs())));
   } while (leftMs() > 0);
   const done = operations() - operationsBefore;
-  const objects = cluster.urls.map(async (url) => metric(parseMetrics(await get(`${url}/metrics`)), 'objects'));
   return {
     operationsPerS: (1000 * done) / (performance.now() - startMs),
     memoryBytes: Math.min(...memory),
     diskBytes: await folderBytes(cluster.folder),
-    objects: (await Promise.all(objects)).reduce((sum, one) => sum + one, 0),
+    objects: metric(await metricsOf(cluster.urls), 'objects'),
     listingMs: listings.map(median),
     cpuUsPerOperation: (meter.used()?.cpuUs ?? Number.NaN) / done,
     errors: errors() - errorsBefore + failedListings,
@@ -91,7 +90,7 @@ async function collectInTurn({ pids, urls }: LocalCluster): Promise<void> {
   for (const [i, pid] of pids.entries()) {
     process.kill(pid, COLLECT);
     // Node.js handles signals after the sockets of a tick, so only the second response is sure to follow the collection.
-    for (let request = 0; request < 2; request++) await get(`${urls[i]}/healthz`);
+    for (let request = 0; request < 2; request++) await requestText(`${urls[i]}/healthz`);
   }
 }
 

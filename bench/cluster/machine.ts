@@ -1,4 +1,5 @@
-import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { closeSync, fdatasyncSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import { availableParallelism, cpus, loadavg, release, totalmem, type } from 'node:os';
 import { join } from 'node:path';
 import type { Machine } from '../report/bench-report.ts';
@@ -6,7 +7,6 @@ import { isBusy } from '../report/method.ts';
 import { percent } from '../report/units.ts';
 import { quantile } from '../statistics.ts';
 import { measureBusyShare } from './busy-share.ts';
-import { removedAtTheEnd } from './removed-at-the-end.ts';
 
 /** Before the benchmark adds its own. */
 const LOAD_AT_START = loadavg()[0] ?? 0;
@@ -55,15 +55,10 @@ const WITHIN_MS = 3000;
  * log: the file does not grow, so that nothing but data is flushed. Signals are taken between two flushes.
  */
 async function flushTimes(folder: string): Promise<NonNullable<Machine['flush']>> {
-  let made: string | undefined;
-  const removeNow = (): void => {
-    if (made !== undefined) rmSync(made, { recursive: true, force: true });
-  };
-  // First: a signal may come as soon as the folder is there.
-  const forget = removedAtTheEnd(removeNow);
-  const scratch = mkdtempSync(join(folder, 'quorate-flush-'));
-  made = scratch;
-  const file = openSync(join(scratch, 'flushed'), 'w');
+  const path = join(folder, `quorate-flush-${randomUUID()}`);
+  const file = openSync(path, 'wx');
+  // Without a name, the file is gone however this process ends.
+  rmSync(path);
   const page = Buffer.alloc(PAGE_BYTES, 1);
   try {
     for (let i = 0; i < PAGES; i++) writeSync(file, page, 0, PAGE_BYTES, i * PAGE_BYTES);
@@ -81,7 +76,5 @@ async function flushTimes(folder: string): Promise<NonNullable<Machine['flush']>
     return { p50Ms: percentile(0.5), p99Ms: percentile(0.99) };
   } finally {
     closeSync(file);
-    removeNow();
-    forget();
   }
 }

@@ -41,6 +41,25 @@ export function readings(pids: readonly number[]): readonly ProcessReading[] | u
   }
 }
 
+/** Returns the memory of the process that has most. */
+export const memoryOf = (pids: readonly number[]): number | undefined =>
+  readings(pids)?.reduce((most, { anonBytes }) => Math.max(most, anonBytes), 0);
+
+const LOOKS = 60;
+
+/** Reads {@link memoryOf} from the start to the end of `work`, which takes about `seconds`. */
+export async function memoryDuring<T>(pids: readonly number[], seconds: number, work: Promise<T>) {
+  const found: { second: number; bytesPerNode: number }[] = [];
+  const startMs = performance.now();
+  const look = (): void => {
+    const [second, bytesPerNode] = [Math.round(performance.now() - startMs) / 1000, memoryOf(pids)];
+    if (bytesPerNode !== undefined) found.push({ second, bytesPerNode });
+  };
+  look();
+  const timer = setInterval(look, (1000 * seconds) / LOOKS);
+  return [found, await work.finally(() => clearInterval(timer)).finally(look)] as const;
+}
+
 /** Fields 14 and 15 of `stat`, of which the first two are cut off. */
 const UTIME = 11;
 const STIME = 12;

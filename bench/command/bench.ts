@@ -1,12 +1,10 @@
-import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { open, unlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { fileURLToPath } from 'node:url';
 import { messageOf } from '../../src/contracts/errors.ts';
-import { productVersion } from '../../src/system/product-version.ts';
 import { checkMachine } from '../cluster/machine.ts';
 import type { BenchReport, TargetInfo } from '../report/bench-report.ts';
+import { newOrigin } from '../report/origin.ts';
 import { htmlReport } from '../report/page.ts';
 import { writeReport } from '../report/report-file.ts';
 import { liveLine } from '../report/table.ts';
@@ -23,7 +21,7 @@ import { Runner } from './runner.ts';
 export async function bench(options: BenchOptions): Promise<void> {
   const { json, html } = options;
   if (options.generator === 'autocannon') await expectPackage(AUTOCANNON);
-  for (const file of [json, html]) if (file !== undefined) await expectWritable(file);
+  await expectWritable(json, html);
   const report = await benchReport(options).finally(() => liveLine(''));
   if (report.failure === undefined) {
     process.stdout.write(
@@ -42,7 +40,7 @@ export async function bench(options: BenchOptions): Promise<void> {
 /** When something cannot be measured the report has what was measured by then, and says why. */
 async function benchReport(options: BenchOptions): Promise<BenchReport> {
   const { url, data, warmup, warmupRequests, generator } = options;
-  const date = new Date().toISOString();
+  const origin = newOrigin();
   const startMs = performance.now();
   const elapsedS = (): number => Math.round((performance.now() - startMs) / 1000);
   const runner: Runner = new Runner(options, (text) => liveLine(`${duration(elapsedS())}  ${text}`));
@@ -54,12 +52,9 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
       ? { ...target, durability: `${target.durability}, to a disk in memory` }
       : target;
   return {
-    format: 1,
-    date,
+    ...origin,
     tookS: elapsedS(),
     machine: where,
-    command: commandOf(process.argv.slice(2)),
-    version: versionAndCommit(),
     warmupS: warmup ?? 0,
     warmupRequests: warmup === undefined ? warmupRequests : undefined,
     generator,
@@ -68,14 +63,6 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
     series: runner.series,
     costs: runner.costs,
   };
-}
-
-/** As it was typed, without the files that the report goes to, which say nothing of what was measured. */
-export function commandOf(args: readonly string[]): string {
-  const kept = args.filter(
-    (arg, i) => !/^--(json|html|svg)(=|$)/.test(arg) && !/^--(json|html|svg)$/.test(args[i - 1] ?? ''),
-  );
-  return ['quorate bench', ...kept].join(' ');
 }
 
 /** An optional package, since nodes do not need it. */
@@ -89,26 +76,11 @@ export async function expectPackage({ option, name, major }: typeof AUTOCANNON):
   });
 }
 
-/**
- * Rejects when the file cannot be written: better before a measurement than after it. What is in it stays; a file that
- * is not there is not left there.
- */
-export async function expectWritable(file: string): Promise<void> {
-  const isThere = existsSync(file);
-  await (await open(file, isThere ? 'r+' : 'wx')).close();
-  if (!isThere) await unlink(file);
-}
-
-/** "0.1.0", and in a clone the commit as well, with `-dirty` when something is changed: "0.1.0 (1a2b3c4-dirty)". */
-export function versionAndCommit(): string {
-  // Where package.json is, seen from the compiled file.
-  const root = fileURLToPath(new URL('../../../', import.meta.url));
-  if (!existsSync(`${root}.git`)) return productVersion();
-  try {
-    const args = ['-C', root, 'describe', '--always', '--dirty', '--match', ''];
-    const commit = execFileSync('git', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] });
-    return `${productVersion()} (${commit.trim()})`;
-  } catch {
-    return productVersion();
+/** Rejects before a measurement if its report could not be written. Leaves each file as it is, or absent. */
+export async function expectWritable(...files: readonly (string | undefined)[]): Promise<void> {
+  for (const file of files.filter((one) => one !== undefined)) {
+    const isThere = existsSync(file);
+    await (await open(file, isThere ? 'r+' : 'wx')).close();
+    if (!isThere) await unlink(file);
   }
 }

@@ -1,6 +1,5 @@
 import { freePorts } from '../../src/testing/free-ports.ts';
 import { startServer } from '../../src/testing/server-process.ts';
-import { removedAtTheEnd } from '../cluster/removed-at-the-end.ts';
 import { memory } from '../stores/quorate.ts';
 import { infoOf, type Target } from './target.ts';
 
@@ -16,13 +15,7 @@ export const memoryTarget = async (port?: number): Promise<Target> =>
 /** A process for each port that answers without a cluster, see server.ts. They end with this process at the latest. */
 export async function serverTarget(what: 'sockets' | 'http' | 'memory', ports: readonly number[]): Promise<Target> {
   const servers = ports.map((port) => startServer('bench/server.js', [what, `${port}`]));
-  const forget = removedAtTheEnd(() => {
-    for (const server of servers) server.kill();
-  });
-  const stop = async (): Promise<void> => {
-    await Promise.all(servers.map((server) => server.end('SIGTERM')));
-    forget();
-  };
+  const stop = async (): Promise<void> => void (await Promise.all(servers.map((server) => server.end('SIGTERM'))));
   try {
     await Promise.all(servers.map((server) => server.serves(READY_WITHIN_MS)));
     const addresses = ports.map((port) => `http://127.0.0.1:${port}`);

@@ -70,7 +70,7 @@ export class Runner {
   private readonly warm = new Set<string>();
 
   constructor(
-    private readonly options: RunnerOptions,
+    readonly options: RunnerOptions,
     readonly say: (text: string) => void,
   ) {}
 
@@ -96,13 +96,8 @@ export class Runner {
 
   /** Writes every key once, and waits until the store has finished the background work for them. */
   async fill(target: Target, { keys = this.options.keys, valueBytes = this.options.value } = {}): Promise<void> {
-    const load = {
-      store: target.store,
-      addresses: target.addresses(),
-      connections: FILL_CONNECTIONS,
-      keys,
-      valueBytes,
-    };
+    const { store, addresses } = target;
+    const load = { store, addresses: addresses(), connections: FILL_CONNECTIONS, keys, valueBytes };
     await fill(load, (written) => this.say(`filling ${target.info.name}: ${count(written)} of ${count(keys)} keys`));
     await target.settled?.();
   }

@@ -1,8 +1,8 @@
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { messageOf } from '../../src/contracts/errors.ts';
 import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-cluster.ts';
-import { settledMetrics } from '../cluster/cluster-metrics.ts';
 import { listeningPids } from '../cluster/listening-pids.ts';
+import { settledMetrics } from '../cluster/metrics.ts';
 import { operatorAt } from '../cluster/operator.ts';
 import type { TargetInfo } from '../report/bench-report.ts';
 import { plural } from '../report/units.ts';

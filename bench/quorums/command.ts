@@ -3,12 +3,13 @@ import { tmpdir } from 'node:os';
 import type { RecordableHistogram } from 'node:perf_hooks';
 import type { Command } from 'commander';
 import { checkMachine } from '../cluster/machine.ts';
-import { commandOf, expectWritable, versionAndCommit } from '../command/bench.ts';
+import { expectWritable } from '../command/bench.ts';
 import { seconds, several, url, whole } from '../command/options.ts';
 import { type Runner, withRunner } from '../command/runner.ts';
 import { newLatencies, percentileMs, recordMs } from '../load/recorder.ts';
 import type { Series } from '../report/bench-report.ts';
 import { warningsOn } from '../report/method.ts';
+import { newOrigin } from '../report/origin.ts';
 import { jsonReport } from '../report/report-file.ts';
 import { marksOf } from '../report/series.ts';
 import { duration } from '../report/units.ts';
@@ -18,15 +19,13 @@ import { jittered, ownCluster, runningCluster, sideOf } from './probed-cluster.t
 import type { Latency, QuorumsReport, Row } from './report.ts';
 import { formatQuorums, problemsOf } from './text.ts';
 
-interface QuorumsOptions {
+interface QuorumsOptions extends Pace {
   readonly url?: readonly string[];
   readonly delay: number;
   readonly jitter: number;
   readonly nodes: number;
   readonly n?: number;
   readonly connections: number;
-  readonly seconds: number;
-  readonly repetitions: number;
   readonly warmupRequests: number;
   readonly data?: string;
   readonly json?: string;
@@ -70,12 +69,10 @@ async function quorums(options: QuorumsOptions, command: Command): Promise<void>
       command.error(`${option.long} applies only to nodes that the benchmark starts: leave it out, or --url`);
   }
   if (n > nodes) command.error(`--n ${n} is more than --nodes ${nodes}`);
-  for (const file of [json, html]) if (file !== undefined) await expectWritable(file);
+  await expectWritable(json, html);
   const report: QuorumsReport = {
-    format: 1,
-    date: new Date().toISOString(),
+    ...newOrigin(),
     machine: await checkMachine(urls === undefined ? data : undefined),
-    command: commandOf(process.argv.slice(2)),
     ...(await withRunner({ ...options, keys: 1, value: VALUE_BYTES }, (runner) => measure(runner, options))),
   };
   process.stdout.write(formatQuorums(report));
@@ -114,7 +111,7 @@ async function measure(runner: Runner, options: QuorumsOptions) {
     { warmupRequests: 0, turnS: info.isOwn ? Math.max(0.1, 0.06 * delay) : 0.5 },
   );
   return {
-    version: info.isOwn ? versionAndCommit() : info.version,
+    ...(!info.isOwn && { version: info.version }),
     nodes: members,
     urls: info.nodes,
     n,

@@ -42,21 +42,11 @@ const SETTINGS = [
 async function staleness({ delay, jitter, reads, connections }: StalenessOptions): Promise<void> {
   const where = await checkMachine();
   const rows = [['r', 'w', 'read after', 'stale, predicted', 'stale, measured']];
-  const load = {
-    keys: 1,
-    value: VALUE_BYTES,
-    connections,
-    seconds: 1,
-    requests: reads,
-    repetitions: 1,
-    warmupRequests: 0,
-  };
-  await withRunner(load, async (runner) => {
+  const pace = { seconds: 1, requests: reads, repetitions: 1, warmupRequests: 0 };
+  await withRunner({ ...pace, keys: 1, value: VALUE_BYTES, connections }, async (runner) => {
     const cluster = await runner.open(ownCluster({}, () => jittered(delay, jitter)));
-    await runner.run([{ ...sideOf(cluster, { r: 1, w: 1 }), connections: 8 }], {
-      warmupRequests: 400,
-      repetitions: 0,
-    });
+    const warmUp = { ...sideOf(cluster, { r: 1, w: 1 }), connections: 8 };
+    await runner.run([warmUp], { warmupRequests: 400, repetitions: 0 });
     for (const { r, w, pause } of SETTINGS)
       rows.push(await comparison(runner, cluster, { r, w, pauseMs: pause * delay }));
   });

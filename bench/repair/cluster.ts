@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { until } from '../../src/testing/until.ts';
-import { get, getJson } from '../cluster/get.ts';
-import { type Metrics, metric, parseMetrics, sentBytes } from '../cluster/metrics.ts';
+import { type Metrics, metric, metricsOf, sentBytes } from '../cluster/metrics.ts';
+import { requestJson } from '../cluster/request.ts';
 import { fill } from '../load/fill.ts';
 import { keyName } from '../load/operations.ts';
 import { quorate } from '../stores/quorate.ts';
@@ -28,21 +28,19 @@ export function repairCluster(nodes: LocalCluster, valueBytes: number) {
   const loadOf = (at: readonly string[], bucket: string) => {
     return { store: quorate(nodes.n, bucket), addresses: at.map((id) => nodes.url(id)), valueBytes };
   };
-  const metrics = async (id: string): Promise<Metrics> => parseMetrics(await get(`${nodes.url(id)}/metrics`));
+  const metrics = (of: readonly string[]): Promise<Metrics> => metricsOf(of.map((id) => nodes.url(id)));
   const healing = (isSo: () => Promise<boolean>): Promise<void> => until(isSo, HEALED_WITHIN_MS, String(isSo));
 
   /** Of a metric of these nodes since their starts, or of the bytes that they sent in calls of these methods. */
-  const sum = async (of: readonly string[], what: string | readonly string[]): Promise<number> => {
-    const all = await Promise.all(of.map(metrics));
-    return all.reduce((total, one) => total + (typeof what === 'string' ? metric(one, what) : sentBytes(one, what)), 0);
-  };
+  const sum = async (of: readonly string[], what: string | readonly string[]): Promise<number> =>
+    typeof what === 'string' ? metric(await metrics(of), what) : sentBytes(await metrics(of), what);
 
   /**
    * What `some` lack, and what `keepers` keep for others, in words. Undefined while one of `some` has not asked all
    * others.
    */
   const differences = async (some: readonly string[], keepers: readonly string[]) => {
-    const view = (id: string, name: string): Promise<unknown> => getJson(`${nodes.url(id)}/v1/cluster/${name}`);
+    const view = (id: string, name: string): Promise<unknown> => requestJson(`${nodes.url(id)}/v1/cluster/${name}`);
     const found: string[] = [];
     for (const id of some) {
       const { unheard, partitions } = Sync.parse(await view(id, 'sync'));

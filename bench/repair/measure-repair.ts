@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { LocalCluster } from '../../src/testing/local-cluster.ts';
-import { type Metrics, metric, sentBytes } from '../cluster/metrics.ts';
+import { metric, sentBytes } from '../cluster/metrics.ts';
 import { liveLine } from '../report/table.ts';
 import { AWAY, type RepairCluster, range, repairCluster } from './cluster.ts';
 import { FOREGROUND_KEYS, fillForeground, foregroundLoad, round } from './foreground.ts';
@@ -94,8 +94,7 @@ async function withCluster<T>(
 
 /** All that is measured in one cluster. */
 async function comeBack(settings: object, options: RepairOptions, absences: typeof HINTED, isRestWanted: boolean) {
-  if (absences.length === 0 && !isRestWanted)
-    return { atRest: undefined, returns: [] as Awaited<ReturnType<typeof returnFrom>>[] };
+  if (absences.length === 0 && !isRestWanted) return { atRest: undefined, returns: [] };
   return withCluster(settings, options, async (prepared) => {
     const { cluster, writes } = prepared;
     liveLine(`writing ${options.keys} keys`);
@@ -104,7 +103,7 @@ async function comeBack(settings: object, options: RepairOptions, absences: type
     await cluster.healed();
     liveLine('at rest');
     const atRest = isRestWanted ? await restOf(cluster, options.seconds) : undefined;
-    const returns: Awaited<ReturnType<typeof returnFrom>>[] = [];
+    const returns = [];
     for (const absence of absences) returns.push(await returnFrom(absence, prepared, options));
     return { atRest, returns };
   });
@@ -132,9 +131,8 @@ const ROUNDS_MIN = 4;
 /** What owners that agree tell each other. All nodes own all partitions, so that each round is about all of them. */
 async function restOf(cluster: RepairCluster, seconds: number) {
   const spent = async () => {
-    const all = await Promise.all(cluster.ids.map((id) => cluster.metrics(id)));
-    const sum = (read: (metrics: Metrics) => number): number => all.reduce((total, one) => total + read(one), 0);
-    return { rounds: sum((one) => metric(one, 'sync_rounds')), bytes: sum((one) => sentBytes(one, EXCHANGE_METHODS)) };
+    const all = await cluster.metrics(cluster.ids);
+    return { rounds: metric(all, 'sync_rounds'), bytes: sentBytes(all, EXCHANGE_METHODS) };
   };
   const before = await spent();
   await pause(seconds * 1000);
@@ -161,17 +159,15 @@ async function quietReturn(happens: Happening, prepared: Prepared) {
   const { ids, staying } = cluster;
   await cluster.sendAway();
   const differingBytes = await happens(prepared);
-  const hintsBefore = await cluster.sum(staying, 'hints_removed');
-  const hintBytesBefore = await cluster.sum(staying, HINT_METHODS);
-  const exchangeBytesBefore = await cluster.sum(staying, EXCHANGE_METHODS);
+  const before = await cluster.metrics(staying);
   const healedS = await bringBack(cluster);
   const expected = writes.present().length + FOREGROUND_KEYS;
   const objects = await Promise.all(ids.map((id) => cluster.sum([id], 'objects')));
   if (objects.some((found) => found !== expected)) {
     throw new Error(`the nodes say that nothing differs, and have ${objects} objects where ${expected} were written`);
   }
-  const hintBytes = (await cluster.sum(ids, HINT_METHODS)) - hintBytesBefore;
-  const exchangeBytes = (await cluster.sum(ids, EXCHANGE_METHODS)) - exchangeBytesBefore;
+  const hintBytes = (await cluster.sum(ids, HINT_METHODS)) - sentBytes(before, HINT_METHODS);
+  const exchangeBytes = (await cluster.sum(ids, EXCHANGE_METHODS)) - sentBytes(before, EXCHANGE_METHODS);
   // Bytes with answers, from the node's start until nothing differed. A hint may also have been found to be known to
   // its owner.
   return {
@@ -180,7 +176,7 @@ async function quietReturn(happens: Happening, prepared: Prepared) {
     exchangeBytes,
     healedS,
     timesDiffering: Math.round((100 * (hintBytes + exchangeBytes)) / differingBytes) / 100,
-    hints: (await cluster.sum(staying, 'hints_removed')) - hintsBefore,
+    hints: (await cluster.sum(staying, 'hints_removed')) - metric(before, 'hints_removed'),
     exchangedKeys: await cluster.sum([AWAY], 'sync_keys'),
     comparisons: await cluster.sum([AWAY], 'sync_comparisons'),
   };
@@ -208,7 +204,7 @@ async function deletes({ cluster }: Prepared, keys: number) {
   await cluster.healed();
   await cluster.until(async () => (await cluster.sum(ids, 'residues')) === 0);
   const left = ids.map(async (node) => {
-    const metrics = await cluster.metrics(node);
+    const metrics = await cluster.metrics([node]);
     return { node, objects: metric(metrics, 'objects'), residues: metric(metrics, 'residues') };
   });
   return { keys, healedS, left: await Promise.all(left) };

@@ -12,22 +12,7 @@ interface SectionText {
 }
 
 /** Each section answers one question. In the order of the page. */
-export const SECTION_NAMES = [
-  'workload',
-  'main',
-  'open-loop',
-  'connections',
-  'nodes',
-  'values',
-  'keys',
-  'ycsb',
-  'matrix',
-  'durability',
-  'outage',
-] as const;
-export type Section = (typeof SECTION_NAMES)[number];
-
-export const SECTIONS: Readonly<Record<Section, SectionText>> = {
+const TEXTS = {
   workload: { title: 'One workload', lead: 'The mix, quorums and bucket that the command names.' },
   main: {
     title: 'Side by side',
@@ -69,7 +54,11 @@ export const SECTIONS: Readonly<Record<Section, SectionText>> = {
     title: 'While a node is away, and comes back',
     lead: 'Second by second, of the last repetition. Clients are connected to the nodes that stay.',
   },
-};
+} as const;
+
+export type Section = keyof typeof TEXTS;
+export const SECTIONS: Readonly<Record<Section, SectionText>> = TEXTS;
+export const SECTION_NAMES = Object.keys(TEXTS) as Section[];
 
 const text = z.string();
 const amount = z.number().nonnegative();
@@ -190,6 +179,8 @@ const costs = z.object({
     .optional(),
   /** Resident memory that is no mapped file (RssAnon). */
   memory: z.array(z.object({ keys: whole, bytesPerNode: amount })).optional(),
+  /** Of a data folder, with its log. */
+  disk: z.array(z.object({ keys: whole, bytesPerNode: amount })).optional(),
   /** Under a steady load. */
   memoryOverTime: z.array(z.object({ second: amount, bytesPerNode: amount })).optional(),
   /**

@@ -9,15 +9,12 @@ const TARGETS: readonly TargetInfo[] = [
   aConsul(),
   aTarget({ name: 'redis', store: 'redis', version: '7.0.15', isOwn: false, durability: 'appendfsync everysec' }),
   aTarget({ name: 'HTTP from memory', store: 'memory', nodes: 1, durability: 'none' }),
-  ...[1, 5, 7].map((nodes) => aTarget({ name: `quorate, ${nodes} nodes`, nodes })),
+  ...[1, 3, 5, 7].map((nodes) => aTarget({ name: `quorate, ${nodes} nodes`, nodes })),
 ];
 
 export function aFullReport(): BenchReport {
-  return aReport({ targets: TARGETS, series: everything(), costs: someCosts() });
-}
-
-function everything(): readonly Series[] {
-  return [...main(), ...openLoop(), ...matrix(), ...mixes(), ...durability(), ...sweeps(), outage()];
+  const series = [...main(), ...openLoop(), ...matrix(), ...mixes(), ...durability(), ...sweeps(), outage()];
+  return aReport({ targets: TARGETS, series, costs: someCosts() });
 }
 
 function main(): readonly Series[] {
@@ -40,53 +37,17 @@ function main(): readonly Series[] {
   ];
 }
 
-function openLoop(): readonly Series[] {
-  const half = (workload: string, ratePerS: number, p50Ms: number): Series =>
-    aSeries({
-      section: 'open-loop',
-      workload,
-      loop: { kind: 'open', ratePerS },
-      median: aSample({ operationsPerS: ratePerS, p50Ms }),
-    });
-  return [
-    half('PUT w=2', 2_455, 1.9),
-    half('PUT w=2', 4_910, 2.6),
-    half('PUT w=2', 7_365, 5.8),
-    { ...half('GET r=2', 8_565, 1.1), kind: 'agreed-read' },
-    { ...half('GET r=1', 13_700, 0.8), kind: 'local-read' },
-  ];
-}
+const openLoop = (): readonly Series[] =>
+  [2455, 4910].map((ratePerS) => aRate(ratePerS, { section: 'open-loop', loop: { kind: 'open', ratePerS } }));
 
-function matrix(): readonly Series[] {
-  const pairs = [1, 2, 3].flatMap((r) => [1, 2, 3].map((w) => ({ r, w })));
-  return pairs.map(({ r, w }) =>
-    aRate(21_000 / (0.45 + 0.27 * r + 0.36 * w), {
-      section: 'matrix',
-      workload: 'half reads, half writes',
-      kind: 'mix',
-      r,
-      w,
-    }),
-  );
-}
+const matrix = (): readonly Series[] =>
+  [1, 2, 3].flatMap((r) => [1, 2, 3].map((w) => aRate(40_000 / (r + w), { section: 'matrix', kind: 'mix', r, w })));
 
 function mixes(): readonly Series[] {
-  const rates = { A: 11_200, B: 15_900, C: 17_200, D: 16_400, F: 8_900 };
-  return Object.entries(rates).flatMap(([letter, rate]) => [
-    aRate(rate, {
-      section: 'ycsb',
-      kind: 'mix',
-      workload: `YCSB ${letter}`,
-      distribution: letter === 'D' ? 'latest' : 'zipfian',
-    }),
-    aRate(rate * 0.44, {
-      section: 'ycsb',
-      kind: 'mix',
-      target: 'etcd',
-      workload: `YCSB ${letter}`,
-      distribution: 'zipfian',
-    }),
-  ]);
+  return Object.entries({ A: 11_200, B: 15_900 }).flatMap(([letter, rate]) => {
+    const mix = { section: 'ycsb', kind: 'mix', workload: `YCSB ${letter}` } as const;
+    return [aRate(rate, mix), aRate(rate / 2, { ...mix, target: 'etcd' })];
+  });
 }
 
 function durability(): readonly Series[] {
@@ -102,58 +63,22 @@ const WORKLOADS = [
   { workload: 'GET r=1', kind: 'local-read', r: 1, rate: 27_400 },
 ] as const;
 
-const ETCD = [
-  { workload: 'put', kind: 'write', rate: 4_711 },
-  { workload: 'linearizable range', kind: 'agreed-read', rate: 5_645 },
-  { workload: 'serializable range', kind: 'local-read', rate: 7_657 },
-] as const;
-
 function sweeps(): readonly Series[] {
-  const all = [
-    ...WORKLOADS.map((one) => ({ ...one, target: 'quorate' })),
-    ...ETCD.map((one) => ({ ...one, target: 'etcd' })),
-  ];
-  const sweep = (rate: number, share: number, latency: number, values: Partial<Series>): Series =>
-    aSeries({ ...values, median: aSample({ operationsPerS: rate * share, p50Ms: latency }) });
-  return all.flatMap(({ rate, ...one }) => [
-    ...[1, 16, 64, 256].map((connections) => {
-      const share = connections / (connections + 9);
-      return sweep(rate, share, (connections / (rate * share)) * 1000, { ...one, section: 'connections', connections });
-    }),
-    ...(one.target === 'etcd'
-      ? []
-      : [
-          ...[1, 3, 5, 7].map((nodes) =>
-            sweep(rate, 1.1 - nodes * 0.06, 4, {
-              ...one,
-              section: 'nodes',
-              nodes,
-              target: nodes === 3 ? 'quorate' : `quorate, ${nodes} nodes`,
-            }),
-          ),
-          ...[100, 1024, 4096, 16_384, 65_536].map((valueBytes) =>
-            sweep(rate, 1 / (1 + valueBytes / 9000), 4 + valueBytes / 4000, { ...one, section: 'values', valueBytes }),
-          ),
-          ...[10_000, 100_000, 1_000_000].map((keys) =>
-            sweep(rate, 1.08 - Math.log10(keys) * 0.02, 5, { ...one, section: 'keys', keys }),
-          ),
-        ]),
+  return WORKLOADS.flatMap(({ rate, ...one }) => [
+    ...[1, 3, 5, 7].map((nodes) =>
+      aRate(rate * (1.1 - nodes * 0.06), { ...one, section: 'nodes', nodes, target: `quorate, ${nodes} nodes` }),
+    ),
+    ...[1, 64].map((connections) => aRate(rate, { ...one, section: 'connections', connections })),
+    ...[100, 65_536].map((valueBytes) => aRate(rate, { ...one, section: 'values', valueBytes })),
+    ...[10_000, 1_000_000].map((keys) => aRate(rate, { ...one, section: 'keys', keys })),
   ]);
 }
 
 function outage(): Series {
-  const point = (second: number): TimelinePoint => {
-    const isAway = second >= 20 && second < 41;
-    const isBlind = second >= 20 && second < 23;
-    const operations = isBlind ? (second === 20 ? 0 : 2_400) : 8_400 + ((second * 7919) % 900) - (isAway ? 700 : 0);
-    return {
-      second,
-      operations,
-      errors: isBlind ? 37 * (23 - second) : 0,
-      p50Ms: operations === 0 ? 0 : isAway ? 5.1 : 4.2,
-      p99Ms: operations === 0 ? 0 : (isBlind ? 120 : 14) + ((second * 104_729) % 6),
-    };
-  };
+  const point = (second: number): TimelinePoint =>
+    second === 20
+      ? { second, operations: 0, errors: 222, p50Ms: 0, p99Ms: 0 }
+      : { second, operations: 8400, errors: 0, p50Ms: 4.2, p99Ms: 14 };
   const sample = aSample({ operationsPerS: 8_100, errors: { '503': 111, timeout: 111 } });
   return aSeries({
     section: 'outage',

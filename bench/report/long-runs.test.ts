@@ -3,7 +3,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { commitOf, type LongRun, longRunsTable, readLongRuns, recorded } from './long-runs.ts';
+import { type LongRun, longRunsTable, readLongRuns, recorded } from './long-runs.ts';
+import { commitOf } from './origin.ts';
 
 const RUN: LongRun = {
   command: 'npm run simulate',

@@ -2,10 +2,11 @@
  * Long runs look for broken guarantees: simulations, faults on real processes, and churn. Each can append its outcome
  * to a file, from which `bench docs` makes the table of docs/inside/evidence.md.
  */
-import { execFileSync } from 'node:child_process';
+
 import { appendFileSync, readFileSync } from 'node:fs';
 import { z } from 'zod';
 import { messageOf } from '../../src/contracts/errors.ts';
+import { commitOf } from './origin.ts';
 import { markdownTable } from './table.ts';
 import { count, duration, NOT_MEASURED } from './units.ts';
 
@@ -23,7 +24,7 @@ const longRun = outcome.extend({
   /** The kind of run: its command, without the options for duration and seed. */
   command: z.string(),
   version: z.string(),
-  /** As from {@link commitOf}. If a run did not record it, `before` and the commit that added the line. */
+  /** As from {@link commitOf}. */
   commit: z.string(),
   seconds: whole,
 });
@@ -67,22 +68,6 @@ export function releaseOfClone(): string {
     return manifest.parse(JSON.parse(readFileSync('package.json', 'utf8'))).version;
   } catch (cause) {
     throw new Error(`long runs are recorded in the top folder of a clone, not in ${process.cwd()}`, { cause });
-  }
-}
-
-/**
- * Returns the commit of a clone, with `-dirty` if it has uncommitted changes. Results and pages do not count, because
- * recording one run would otherwise mark the next.
- */
-export function commitOf(clone: string): string {
-  const git = (...args: string[]): string =>
-    execFileSync('git', args, { cwd: clone, encoding: 'utf8', stdio: 'pipe' }).trim();
-  try {
-    const changes = git('status', '--porcelain', '--untracked-files=no', '--', ':!bench/results', ':!docs', ':!*.md');
-    return `${git('rev-parse', '--short=8', 'HEAD')}${changes === '' ? '' : '-dirty'}`;
-  } catch {
-    // An unpacked archive of the sources has no history.
-    return 'unknown';
   }
 }
 

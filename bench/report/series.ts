@@ -53,7 +53,7 @@ export interface Column {
   cell(series: Series): string;
 }
 
-/** `phrase`: in a sentence, where all series share the setting. `label`: of its value on an axis. */
+/** `phrase`: in a sentence, where all series share the setting. */
 interface Setting extends Column {
   phrase(series: Series): string;
 }
@@ -146,7 +146,7 @@ export const COSTS_TITLE = 'What it takes';
 
 /** Each cost that was measured. */
 export function costTable(costs: Costs): Table {
-  const { perPut, memory = [], memoryOverTime = [], start = [], idleCpuPercent, valueBytes, nodes, durability } = costs;
+  const { perPut, memory, disk, memoryOverTime = [], start, idleCpuPercent, valueBytes, nodes, durability } = costs;
   const rows = [[`cost, ${plural(nodes, 'node')}, durability ${durability}`, 'found']];
   if (perPut !== undefined) {
     const put = `per PUT of ${size(valueBytes)}, w=2`;
@@ -158,15 +158,12 @@ export function costTable(costs: Costs): Table {
       [`processor time of the client ${put}`, `${digits(perPut.clientCpuUs)} µs`],
     );
   }
-  const byKeys = (what: string, found: readonly { keys: number }[], figures: readonly string[]): void => {
+  const byKeys = <T extends { keys: number }>(what: string, text: (one: T) => string, found: readonly T[] = []) => {
     const counts = found.map(({ keys }) => count(keys)).join(' / ');
-    if (found.length > 0) rows.push([`${what}, ${counts} keys`, figures.join(' / ')]);
+    if (found.length > 0) rows.push([`${what}, ${counts} keys`, found.map(text).join(' / ')]);
   };
-  byKeys(
-    'memory of a node',
-    memory,
-    memory.map(({ bytesPerNode }) => decimalBytes(bytesPerNode)),
-  );
+  byKeys('disk space of a node', ({ bytesPerNode }) => decimalBytes(bytesPerNode), disk);
+  byKeys('memory of a node', ({ bytesPerNode }) => decimalBytes(bytesPerNode), memory);
   const last = memoryOverTime.at(-1);
   if (last !== undefined) {
     // Memory that only grows is highest at the end.
@@ -174,11 +171,7 @@ export function costTable(costs: Costs): Table {
     const what = `memory of a node in ${duration(last.second)} of load, highest / at the end`;
     rows.push([what, bytes.map(decimalBytes).join(' / ')]);
   }
-  byKeys(
-    'start of a killed node',
-    start,
-    start.map(({ seconds }) => `${digits(seconds)} s`),
-  );
+  byKeys('start of a killed node', ({ seconds }) => `${digits(seconds)} s`, start);
   if (idleCpuPercent !== undefined) {
     rows.push(['processor time of an idle node', `${digits(idleCpuPercent)} % of a core`]);
   }

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { readings } from '../cluster/process-meter.ts';
+import { memoryDuring } from '../cluster/process-meter.ts';
 import { option, positive, whole } from '../command/options.ts';
 import { ownTarget } from '../command/target.ts';
 import { PUT } from '../load/operations.ts';
@@ -31,14 +31,14 @@ export const addOverload = scenario<{ readonly factor: number }>({
     const loopOf = (share: number) =>
       ({ kind: 'open', ratePerS: share * (closed?.median.operationsPerS ?? 0) }) as const;
     const phase = async (workload: string, share: number, seconds: number) => {
-      const memory = () => (readings(target.pids()) ?? []).map(({ anonBytes }) => anonBytes);
-      const [held, startMs, waitedBeforeMs] = [memory(), performance.now(), waitedMs(target.pids())];
-      const timer = setInterval(() => held.push(...memory()), 1000);
+      const [startMs, waitedBeforeMs] = [performance.now(), waitedMs(target.pids())];
       const rest = { addresses: target.addresses(), keys, valueBytes, connections, seconds, ...LIMITS };
-      const [[own], others] = await Promise.all([
+      const loads = Promise.all([
         runner.run([{ ...side, workload, loop: loopOf(MEASURED_SHARE) }], { seconds, repetitions: 1, warmup: 0 }),
         share > MEASURED_SHARE ? flood({ ...rest, loop: loopOf(share - MEASURED_SHARE) }) : undefined,
-      ]).finally(() => clearInterval(timer));
+      ]);
+      const [memory, [[own], others]] = await memoryDuring(target.pids(), seconds, loads);
+      const held = memory.map(({ bytesPerNode }) => bytesPerNode);
       const waited = (waitedMs(target.pids()) - waitedBeforeMs) / (performance.now() - startMs);
       const usage = Number.isNaN(waited) ? [] : [decimalBytes(Math.max(0, ...held)), percent(waited)];
       return [workload, ...cellsOf(own?.median, others), ...usage];
@@ -62,11 +62,8 @@ function cellsOf(own?: Sample, others?: Sample): readonly string[] {
     return [operationsPerS, refused / seconds, failed / seconds, notSent / seconds];
   };
   const [first, second] = [own && ratesOf(own), others && ratesOf(others)];
-  return [
-    ...RATES.map((_, i) => count((first?.[i] ?? 0) + (second?.[i] ?? 0))),
-    figure(own?.p50Ms),
-    figure(own?.p99Ms),
-  ];
+  const rates = RATES.map((_, i) => count((first?.[i] ?? 0) + (second?.[i] ?? 0)));
+  return [...rates, figure(own?.p50Ms), figure(own?.p99Ms)];
 }
 
 /**

@@ -5,13 +5,11 @@ import { memoryTarget } from '../command/memory-target.ts';
 import { type BenchOptions, OWN_PARTS, type Part, replicasOf, workloadProblem } from '../command/options.ts';
 import type { Runner, Side } from '../command/runner.ts';
 import { inBucket, ownTarget, peerTarget, runningTarget, type Target } from '../command/target.ts';
-import { putFill, putLoad } from '../costs/load.ts';
-import { measureCosts } from '../costs/measure-costs.ts';
 import { GET, HALF_AND_HALF, PUT, READ_MODIFY_WRITE, readsAndWrites, YCSB } from '../load/operations.ts';
 import type { Series } from '../report/bench-report.ts';
-import { quorate } from '../stores/quorate.ts';
 import { ringAware } from '../stores/ring-aware.ts';
 import { canScan, type Way, wayOf, wayWith } from '../stores/store.ts';
+import { measureCosts } from './costs.ts';
 
 type OwnPart = (typeof OWN_PARTS)[number];
 type SharedPart = (runner: Runner, options: BenchOptions, target: Target, others: Target[]) => Promise<unknown>;
@@ -167,15 +165,7 @@ const OWN: Readonly<Record<OwnPart, (runner: Runner, options: BenchOptions) => P
   },
 
   async costs(runner, options) {
-    const { n, value: valueBytes, connections, warmup: warmupS = 10 } = options;
-    const store = quorate(n);
-    const puts = { store, write: wayWith(store.writes, Math.min(2, n)), valueBytes, connections };
-    runner.costs = await measureCosts({
-      ...{ cluster: clusterOf(options), load: putLoad(puts), fill: putFill(puts), valueBytes, warmupS },
-      // The load is long against the checkpoints that follow it, which are counted too.
-      ...{ keys: [100_000, 1_000_000], seconds: 30, watchedS: 600, restS: 60, idleS: 20 },
-      onStep: (text) => runner.say(`costs: ${text}`),
-    });
+    runner.costs = await measureCosts(runner, await runner.open(ownTarget(clusterOf(options))));
   },
 };
 

@@ -37,7 +37,7 @@ export const jsonOption = (): Option => new Option('--json <file>', 'write all f
 export function scenario<Own>({ name, description, defaults, options = [], measure }: Scenario<Own>) {
   const action = async (given: Own & { readonly json?: string }): Promise<void> => {
     const all = { ...DEFAULT_LOAD, ...given };
-    if (given.json !== undefined) await expectWritable(given.json);
+    await expectWritable(given.json);
     const machine = machineText(await checkMachine());
     const found = await withRunner(all, async (runner) => ({ series: runner.series, ...(await measure(runner, all)) }));
     const { table, series, data, setup = `${sharedSettings(series)}; medians of ${all.repetitions}` } = found;

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { getJson } from '../cluster/get.ts';
+import { requestJson } from '../cluster/request.ts';
 import { isSuccess, openHttpSession } from './http.ts';
 import { CONFLICT, type HttpDialect, type HttpRequest, type Store } from './store.ts';
 
@@ -9,9 +9,9 @@ import { CONFLICT, type HttpDialect, type HttpRequest, type Store } from './stor
  * which only the JSON form tells.
  */
 const DIALECT: HttpDialect = {
-  read: (key, { parameter }) => get(key, ['raw', parameter]),
+  read: (key, { parameter }) => requestText(key, ['raw', parameter]),
   write: (key, { bytes }) => ({ method: 'PUT', path: pathOf(key), body: bytes }),
-  readBeforeWrite: (key, { parameter }) => get(key, [parameter]),
+  readBeforeWrite: (key, { parameter }) => requestText(key, [parameter]),
   writeAfter(key, { bytes }, _way, { body }) {
     const index = /"ModifyIndex": *(\d+)/.exec(body.toString('latin1'))?.[1] ?? '0';
     return { method: 'PUT', path: `${pathOf(key)}?cas=${index}`, body: bytes };
@@ -33,12 +33,12 @@ export const CONSUL: Store = {
   writes: [{ label: 'put', parameter: '', strength: 'quorum' }],
   dialect: DIALECT,
   open: (address, options) => openHttpSession(address, DIALECT, options),
-  versionOf: async (address) => Self.parse(await getJson(`${address}/v1/agent/self`)).Config.Version,
+  versionOf: async (address) => Self.parse(await requestJson(`${address}/v1/agent/self`)).Config.Version,
   // It does not tell, and can be told otherwise (-dev keeps everything in memory).
   durabilityOf: async () => 'by default: fsync by a majority',
 };
 
-function get(key: string, parameters: readonly string[]): HttpRequest {
+function requestText(key: string, parameters: readonly string[]): HttpRequest {
   const query = parameters.filter((one) => one !== '').join('&');
   return { method: 'GET', path: query === '' ? pathOf(key) : `${pathOf(key)}?${query}` };
 }

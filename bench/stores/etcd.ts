@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { getJson } from '../cluster/get.ts';
+import { requestJson } from '../cluster/request.ts';
 import { isSuccess, openHttpSession } from './http.ts';
 import { CONFLICT, type HttpDialect, NOT_FOUND, type Store, type Value, type Way } from './store.ts';
 
@@ -41,7 +41,7 @@ export const ETCD: Store = {
   writes: [{ label: 'put', parameter: '', strength: 'quorum' }],
   dialect: DIALECT,
   open: (address, options) => openHttpSession(address, DIALECT, options),
-  versionOf: async (address) => Version.parse(await getJson(`${address}/version`)).etcdserver,
+  versionOf: async (address) => Version.parse(await requestJson(`${address}/version`)).etcdserver,
   // It does not tell, and can be told otherwise (--unsafe-no-fsync).
   durabilityOf: async () => 'by default: fsync by a majority',
 };

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { getJson } from '../cluster/get.ts';
+import { requestJson } from '../cluster/request.ts';
 import { isSuccess, openHttpSession } from './http.ts';
 import { CONFLICT, type HttpDialect, type Store, type Way } from './store.ts';
 
@@ -52,7 +52,7 @@ function refusingDialect(bucket: string): HttpDialect {
 
 const Cluster = z.object({ n: z.number().int().positive(), settings: z.object({ durability: z.string() }) });
 const Version = z.object({ version: z.string() });
-const clusterAt = async (address: string) => Cluster.parse(await getJson(`${address}/v1/cluster`));
+const clusterAt = async (address: string) => Cluster.parse(await requestJson(`${address}/v1/cluster`));
 
 /** A cluster with `n` copies of each key: r and w of 1 to n. */
 export const quorate = (n: number, bucket = BUCKET): Store =>
@@ -88,7 +88,7 @@ function httpStore(name: string, n: number, durabilityOf: Store['durabilityOf'],
     writes: waysOf('PUT', 'w'),
     dialect,
     open: (address, options) => openHttpSession(address, dialect, options),
-    versionOf: async (address) => Version.parse(await getJson(`${address}/v1/version`)).version,
+    versionOf: async (address) => Version.parse(await requestJson(`${address}/v1/version`)).version,
     durabilityOf,
   };
 }

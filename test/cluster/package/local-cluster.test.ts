@@ -4,9 +4,8 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { clusterMetrics, settledMetrics } from '../../../bench/cluster/cluster-metrics.ts';
 import { machine } from '../../../bench/cluster/machine.ts';
-import { metric, parseMetrics, sentBytes } from '../../../bench/cluster/metrics.ts';
+import { metric, metricsOf, parseMetrics, sentBytes, settledMetrics } from '../../../bench/cluster/metrics.ts';
 import { ProcessMeter, readings } from '../../../bench/cluster/process-meter.ts';
 import { memoryTarget } from '../../../bench/command/memory-target.ts';
 import { LocalCluster } from '../../../src/testing/local-cluster.ts';
@@ -70,15 +69,15 @@ describe('a local cluster of one node', () => {
       const meter = new ProcessMeter(cluster.pids);
       for (let i = 0; i < 20; i++) await put(cluster, `key-${i}`);
       const after = await settledMetrics(cluster.urls);
-      expect(after.flushes - before.flushes).toBeGreaterThanOrEqual(20);
-      expect(after.logBytes - before.logBytes).toBeGreaterThan(20 * 'value'.length);
-      expect(after.checkpointBytes).toBeGreaterThan(before.checkpointBytes);
-      expect(after).toMatchObject({ waitingChanges: 0, unknownContents: 0 });
+      const grown = (name: string) => metric(after, name) - metric(before, name);
+      expect(grown('store_flushes')).toBeGreaterThanOrEqual(20);
+      expect(grown('store_log_bytes')).toBeGreaterThan(20 * 'value'.length);
+      expect(grown('store_checkpoint_bytes')).toBeGreaterThan(0);
       if (process.platform !== 'linux') return;
       expect(meter.used()).toSatisfy(({ cpuUs, writtenBytes }) => cpuUs >= 0 && writtenBytes >= 0);
       await cluster.kill();
       expect(meter.used()).toBeUndefined();
-      await expect(clusterMetrics([cluster.url('n1')])).rejects.toThrow('ECONNREFUSED');
+      await expect(metricsOf([cluster.url('n1')])).rejects.toThrow('ECONNREFUSED');
     });
   });
 
@@ -158,6 +157,10 @@ describe('what a node tells of itself', () => {
     expect(metric(metrics, 'objects')).toBe(7);
     expect(sentBytes(metrics)).toBe(430);
     expect(sentBytes(metrics, ['sync'])).toBe(30);
+  });
+
+  it('is added to what others tell', () => {
+    expect(metric(parseMetrics('quorate_objects 7', 'quorate_objects 2'), 'objects')).toBe(9);
   });
 
   it('is no zero where a name is mistyped', () => {
