@@ -121,7 +121,7 @@ export interface BucketsView {
   readonly complete: boolean;
   /** The buckets that are being deleted, whether or not they still have keys. Absent if there are none. */
   readonly deleting?: readonly string[];
-  /** The counts of the buckets of both lists, ascending, up to `next`. Earlier releases may omit them. */
+  /** The counts of the buckets of both lists, ascending, up to `next`. May be absent during an upgrade. */
   readonly usage?: readonly BucketUsage[];
   /** With `usage`: the number of partitions that no owner could count. */
   readonly missingPartitions?: number;

@@ -31,7 +31,7 @@ export interface StateFigures {
   readonly cpu: number | null;
   /** Resident memory (RSS). */
   readonly memoryBytes: number | null;
-  /** The number of keys that it has. */
+  /** The objects that it stores: keys, recently deleted keys, and pages of large collections. */
   readonly objects: number;
   /** The approximate size of its replicas on disk. */
   readonly dataBytes: number;
@@ -46,7 +46,7 @@ export interface StateFigures {
   readonly catchingUp: number;
   readonly uptimeS: number;
   readonly version: string;
-  /** Ids of the accepted secrets, the one in use first. Absent without a secret, and from earlier releases. */
+  /** Ids of the accepted secrets, the one in use first. Absent without a secret, and perhaps during an upgrade. */
   readonly secrets?: readonly string[] | undefined;
 }
 

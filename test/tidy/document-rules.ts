@@ -66,7 +66,7 @@ function anchorsOf(text: string): ReadonlySet<string> {
   return new Set([...names, ...Array.from(text.matchAll(/<a id="([\w-]+)">/g), ([, name = '']) => name)]);
 }
 
-const HISTORY_PAGES = ['CHANGELOG.md', 'docs/upgrade.md', 'docs/inside/formats.md'];
+const HISTORY_PAGES = ['CHANGELOG.md', 'docs/upgrade.md'];
 const GENERATED = /<!-- ([\w-]+):begin -->[\s\S]*?<!-- \1:end -->/g;
 /** Three numbers that are not part of an IP address. */
 const VERSION = /(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g;
