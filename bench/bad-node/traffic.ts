@@ -27,10 +27,8 @@ export interface Outcome {
 }
 
 /** Writes each key once, so that a read that finds nothing is an error. */
-export function fillKeys(store: Store, addresses: readonly string[]): Promise<void> {
-  const write = wayOf(store.writes, 'quorum');
-  return fill({ store, addresses, write, connections: 32, keys: KEYS, valueBytes: VALUE_BYTES });
-}
+export const fillKeys = (store: Store, addresses: readonly string[]): Promise<void> =>
+  fill({ store, addresses, connections: 32, keys: KEYS, valueBytes: VALUE_BYTES });
 
 /** Writes and reads with the store's default consistency. */
 export function putAndGet(store: Store, addresses: readonly string[], prefix = ''): [RequestKind, RequestKind] {

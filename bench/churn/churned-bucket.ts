@@ -48,13 +48,8 @@ export class ChurnedBucket {
     const explanations = new WeakMap<Operation, string>();
     const explain = (operation: Operation, text: string): void => void explanations.set(operation, text);
     const session = { read, write, nextValue: randomValues(load.value), timeoutMs: TIMEOUT_MS, explain };
-    const connections = Math.min(load.connections, load.keys);
-    return new ChurnedBucket(
-      name,
-      await connectClients({ store, addresses, session }, connections),
-      load,
-      explanations,
-    );
+    const clients = await connectClients({ store, addresses, session }, Math.min(load.connections, load.keys));
+    return new ChurnedBucket(name, clients, load, explanations);
   }
 
   /** Resolves soon after {@link stop}. */

@@ -24,7 +24,7 @@ export function addChurn(bench: Command): void {
     .description(
       'create, overwrite, delete and expire keys for an hour, and fail if memory, disk or times keep growing',
     )
-    .option('--minutes <count>', 'of churn', positive('--minutes'), 60)
+    .option('--minutes <count>', 'of churn', positive, 60)
     .option(
       '--part <bucket>',
       `bucket to churn; again for more (default: all): ${BUCKET_KINDS.join(', ')}`,
@@ -33,7 +33,7 @@ export function addChurn(bench: Command): void {
     .option('--keys <count>', 'alive in each bucket', whole(1, 1_000_000), 1000)
     .option('--value <bytes>', 'size of a value', whole(1, 1_048_576), 100)
     .option('--connections <count>', 'to each bucket', whole(1, 1024), 8)
-    .option('--rate <perSecond>', 'operations in each bucket (default: as many as possible)', positive('--rate'))
+    .option('--rate <perSecond>', 'operations in each bucket (default: as many as possible)', positive)
     .option('--report <file>', 'in a clone: append a line with the outcome, for docs/inside/evidence.md')
     .action(async (options: ChurnOptions) => {
       const command = `npm run bench -- churn${options.rate === undefined ? '' : ` --rate ${options.rate}`}`;

@@ -21,6 +21,12 @@ export function operatorAt(address: string): Operator | undefined {
   return operator;
 }
 
+/** The same, as options of a client. */
+export function accessTo([address = '']: readonly string[]): Partial<Pick<Operator, 'token' | 'ca'>> {
+  const { headers: _, ...access } = operatorAt(address) ?? {};
+  return access;
+}
+
 /** Throws without a valid secret. */
 function operatorOf(environment: NodeJS.ProcessEnv): Operator {
   if (!environment[SECRET_VARIABLE]) throw new Error(`an https --url needs the cluster's secret in ${SECRET_VARIABLE}`);

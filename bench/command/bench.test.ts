@@ -2,7 +2,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { AUTOCANNON, commandOf, expectPackage, expectWritable } from './bench.ts';
+import { commandOf } from '../report/origin.ts';
+import { AUTOCANNON, expectPackage, expectWritable } from './bench.ts';
 
 it('tells what was measured, and not where the report went', () => {
   expect(commandOf(['--full', '--json', 'a.json', '--seconds', '20', '--html=b.html'])).toBe(

@@ -14,19 +14,15 @@ import { runParts } from '../scenarios/parts.ts';
 import type { BenchOptions } from './options.ts';
 import { Runner } from './runner.ts';
 
-/**
- * Measures what the options ask for, and shows it. Rejects when something could not be measured, or a file not be
- * written.
- */
+/** Measures and reports the parts that the options name. Rejects if a measurement fails. */
 export async function bench(options: BenchOptions): Promise<void> {
   const { json, html } = options;
   if (options.generator === 'autocannon') await expectPackage(AUTOCANNON);
   await expectWritable(json, html);
   const report = await benchReport(options).finally(() => liveLine(''));
   if (report.failure === undefined) {
-    process.stdout.write(
-      options.quick && !options.part.includes('workload') ? formatSummary(report) : formatReport(report),
-    );
+    const format = options.quick && !options.part.includes('workload') ? formatSummary : formatReport;
+    process.stdout.write(format(report));
     if (json !== undefined) await writeReport(json, report);
     if (html !== undefined) await writeFile(html, htmlReport(report));
     return;

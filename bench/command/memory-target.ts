@@ -1,14 +1,12 @@
 import { freePorts } from '../../src/testing/free-ports.ts';
 import { startServer } from '../../src/testing/server-process.ts';
-import { memory } from '../stores/quorate.ts';
-import { infoOf, type Target } from './target.ts';
+import { quorate } from '../stores/quorate.ts';
+import type { Target } from './target.ts';
 
 const READY_WITHIN_MS = 60_000;
+const INFO = { name: 'HTTP from memory', store: 'memory', version: '', isOwn: true, durability: 'none' };
 
-/**
- * What our HTTP server and the load generator allow at most, with a store that does nothing. Rejects when it cannot be
- * started.
- */
+/** Shows what the HTTP server and the load generator allow at most, with a store that does nothing. */
 export const memoryTarget = async (port?: number): Promise<Target> =>
   serverTarget('memory', port === undefined ? await freePorts(1) : [port]);
 
@@ -19,9 +17,8 @@ export async function serverTarget(what: 'sockets' | 'http' | 'memory', ports: r
   try {
     await Promise.all(servers.map((server) => server.serves(READY_WITHIN_MS)));
     const addresses = ports.map((port) => `http://127.0.0.1:${port}`);
-    const store = memory();
-    const info = await infoOf({ store, addresses }, true, 'HTTP from memory');
-    return { info, store, addresses: () => addresses, pids: () => servers.map(({ pid }) => pid), stop };
+    const info = { ...INFO, nodes: ports.length };
+    return { info, store: quorate(1), addresses: () => addresses, pids: () => servers.map(({ pid }) => pid), stop };
   } catch (error) {
     await stop();
     throw error;

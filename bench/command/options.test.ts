@@ -85,8 +85,21 @@ describe('the options of the benchmark', () => {
   });
 
   it.each([
+    ['--url http://a:1 --nodes 5', '--nodes is ignored with --url'],
+    ['--sizes 3', '--sizes is ignored without --part nodes'],
+    ['--quick --rate 9', '--rate is ignored without --part open-loop'],
+    ['--json a.json other', '--json is ignored before other: put it after that'],
+  ])('%s get a warning', async (line, warning) => {
+    const written: string[] = [];
+    const command = benchCommand(async () => {}).configureOutput({ writeErr: (text) => written.push(text) });
+    command.command('other');
+    await command.parseAsync(line.split(' '), { from: 'user' });
+    expect(written).toEqual([`warning: ${warning}\n`]);
+  });
+
+  it.each([
     [['--keys', '0'], 'from 1 to'],
-    [['--seconds', '0.05'], 'Expected a number 0.1..3600'],
+    [['--seconds', '0'], 'Expected a number above 0'],
     [['--part', 'speed'], '--part speed: there are main, open-loop'],
     [['--url', 'https://a/b'], 'Expected http://host:port'],
     [['--peer', 'riak=http://a:1'], 'expected etcd=, consul= or redis='],

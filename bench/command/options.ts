@@ -1,5 +1,6 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { Durability } from '../../src/contracts/ports.ts';
+import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
 import { type Mix, YCSB } from '../load/operations.ts';
 import type { Distribution } from '../report/bench-report.ts';
 import { httpAddress, type Peer, parsePeer } from '../stores/peer.ts';
@@ -115,11 +116,7 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     .option('--n <count>', 'copies of each key (default: 3, or the number of nodes)', whole(1, 16))
     .addOption(new Option('--durability <mode>', 'of the nodes').choices(['flush', 'os']).default('flush'))
     .option('--sizes <counts>', 'nodes of the clusters in --part nodes, with commas', sizes, [1, 3, 5, 7])
-    .option(
-      '--rate <perSecond>',
-      'of the open loop (default: 25, 50 and 75 % of the closed loop)',
-      whole(1, 10_000_000),
-    )
+    .option('--rate <perSecond>', 'of the open loop (default: 25, 50 and 75 % of the closed loop)', whole(1, 1e7))
     .option('--data <folder>', 'where nodes keep their data (default: a temporary folder)')
     .addOption(
       new Option('--generator <name>', 'what sends the requests of closed loops of plain reads or writes')
@@ -128,6 +125,7 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     )
     .option('--json <file>', 'where the report goes as JSON')
     .option('--html <file>', 'where the report goes as a page')
+    .hook('preSubcommand', (parent, child) => warnIgnored(parent, `before ${child.name()}: put it after that`))
     .allowExcessArguments(false);
   addLoadOptions(command, DEFAULT_LOAD).optionsGroup('Options for one workload, instead of parts:');
   for (const one of workload) command.addOption(one.conflicts(['part', 'full']));
@@ -138,12 +136,27 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     // A running cluster tells its n later.
     const problem = workloadProblem(options, options.url.length === 0 ? options.n : undefined);
     if (problem !== undefined) command.error(`error: ${problem}`, { exitCode: 2 });
-    await run({ ...options, part: isWorkload ? ['workload'] : part });
+    const chosen: readonly Part[] = isWorkload ? ['workload'] : part;
+    if (options.url.length > 0) warnIgnored(command, 'with --url', ['nodes', 'n', 'durability', 'data']);
+    if (!chosen.includes('nodes')) warnIgnored(command, 'without --part nodes', ['sizes']);
+    if (!isWorkload && !part.includes('open-loop')) warnIgnored(command, 'without --part open-loop', ['rate']);
+    await run({ ...options, part: chosen });
   });
 }
 
+/** Returns the options on the command line, or those of them that have these names. */
+export function givenOptions(command: Command, names?: readonly string[]): readonly string[] {
+  const isGiven = (name: string) => command.getOptionValueSource(name) === 'cli' && (names?.includes(name) ?? true);
+  return command.options.flatMap((one) => (isGiven(one.attributeName()) ? (one.long ?? []) : []));
+}
+
+export function warnIgnored(command: Command, when: string, names?: readonly string[]): void {
+  const { writeErr } = command.configureOutput();
+  for (const flag of givenOptions(command, names)) writeErr?.(`warning: ${flag} is ignored ${when}\n`);
+}
+
 export const replicasOf = (n: number, asked: Quorum = 'quorum'): number =>
-  typeof asked === 'number' ? asked : { one: 1, quorum: Math.floor(n / 2) + 1, all: n }[asked];
+  typeof asked === 'number' ? asked : { one: 1, quorum: majorityOf(n), all: n }[asked];
 
 /** Says why the workload cannot be measured with `n` replicas, if so. */
 export function workloadProblem(options: BenchOptions, n: number | undefined): string | undefined {
@@ -215,15 +228,13 @@ export function url(text: string): string {
 /** Fractions are for trying the benchmark itself: so short a window measures nothing. */
 export function seconds(text: string): number {
   const value = /^\d+(\.\d+)?$/.test(text) ? Number(text) : 0;
-  if (value >= 0.1 && value <= 3600) return value;
-  throw new InvalidArgumentError('Expected a number 0.1..3600.');
+  if (value > 0 && value <= 86_400) return value;
+  throw new InvalidArgumentError('Expected a number above 0, up to 86400.');
 }
 
-export function positive(option: string): (text: string) => number {
-  return (text) => {
-    if (Number(text) > 0) return Number(text);
-    throw new InvalidArgumentError(`Expected for ${option} a number above 0.`);
-  };
+export function positive(text: string): number {
+  if (Number(text) > 0 && Number.isFinite(Number(text))) return Number(text);
+  throw new InvalidArgumentError('Expected a number above 0.');
 }
 
 export function whole(least: number, most: number): (text: string) => number {

@@ -1,4 +1,4 @@
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { GET } from '../load/operations.ts';
 import { Runner, type Side } from './runner.ts';
 import { aTestTarget } from './test-target.ts';
@@ -44,4 +44,25 @@ it('keeps what it has measured, and stops its targets, if a side fails', async (
 it('fills every key, and then waits until the store has settled', async () => {
   await runner.fill({ ...target, settled: async () => seen.push('settled') });
   expect(seen).toEqual(['key-0', 'key-1', 'key-2', 'settled']);
+});
+
+/** Returns the rounds of two sides whose responses take `latencyMs` of virtual time. */
+async function roundsWith(latencyMs: () => number) {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const call = () => new Promise<undefined>((resolve) => setTimeout(() => resolve(undefined), latencyMs()));
+  const timed = new Runner({ keys: 1, value: 1, connections: 16, seconds: 20, repetitions: 1, warmup: 0 }, () => {});
+  const running = timed.run([1, 2].map(() => ({ target, mix: GET, call })));
+  await vi.advanceTimersByTimeAsync(10_000_000);
+  return (await running).map(({ median }) => median);
+}
+
+it('does not understate the rate of a store with a few slow responses', async () => {
+  let calls = 0;
+  const rounds = await roundsWith(() => (++calls % 20 === 0 ? 550 : 50));
+  for (const { operationsPerS } of rounds) expect(operationsPerS).toBeGreaterThan((0.9 * 16) / 0.075);
+});
+
+it('does not wait for a store that hangs in each of many turns', async () => {
+  for (const { seconds } of await roundsWith(() => 10_000)) expect(seconds).toBe(30);
 });

@@ -30,6 +30,7 @@ export interface Pace {
   readonly requests?: number;
   /** Rounds. */
   readonly repetitions: number;
+  /** The shortest turn. */
   readonly turnS?: number;
   /** For each node, divided among the sides of a target: V8 optimizes code after a number of calls, not of seconds. */
   readonly warmupRequests?: number;
@@ -44,8 +45,12 @@ export interface RunnerOptions extends Pace, Pick<Load, 'keys' | 'connections' |
 
 export const WARMUP_REQUESTS = 10_000;
 const WARMUP_S_MAX = 60;
-/** Short against the changes in a shared machine's speed, and long against the latency of a request. */
+/** A rate for a store that others may be using is a limit, so the warm-up keeps to it. */
+const LIMITED_WARMUP_S = 2;
+/** Short against the changes in a shared machine's speed. */
 const TURN_S = 0.1;
+/** Connections idle while a turn waits for its last response. Turns grow until that takes this share of their time. */
+const DRAIN_SHARE = 0.05;
 const TURN_REQUESTS = 250;
 /** If the sides have more connections together, each keeps them only for its turn: servers limit their number. */
 const KEPT_CONNECTIONS_MAX = 2048;
@@ -132,7 +137,8 @@ export class Runner {
       const { target, items = 1 } = side;
       const sharing = cold.filter((other) => other.side.target.info === target.info).length;
       const requests = Math.ceil((warmupRequests * target.info.nodes) / sharing / items);
-      if (warmup !== 0) await generator.run(warmup ? { seconds: warmup } : { requests, seconds: WARMUP_S_MAX });
+      const seconds = warmup ?? (side.loop?.kind === 'open' && !target.info.isOwn ? LIMITED_WARMUP_S : undefined);
+      if (seconds !== 0) await generator.run(seconds ? { seconds } : { requests, seconds: WARMUP_S_MAX });
       if (isCrowded(entries)) generator.disconnect();
       this.warm.add(identity);
     }
@@ -140,23 +146,31 @@ export class Runner {
 
   private async round(entries: readonly Entry[], pace: Pace, round: number): Promise<void> {
     const { seconds, requests, repetitions } = pace;
-    const turns = turnsOf(entries, pace);
-    const extent = requests === undefined ? { seconds: seconds / turns } : { requests: Math.ceil(requests / turns) };
+    const total = requests ?? seconds;
     // A side pays for its servers until their next turn, which includes deferred work such as checkpoints.
     const accounts = new Map<TargetInfo, () => void>();
     const settle = (info: TargetInfo): void => accounts.get(info)?.();
-    for (let turn = round * turns; turn < (round + 1) * turns; turn++) {
-      for (const { side, generator, rounds, title } of orderOf(entries.length, turn).flatMap((i) => entries[i] ?? [])) {
-        this.say(`round ${round + 1} of ${repetitions}, ${percent(turn / turns / repetitions)}: ${title}`);
+    for (let left = total; left > 0; ) {
+      const amount = nextTurn(entries, pace, left);
+      const extent = requests === undefined ? { seconds: amount } : { requests: amount };
+      const order = orderOf(entries.length, entries[0]?.drains.turns ?? 0);
+      for (const { side, generator, rounds, title, drains } of order.flatMap((i) => entries[i] ?? [])) {
+        this.say(
+          `round ${round + 1} of ${repetitions}, ${percent((round + 1 - left / total) / repetitions)}: ${title}`,
+        );
         const { target, around = (work) => work() } = side;
         const recorder = rounds[round] ?? new Recorder(side.items);
         settle(target.info);
         await around(async () => {
           accounts.set(target.info, openAccount(target, recorder));
+          const beforeMs = recorder.elapsedMs;
           rounds[round] = await generator.run(extent, recorder);
+          drains.seconds += (recorder.elapsedMs - beforeMs) / 1000 - (extent.seconds ?? 0);
+          drains.turns++;
         });
         if (isCrowded(entries)) generator.disconnect();
       }
+      left -= amount;
     }
     for (const info of accounts.keys()) settle(info);
   }
@@ -179,19 +193,21 @@ function entryOf(side: Side, { value: valueBytes, keys, connections, generator: 
   const setting = { target: info.name, nodes: info.nodes, ...found, workload: side.workload ?? found.workload };
   const title = `${info.name}, ${setting.workload}`;
   const rounds: Recorder[] = [];
-  return { side, generator, setting, title, rounds, identity: [title, pids(), setting.r, setting.w].join() };
+  const drains = { turns: 0, seconds: 0 };
+  return { side, generator, setting, title, rounds, drains, identity: [title, pids(), setting.r, setting.w].join() };
 }
 
 const isCrowded = (entries: readonly Entry[]): boolean =>
-  entries.reduce((sum, { setting }) => sum + setting.connections, 0) > KEPT_CONNECTIONS_MAX;
+  entries.reduce((sum, { side, setting }) => sum + (side.call ? 0 : setting.connections), 0) > KEPT_CONNECTIONS_MAX;
 
-/** A pause would let the backlog of an open loop drain, and autocannon or many connections take long to start. */
-function turnsOf(entries: readonly Entry[], { seconds, requests, turnS = TURN_S }: Pace): number {
-  const isWhole = entries.some(
-    ({ generator: { load } }) => load.loop.kind === 'open' || load.generator === 'autocannon',
-  );
-  if (isWhole || isCrowded(entries) || entries.length === 1) return 1;
-  return Math.ceil(requests === undefined ? seconds / turnS : requests / TURN_REQUESTS);
+/** Returns how many of the seconds or requests that are `left` each side gets in its next turn. */
+function nextTurn(entries: readonly Entry[], { requests, turnS = TURN_S }: Pace, left: number): number {
+  // A pause would let the backlog of an open loop drain, and autocannon or many connections take long to start.
+  const isWhole = ({ generator: { load } }: Entry) => load.loop.kind === 'open' || load.generator === 'autocannon';
+  if (entries.some(isWhole) || isCrowded(entries) || entries.length === 1) return left;
+  if (requests !== undefined) return Math.min(left, TURN_REQUESTS);
+  const drainS = Math.max(...entries.map(({ drains }) => drains.seconds / (drains.turns || 1)));
+  return left / Math.max(1, Math.round(left / Math.max(turnS, drainS / DRAIN_SHARE)));
 }
 
 /** Returns a function that charges the recorder with the target's processor time from now on. */

@@ -1,9 +1,10 @@
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { messageOf } from '../../src/contracts/errors.ts';
+import { productVersion } from '../../src/system/product-version.ts';
 import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { listeningPids } from '../cluster/listening-pids.ts';
 import { settledMetrics } from '../cluster/metrics.ts';
-import { operatorAt } from '../cluster/operator.ts';
+import { accessTo } from '../cluster/operator.ts';
 import type { TargetInfo } from '../report/bench-report.ts';
 import { plural } from '../report/units.ts';
 import type { Peer } from '../stores/peer.ts';
@@ -32,24 +33,20 @@ export interface OwnTarget extends Target {
 /** Nodes that are started on this machine, and whatever they keep is removed in the end. */
 export async function ownTarget(options: LocalClusterOptions): Promise<OwnTarget> {
   const cluster = await LocalCluster.start(options);
-  const { ids, n, durability, urls } = cluster;
+  const { ids, n, durability } = cluster;
   const size = ids.length === 1 ? '1 node' : `${ids.length} nodes, n=${n}`;
   const name = `Quorate, ${size}${durability === 'flush' ? '' : `, durability ${durability}`}`;
   const store = quorate(n);
-  try {
-    return {
-      cluster,
-      store,
-      info: await infoOf({ store, addresses: urls }, true, name),
-      addresses: () => cluster.urls,
-      pids: () => cluster.pids,
-      settled: () => settledMetrics(cluster.urls),
-      stop: () => cluster.remove(),
-    };
-  } catch (error) {
-    await cluster.remove();
-    throw error;
-  }
+  const info = { name, store: store.name, version: productVersion(), nodes: ids.length, isOwn: true, durability };
+  return {
+    cluster,
+    store,
+    info,
+    addresses: () => cluster.urls,
+    pids: () => cluster.pids,
+    settled: () => settledMetrics(cluster.urls),
+    stop: () => cluster.remove(),
+  };
 }
 
 export async function runningTarget(addresses: readonly string[]): Promise<Target> {
@@ -66,18 +63,18 @@ export async function peerTarget(peer: Peer): Promise<Target> {
 /** What somebody else started, and ends. */
 async function foreignTarget(peer: Peer, name: string): Promise<Target> {
   const { store, addresses } = peer;
-  const info = await infoOf(peer, false, name).catch((cause) => {
+  const info = await infoOf(peer, name).catch((cause) => {
     throw new Error(`${name}: ${messageOf(cause)}`, { cause });
   });
   return { info, store, addresses: () => addresses, pids: () => [], stop: async () => {} };
 }
 
 /** As the first member says its version, and all members their durability: once when all say the same. */
-export async function infoOf({ store, addresses }: Peer, isOwn: boolean, name: string): Promise<TargetInfo> {
-  const version = store.name === 'memory' ? '' : await store.versionOf(addresses[0] ?? '');
+export async function infoOf({ store, addresses }: Peer, name: string): Promise<TargetInfo> {
+  const version = await store.versionOf(addresses[0] ?? '');
   const said = await Promise.all(addresses.map((address) => store.durabilityOf(address)));
   const durability = [...new Set(said)].join(', ');
-  return { name, store: store.name, version, nodes: addresses.length, isOwn, durability };
+  return { name, store: store.name, version, nodes: addresses.length, isOwn: false, durability };
 }
 
 /** The same target under another name where one of `others` has its own already: "etcd, 3 members (2)". */
@@ -91,9 +88,7 @@ export function toldApart<T extends Target>(target: T, others: readonly Target[]
 /** Returns the same cluster with a bucket of this kind, which it creates. */
 export async function inBucket(target: Target, conflict: 'siblings' | 'lww' | 'refuse'): Promise<Target> {
   const [bucket, n, urls] = [`${BUCKET}-${conflict}`, target.store.reads.length, target.addresses()];
-  const operator = operatorAt(urls[0] ?? '');
-  const client = new QuorateClient(urls, operator && { token: operator.token, ca: operator.ca });
-  await client.bucket(bucket).configure({ conflict });
+  await new QuorateClient(urls, accessTo(urls)).bucket(bucket).configure({ conflict });
   return { ...target, store: conflict === 'refuse' ? refusing(n, bucket) : quorate(n, bucket) };
 }
 

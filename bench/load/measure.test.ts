@@ -6,14 +6,14 @@ import { pinoLogger } from '../../src/system/pino-logger.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { systemRandom } from '../../src/system/system-random.ts';
 import { MemoryStore } from '../../src/testing/memory-store.ts';
-import { memory, quorateAt } from '../stores/quorate.ts';
+import { quorate, quorateAt } from '../stores/quorate.ts';
 import { testServer } from '../stores/test-server.ts';
 import { fill } from './fill.ts';
 import { type Load, measure } from './measure.ts';
 import { GET, type Mix, PUT, READ_MODIFY_WRITE, YCSB } from './operations.ts';
 import { TestStore } from './test-store.ts';
 
-const store = memory();
+const store = quorate(1);
 const setting = { store, connections: 4, keys: 50, valueBytes: 100 };
 const KEYS = setting.keys;
 

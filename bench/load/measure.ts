@@ -29,6 +29,8 @@ export interface Load {
   readonly generator?: 'sessions' | 'autocannon' | undefined;
   /** Runs, and is timed, instead of `client.run(operation)`. */
   readonly operate?: (operation: DrawnOperation, client: Pick<Client, 'run'>) => Promise<Failure | undefined>;
+  /** Like `operate`, for work that has connections of its own. */
+  readonly call?: () => Promise<Failure | undefined>;
 }
 
 export const TIMEOUT_MS = 10_000;
@@ -38,7 +40,7 @@ export type Generator = ReturnType<typeof generatorOf>;
 
 /** Sends one load in any number of turns, and keeps its connections between them. */
 export function generatorOf(given: Load) {
-  const { store, addresses, mix, keys, operate, timeoutMs = TIMEOUT_MS, giveUpMs = timeoutMs } = given;
+  const { store, addresses, mix, keys, call, operate = call, timeoutMs = TIMEOUT_MS, giveUpMs = timeoutMs } = given;
   const { read = wayOf(store.reads, 'quorum'), write = wayOf(store.writes, 'quorum') } = given;
   const load = { loop: CLOSED, distribution: mix.distribution, ...given, read, write };
   const source = operationSource(mix, load.distribution, keys, Math.random);
@@ -59,7 +61,7 @@ export function generatorOf(given: Load) {
         return recorder;
       }
       if (clients.length === 0) clients = clientsOf({ store, addresses, session }, load.connections);
-      await connectAll(clients, load);
+      if (call === undefined) await connectAll(clients, load);
       const senders = operate ? clients.map((one) => ({ run: (next: DrawnOperation) => operate(next, one) })) : clients;
       await recorder.turn((startMs) =>
         loop.kind === 'closed'

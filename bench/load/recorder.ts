@@ -11,8 +11,8 @@ export class Recorder {
   serverCpuUs: number | undefined;
   /** Of all successful operations, in microseconds. */
   readonly latencies = newLatencies();
+  elapsedMs = 0;
   private clientCpuUs = 0;
-  private elapsedMs = 0;
   private turnStartMs = 0;
   private readonly reads = newLatencies();
   private readonly writes = newLatencies();

@@ -4,8 +4,8 @@ import type { RecordableHistogram } from 'node:perf_hooks';
 import type { Command } from 'commander';
 import { checkMachine } from '../cluster/machine.ts';
 import { expectWritable } from '../command/bench.ts';
-import { seconds, several, url, whole } from '../command/options.ts';
-import { type Runner, withRunner } from '../command/runner.ts';
+import { givenOptions, seconds, several, url, warnIgnored, whole } from '../command/options.ts';
+import { type Pace, type Runner, withRunner } from '../command/runner.ts';
 import { newLatencies, percentileMs, recordMs } from '../load/recorder.ts';
 import type { Series } from '../report/bench-report.ts';
 import { warningsOn } from '../report/method.ts';
@@ -63,11 +63,9 @@ export function addQuorums(bench: Command): void {
 
 async function quorums(options: QuorumsOptions, command: Command): Promise<void> {
   const { url: urls, nodes, n = 0, data = tmpdir(), json, html } = options;
-  for (const option of urls === undefined ? [] : command.options) {
-    const name = option.attributeName();
-    if (OF_OWN_CLUSTER.includes(name) && command.getOptionValueSource(name) === 'cli')
-      command.error(`${option.long} applies only to nodes that the benchmark starts: leave it out, or --url`);
-  }
+  const [alien] = urls ? givenOptions(command, OF_OWN_CLUSTER) : [];
+  if (alien) command.error(`${alien} applies only to nodes that the benchmark starts: leave it out, or --url`);
+  if (options.delay === 0) warnIgnored(command, 'without --delay', ['jitter']);
   if (n > nodes) command.error(`--n ${n} is more than --nodes ${nodes}`);
   await expectWritable(json, html);
   const report: QuorumsReport = {
@@ -105,11 +103,8 @@ async function measure(runner: Runner, options: QuorumsOptions) {
   delayMs = delay;
   await warmUp('settling', SETTLING_TRIALS);
   const tallies = settings.map(tallyOf);
-  const series = await runner.run(
-    tallies.map(({ setting, record }) => sideOf(cluster, setting, record)),
-    // A trial takes up to six delays, and a turn should hold ten. Those of a running cluster are unknown.
-    { warmupRequests: 0, turnS: info.isOwn ? Math.max(0.1, 0.06 * delay) : 0.5 },
-  );
+  const sides = tallies.map(({ setting, record }) => sideOf(cluster, setting, record));
+  const series = await runner.run(sides, { warmupRequests: 0 });
   return {
     ...(!info.isOwn && { version: info.version }),
     nodes: members,

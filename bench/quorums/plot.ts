@@ -1,5 +1,8 @@
 /** The trade-off as a static SVG, with a line of bars for each r and w, and the page around it. */
-import { dataTable } from '../report/page.ts';
+
+import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
+import { originText } from '../report/method.ts';
+import { dataTable, htmlPage } from '../report/page.ts';
 import { html, type Markup, STYLE } from '../report/page-parts.ts';
 import { SVG_WIDTH, svgPlot } from '../report/svg.ts';
 import type { Latency, QuorumsReport, Row } from './report.ts';
@@ -9,9 +12,7 @@ import {
   LEGEND,
   latencyText,
   METHOD,
-  majorityOf,
   notesOn,
-  originText,
   setupText,
   staleText,
   USAGE,
@@ -83,23 +84,15 @@ function cell({ x, bar, text }: Column, row: Row, isBold: boolean): Markup {
   return html`${rect}<text${isBold ? html` class="title"` : undefined} x="${rect ? x + width + 5 : x}" y="17.5">${text(row)}</text>`;
 }
 
-/** One page without scripts, which loads nothing. */
 export function quorumsPage(report: QuorumsReport): string {
   const paragraph = (text: string): Markup =>
     html`<p>${text.split('`').map((part, i) => (i % 2 === 1 ? html`<code>${part}</code>` : part))}</p>`;
-  return html`<!doctype html>
-<html lang="en">
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
-<title>${TITLE}</title>
-<style>${{ markup: STYLE }}main{max-width:${SVG_WIDTH + 48}px}.data th{white-space:pre}.scroll{margin:16px 0}</style>
-<main>
+  const style = `${STYLE}main{max-width:${SVG_WIDTH + 48}px}.data th{white-space:pre}.scroll{margin:16px 0}`;
+  const body = html`<main>
 <header><h1>Quorate's quorums</h1>${[METHOD, ...notesOn(report)].map(paragraph)}</header>
 <div class="scroll">${{ markup: quorumsPlot(report) }}</div>
 <section><h2>Which to choose</h2>${dataTable(adviceTable(report))}${paragraph(USAGE)}</section>
 <section><h2>All figures</h2>${dataTable(figuresTable(report))}${dataTable(LEGEND)}${paragraph(originText(report))}</section>
-</main>
-</html>
-`.markup;
+</main>`;
+  return htmlPage(TITLE, style, body);
 }

@@ -1,4 +1,5 @@
 /** The cluster that `quorums` and `staleness` measure: a running one, or their own with delays between its nodes. */
+
 import { randomBytes } from 'node:crypto';
 import { onStopSignal } from '../../src/cli/process-signals.ts';
 import { ClientError } from '../../src/client/client-error.ts';
@@ -7,7 +8,7 @@ import { credentialsOf } from '../../src/client/requests/credentials.ts';
 import { fetchRing } from '../../src/client/routing/ring-router.ts';
 import { messageOf } from '../../src/contracts/errors.ts';
 import type { LocalClusterOptions } from '../../src/testing/local-cluster.ts';
-import { operatorAt } from '../cluster/operator.ts';
+import { accessTo } from '../cluster/operator.ts';
 import { RELAY_HOST, Relay } from '../cluster/relay.ts';
 import type { Side } from '../command/runner.ts';
 import { ownTarget, runningTarget, type Target } from '../command/target.ts';
@@ -42,8 +43,7 @@ export async function ownCluster(options: LocalClusterOptions, delayMs?: () => n
 
 /** Writes only to a new bucket, and deletes it in the end, also after Ctrl-C. */
 export async function runningCluster(named: readonly string[]): Promise<ProbedCluster> {
-  const operator = operatorAt(named[0] ?? '');
-  const access = operator === undefined ? {} : { token: operator.token, ca: operator.ca };
+  const access = accessTo(named);
   const client = new QuorateClient(named, access);
   const members = (await client.cluster()).members.filter(({ state }) => state !== 'waiting' && state !== 'down');
   const absent = members.filter(({ seenAs }) => seenAs === 'down').map(({ id }) => id);
@@ -78,7 +78,7 @@ export function sideOf(target: ProbedCluster, setting: Setting, record?: (trial:
     target,
     mix: HALF_AND_HALF,
     workload: `r=${setting.r} w=${setting.w}`,
-    async operate() {
+    async call() {
       const trial = await target.probe.trial(setting);
       if (typeof trial === 'string') return trial;
       if (isMeasured) await record?.(trial);

@@ -1,11 +1,11 @@
 /** A report of `quorums` in words and tables: for the terminal, the manual and the page. */
-import { machineText } from '../report/method.ts';
+
+import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
+import { machineText, originText } from '../report/method.ts';
 import { formatTable, markdownTable, markdownText, printable, type Table } from '../report/table.ts';
 import { count, digits, NOT_MEASURED, plural, smallPercent } from '../report/units.ts';
 import { VALUE_BYTES } from './probe.ts';
 import type { Latency, QuorumsReport, Row } from './report.ts';
-
-export const majorityOf = (n: number): number => Math.floor(n / 2) + 1;
 
 export function setupText({ nodes, n, durability, delay, clients }: QuorumsReport): string {
   const added = delay?.ms ? `${digits(delay.ms)} ms ± ${delay.jitterPercent} % each way` : 'no delay';
@@ -14,9 +14,6 @@ export function setupText({ nodes, n, durability, delay, clients }: QuorumsRepor
 }
 
 export const METHOD = `Each client writes ${VALUE_BYTES} bytes through a random node, then immediately reads them through a random node.`;
-
-export const originText = ({ command, version, date, machine }: QuorumsReport): string =>
-  `\`${command.replaceAll('`', '')}\`, Quorate ${version}, ${date.slice(0, 10)}. ${machineText(machine)}`;
 
 /** The p99 of fewer requests would be their maximum. */
 const P99_REQUESTS_MIN = 100;

@@ -13,7 +13,7 @@ export const addRepair = scenario<RepairOptions>({
   defaults: { keys: 100_000, value: 100, seconds: 8 },
   options: [
     option('--part <part>', `${PARTS.join(', ')}; again for more (default: all)`, several(partOf(PARTS))),
-    option('--longest <seconds>', 'of load while a node is repaired', positive('--longest'), 120),
+    option('--longest <seconds>', 'of load while a node is repaired', positive, 120),
     jsonOption(),
   ],
   async measure(_runner, options) {
@@ -59,13 +59,7 @@ function formatReturns(returns: readonly Return[]): string {
   const calmRow = ['calm', ...p99Cells(calm, calm), count(errors), ...none(6)];
   const rows = returns.map(({ name, busy, busyHealedS, quiet }) => {
     const healed = busyHealedS === undefined ? `> ${digits(busy.seconds)}` : digits(busyHealedS);
-    return [
-      name,
-      ...p99Cells(busy, calm),
-      count(busy.errors),
-      healed,
-      ...(quiet === undefined ? none(5) : quietCells(quiet)),
-    ];
+    return [name, ...p99Cells(busy, calm), count(busy.errors), healed, ...(quiet ? quietCells(quiet) : none(5))];
   });
   // Where these differ much, the machine had other work, and the ratios say little.
   const rangeOf = (of: P99): string => {

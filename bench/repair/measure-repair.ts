@@ -80,16 +80,12 @@ export async function measureRepair(options: RepairOptions) {
   return { keys, atRest: hinted.atRest, returns: [...hinted.returns, ...unhinted.returns], deletion };
 }
 
-async function withCluster<T>(
-  settings: object,
-  { keys, value: valueBytes }: RepairOptions,
-  use: (prepared: Prepared) => Promise<T>,
-): Promise<T> {
+async function withCluster<T>(settings: object, options: RepairOptions, use: (prepared: Prepared) => Promise<T>) {
   liveLine('starting three nodes');
   const nodes = await LocalCluster.start({ settings });
-  const cluster = repairCluster(nodes, valueBytes);
-  const value = Buffer.alloc(valueBytes);
-  return nodes.during(() => use({ cluster, writes: writesTo(cluster, keys, value), value }));
+  const cluster = repairCluster(nodes, options.value);
+  const value = Buffer.alloc(options.value);
+  return nodes.during(() => use({ cluster, writes: writesTo(cluster, options.keys, value), value }));
 }
 
 /** All that is measured in one cluster. */

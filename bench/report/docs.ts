@@ -39,6 +39,7 @@ export interface DocsOptions {
 export async function updateDocs(options: DocsOptions, say: (text: string) => void): Promise<number> {
   const { root, results, badNode, runs, check = false } = options;
   const inside = join(root, 'docs', 'inside');
+  const [figures, readme] = [join(inside, 'results.md'), join(root, 'README.md')];
   let code = 0;
   const replace = async (page: string, source: string, before: string, after: string): Promise<void> => {
     if (before === after) return say(`${page} matches ${source}\n`);
@@ -57,28 +58,23 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
   const linkTo = (path: string): string => relative(inside, path).replaceAll('\\', '/');
   await update(join(inside, 'evidence.md'), runs, longRunsTable(readLongRuns(runs), releaseOfClone()));
   const report = await publishable(results, 'main');
-  await update(join(inside, 'results.md'), results, resultsSection(report, linkTo(results)));
-  await update(join(root, 'README.md'), results, headline(report));
+  await update(figures, results, resultsSection(report, linkTo(results)));
+  await update(readme, results, headline(report));
   for (const part of ['ycsb', 'nodes'] as const) {
     const file = join(dirname(results), `${part}.json`);
     if (!existsSync(file)) continue;
-    await update(
-      join(inside, 'results.md'),
-      file,
-      resultsSection(await publishable(file, part), linkTo(file), part),
-      part,
-    );
+    await update(figures, file, resultsSection(await publishable(file, part), linkTo(file), part), part);
   }
   const reports = await readBadNodeReports(badNode);
-  await update(join(inside, 'results.md'), badNode, badNodeSection(reports, linkTo(badNode)), 'bad-node');
-  await update(join(root, 'README.md'), badNode, badNodeHeadline(reports), 'bad-node');
+  await update(figures, badNode, badNodeSection(reports, linkTo(badNode)), 'bad-node');
+  await update(readme, badNode, badNodeHeadline(reports), 'bad-node');
   await draw(PLOT_FILE, badNode, badNodePlot(reports));
   const quorums = join(dirname(results), 'quorums.json');
   if (existsSync(quorums)) {
     const found = parseAs(quorumsReport, await readFile(quorums, 'utf8'), quorums);
     expectNoReason(quorums, reasonToDistrust(found.machine) ?? problemsOf(found)[0]);
-    await update(join(inside, 'results.md'), quorums, quorumsSection(found, linkTo(quorums)), 'quorums');
-    await update(join(root, 'README.md'), quorums, QUORUMS_IMAGE, 'quorums');
+    await update(figures, quorums, quorumsSection(found, linkTo(quorums)), 'quorums');
+    await update(readme, quorums, QUORUMS_IMAGE, 'quorums');
     await draw('quorums.svg', quorums, quorumsPlot(found));
   }
   return code;

@@ -19,6 +19,9 @@ export function machineText(machine: Machine): string {
   return `${cores} × ${cpu}, ${decimalBytes(memoryBytes)} of memory, ${versions}; ${disk}${place}; ${others}`;
 }
 
+export const originText = ({ command, version, machine }: Pick<BenchReport, 'command' | 'version' | 'machine'>) =>
+  `\`${command.replaceAll('`', '')}\`, Quorate ${version}. ${machineText(machine)}`;
+
 /** Leaves room for idle peers and the system's own services. */
 export const BUSY_SHARE_MAX = 0.1;
 
@@ -46,7 +49,7 @@ export function runText({ series, warmupS, warmupRequests, generator }: BenchRep
 export function warningsOn(series: readonly Series[]): readonly string[] {
   const worst = percent(Math.max(0, ...series.map(({ deviation = 0 }) => deviation)));
   const unsteady = `Warning: rounds disagree by more than ${percent(DEVIATION_MAX)} in rows with ~ (up to ${worst}). Measure for more --seconds, on a quiet machine.`;
-  const limited = 'The load generator limits rows with *: the store can do more. Compare its processor time instead.';
+  const limited = 'The load generator limits rows with *: the store can do more.';
   return [...(series.some(isUnsteady) ? [unsteady] : []), ...(series.some(isGeneratorLimited) ? [limited] : [])];
 }
 

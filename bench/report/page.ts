@@ -48,18 +48,7 @@ export function htmlReport(report: BenchReport): string {
   const failed = series.reduce((sum, one) => sum + failedOf(one), 0);
   const errors = failed === 0 ? 'no request failed' : `${plural(failed, 'request')} failed`;
   const script = plotScript();
-  const hash = createHash('sha256').update(script).digest('base64');
-  return html`<!doctype html>
-<html lang="en">
-<head>
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-${hash}'">
-<title>Quorate benchmark, ${date.slice(0, 10)}</title>
-<style>${{ markup: `${plotStyle()}${STYLE}` }}</style>
-</head>
-<body>
-<main>
+  const body = html`<main>
 <header>
 <h1>Quorate benchmark of ${date.slice(0, 10)}</h1>
 <p>${machineText(machine)}.</p>
@@ -71,11 +60,23 @@ ${failure === undefined ? undefined : html`<p><strong>It ended early: ${failure}
 ${chapters.map(({ id, title, lead, body }) => html`<section id="${id}"><h2>${title}</h2><p class="lead">${lead}</p>${body}</section>\n`)}
 </main>
 <script type="application/json" id="plots">${{ markup: JSON.stringify(plots, rounded).replaceAll('<', '\\u003c') }}</script>
-<script>${{ markup: script }}</script>
-</body>
+<script>${{ markup: script }}</script>`;
+  const hash = createHash('sha256').update(script).digest('base64');
+  return htmlPage(`Quorate benchmark, ${date.slice(0, 10)}`, `${plotStyle()}${STYLE}`, body, `sha256-${hash}`);
+}
+
+/** A page that may load nothing, and run only the script with this hash. */
+export const htmlPage = (title: string, style: string, body: Markup, scriptHash = 'none'): string =>
+  html`<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; script-src '${scriptHash}'">
+<title>${title}</title>
+<style>${{ markup: style }}</style>
+${body}
 </html>
 `.markup;
-}
 
 type Figures = (plots: readonly Plot[]) => Markup;
 

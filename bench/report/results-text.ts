@@ -1,6 +1,7 @@
 /** Reports as Markdown: tables for the page of results, and a headline for the README. */
+
 import type { BenchReport, Series } from './bench-report.ts';
-import { machineText, runText, warningsOn } from './method.ts';
+import { originText, runText, warningsOn } from './method.ts';
 import {
   FIGURES,
   failedOf,
@@ -56,10 +57,9 @@ export function resultsSection(report: BenchReport, link: string, part: Publishe
     .map(({ name, version, durability }) => `${name} (${version}, ${durability})`);
   const method = [
     ...warningsOn(series),
-    `Machine: ${markdownText(machineText(report.machine))}`,
     `Stores: ${markdownText(stores.join('; '))}`,
     `Method: ${runText({ ...report, series })}`,
-    `Command: \`${markdownText(report.command.replaceAll('`', ''))}\`. All figures are in the [report](${link})`,
+    `The [report](${link}) of ${markdownText(originText(report))}.`,
   ];
   return [
     `${capital(sharedSettings(series))}; medians:`,

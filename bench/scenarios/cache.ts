@@ -5,7 +5,7 @@ import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { STORE_LIMITS } from '../../src/storage/store-options.ts';
 import { option, whole } from '../command/options.ts';
 import { deviationsOf, medianSample, orderOf } from '../command/rounds.ts';
-import type { Runner, RunnerOptions } from '../command/runner.ts';
+import type { Runner, RunnerOptions, Side } from '../command/runner.ts';
 import { overRedis, ownTarget } from '../command/target.ts';
 import { HALF_AND_HALF, keyName } from '../load/operations.ts';
 import { range, repairCluster } from '../repair/cluster.ts';
@@ -109,6 +109,12 @@ async function measureRound(runner: Runner, cache: Cache, { keys, value, seconds
   runner.say(`${workload}: clients of another bucket`);
   cache.others.push((await latencyDuring(nodes, () => pause(1000 * seconds))).latency);
   const target = isRedis ? overRedis(own, BUCKET) : own;
-  const side = { target, workload, keys, mix: HALF_AND_HALF, operate: cached(ttlS, hits) };
+  const before = { ...hits };
+  const around: Side['around'] = (turn) => {
+    // The reads of the warm-up do not count.
+    Object.assign(hits, before);
+    return turn();
+  };
+  const side = { around, target, workload, keys, mix: HALF_AND_HALF, operate: cached(ttlS, hits) };
   cache.rounds.push(...(await runner.run([{ ...side, distribution: 'zipfian' }], { repetitions: 1 })));
 }

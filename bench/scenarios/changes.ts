@@ -39,12 +39,9 @@ export const addChanges = scenario({
     const { rate, p50, p99, serverCpu } = FIGURES;
     const rows = series.map((one, i) => {
       const delays = sides[i]?.delays.map((recorder) => recorder.sample()) ?? [];
+      const share = one.median.operationsPerS / (series[0]?.median.operationsPerS ?? 0);
       return [
-        ...[
-          `${READERS[i]}`,
-          rate.cell(one),
-          percent(one.median.operationsPerS / (series[0]?.median.operationsPerS ?? 0)),
-        ],
+        ...[`${READERS[i]}`, rate.cell(one), percent(share)],
         ...[p50, p99, serverCpu].map(({ cell }) => cell(one)),
         ...delays.flatMap(({ writes }) => [figure(writes?.p50Ms), figure(writes?.p99Ms)]),
         count(delays.reduce((sum, median) => sum + failedOf({ median }), failedOf(one))),

@@ -23,7 +23,7 @@ export const addDataTypes = scenario<{ readonly operations: number }>({
     const client = new QuorateClient(target.addresses());
     const side = (workload: string, work: (i: number) => Promise<unknown>): Side => {
       let next = 0;
-      return { target, mix: PUT, workload, connections: 16, operate: async () => void (await work(next++)) };
+      return { target, mix: PUT, workload, connections: 16, call: async () => void (await work(next++)) };
     };
     const send = (requests: number, sides: Side[]) => runner.run(sides, { requests, repetitions: 1, warmup: 0 });
     const rows = [['members, or increments remembered', 'set: add, remove', 'get', 'counter: increment', 'get']];

@@ -20,7 +20,7 @@ export const addOverload = scenario<{ readonly factor: number }>({
   description: 'send more writes than the nodes can handle; the phases before and after take a third of --seconds',
   defaults: { keys: 10_000, value: 100, seconds: 60, warmupRequests: 10_000 },
   options: [
-    option('--factor <number>', 'times the rate of a closed loop', positive('--factor'), 5),
+    option('--factor <number>', 'times the rate of a closed loop', positive, 5),
     option('--connections <count>', 'of the overload', whole(1, 16_384), 1024),
   ],
   async measure(runner, { factor, connections, seconds: overloadS, value: valueBytes, keys }) {

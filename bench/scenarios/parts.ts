@@ -55,11 +55,11 @@ const SHARED: Readonly<Record<Exclude<Part, OwnPart>, SharedPart>> = {
     const mix = workload ?? readsAndWrites(reads);
     const wayFor = ({ store }: Target, ways: 'reads' | 'writes', asked: typeof r): Way => {
       const own = wayWith(target.store[ways], replicasOf(target.store.reads.length, asked));
-      return store === target.store ? own : wayOf(store[ways], own.strength === 'one' ? 'one' : 'quorum');
+      return store === target.store ? own : wayOf(store[ways], asked === 1 || asked === 'one' ? 'one' : 'quorum');
     };
     const sides = [target, ...others].map((one) => ({
       ...{ target: one, mix, read: wayFor(one, 'reads', r), write: wayFor(one, 'writes', w) },
-      workload: one === target && conflict ? `${mix.name}, ${conflict}` : mix.name,
+      workload: conflict ? `${mix.name}, ${conflict}` : mix.name,
       distribution: distribution ?? mix.distribution,
     }));
     return runner.run(rate === undefined ? sides : sides.map((side) => at(side, rate)));

@@ -7,7 +7,7 @@ import { FIGURES, TARGET, tableOf, WORKLOAD } from '../report/series.ts';
 import { batchKeys } from '../stores/batches.ts';
 import { type Peer, parsePeer } from '../stores/peer.ts';
 import { quorate } from '../stores/quorate.ts';
-import { answerTo, openRedisSession, PREFIX, redis } from '../stores/redis.ts';
+import { answerTo, openRedisSession, PREFIX, redis, redisUrl } from '../stores/redis.ts';
 import type { Store } from '../stores/store.ts';
 import { expectSuccess, scenario } from './scenario.ts';
 
@@ -49,7 +49,7 @@ export async function primaryTarget({ addresses: [address = ''] }: Peer): Promis
   const info = String(await answerTo(address, ['INFO', 'replication']));
   if (!/^role:master\r?$/m.test(info)) throw new Error(`--peer ${address}: expected a primary, not a replica`);
   const online = [...info.matchAll(/^slave\d+:ip=(.*),port=(\d+),state=online\b/gm)];
-  const replicas = online.map(([, ip, port]) => `redis://${ip?.includes(':') ? `[${ip}]` : ip}:${port}`);
+  const replicas = online.map(([, ip, port]) => redisUrl(ip, port));
   const target = await peerTarget({ store: redis(1 + replicas.length, replicas.length), addresses: [address] });
   const name = replicas.length === 0 ? 'Redis, no replica' : `Redis, WAIT ${replicas.length}`;
   const pids = listeningPids('redis', [address, ...replicas]);

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { connect as secureConnect } from 'node:tls';
+import { urlToHttpOptions } from 'node:url';
 import { operatorAt } from '../cluster/operator.ts';
 import { CONNECTION, type Failure, TIMEOUT } from './store.ts';
 
@@ -21,9 +22,9 @@ export async function openConnection<Answer extends object>(
   timeoutMs: number,
   reader: Reader<Answer>,
 ) {
-  const { hostname, port } = new URL(address);
+  const { hostname, port } = urlToHttpOptions(new URL(address));
   const operator = operatorAt(address);
-  const to = { host: hostname, port: Number(port || (operator ? 443 : 80)), noDelay: true };
+  const to = { host: hostname ?? '', port: Number(port || (operator ? 443 : 80)), noDelay: true };
   const socket = operator ? secureConnect({ ...to, ca: operator.ca }) : connect(to);
   await once(socket, operator ? 'secureConnect' : 'connect', { signal: AbortSignal.timeout(timeoutMs) }).catch(
     (error: Error) => {

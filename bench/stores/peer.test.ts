@@ -70,11 +70,11 @@ describe('what a peer says of itself', () => {
     });
     const peer = parsePeer(`${name}=${server.address}`);
     const durability = 'by default: fsync by a majority';
-    expect(await infoOf(peer, false, name)).toMatchObject({ store: name, version, durability });
+    expect(await infoOf(peer, name)).toMatchObject({ store: name, version, durability });
   });
 
   it('is an error when it is another store', async () => {
     server = await testServer((_request, response) => response.end('{}'));
-    await expect(infoOf(parsePeer(`etcd=${server.address}`), false, 'etcd')).rejects.toThrow();
+    await expect(infoOf(parsePeer(`etcd=${server.address}`), 'etcd')).rejects.toThrow();
   });
 });

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
 import { requestJson } from '../cluster/request.ts';
 import { isSuccess, openHttpSession } from './http.ts';
 import { CONFLICT, type HttpDialect, type Store, type Way } from './store.ts';
@@ -55,13 +56,8 @@ const Version = z.object({ version: z.string() });
 const clusterAt = async (address: string) => Cluster.parse(await requestJson(`${address}/v1/cluster`));
 
 /** A cluster with `n` copies of each key: r and w of 1 to n. */
-export const quorate = (n: number, bucket = BUCKET): Store =>
-  httpStore('quorate', n, async (address) => (await clusterAt(address)).settings.durability, bucket);
-
-export function refusing(n: number, bucket: string): Store {
-  const dialect = refusingDialect(bucket);
-  return { ...quorate(n, bucket), dialect, open: (address, options) => openHttpSession(address, dialect, options) };
-}
+export const quorate = (n: number, bucket = BUCKET): Store => storeOf(n, dialectOf(bucket));
+export const refusing = (n: number, bucket: string): Store => storeOf(n, refusingDialect(bucket));
 
 /** The store of a cluster that is running, as one of its nodes describes it. */
 export const quorateAt = async (address: string): Promise<Store> => quorate((await clusterAt(address)).n);
@@ -69,26 +65,21 @@ export const quorateAt = async (address: string): Promise<Store> => quorate((awa
 /** Where Redis clients find the bucket at a node. */
 export const redisAddress = (url: string, bucket: string): string => url.replace('http://', `redis://${bucket}:any@`);
 
-/** The same HTTP server in one process, answering from memory: what a store that did nothing would reach. */
-export const memory = (): Store => httpStore('memory', 1, async () => 'none');
-
-function httpStore(name: string, n: number, durabilityOf: Store['durabilityOf'], bucket = BUCKET): Store {
-  const dialect = dialectOf(bucket);
-  const majority = Math.floor(n / 2) + 1;
+function storeOf(n: number, dialect: HttpDialect): Store {
   const waysOf = (method: string, quorum: string): readonly Way[] =>
     Array.from({ length: n }, (_, i) => {
       const replicas = n - i;
-      const strength = replicas === majority ? 'quorum' : replicas === 1 ? 'one' : 'other';
+      const strength = replicas === majorityOf(n) ? 'quorum' : replicas === 1 ? 'one' : 'other';
       const parameter = `${quorum}=${replicas}`;
       return { label: `${method} ${parameter}`, parameter, strength, replicas };
     });
   return {
-    name,
+    name: 'quorate',
     reads: waysOf('GET', 'r'),
     writes: waysOf('PUT', 'w'),
     dialect,
     open: (address, options) => openHttpSession(address, dialect, options),
     versionOf: async (address) => Version.parse(await requestJson(`${address}/v1/version`)).version,
-    durabilityOf,
+    durabilityOf: async (address) => (await clusterAt(address)).settings.durability,
   };
 }

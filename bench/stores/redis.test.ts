@@ -150,7 +150,7 @@ describe('what redis says of itself', () => {
   it('is its version, and when it flushes', async () => {
     const server = await serverWith({ ...info, ...aof(1), ...setting });
     const peer = parsePeer(`redis=127.0.0.1:${server.port}`);
-    expect(await infoOf(peer, false, 'redis')).toMatchObject({ version: '7.0.15', durability: 'appendfsync always' });
+    expect(await infoOf(peer, 'redis')).toMatchObject({ version: '7.0.15', durability: 'appendfsync always' });
   });
 
   it.each([0, 2])('is its %i replicas, for which the writes of `bench redis` wait', async (replicas) => {
@@ -163,7 +163,7 @@ describe('what redis says of itself', () => {
   it('is said for each member when they differ', async () => {
     const [safe, quick] = [await serverWith({ ...info, ...aof(1), ...setting }), await serverWith(aof(0))];
     const peer = parsePeer(`redis=127.0.0.1:${safe.port},127.0.0.1:${quick.port}`);
-    const { durability } = await infoOf(peer, false, 'redis');
+    const { durability } = await infoOf(peer, 'redis');
     expect(durability).toBe('appendfsync always, no append-only file');
   });
 });

@@ -39,6 +39,8 @@ export function redis(members: number, others = Math.floor(members / 2)): Store 
   };
 }
 
+export const redisUrl = (host = '', port = ''): string => `redis://${host.includes(':') ? `[${host}]` : host}:${port}`;
+
 /** A line `name:value` of INFO's answer. */
 function fieldOf(info: unknown, name: string): string {
   const value = new RegExp(`^${name}:(.*?)\\r?$`, 'm').exec(String(info))?.[1];
@@ -58,7 +60,7 @@ export async function openRedisSession(
   const member = await connectResp(address, timeoutMs);
   // ROLE answers `master ...`, or `slave`, host and port of the primary.
   const [role, host, port] = String(await member.call('ROLE')).split(',');
-  const opening = role === 'slave' ? connectResp(`redis://${host}:${port}`, timeoutMs) : Promise.resolve(member);
+  const opening = role === 'slave' ? connectResp(redisUrl(host, port), timeoutMs) : Promise.resolve(member);
   opening.catch(member.close);
   const primary = await opening;
   const close = (): void => {

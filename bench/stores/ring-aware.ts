@@ -1,6 +1,6 @@
 import { credentialsOf } from '../../src/client/requests/credentials.ts';
 import { fetchRing, RingRouter } from '../../src/client/routing/ring-router.ts';
-import { operatorAt } from '../cluster/operator.ts';
+import { accessTo } from '../cluster/operator.ts';
 import { BUCKET } from './quorate.ts';
 import { CONNECTION, type Session, type Store } from './store.ts';
 
@@ -11,8 +11,7 @@ import { CONNECTION, type Session, type Store } from './store.ts';
  */
 export async function ringAware(store: Store, addresses: readonly string[]): Promise<Store | undefined> {
   if (addresses.length === 1) return undefined;
-  const operator = operatorAt(addresses[0] ?? '');
-  const ring = await fetchRing(addresses, operator && credentialsOf({ token: operator.token, ca: operator.ca }));
+  const ring = await fetchRing(addresses, credentialsOf(accessTo(addresses)));
   if (ring.urls.length === 1 || ring.urls.some((url) => !addresses.includes(url))) return undefined;
   const router = new RingRouter(addresses, { ring });
   return {

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto';
  * `redis://host:port`.
  */
 export interface Store {
-  /** "quorate", "memory", "etcd", "consul" or "redis". */
+  /** "quorate", "etcd", "consul" or "redis". */
   readonly name: string;
   /** Strongest first. */
   readonly reads: readonly Way[];
