@@ -53,3 +53,16 @@ it('lets a read complete the creation of a bucket that a crash has interrupted',
   await cluster.settle(Promise.resolve(new Buckets(api, cluster.clock).whenReadable('cache')));
   expect(api.consistency('cache')).toBe('linearizable');
 });
+
+it('rejects a write that has waited for a conversion, if that was reverted', async () => {
+  const cluster = new InProcessCluster({ partitions: 2 });
+  await cluster.start();
+  const { api, membership } = cluster.node('n2');
+  await cluster.settle(membership.putBucket('cache', { conflict: 'refuse' }, 2000, 'closed'));
+  const buckets = new Buckets(api, cluster.clock);
+  const rejection = errorOf(buckets.whenWritable('cache'));
+  await cluster.settle(api.putBucket('cache', {}, 2000));
+  expect(await cluster.settle(rejection)).toMatchObject({ code: 'conflict', details: { retryable: true } });
+  await cluster.settle(buckets.whenWritable('cache'));
+  expect(buckets.isReady('cache')).toBe(true);
+});
