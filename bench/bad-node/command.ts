@@ -39,7 +39,7 @@ const DEFAULT_FAULTS = FAULT_NAMES.filter((name) => name !== 'loss-out');
 export function addBadNode(bench: Command): void {
   bench
     .command('bad-node')
-    .description('what clients notice while one node is slow, frozen or dead: three minutes, seven with --etcd')
+    .description('what clients notice while one node is slow, frozen or dead')
     .option('--fault <names>', `any of ${FAULT_NAMES.join(', ')}, with commas (default: all but loss-out)`, faultsOf)
     .option('--nodes <count>', 'nodes to start', whole(3, 16), 3)
     .option('--processes <count>', 'of each node; all processes of the bad one go bad', whole(1, 8), 1)
@@ -47,7 +47,7 @@ export function addBadNode(bench: Command): void {
     .option('--etcd <program>', 'also start etcd, and make its leader the bad node, and then a follower')
     .option('--rate <perSecond>', 'of all requests together', whole(20, 100_000), 400)
     .option('--seconds <seconds>', 'of each fault', seconds, 8)
-    .option('--warmup <seconds>', 'of load before the first measurement (default: 30, etcd 2)', whole(0, 600))
+    .option('--warmup <seconds>', 'warm up at --rate for this long, instead of by requests', whole(0, 600))
     .option('--rest <seconds>', 'of load between two faults (default: 6, etcd 1)', whole(0, 600))
     .option('--nice <niceness>', 'of the returning node, which shares processors with the others', whole(0, 19), 19)
     .option('--data <folder>', 'where nodes keep their data (default: a temporary folder)')

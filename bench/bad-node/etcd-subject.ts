@@ -79,7 +79,7 @@ async function subjectOf(members: readonly Member[], setup: EtcdSetup, links: Su
   return {
     setup,
     version: await ETCD.versionOf(bad.url),
-    warmupS: 2,
+    warmupRequests: 1000,
     restS: 1,
     disk: NO_SLOW_DISK,
     links,

@@ -16,7 +16,7 @@ function aSubject() {
   const subject: Subject = {
     setup: aRun().setup,
     version: '1',
-    warmupS: 0,
+    warmupRequests: 0,
     restS: 0,
     disk: { reason: 'no compiler' },
     links: { reason: 'not Linux' },

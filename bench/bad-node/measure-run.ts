@@ -3,7 +3,7 @@ import { type EndFault, FAULTS, type FaultName, obstacleTo } from './faults.ts';
 import { summarize } from './figures.ts';
 import { LEAD_IN_MS, type Measured, type Run, type Trial } from './report.ts';
 import type { Hedging, Subject, Unavailable } from './subject.ts';
-import { sendTraffic } from './traffic.ts';
+import { sendTraffic, warmUp } from './traffic.ts';
 
 export interface RunOptions {
   /** In the order of `FAULT_NAMES`. */
@@ -21,10 +21,11 @@ export interface RunOptions {
 
 /** Measures the calm cluster, and then each fault. Between two faults, the cluster recovers under load. */
 export async function measureRun(subject: Subject, options: RunOptions): Promise<Run> {
-  const { faults, ratePerS, seconds, warmupS = subject.warmupS, restS = subject.restS, say } = options;
+  const { faults, ratePerS, seconds, warmupS, restS = subject.restS, say } = options;
   const load = (forS: number) => sendTraffic(subject.newKinds(), ratePerS, forS);
   say('warm-up');
-  await load(warmupS);
+  if (warmupS === undefined) await warmUp(subject.newKinds(), subject.warmupRequests);
+  await load(warmupS ?? 2 * restS);
   say('calm');
   const before = await subject.hedging();
   const calm = await measureAround(subject, options, () => {});

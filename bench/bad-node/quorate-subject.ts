@@ -59,8 +59,8 @@ async function subjectOf(cluster: LocalCluster, setup: QuorateSetup): Promise<Om
   return {
     setup,
     version: await eventual.versionOf(cluster.url(BAD)),
-    // At this rate, V8 needs that long to optimize the nodes. Until then, the calm p99 would flatter every fault.
-    warmupS: 30,
+    // V8 needs that many to optimize the nodes. Until then, the calm p99 would flatter every fault.
+    warmupRequests: 20_000 * setup.nodes * setup.processes,
     // With the lead-in, this is longer than nodes avoid a peer that has been slow or unreachable.
     restS: 6,
     newKinds() {

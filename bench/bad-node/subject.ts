@@ -7,8 +7,8 @@ import type { RequestKind } from './traffic.ts';
 export interface Subject {
   readonly setup: Setup;
   readonly version: string;
-  /** The seconds of load after which a fresh cluster is warm, and after which it has forgotten a fault. */
-  readonly warmupS: number;
+  /** The requests after which a fresh cluster is warm, and the seconds of load after which it has forgotten a fault. */
+  readonly warmupRequests: number;
   readonly restS: number;
   readonly disk: SlowDisk | Unavailable;
   readonly links: PeerLinks | Unavailable;

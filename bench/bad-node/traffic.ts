@@ -1,9 +1,11 @@
 /** The requests that clients send while a node is bad. */
+import { WARMUP_S_MAX } from '../command/runner.ts';
 import { type Client, clientOf } from '../load/client.ts';
 import { fill } from '../load/fill.ts';
-import { openLoop } from '../load/loops.ts';
+import { closedLoop, openLoop } from '../load/loops.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
 import { GET, type Mix, operationSource, PUT } from '../load/operations.ts';
+import { Recorder } from '../load/recorder.ts';
 import { type Failure, randomValues, type Store, wayOf } from '../stores/store.ts';
 
 export const KEYS = 2000;
@@ -60,6 +62,15 @@ function pooled(name: string, mix: Mix, store: Store, addresses: readonly string
   };
 }
 
+/** Sends this many requests in all, in a closed loop of a few clients, and closes the kinds. */
+export async function warmUp(kinds: readonly RequestKind[], requests: number): Promise<void> {
+  const extent = { requests: requests / kinds.length, seconds: WARMUP_S_MAX };
+  const send = (kind: RequestKind) => closedLoop([kind, kind, kind, kind], sourceOf(kind), new Recorder(), extent);
+  await Promise.all(kinds.map((kind) => send(kind).finally(kind.close)));
+}
+
+const sourceOf = ({ mix }: RequestKind) => operationSource(mix, 'uniform', KEYS, Math.random);
+
 /** Sends the kinds in turn, in an open loop from now on. Resolves once all requests have ended, and closes the kinds. */
 export async function sendTraffic(
   kinds: readonly RequestKind[],
@@ -78,7 +89,7 @@ export async function sendTraffic(
     const startMs = nowMs + (1000 * turn) / ratePerS;
     const schedule = { startMs, endMs: nowMs + 1000 * seconds, ratePerS: ratePerS / kinds.length };
     const slots = new Array<RequestKind>(IN_FLIGHT_MAX).fill(kind);
-    await openLoop(slots, operationSource(kind.mix, 'uniform', KEYS, Math.random), recorder, schedule, TIMEOUT_MS);
+    await openLoop(slots, sourceOf(kind), recorder, schedule, TIMEOUT_MS);
     kind.close();
   };
   await Promise.all(kinds.map(send));
