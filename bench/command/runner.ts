@@ -45,6 +45,7 @@ export interface RunnerOptions extends Pace, Pick<Load, 'keys' | 'connections' |
 
 export const WARMUP_REQUESTS = 10_000;
 export const WARMUP_S_MAX = 60;
+const WARMUP_TURN_REQUESTS = 500;
 /** A rate for a store that others may be using is a limit, so the warm-up keeps to it. */
 const LIMITED_WARMUP_S = 2;
 /** Short against the changes in a shared machine's speed. */
@@ -132,15 +133,20 @@ export class Runner {
 
   private async warmUp(entries: readonly Entry[], { warmup, warmupRequests = WARMUP_REQUESTS }: Pace): Promise<void> {
     const cold = entries.filter(({ identity }) => warmup !== undefined || !this.warm.has(identity));
-    for (const [i, { side, generator, title, identity }] of cold.entries()) {
-      this.say(`warm-up ${i + 1} of ${cold.length}: ${title}`);
-      const { target, items = 1 } = side;
-      const sharing = cold.filter((other) => other.side.target.info === target.info).length;
-      const requests = Math.ceil((warmupRequests * target.info.nodes) / sharing / items);
-      const seconds = warmup ?? (side.loop?.kind === 'open' && !target.info.isOwn ? LIMITED_WARMUP_S : undefined);
-      if (seconds !== 0) await generator.run(seconds ? { seconds } : { requests, seconds: WARMUP_S_MAX });
-      if (isCrowded(entries)) generator.disconnect();
-      this.warm.add(identity);
+    // In turns, because nodes that have idled for minutes are slow again.
+    const turns = Math.max(1, Math.ceil(warmupRequests / WARMUP_TURN_REQUESTS));
+    for (let turn = 1; turn <= turns; turn++) {
+      for (const { side, generator, title, identity } of cold) {
+        this.say(`warm-up, ${percent((turn - 1) / turns)}: ${title}`);
+        const { target, items = 1 } = side;
+        const sharing = cold.filter((other) => other.side.target.info === target.info).length;
+        const requests = Math.ceil((warmupRequests * target.info.nodes) / sharing / items / turns);
+        const seconds = warmup ?? (side.loop?.kind === 'open' && !target.info.isOwn ? LIMITED_WARMUP_S : undefined);
+        if (seconds === undefined) await generator.run({ requests, seconds: WARMUP_S_MAX / turns });
+        else if (seconds > 0 && turn === turns) await generator.run({ seconds });
+        if (isCrowded(entries)) generator.disconnect();
+        this.warm.add(identity);
+      }
     }
   }
 
