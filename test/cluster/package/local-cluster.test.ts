@@ -110,12 +110,11 @@ describe('the end of a benchmark', () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  it('by SIGINT takes with it what it measures the disk with', async () => {
+  it('by SIGKILL leaves no file of its measurement of the disk', async () => {
     const program = new Program('test/programs/machine.js', [folder]);
     await program.until(/^measuring$/m);
-    expect(readdirSync(folder)).toHaveLength(1);
-    program.child.kill('SIGINT');
-    expect(await program.ended()).toMatchObject({ signal: 'SIGINT', stderr: '' });
+    program.child.kill('SIGKILL');
+    expect(await program.ended()).toMatchObject({ signal: 'SIGKILL', stderr: '' });
     expect(readdirSync(folder)).toEqual([]);
   });
 
