@@ -208,4 +208,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'Two seconds of read errors postponed the next scan of a partition by ten minutes.',
     file: '290.json.gz',
   },
+  {
+    name: 'The checker did not wait for the tombstone of a value that had expired during a long outage.',
+    file: '1759390857.json.gz',
+  },
 ];

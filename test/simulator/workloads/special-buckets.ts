@@ -215,13 +215,13 @@ export class SpecialBuckets implements Workload {
   }
 
   /**
-   * Where the last write wins, deletes are remembered until no older write can come. A node looks for that ever more
-   * rarely.
+   * Whether all tombstones are gone: those of deletes under LWW, and those that expired values leave while the metadata
+   * group has no leader. After a long outage, their owners retry them only rarely.
    */
   get areDeletesForgotten(): boolean {
     const events = new Map(this.writes.map((event) => [event.key, event]));
     return ![...events.values()].some(
-      ({ key, partition }) => bucketOf(key) === 'last' && this.copiesOf(key, partition).some(remembersDelete),
+      ({ key, partition }) => bucketOf(key) !== 'once' && this.copiesOf(key, partition).some(remembersDelete),
     );
   }
 
