@@ -61,9 +61,9 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
   const [any] = all;
   if (any === undefined) return;
   const copies = copiesOf(simulation, any);
-  for (const { machine } of copies.filter((copy) => !isClean(key, copy))) {
+  for (const { machine, siblings } of copies.filter((copy) => !isClean(key, copy))) {
     const what = `${key}: ${machine.id} still stores a removal, or an expired value`;
-    simulation.violatedUnless(whyStillStored(simulation, machine), CHECKER, what);
+    simulation.violatedUnless(whyStillStored(simulation, machine, siblings), CHECKER, what);
   }
   // The whole value has expired, so its writes come to nothing.
   if (isBrief(key)) return simulation.tally.judged(CHECKER, copies.length);

@@ -1,12 +1,22 @@
+import type { Siblings } from '../../../src/core/causality/sibling-list.ts';
+import { timestampMs } from '../../../src/core/causality/timestamp.ts';
+import { lastTimestamp } from '../../../src/core/kinds/reduction.ts';
 import type { Excuse } from '../excuses.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Machine } from '../world/machine.ts';
 
 /**
  * Why an owner may still store something whose time is over: its clock is wrong, so it drops nothing; or the clocks are
- * still so far apart that the time of most nodes may have been set back.
+ * still so far apart that the time of most nodes may have been set back; or the wrong clock has given one of `stored`
+ * a timestamp in the future, from which its TTL counts.
  */
-export function whyStillStored({ machines, isTimeSteady }: Simulation, owner: Machine): Excuse | undefined {
+export function whyStillStored(
+  { machines, isTimeSteady }: Simulation,
+  owner: Machine,
+  stored: Siblings = [],
+): Excuse | undefined {
   const isWrong = ({ node }: Machine): boolean => node?.membership.peerClocks.agrees === false;
-  return isWrong(owner) || (!isTimeSteady && machines.some(isWrong)) ? 'clocks differed' : undefined;
+  const nowMs = owner.node?.membership.peerClocks.nowMs() ?? Number.POSITIVE_INFINITY;
+  const isAhead = timestampMs(lastTimestamp(stored)) > nowMs;
+  return isWrong(owner) || ((!isTimeSteady || isAhead) && machines.some(isWrong)) ? 'clocks differed' : undefined;
 }

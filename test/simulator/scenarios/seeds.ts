@@ -212,4 +212,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker did not wait for the tombstone of a value that had expired during a long outage.',
     file: '1759390857.json.gz',
   },
+  {
+    name: 'The checker took a map for expired, although a node had started alone and stamped it 35 minutes ahead.',
+    file: '1156718311.json.gz',
+  },
 ];

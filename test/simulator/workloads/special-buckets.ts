@@ -271,10 +271,10 @@ export class SpecialBuckets implements Workload {
     this.simulation.tally.judged('repeated writes', copies.length);
   }
 
-  private reportStored(checker: string, key: ObjectKey, { machine }: Copy, what: string): void {
+  private reportStored(checker: string, key: ObjectKey, { machine, siblings }: Copy, what: string): void {
     const { simulation } = this;
     simulation.violatedUnless(
-      whyStillStored(simulation, machine),
+      whyStillStored(simulation, machine, siblings),
       checker,
       `${key}: ${machine.id} still stores ${what}`,
     );
