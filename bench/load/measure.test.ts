@@ -114,7 +114,8 @@ describe('a measurement', () => {
       else setTimeout(() => response.end(), 2000);
     });
     const options = { ...optionsOf(GET, server.address), generator: 'autocannon', timeoutMs } as const;
-    const sample = await sampleOf(options, 0.8);
+    // With large values fewer requests are drawn beforehand, which could take the whole deadline on a busy machine.
+    const sample = await sampleOf({ ...options, valueBytes: 200_000 }, 0.8);
     await server.close();
     expect(sample.errors).toEqual(errors);
     expect(sample.maxMs).toBeGreaterThanOrEqual(maxMs);
