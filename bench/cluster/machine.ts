@@ -1,7 +1,7 @@
-import { randomUUID } from 'node:crypto';
-import { closeSync, fdatasyncSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
+import { closeSync, fdatasyncSync, openSync, statfsSync, writeSync } from 'node:fs';
 import { availableParallelism, cpus, loadavg, release, totalmem, type } from 'node:os';
 import { join } from 'node:path';
+import { Workspace } from '../../src/testing/workspace.ts';
 import type { Machine } from '../report/bench-report.ts';
 import { isBusy } from '../report/method.ts';
 import { percent } from '../report/units.ts';
@@ -55,10 +55,8 @@ const WITHIN_MS = 3000;
  * log: the file does not grow, so that nothing but data is flushed. Signals are taken between two flushes.
  */
 async function flushTimes(folder: string): Promise<NonNullable<Machine['flush']>> {
-  const path = join(folder, `quorate-flush-${randomUUID()}`);
-  const file = openSync(path, 'wx');
-  // Without a name, the file is gone however this process ends.
-  rmSync(path);
+  const workspace = new Workspace(folder);
+  const file = openSync(join(workspace.folder, 'flushed'), 'w');
   const page = Buffer.alloc(PAGE_BYTES, 1);
   try {
     for (let i = 0; i < PAGES; i++) writeSync(file, page, 0, PAGE_BYTES, i * PAGE_BYTES);
@@ -76,5 +74,6 @@ async function flushTimes(folder: string): Promise<NonNullable<Machine['flush']>
     return { p50Ms: percentile(0.5), p99Ms: percentile(0.99) };
   } finally {
     closeSync(file);
+    await workspace.remove();
   }
 }

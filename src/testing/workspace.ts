@@ -33,7 +33,6 @@ export class Workspace {
   /** Creates the folder within `parent`. */
   constructor(parent: string) {
     this.folder = resolve(parent, `quorate-${randomBytes(6).toString('hex')}`);
-    mkdirSync(this.folder, { mode: 0o700 });
     // It shares stderr, so that a program which reads this one's output to the end also waits for the cleanup.
     this.watchdog = spawn(process.execPath, ['-e', WATCHDOG, this.folder], {
       detached: true,
@@ -43,6 +42,13 @@ export class Workspace {
     // Without a watchdog, `remove` still works.
     this.ended = new Promise((resolve) => this.watchdog.once('exit', resolve).on('error', resolve));
     this.watchdog.stdin?.on('error', () => {});
+    try {
+      // Only now, or a signal could end this process while the folder has no watchdog.
+      mkdirSync(this.folder, { mode: 0o700 });
+    } catch (error) {
+      this.watchdog.kill('SIGKILL');
+      throw error;
+    }
   }
 
   /** Replaces the list of processes to kill. Call it also when one has ended, since its id may be reused. */

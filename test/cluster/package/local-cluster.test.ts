@@ -113,6 +113,7 @@ describe('the end of a benchmark', () => {
   it('by SIGKILL leaves no file of its measurement of the disk', async () => {
     const program = new Program('test/programs/machine.js', [folder]);
     await program.until(/^measuring$/m);
+    expect(readdirSync(folder)).toHaveLength(1);
     program.child.kill('SIGKILL');
     expect(await program.ended()).toMatchObject({ signal: 'SIGKILL', stderr: '' });
     expect(readdirSync(folder)).toEqual([]);
