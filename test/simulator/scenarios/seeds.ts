@@ -216,4 +216,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker took a map for expired, although a node had started alone and stamped it 35 minutes ahead.',
     file: '1156718311.json.gz',
   },
+  {
+    name: 'The checker expected collections to serve, although a new member had set the median time back.',
+    file: '1351192767.json.gz',
+  },
 ];

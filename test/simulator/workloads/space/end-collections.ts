@@ -1,5 +1,6 @@
 import { objectKey } from '../../../../src/core/ids.ts';
 import { checkCollections, expectAllPages, expectNoPages } from '../../checkers/collections.ts';
+import type { Excuse } from '../../excuses.ts';
 import type { Simulation } from '../../simulation.ts';
 import { COLLECTIONS_BUCKET } from '../large-collections.ts';
 import { LastClient } from './last-client.ts';
@@ -9,14 +10,17 @@ export async function endCollections(simulation: Simulation): Promise<void> {
   const { collections, world, violations } = simulation;
   const { types } = collections;
   if (types.length === 0) return;
-  const expectSuccess = async (request: () => Promise<string | undefined>): Promise<void> => {
+  const excuse = simulation.areClocksRight ? undefined : 'the time was set back';
+  const expectSuccess = async (request: () => Promise<string | undefined>, unless?: Excuse): Promise<boolean> => {
     const failure = violations.length === 0 ? await simulation.found(request()) : undefined;
-    if (failure !== undefined) simulation.violated('collections', `after healing, ${failure}`);
+    if (failure !== undefined) simulation.violatedUnless(unless, 'collections', `after healing, ${failure}`);
+    return failure === undefined;
   };
   await simulation.until(simulation.network.lateUntilMs - world.nowMs, () => false);
   const keys = types.map((type) => objectKey(COLLECTIONS_BUCKET, type));
   await expectAllPages(simulation, keys);
-  await expectSuccess(() => collections.readAll());
+  // The further steps need keys that serve requests. The history so far must be right in any case.
+  if (!(await expectSuccess(() => collections.readAll(), excuse))) return checkCollections(simulation);
   const clients = types.map((type) => new LastClient(simulation, type));
   for (const client of clients) await client.expectLittleGarbage();
   await clients[0]?.setQuota(undefined);
