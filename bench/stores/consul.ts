@@ -9,9 +9,9 @@ import { CONFLICT, type HttpDialect, type HttpRequest, type Store } from './stor
  * which only the JSON form tells.
  */
 const DIALECT: HttpDialect = {
-  read: (key, { parameter }) => requestText(key, ['raw', parameter]),
+  read: (key, { parameter }) => get(key, ['raw', parameter]),
   write: (key, { bytes }) => ({ method: 'PUT', path: pathOf(key), body: bytes }),
-  readBeforeWrite: (key, { parameter }) => requestText(key, [parameter]),
+  readBeforeWrite: (key, { parameter }) => get(key, [parameter]),
   writeAfter(key, { bytes }, _way, { body }) {
     const index = /"ModifyIndex": *(\d+)/.exec(body.toString('latin1'))?.[1] ?? '0';
     return { method: 'PUT', path: `${pathOf(key)}?cas=${index}`, body: bytes };
@@ -38,7 +38,7 @@ export const CONSUL: Store = {
   durabilityOf: async () => 'by default: fsync by a majority',
 };
 
-function requestText(key: string, parameters: readonly string[]): HttpRequest {
+function get(key: string, parameters: readonly string[]): HttpRequest {
   const query = parameters.filter((one) => one !== '').join('&');
   return { method: 'GET', path: query === '' ? pathOf(key) : `${pathOf(key)}?${query}` };
 }
