@@ -129,6 +129,11 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     failsOn: '33a3e68c',
   },
 
+  {
+    name: "An expired set, which one owner still had, changed the order of the next one's entries, and its ETag.",
+    file: '1682525785.json.gz',
+    failsOn: 'f475d86a',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',

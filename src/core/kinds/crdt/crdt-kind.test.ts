@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { actor } from '../../../../test/support/causality.ts';
-import { increment, TypedCopy } from '../../../../test/support/crdts.ts';
+import { add, increment, TypedCopy } from '../../../../test/support/crdts.ts';
+import { visibleEntries } from './crdt-kind.ts';
 import { decodeEntries } from './entries.ts';
+import { mergedValues } from './merged-value.ts';
 
 const LIFE_MS = 600_000;
 const by = (amount: number) => ({ type: 'counter', steps: [increment(amount)] }) as const;
@@ -43,4 +45,20 @@ describe('receipts that have expired', () => {
     copy.dropExpired();
     expect(count(copy)).toBeLessThan(200 + 128 + 50);
   });
+});
+
+it('gives a value the same dots, and so the same ETag, before and after an expired value is dropped', () => {
+  const copy = new TypedCopy(actor(1));
+  copy.operate({ type: 'set', steps: [add('expired')] }, { expiresMs: 1000 });
+  for (const writer of [3, 2]) {
+    copy.nowMs += 2000;
+    copy.actor = actor(writer);
+    copy.operate({ type: 'set', steps: [add(`from ${writer}`)] });
+  }
+  const dots = () => mergedValues(visibleEntries(copy.siblings, copy.nowMs)).flatMap((value) => value.dots);
+  const before = dots();
+  expect(copy.siblings).toHaveLength(3);
+  copy.dropExpired();
+  expect(copy.siblings).toHaveLength(2);
+  expect(dots()).toEqual(before);
 });

@@ -15,7 +15,7 @@
  */
 
 import { type ByteReader, ByteWriter, DecodeError } from '../../bytes.ts';
-import type { Dot } from '../../causality/dot.ts';
+import { compareDots, type Dot } from '../../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, readDotSet, without, writeDotSet } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
 import { dotsOfSiblings } from '../../causality/sibling-list.ts';
@@ -177,10 +177,15 @@ export function isValueEntry({ entry: { kind } }: DecodedEntry): boolean {
 export function valuesOf(entries: readonly DecodedEntry[]): readonly (readonly DecodedEntry[])[] {
   return CRDT_TYPES.flatMap((type) => {
     const ofType = entries.filter((one) => one.type === type && isValueEntry(one));
-    if (ofType.every(({ expiresMs }) => expiresMs === undefined)) return ofType.length === 0 ? [] : [ofType];
-    return splitByExpiry(ofType.toSorted((a, b) => a.sinceMs - b.sinceMs));
+    if (ofType.every(neverExpires)) return ofType.length === 0 ? [] : [ofType];
+    // The order of a value's entries makes its ETag, so it must not depend on an expired value beside it.
+    return splitByExpiry(ofType.toSorted((a, b) => a.sinceMs - b.sinceMs)).map((value) =>
+      value.every(neverExpires) ? value.toSorted((a, b) => compareDots(a.sibling.dot, b.sibling.dot)) : value,
+    );
   });
 }
+
+const neverExpires = ({ expiresMs }: DecodedEntry): boolean => expiresMs === undefined;
 
 function splitByExpiry(entries: readonly DecodedEntry[]): readonly (readonly DecodedEntry[])[] {
   const values: DecodedEntry[][] = [];
