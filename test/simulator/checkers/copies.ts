@@ -6,9 +6,10 @@ import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import type { Partition } from '../../../src/core/ids.ts';
 import { isLinearizable } from '../../../src/core/kinds/encoded-version.ts';
 import { ballotOf, compareBallots } from '../../../src/features/linearizable/paxos/ballot.ts';
+import { decodeHint, HINTS, parseHintKey } from '../../../src/replica/hints/hint-records.ts';
 import type { WriteEvent } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
-import { hintsOf, type Machine } from '../world/machine.ts';
+import type { Machine } from '../world/machine.ts';
 
 const CHECK_INTERVAL_MS = 200;
 
@@ -78,7 +79,7 @@ export class CopyWatch {
 
   /** A node that cannot be inspected counts if it ran after the write was made, and so does one that lost its disk. */
   private mayBeOnDisk(machine: Machine, event: WriteEvent): boolean {
-    const { key, partition, dot, atMs } = event;
+    const { partition, dot, atMs } = event;
     const { store, disk, isDisplaced, lostMs, endedMs } = machine;
     if (isDisplaced || lostMs >= atMs) return true;
     if (store === undefined) return endedMs >= atMs;
@@ -86,7 +87,14 @@ export class CopyWatch {
     const stored = readable(store, event);
     // An owner may acknowledge a hedge by the receipt of a later write, which has replaced a copy that it never got.
     if (stored === undefined || hasDot(stored.context, dot)) return true;
-    return hasLaterBallot(stored, event) || hintsOf(machine, key).some(({ dots }) => hasDot(dots, dot));
+    return hasLaterBallot(stored, event) || this.hasHint(store, event);
+  }
+
+  /** Reads the records, because a node keeps a hint back for a second after a read error. */
+  private hasHint(store: Store, { key, dot }: WriteEvent): boolean {
+    return store
+      .metaWithPrefix(HINTS)
+      .some((record) => parseHintKey(record.key).key === key && hasDot(decodeHint(record.value).writes.dots, dot));
   }
 
   private isOnAllOwners({ event: { partition, dot } }: Watched): boolean {

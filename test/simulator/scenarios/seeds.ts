@@ -225,4 +225,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker expected collections to serve, although a new member had set the median time back.',
     file: '1351192767.json.gz',
   },
+  {
+    name: 'The checker missed a hint that its node kept back for a second after a read error.',
+    file: '1682525955.json.gz',
+  },
 ];
