@@ -77,6 +77,7 @@ export const linearizableRegister: Model<RegisterState, RegisterInput, RegisterO
     const { to } = input;
     return part.some((other) => tellsOf(other, to));
   },
+  onlyReads: ({ input, returned }) => input.kind === 'read' || returned?.output.kind === 'unmet',
   describe: (input, output) => `${describeInput(input)} -> ${describeOutput(output)}`,
 };
 

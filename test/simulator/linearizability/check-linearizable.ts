@@ -78,7 +78,8 @@ interface Placed<S, I, O extends Defined> {
 
 /**
  * Depth first over the orders of one part. What may come next are the operations called before the first return in the
- * list, the deadline: there the operation that returns is due, and the search goes back.
+ * list, the deadline: there the operation that returns is due, and the search goes back. Reads are tried first, since they rule
+ * out nothing. The others are tried in the order of their returns, which is usually the order of their effects.
  *
  * Unanswered operations are what makes this explode. They are tried after the answered ones, and not
  * 1. where the same answers led to the same state with fewer of them ({@link ConfigurationCache}),
@@ -131,7 +132,7 @@ class Search<S extends Defined, I, O extends Defined> {
   }
 
   run(): Verdict<S, I, O> {
-    let event = this.answered.first;
+    let event = this.nextAnswered();
     while (this.due > 0) {
       if (event === undefined) {
         this.noteFailure();
@@ -142,7 +143,7 @@ class Search<S extends Defined, I, O extends Defined> {
         this.deadline = event;
         event = this.beforeDeadline(this.open.first);
       } else if (this.steps >= this.stepsMax) return { kind: 'unknown' };
-      else event = this.place(event) ? this.answered.first : this.following(event);
+      else event = this.place(event) ? this.nextAnswered() : this.following(event);
     }
     if (this.due === 0) return { kind: 'linearizable', orders: [this.order()] };
     invariant(this.furthest !== undefined, 'a search that gives up has failed somewhere');
@@ -150,8 +151,24 @@ class Search<S extends Defined, I, O extends Defined> {
   }
 
   /** What to look at after this call; undefined when nothing is left to try. */
-  private following({ kind, next }: HistoryEvent<I, O>): HistoryEvent<I, O> | undefined {
-    return kind === 'answered call' ? next : this.beforeDeadline(next);
+  private following(call: HistoryEvent<I, O>): HistoryEvent<I, O> | undefined {
+    return call.kind === 'answered call' ? this.nextAnswered(this.rankOf(call)) : this.beforeDeadline(call.next);
+  }
+
+  /** Of the answered calls that may come next, the one with the lowest rank above `tried`. Else the deadline. */
+  private nextAnswered(tried = Number.NEGATIVE_INFINITY): HistoryEvent<I, O> | undefined {
+    let found: HistoryEvent<I, O> | undefined;
+    let event = this.answered.first;
+    for (; event?.kind === 'answered call'; event = event.next) {
+      const rank = this.rankOf(event);
+      if (rank > tried && (found === undefined || rank < this.rankOf(found))) found = event;
+    }
+    return found ?? event;
+  }
+
+  private rankOf({ match, operation }: HistoryEvent<I, O>): number {
+    invariant(match !== undefined, 'an answered call returns');
+    return this.model.onlyReads?.(operation) ? -match.position : match.position;
   }
 
   private beforeDeadline(call: HistoryEvent<I, O> | undefined): HistoryEvent<I, O> | undefined {

@@ -34,6 +34,8 @@ export interface Model<S extends Defined, I, O extends Defined> {
    * and the search is short.
    */
   canMatter?(input: I, part: readonly Operation<I, O>[]): boolean;
+  /** Whether an answered operation has changed nothing. This speeds up the search, and affects no verdict. */
+  onlyReads?(operation: Operation<I, O>): boolean;
   /** One operation in a few words, for people. */
   describe(input: I, output: O | undefined): string;
 }

@@ -60,3 +60,12 @@ it('lets the search decide about 40 concurrent writes', () => {
   expect(verdictOn(simplified(history))).toBe('linearizable');
   expect(verdictOn(simplified([...history, read('v1', 101)]))).toBe('violation');
 });
+
+it('lets the search decide about 40 values that follow a read of none, which is the last call and the last return', () => {
+  const values = Array.from({ length: 40 }, (_, i) => [
+    operation({ kind: 'write', to: `v${i}`, when: 'always' }, i, 50 + i, { kind: 'written' }),
+    operation({ kind: 'read' }, i, 50 + i, { kind: 'value', value: `v${i}` }),
+  ]);
+  const ofNone = operation({ kind: 'read' }, 45, 100, { kind: 'value', value: null });
+  expect(verdictOn(simplified([...values.flat(), ofNone]))).toBe('linearizable');
+});

@@ -229,4 +229,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker missed a hint that its node kept back for a second after a read error.',
     file: '1682525955.json.gz',
   },
+  {
+    name: 'The search for a linearizable order tried writes before the reads that had preceded them.',
+    file: '1682525783.json.gz',
+  },
 ];
