@@ -233,4 +233,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The search for a linearizable order tried writes before the reads that had preceded them.',
     file: '1682525783.json.gz',
   },
+  {
+    name: 'The checker did not give tombstones their documented minute after the last jump of the clocks.',
+    file: '1682525786.json.gz',
+  },
 ];

@@ -10,7 +10,10 @@ const SHORT_MINUTE_MS = 2000;
 const MINUTES_MAX = 25;
 /** If most clocks were put back, the ten minutes begin once they show the time of the write again. Such runs have no values with that `ttl`. */
 const MINUTES_PUT_BACK = 60;
-/** Promises are looked for every ten seconds, a hundred at a time. */
+/**
+ * Counts from the last jump of the clocks. A tombstone with receipts waits for a minute after it, and then for up to two
+ * retries, each of which adds half of the time so far.
+ */
 const FORGOTTEN_MS = 150_000;
 /** Only syncs after the last jump of the clocks count for stability, so nodes need a rest from the jumps to drop anything. */
 const REST_MS = 12_000;
@@ -24,7 +27,7 @@ export async function forgetDeletedKeys(simulation: Simulation): Promise<number>
   const { churn, violations, world } = simulation;
   if (churn.waves.length === 0 || violations.length > 0) return 0;
   const minutesPutBack = simulation.areClocksRight ? 0 : MINUTES_PUT_BACK;
-  let endMs = world.nowMs + minutesPutBack * SHORT_MINUTE_MS + FORGOTTEN_MS;
+  let endMs = world.nowMs + FORGOTTEN_MS;
   let left = remembered(simulation);
   let minutes = 0;
   while (left !== undefined && world.nowMs < endMs) {
@@ -32,7 +35,7 @@ export async function forgetDeletedKeys(simulation: Simulation): Promise<number>
     if (minutes < minutesPutBack + minutesMax(simulation)) {
       passMinute(simulation);
       if (++minutes % MINUTES_BETWEEN_RESTS === 0) waitMs += REST_MS;
-      endMs += waitMs - SHORT_MINUTE_MS;
+      endMs = world.nowMs + FORGOTTEN_MS;
     }
     await simulation.until(waitMs, () => false);
     if (violations.length > 0) return minutes * MINUTE_MS;
