@@ -23,8 +23,7 @@ export function collectionValues(deps: StagingDeps): CollectionValues {
     readerOf: (key, timeoutMs) => new PageReader(deps, deps.partitionOf(key), key, forMessage(timeoutMs)),
     wholeValue,
     shownValue,
-    stage: (key, staged, putMs, readBallot) =>
-      stagePages(deps, deps.partitionOf(key), key, staged, forMessage(putMs), readBallot),
+    stage: (key, staged, timeoutMs) => stagePages(deps, deps.partitionOf(key), key, staged, forMessage(timeoutMs)),
     // A hash with expiring fields stores the expiry of its key, which a touch would have to rewrite.
     canTouch(value, pages) {
       const stored = valueIn(value, pages);

@@ -1,6 +1,8 @@
 /** Rules no-single-wait and bounded-waits, for the messages that carry pages. All times are virtual. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import { partition } from '../../../src/core/ids.ts';
+import { PAGED_TYPE } from '../../../src/core/pages/head.ts';
 import { List } from '../../../src/features/collections/types/list.ts';
 import { pagedValue } from '../../../src/features/collections/types/stored-value.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
@@ -25,15 +27,17 @@ beforeEach(async () => {
   outsider = cluster.ids.find((id) => !owners.includes(id)) as string;
 });
 
-/** Writes the list as COPY and RENAME do. Throws if the request outlasts its timeout. */
-function copyThrough(node: string) {
+/** Writes the list as COPY and RENAME do. */
+function startCopy(node: string, timeoutMs: number) {
   let ids = 0;
   const { pages, ...head } = pagedValue({ type: 'list', items: List.of(ITEMS) }, 'copy', () => `p${ids++}`);
   const change = { kind: 'put', ...head, meta: [] } as const;
   const staged = { batches: [pages], bytes: 40_000 };
-  const request = put(list.key, '', { bucket: list.bucket, change, staged, timeoutMs: TIMEOUT_MS });
-  return cluster.settle(cluster.node(node).api.keys.write(request), TIMEOUT_MS + 10);
+  return cluster.node(node).api.keys.write(put(list.key, '', { bucket: list.bucket, change, staged, timeoutMs }));
 }
+
+/** Throws if the request outlasts its timeout. */
+const copyThrough = (node: string) => cluster.settle(startCopy(node, TIMEOUT_MS), TIMEOUT_MS + 10);
 
 describe('the copy of a large list', () => {
   it('is hedged around a frozen first owner, and survives sweeps after that owner has stored it too', async () => {
@@ -55,6 +59,30 @@ describe('the copy of a large list', () => {
     for (let seconds = 0; seconds < 100 && pages().length > 0; seconds++) await cluster.pass(1000);
     expect(pages()).toEqual([]);
   });
+
+  it.each([['small'], []])(
+    'fails if the time jumps, and its pages are swept, while its head is in flight',
+    async (...items) => {
+      for (const item of items) await list.send(first, ['RPUSH', item]);
+      const heads: Parameters<typeof cluster.send>[] = [];
+      cluster.loses = (from, to, message) =>
+        from === outsider &&
+        Buffer.from(message).includes(PAGED_TYPE) &&
+        heads.push([from, to, Buffer.from(message)]) > 0;
+      const copy = startCopy(outsider, 60_000);
+      await cluster.until(() => heads.length > 0, 'the head is sent');
+      for (const id of cluster.ids) cluster.wallAheadMs.set(id, 100_000);
+      await cluster.until(() => owners.every((id) => list.pagesAt(id).length === 0), 'the pages are swept');
+      cluster.loses = () => false;
+      for (const head of heads) cluster.send(...head);
+      await expect(cluster.settle(copy)).rejects.toMatchObject({
+        code: 'deadline-exceeded',
+        details: { outcome: 'not_applied' },
+      });
+      await list.send(first, ['RPUSH', 'next']);
+      expect(await list.items(first)).toEqual([...items, 'next']);
+    },
+  );
 
   it('is stored only once if the first owner stalls briefly', async () => {
     cluster.pause(first);

@@ -6,14 +6,14 @@ import { StoreError } from '../../../contracts/errors.ts';
 import type { StagedPages } from '../../../contracts/page-access.ts';
 import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { askNodes } from '../../../coordinator/driver/ask-nodes.ts';
-import { type Timestamp, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
+import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import type { Page } from '../../../core/pages/page.ts';
 import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { defineMethod } from '../../../rpc/method.ts';
-import { CLOCK_SKEW_MS_MAX } from '../../linearizable/paxos/acceptor.ts';
-import { type Ballot, ballotAt, NO_BALLOT } from '../../linearizable/paxos/ballot.ts';
+import { ballotAt } from '../../linearizable/paxos/ballot.ts';
+import { birthOfPages, leaseEnded } from '../../linearizable/paxos/page-lease.ts';
 import type { AcceptorCalls } from '../../linearizable/proposer/acceptor-calls.ts';
 import { storePages } from './change-pages.ts';
 import { othersByPreference } from './owner-states.ts';
@@ -37,11 +37,8 @@ const LEASE_BYTES_PER_MS = 500;
 
 /**
  * Stores the pages of a put before that is proposed (rule pages-before-head). A value may need any number of messages,
- * so each gets the request's `timeoutMs`, as does the put that follows.
- *
- * A sweep deletes unreferenced pages once the key has a ballot above their birth (rule sweep-older-pages). The put's
- * ballot is not known yet, so the pages get a birth in the future: a lease, within which staging and put must end.
- * Ballots follow wall clocks, which can jump, so the key's ballot is read in the end to confirm the lease.
+ * so each gets the request's `timeoutMs`, as does the put that follows. Returns when they were due, from which
+ * the proposer can tell their birth.
  *
  * Errors: those of {@link storePages}, deadline-exceeded.
  */
@@ -51,23 +48,18 @@ export async function stagePages(
   key: ObjectKey,
   { batches, bytes }: StagedPages,
   timeoutMs: number,
-  readBallot: () => Promise<Ballot>,
-): Promise<void> {
+): Promise<Timestamp> {
   const { clock, peerClocks } = deps;
   const leaseMs = LEASE_MS_MIN + bytes / LEASE_BYTES_PER_MS;
   const endMs = clock.monotonicMs() + leaseMs;
-  const latestMs = peerClocks.nowMs() + leaseMs + CLOCK_SKEW_MS_MAX;
-  const birth = timestampAt(latestMs + timeoutMs + CLOCK_SKEW_MS_MAX);
-  const requireInTime = (ballot: Ballot): void => {
-    if (clock.monotonicMs() > endMs || Math.max(peerClocks.nowMs(), timestampMs(ballot.timestamp)) > latestMs)
-      throw new StoreError('deadline-exceeded', 'the value was not stored in time', { outcome: 'not_applied' });
-  };
+  const due = timestampAt(peerClocks.nowMs() + leaseMs);
+  const birth = birthOfPages(due);
   for await (const batch of batches)
     for (const pages of inMessages(batch)) {
       await stageAtAnyOwner(deps, { partition, key, pages, birth }, timeoutMs);
-      requireInTime(NO_BALLOT);
+      if (clock.monotonicMs() > endMs) throw leaseEnded();
     }
-  requireInTime(await readBallot());
+  return due;
 }
 
 /**

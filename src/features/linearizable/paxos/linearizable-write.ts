@@ -69,11 +69,12 @@ export function idempotencyKeyGenerator(start: () => Uint8Array): () => string {
  * - `read`: the request was no write.
  * - `repeated`: the write was applied before. `mismatch`: its `Idempotency-Key` belongs to another one.
  * - `unmet`: the condition does not hold. `unneeded`: nothing would change.
+ * - `late`: the write is the put of a head, whose pages may have been swept.
  */
 export type Verdict = (typeof VERDICTS)[number];
 
 /** The index of a verdict is its number in messages between nodes. */
-export const VERDICTS = ['change', 'read', 'repeated', 'mismatch', 'unmet', 'unneeded'] as const;
+export const VERDICTS = ['change', 'read', 'repeated', 'mismatch', 'unmet', 'unneeded', 'late'] as const;
 
 /** `receipt`: that of an earlier attempt of the write, if any. */
 export function verdictOn(

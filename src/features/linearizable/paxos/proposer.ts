@@ -25,6 +25,7 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
 import { invariant } from '../../../core/invariant.ts';
 import type { Receipt } from '../../../core/kinds/receipt.ts';
+import { isPaged } from '../../../core/pages/head.ts';
 import { mapWithPages, type Page } from '../../../core/pages/page.ts';
 import type { PromiseReply } from './acceptor.ts';
 import { type Ballot, NO_BALLOT } from './ballot.ts';
@@ -41,6 +42,7 @@ import {
   withReceipt,
 } from './linearizable-write.ts';
 import { Origins } from './origins.ts';
+import { hasLeaseEnded } from './page-lease.ts';
 import { type PageDrafts, type ProposedReply, Updates } from './updates.ts';
 import { VersionChain } from './version-chain.ts';
 
@@ -91,7 +93,7 @@ interface KnownPast {
 export interface ProposedRequest {
   /** Undefined for a read. */
   readonly write: LinearizableWrite | undefined;
-  /** When the client first sent it, as far as that is known. */
+  /** When the client first sent it, as far as that is known. For the put of a head: when its pages were due. */
   readonly sent: Timestamp;
   /** Undefined for a read. */
   readonly origin: Timestamp | undefined;
@@ -210,7 +212,7 @@ export class Proposer<N> {
     const origins = chain?.origins ?? this.origins;
     const isOutOfRange = this.isBehindHorizon(origin, origins) || this.isTooFarAhead(origin, nowMs);
     if (receipt === undefined && isOutOfRange) return { verdict: 'out-of-range', current };
-    const result = this.resultOfWrite(write, current, nowMs, receipt);
+    const result = this.resultOfWrite(write, request.sent, current, nowMs, receipt);
     if (result.verdict === 'repeated') return result;
     if (isOutOfRange) return { verdict: 'out-of-range', current };
     if (!origins.isCancelled(origin)) return result;
@@ -219,6 +221,7 @@ export class Proposer<N> {
 
   private resultOfWrite(
     write: LinearizableWrite,
+    sent: Timestamp,
     current: Sibling | undefined,
     nowMs: number,
     receipt: Receipt | undefined,
@@ -229,6 +232,8 @@ export class Proposer<N> {
       const reply = change.kind === 'update' ? this.updates.replyOf(change, receipt.dot) : undefined;
       return { verdict, current: current && withReceipt(current, receipt), reply };
     }
+    if (change.kind === 'put' && isPaged(change) && hasLeaseEnded(sent, current, this.local.floor()))
+      return { verdict: 'late', current };
     if (change.kind !== 'update' || verdict !== 'change') return { verdict, current };
     const updated = this.updates.of(change, current, nowMs, write.ttlMs);
     return { verdict: updated.change === undefined ? 'unneeded' : verdict, current, reply: updated.reply };
@@ -267,7 +272,7 @@ export class Proposer<N> {
   /** The origin of a hedge that changes nothing, unless it is cancelled already. */
   private originToCancel(index: number, { verdict, isCancelled }: RequestResult): Timestamp | undefined {
     const request = this.requests[index];
-    const isUnchanged = verdict === 'unmet' || verdict === 'unneeded' || verdict === 'mismatch';
+    const isUnchanged = verdict === 'unmet' || verdict === 'unneeded' || verdict === 'mismatch' || verdict === 'late';
     return request?.isHedge === true && isUnchanged && isCancelled !== true ? request.origin : undefined;
   }
 

@@ -9,7 +9,13 @@ import { requireQuorum } from '../../../coordinator/routing/request-plan.ts';
 import { siblingView } from '../../../coordinator/visible-siblings.ts';
 import { sameDot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
-import { expiryTimeMs, NO_TIMESTAMP, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
+import {
+  expiryTimeMs,
+  NO_TIMESTAMP,
+  type Timestamp,
+  timestampAt,
+  timestampMs,
+} from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { type ObjectKey, objectKey } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
@@ -21,12 +27,11 @@ import type { PageSource } from '../../../core/pages/page.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import { checkNotDeleting } from '../../../replica/deleted-buckets.ts';
-import { storeErrorOf } from '../../../replica/partition/damaged-records.ts';
 import type { NewVersions } from '../../../replica/writes/new-versions.ts';
 import { isRejection } from '../../../rpc/transport/rejection.ts';
 import { mayBeChosenLater } from '../paxos/acceptor.ts';
-import { type Ballot, ballotOf } from '../paxos/ballot.ts';
 import { type LinearizableWrite, lastWriteOf, receiptOf } from '../paxos/linearizable-write.ts';
+import { leaseEnded } from '../paxos/page-lease.ts';
 import { TOUCHED } from '../paxos/touch-update.ts';
 import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
 import { acceptsOneOwner, type LinearizableKey, type LinearizableOutcome } from '../proposer/key-queues.ts';
@@ -43,8 +48,8 @@ export interface CollectionValues extends Pick<ProposalStorage, 'pagesOf'> {
   wholeValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView>;
   /** As `wholeValue`, but a value that is too large is only described. */
   shownValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView>;
-  /** Stores the pages of a put that is to follow within `putMs`. `readBallot` reads the key's latest ballot. */
-  stage(key: ObjectKey, staged: StagedPages, putMs: number, readBallot: () => Promise<Ballot>): Promise<void>;
+  /** Stores the pages of a put, and returns when they were due: see ../paxos/page-lease.ts. */
+  stage(key: ObjectKey, staged: StagedPages, timeoutMs: number): Promise<Timestamp>;
   canTouch(value: CurrentValue, pages: PageSource | undefined): boolean;
 }
 
@@ -124,9 +129,10 @@ export async function writeLinearizable(
     // The digest detects a reused key. A generated key is never reused, and an update gets its tag later.
     tag: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
   };
-  if (request.staged !== undefined) await stage(deps, request, request.staged);
-  const outcome = await coordinate(deps, request, total, write, batchSize);
+  const pagesDue = request.staged && (await stage(deps, request, request.staged));
+  const outcome = await coordinate(deps, request, total, write, batchSize, pagesDue);
   const { verdict, current, quorum } = outcome;
+  if (verdict === 'late') throw leaseEnded();
   const found = valueIn(current);
   if (change === deps.touch && verdict !== 'unmet') return resultOfTouch(write, outcome);
   if (change.kind === 'update' && verdict !== 'unmet') {
@@ -174,24 +180,17 @@ function resultOfTouch(write: LinearizableWrite, outcome: LinearizableOutcome): 
 }
 
 /** Stores the pages of a put. Errors: not-ready, value-too-large, quota-exceeded, disk-full, quorum-impossible. */
-function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPages): Promise<void> {
+function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPages): Promise<Timestamp> {
   const { change, timeoutMs } = request;
   invariant(change.kind === 'put' && isPaged(change), 'only a head has pages');
+  invariant(request.idempotencyKey === undefined, 'no client retries the put of a head');
   const key = objectKey(request.bucket, request.key);
   const bytesMax = deps.replicas.capacity.collectionBytesOf(key);
   if (totalsOfHead(change.value).contentBytes > bytesMax)
     throw new StoreError('value-too-large', `the value would have more than ${bytesMax} bytes`);
   // The round checks the quota too, but by then all these pages would have taken their space.
   if (staged.isShrinking !== true) deps.replicas.quotas.check(key, staged.bytes);
-  const readBallot = () =>
-    coordinate(deps, { bucket: request.bucket, key: request.key, timeoutMs }, 'quorum').then(
-      ({ current }) => ballotOf(current),
-      (error: unknown) => {
-        const { code, message, details } = storeErrorOf(error);
-        throw new StoreError(code, message, { ...details, outcome: 'not_applied' });
-      },
-    );
-  return deps.collections.stage(key, staged, timeoutMs, readBallot);
+  return deps.collections.stage(key, staged, timeoutMs);
 }
 
 /** Runs the request's machine. `write` is undefined for a read. */
@@ -201,13 +200,14 @@ function coordinate(
   level: QuorumLevel,
   write?: LinearizableWrite,
   batchSize = 0,
+  pagesDue?: Timestamp,
 ): Promise<LinearizableOutcome> {
   const { proposers, acceptorCalls } = deps;
   const view = requireView(deps);
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
   const ageMs = ('ageMs' in request ? request.ageMs : undefined) ?? 0;
-  const sent = timestampAt(deps.peerClocks.nowMs() - ageMs);
+  const sent = pagesDue ?? timestampAt(deps.peerClocks.nowMs() - ageMs);
   const withValue = !('change' in request) || request.returnValue;
   const task = { epoch: view.epoch, partition, key, write, level, sent, withValue };
   const machine = new RequestMachine({
