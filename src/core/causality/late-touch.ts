@@ -1,12 +1,12 @@
 /**
- * A touch is *late* if an owner has dropped the expired value before it gets the touch (rule latest-touch-wins). There
- * the value counts as deleted, but no write says so. Other owners would keep it, although their clocks are equal to
- * that one.
+ * A touch is *late* if an owner has dropped the expired value, or made it a final tombstone, before it gets the touch
+ * (rule latest-touch-wins). There the value counts as deleted, but no write says so. Other owners would keep it,
+ * although their clocks are equal to that one.
  */
-import { type Container, hasSibling, type MergedWrite } from './container.ts';
+import { type Container, type MergedWrite, versionOf } from './container.ts';
 import { type DotSet, hasDot } from './dot-set.ts';
 import type { Sibling } from './sibling-list.ts';
-import { hasTouch, touchIn } from './touch.ts';
+import { hasTouch, isFinal, touchIn } from './touch.ts';
 import { hasAnyFlag, IS_TOMBSTONE } from './version-flags.ts';
 
 /**
@@ -20,7 +20,11 @@ export function revealsLateTouch(
   { stored, added }: MergedWrite,
   causalClock: DotSet,
 ): boolean {
-  const isGone = ({ dot, version }: Sibling): boolean => hasTouch(version) && !hasSibling(stored, dot);
+  const isGone = ({ dot, version }: Sibling): boolean => {
+    if (!hasTouch(version)) return false;
+    const left = versionOf(stored, dot);
+    return left === undefined || isFinal(left);
+  };
   if (theirs.siblings.some((one) => isGone(one) && !hasDot(causalClock, touchIn(one.version)?.dot ?? one.dot)))
     return true;
   return added.length === 0 && mine.siblings.some((one) => isGone(one) && !hasAnyFlag(one.version, IS_TOMBSTONE));

@@ -4,6 +4,7 @@ import { actor } from '../../../test/support/causality.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../kinds/version.ts';
 import { type Container, merge, sameSiblings } from './container.ts';
 import { dotSetOf } from './dot-set.ts';
+import { revealsLateTouch } from './late-touch.ts';
 import type { Timestamp } from './timestamp.ts';
 import { type Touch, touchIn } from './touch.ts';
 
@@ -30,6 +31,17 @@ const containerOf = (copy: Copy): Container => ({
   context: dotSetOf([DOT]),
 });
 const check = <Values>(property: fc.IProperty<Values>) => fc.assert(property, { seed: 1 });
+
+it('a touch is late if it meets a final tombstone, on either side', () => {
+  const touch = { timestamp: 5 as Timestamp, dot: { actor: actor(2, 1), counter: 1 } };
+  const touched = containerOf({ touch, expiresMs: undefined, isTombstone: false });
+  const final = containerOf({ touch: undefined, expiresMs: 1, isTombstone: true });
+  const stored = merge(touched, final);
+  const both = dotSetOf([DOT, touch.dot]);
+  expect(revealsLateTouch(final, touched, { stored, added: [touch.dot] }, dotSetOf([DOT]))).toBe(true);
+  expect(revealsLateTouch(touched, final, { stored, added: [] }, both)).toBe(true);
+  expect(revealsLateTouch(final, touched, { stored, added: [] }, both)).toBe(false);
+});
 
 it('a version keeps its touch, which can be read without the rest', () => {
   check(

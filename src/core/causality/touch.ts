@@ -37,7 +37,7 @@ export function compareCopies(a: Uint8Array, b: Uint8Array): number {
   return compareTouches(touchIn(a), touchIn(b));
 }
 
-const isFinal = (version: Uint8Array): boolean => !hasTouch(version) && hasAnyFlag(version, IS_TOMBSTONE);
+export const isFinal = (version: Uint8Array): boolean => !hasTouch(version) && hasAnyFlag(version, IS_TOMBSTONE);
 
 export function compareTouches(a: Touch | undefined, b: Touch | undefined): number {
   const later = (a?.timestamp ?? NO_TIMESTAMP) - (b?.timestamp ?? NO_TIMESTAMP);
