@@ -6,7 +6,7 @@ import { StoreError } from '../../../contracts/errors.ts';
 import type { StagedPages } from '../../../contracts/page-access.ts';
 import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { askNodes } from '../../../coordinator/driver/ask-nodes.ts';
-import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import type { Page } from '../../../core/pages/page.ts';
 import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
@@ -49,10 +49,11 @@ export async function stagePages(
   { batches, bytes }: StagedPages,
   timeoutMs: number,
 ): Promise<Timestamp> {
-  const { clock, peerClocks } = deps;
+  const { clock, hlc } = deps;
   const leaseMs = LEASE_MS_MIN + bytes / LEASE_BYTES_PER_MS;
   const endMs = clock.monotonicMs() + leaseMs;
-  const due = timestampAt(peerClocks.nowMs() + leaseMs);
+  // Ballots follow the HLC, which is ahead of the time after that was set back.
+  const due = timestampAt(timestampMs(hlc.next(NO_TIMESTAMP)) + leaseMs);
   const birth = birthOfPages(due);
   for await (const batch of batches)
     for (const pages of inMessages(batch)) {
