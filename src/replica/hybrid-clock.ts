@@ -15,6 +15,7 @@ const RECORD = 'last-stamp';
 export class HybridClock {
   /** The latest timestamp that was given or received. */
   last: Timestamp;
+  private lastOfPeers: Timestamp | undefined;
   private reserved: Timestamp;
   /** The sequence of the record that reserves timestamps, until that is on disk. */
   private reservation: Sequence = 0;
@@ -57,12 +58,29 @@ export class HybridClock {
   }
 
   /**
+   * Whether no peer would follow this clock. That happens if the node has run alone with a wall clock that was ahead,
+   * and lasts until the time has caught up.
+   */
+  get isAheadOfPeers(): boolean {
+    const { last, lastOfPeers = last } = this;
+    return this.isFarAhead(last, lastOfPeers);
+  }
+
+  /** As {@link HybridClock.observe}, for the clock of another node. */
+  observePeer(timestamp: Timestamp): void {
+    if (this.lastOfPeers === undefined || timestamp > this.lastOfPeers) this.lastOfPeers = timestamp;
+    this.observe(timestamp);
+  }
+
+  /**
    * Advances the clock to a received timestamp, unless that is far ahead of both the wall clock and `last`. The wall
    * clock alone would not do: after all clocks were set back, nodes must still accept each other's timestamps.
    */
   observe(timestamp: Timestamp): void {
-    if (timestamp <= this.last) return;
-    const currentMs = Math.max(this.nowMs(), timestampMs(this.last));
-    if (timestamp <= timestampAt(currentMs + AHEAD_MS_MAX)) this.last = timestamp;
+    if (timestamp > this.last && !this.isFarAhead(timestamp, this.last)) this.last = timestamp;
+  }
+
+  private isFarAhead(timestamp: Timestamp, other: Timestamp): boolean {
+    return timestamp > timestampAt(Math.max(this.nowMs(), timestampMs(other)) + AHEAD_MS_MAX);
   }
 }

@@ -63,10 +63,10 @@ export interface CallsOptions {
 
 export interface MessageClock {
   readonly last: Timestamp;
-  observe(timestamp: Timestamp): void;
+  observePeer(timestamp: Timestamp): void;
 }
 
-const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observe() {} };
+const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observePeer() {} };
 const METHODS = 256;
 const PENDING_MAX = 16_384;
 /** Larger messages get a writer of their own, so that the shared one stays small. */
@@ -249,7 +249,7 @@ export class Calls implements ReplySender {
   private received(from: NodeId, message: Uint8Array): void {
     try {
       const reader = new ByteReader(message);
-      this.hlc.observe(reader.varint() as Timestamp);
+      this.hlc.observePeer(reader.varint() as Timestamp);
       this.dispatch(from, reader);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;

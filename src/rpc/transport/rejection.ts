@@ -5,7 +5,7 @@ import type { CallOutcome } from '../calls.ts';
  * Why a node refuses to coordinate a request, so that others may:
  *
  * - `not-ready`: it has no incarnation for the partition yet, or does not know enough of the key's past;
- * - `clock-skew`: its wall clock is ahead of the others, and the bucket is LWW;
+ * - `clock-skew`: its clock is ahead of the others, and the bucket is LWW or linearizable;
  * - `conflict`: it does not own the key, or no owner is unreachable, so that no fallback is needed;
  * - `storage-failed`: its record of the key is damaged, or its store has failed;
  * - `overloaded`, `disk-full`: it has no space for more hints or requests, or for more values.

@@ -166,11 +166,12 @@ export class Acceptors {
       : 'catchUp';
   }
 
-  /** Rejects all ballots up to the floor from now on, and returns the causal clock. Errors: conflict, not-ready. */
+  /** Rejects all ballots up to the floor, and returns the causal clock. Errors: conflict, not-ready, clock-skew. */
   raiseFloor(epoch: Epoch, partition: Partition, floor: Timestamp): DotSet {
     const { replicas, promises } = this.deps;
     replicas.ownership.check({ epoch, partition });
     this.actorOf({ partition });
+    this.checkClockSkew({ timestamp: floor });
     promises.raiseFloor(partition, floor);
     return replicas.of(partition).causalClock;
   }
@@ -217,7 +218,7 @@ export class Acceptors {
   }
 
   /** The HLC has observed the ballot unless it is far ahead. Such a ballot would block all others until its time. */
-  private checkClockSkew({ timestamp }: Ballot): void {
+  private checkClockSkew({ timestamp }: Pick<Ballot, 'timestamp'>): void {
     if (timestamp > this.deps.hlc.last)
       throw new StoreError('clock-skew', 'the ballot is ahead of the clocks of most nodes');
   }

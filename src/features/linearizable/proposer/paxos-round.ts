@@ -9,6 +9,7 @@ import { checkBackpressure } from '../../../replica/admission.ts';
 import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
 import type { KeyAddress } from '../../../replica/messages/key-address.ts';
 import { storeErrorOf } from '../../../replica/partition/damaged-records.ts';
+import { Rejection } from '../../../rpc/transport/rejection.ts';
 import type { Acceptors } from '../acceptor/acceptors.ts';
 import type { KeyHistories } from '../acceptor/key-histories.ts';
 import type { PromiseStore } from '../acceptor/promise-store.ts';
@@ -147,8 +148,11 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
   }
 
   private start(): RoundEffects {
-    const { acceptors, ownVersions, peerClocks } = this.deps;
+    const { acceptors, acceptorCalls, hlc, ownVersions, peerClocks } = this.deps;
     const address = this.checkedAddress();
+    // The other owners would reject its ballots, so one of them must propose.
+    if (hlc.isAheadOfPeers && acceptorCalls.votersOf(this.key, 'accept').others.length > 0)
+      throw new Rejection('clock-skew', 'the clock of this node has been ahead of the others');
     const { accepted } = acceptors.read(address).reply;
     const holdsNextBallot =
       accepted?.dot.actor === acceptors.actorOf(address) && ownVersions.has(address.key, accepted.dot, address.epoch);
