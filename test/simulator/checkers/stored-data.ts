@@ -19,7 +19,7 @@ import { isRacing } from '../workloads/racing-clients.ts';
 import type { Machine } from '../world/machine.ts';
 import { isForwarded } from '../world/observed-store.ts';
 
-interface OwnedContainer {
+export interface OwnedContainer {
   readonly machine: Machine;
   readonly partition: Partition;
   readonly causalClock: DotSet;

@@ -20,3 +20,10 @@ export function whyStillStored(
   const isAhead = timestampMs(lastTimestamp(stored)) > nowMs;
   return isWrong(owner) || ((!isTimeSteady || isAhead) && machines.some(isWrong)) ? 'clocks differed' : undefined;
 }
+
+/**
+ * Whether a run may see the end of values that are meant to outlive it: if most clocks can jump, or if its faults last
+ * for minutes, and the clocks are then put forward to end tombstones.
+ */
+export const mayOutlastLongTtls = ({ areClocksRight, plan }: Simulation): boolean =>
+  !areClocksRight || (plan.waves !== undefined && plan.healMs > 60_000);

@@ -134,6 +134,16 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1682525785.json.gz',
     failsOn: 'f475d86a',
   },
+  {
+    name: 'A late touch met a final tombstone, so owners differed. A floor from a fast clock then blocked all owners.',
+    file: '313787667.json.gz',
+    failsOn: 'f475d86a',
+  },
+  {
+    name: "After most clocks were set back, the ballots were past the lease of every copy's pages.",
+    file: '313787952.json.gz',
+    failsOn: 'f475d86a',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
@@ -236,5 +246,13 @@ export const NAMED_RUNS: readonly NamedRun[] = [
   {
     name: 'The checker did not give tombstones their documented minute after the last jump of the clocks.',
     file: '1682525786.json.gz',
+  },
+  {
+    name: 'The checkers expected LWW losers to go, although the time had been set back to before their winner.',
+    file: '313787683.json.gz',
+  },
+  {
+    name: 'The checker missed that a set expires if the clocks are put forward after twelve minutes of faults.',
+    file: '313787814.json.gz',
   },
 ];

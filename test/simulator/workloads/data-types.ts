@@ -11,6 +11,7 @@ import type { Step } from '../../../src/core/kinds/crdt/operation.ts';
 import { visible } from '../../../src/core/kinds/reduction.ts';
 import type { CrdtType } from '../../../src/core/kinds/version.ts';
 import { awaitExpiredReceipts } from '../checkers/receipts.ts';
+import { mayOutlastLongTtls } from '../checkers/wrong-clocks.ts';
 import type { Asked, WriteEvent } from '../history.ts';
 import { parametersOfRead, parametersOfWrite } from '../planning/request-parameters.ts';
 import type { Simulation } from '../simulation.ts';
@@ -195,7 +196,7 @@ export class DataTypes implements Workload {
     const request: Omit<WriteRequest, 'timeoutMs'> = {
       ...{ bucket: BUCKET, key: keyOf(key), ...parametersOfWrite(operation) },
       change: isDelete ? DELETE : { kind: 'operate', operation: { type, steps } },
-      ttlMs: isDelete || !(this.simulation.areClocksRight || isBrief(key)) ? undefined : operation.ttlMs,
+      ttlMs: isDelete || (mayOutlastLongTtls(this.simulation) && !isBrief(key)) ? undefined : operation.ttlMs,
       context: operation.context === 'seen' && kind === 'change' ? this.contextFor(operation) : undefined,
       idempotencyKey: operation.again === undefined || isDelete ? undefined : `typed ${id}`,
     };

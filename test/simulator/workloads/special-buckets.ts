@@ -9,7 +9,7 @@ import type { Receipt } from '../../../src/core/kinds/receipt.ts';
 import { visible } from '../../../src/core/kinds/reduction.ts';
 import { decodeVersion, ownReceipt } from '../../../src/core/kinds/version.ts';
 import { changeTo } from '../../support/requests.ts';
-import { whyStillStored } from '../checkers/wrong-clocks.ts';
+import { mayOutlastLongTtls, whyStillStored } from '../checkers/wrong-clocks.ts';
 import type { WriteEvent } from '../history.ts';
 import type { Plan } from '../planning/plan.ts';
 import {
@@ -176,7 +176,7 @@ export class SpecialBuckets implements Workload {
       ...{ bucket, key, change: changeTo(kind === 'put' ? text : undefined), w: 'quorum', sloppy: false },
       ...(operation.timeoutMs === undefined ? { returnValue: false } : parametersOfWrite(operation)),
       context: operation.context === 'first' ? this.contexts.get(operation.key) : undefined,
-      ttlMs: isLasting && !this.simulation.areClocksRight ? undefined : lifeMsOf(operation, this.nowMsAt(machine)),
+      ttlMs: isLasting && mayOutlastLongTtls(this.simulation) ? undefined : lifeMsOf(operation, this.nowMsAt(machine)),
       idempotencyKey: bucket === 'once' ? String(id) : undefined,
     };
     const [next, ...others] = again;

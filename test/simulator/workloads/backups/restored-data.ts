@@ -9,7 +9,7 @@ import {
   union,
 } from '../../../../src/core/causality/dot-set.ts';
 import type { Sibling, Siblings } from '../../../../src/core/causality/sibling-list.ts';
-import type { Timestamp } from '../../../../src/core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../../../src/core/causality/timestamp.ts';
 import { compareCopies } from '../../../../src/core/causality/touch.ts';
 import { consistencyOf, lwwUntil } from '../../../../src/core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey } from '../../../../src/core/ids.ts';
@@ -141,10 +141,22 @@ export class RestoredData {
     for (const sibling of this.shown(key, stored.siblings)) {
       const name = formatDot(sibling.dot);
       const later = replacementOf(sibling, applied, this.lwwUntil(key));
-      if (later !== undefined) this.report(key, `${name} is back, although ${formatDot(later.dot)} has replaced it`);
+      if (later !== undefined)
+        this.report(
+          key,
+          `${name} is back, although ${formatDot(later.dot)} has replaced it`,
+          this.whyUnbeaten(later, sibling),
+        );
       if (!inClock.some(({ added }) => added.some(({ dot }) => sameDot(dot, sibling.dot))))
         this.report(key, `${name} was not written to the current bucket of that name`, this.warningOf(key));
     }
+  }
+
+  /** An expired LWW winner can go before its losers only if the time was set back: that delays the proof for them. */
+  private whyUnbeaten(later: JournalEntry, sibling: Sibling): Excuse | undefined {
+    const isOnlyLww = replacementOf(sibling, [later], NO_TIMESTAMP) === undefined;
+    const expires = later.added.some(({ version }) => headOf(version).expiresMs !== undefined);
+    return isOnlyLww && expires && !this.restore.original.areClocksRight ? 'clocks differed' : undefined;
   }
 
   /** The warning covers only the keys that have a record or a hint in the backup that it names. */

@@ -1,12 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { formatDot } from '../../../../src/core/causality/dot.ts';
 import { equalDotSets } from '../../../../src/core/causality/dot-set.ts';
+import { timestampMs } from '../../../../src/core/causality/timestamp.ts';
 import { lwwUntil } from '../../../../src/core/cluster/bucket-properties.ts';
 import type { ObjectKey } from '../../../../src/core/ids.ts';
+import { LWW_FOREVER } from '../../../../src/core/kinds/kind.ts';
 import { visible } from '../../../../src/core/kinds/reduction.ts';
 import { headOf } from '../../../../src/core/kinds/version.ts';
 import { undelivered } from '../../checkers/at-rest.ts';
-import { ownedContainers } from '../../checkers/stored-data.ts';
+import { type OwnedContainer, ownedContainers } from '../../checkers/stored-data.ts';
 import type { Excuse } from '../../excuses.ts';
 import type { WriteEvent } from '../../history.ts';
 import type { Scheduled } from '../../planning/plan.ts';
@@ -132,8 +134,22 @@ export abstract class BucketWorkload<Operation extends Scheduled> implements Wor
         .map(({ dot, version }) => `${formatDot(dot)} until ${headOf(version).expiresMs ?? 'ever'}`)
         .join(', '),
     );
-    return new Set(shown).size > 1 ? `${key}: its owners show [${shown.join('], [')}]` : undefined;
+    if (new Set(shown).size === 1) return undefined;
+    if (lww !== LWW_FOREVER || this.simulation.areClocksRight || !copies.some(hasFutureWinner))
+      return `${key}: its owners show [${shown.join('], [')}]`;
+    this.judge(key, { excused: 'clocks differed' });
+    return undefined;
   }
+}
+
+/**
+ * After the time was set back, losers stay until it has reached their winner again. Meanwhile they show at an owner
+ * that has dropped the winner as expired, before the bucket had LWW.
+ */
+function hasFutureWinner({ machine, stored: { siblings } }: OwnedContainer): boolean {
+  const nowMs = machine.node?.membership.peerClocks.nowMs() ?? Number.POSITIVE_INFINITY;
+  const heads = siblings.length < 2 ? [] : siblings.map(({ version }) => headOf(version));
+  return heads.some(({ timestamp, expiresMs }) => expiresMs !== undefined && timestampMs(timestamp) > nowMs);
 }
 
 function metadataAt({ node }: Machine) {
