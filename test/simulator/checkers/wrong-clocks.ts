@@ -1,5 +1,7 @@
 import type { Siblings } from '../../../src/core/causality/sibling-list.ts';
 import { timestampMs } from '../../../src/core/causality/timestamp.ts';
+import { consistencyOf } from '../../../src/core/cluster/bucket-properties.ts';
+import { bucketOf, type ObjectKey } from '../../../src/core/ids.ts';
 import { lastTimestamp } from '../../../src/core/kinds/reduction.ts';
 import type { Excuse } from '../excuses.ts';
 import type { Simulation } from '../simulation.ts';
@@ -27,3 +29,16 @@ export function whyStillStored(
  */
 export const mayOutlastLongTtls = ({ areClocksRight, plan }: Simulation): boolean =>
   !areClocksRight || (plan.waves !== undefined && plan.healMs > 60_000);
+
+/** Whether an owner of a linearizable key will still reject all ballots after `forMs`, because its time was set back. */
+export function lacksVote(simulation: Simulation, key: ObjectKey, forMs: number): boolean {
+  const { clusterState, machines, plan, isTimeSteady } = simulation;
+  if (isTimeSteady && !plan.faults.some(({ kind }) => kind === 'clock')) return false;
+  if (clusterState === undefined || consistencyOf(clusterState, bucketOf(key)) !== 'linearizable') return false;
+  const partition = simulation.partitionOf(key);
+  return machines
+    .flatMap(({ id, node }) => (node !== undefined && simulation.owns(id, partition) ? node : []))
+    .some(
+      ({ promises, membership }) => timestampMs(promises.floorOf(partition)) > membership.peerClocks.nowMs() + forMs,
+    );
+}

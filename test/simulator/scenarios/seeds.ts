@@ -255,4 +255,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker missed that a set expires if the clocks are put forward after twelve minutes of faults.',
     file: '313787814.json.gz',
   },
+  {
+    name: 'The checker expected all owners to vote, although their time had been set back by twelve minutes.',
+    file: '313788046.json.gz',
+  },
 ];

@@ -9,6 +9,7 @@ import { visible } from '../../../../src/core/kinds/reduction.ts';
 import { headOf } from '../../../../src/core/kinds/version.ts';
 import { undelivered } from '../../checkers/at-rest.ts';
 import { type OwnedContainer, ownedContainers } from '../../checkers/stored-data.ts';
+import { lacksVote } from '../../checkers/wrong-clocks.ts';
 import type { Excuse } from '../../excuses.ts';
 import type { WriteEvent } from '../../history.ts';
 import type { Scheduled } from '../../planning/plan.ts';
@@ -70,6 +71,13 @@ export abstract class BucketWorkload<Operation extends Scheduled> implements Wor
 
   protected get writtenKeys(): readonly ObjectKey[] {
     return [...new Set(this.events.map(({ key }) => key))];
+  }
+
+  /** Whether a read from all owners must succeed. Notes the excuse if not. */
+  protected isReadable(key: ObjectKey): boolean {
+    const isExcused = lacksVote(this.simulation, key, SETTLE_MS / 2);
+    if (isExcused) this.judge(key, { excused: 'the time was set back' });
+    return !isExcused;
   }
 
   protected judge(subject: string, verdict: Verdict): void {

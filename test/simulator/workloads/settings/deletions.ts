@@ -71,6 +71,7 @@ export class Deletions extends BucketWorkload<DeletionOperation> {
     // An interrupted conversion blocks its bucket until the properties are set again.
     const blocked = DELETED_BUCKETS.filter((bucket) => this.consistencyOf(bucket) === 'converting');
     await this.complete(blocked, (bucket, node) => this.create(bucket, node, {}));
+    if (!this.writtenKeys.every((key) => this.isReadable(key))) return;
     const reads = new Map<ObjectKey, Call<GetResult>>();
     await this.complete(this.writtenKeys, (key, node) => {
       const call = this.read(bucketOf(key), keyOf(key), node, 'all');

@@ -54,7 +54,8 @@ export class Sessions extends BucketWorkload<SessionOperation> {
   }
 
   protected async conclude(): Promise<void> {
-    await this.complete(this.writtenKeys, (key, node) => this.read(key, node, 'all'));
+    const readable = this.writtenKeys.filter((key) => this.isReadable(key));
+    await this.complete(readable, (key, node) => this.read(key, node, 'all'));
     const { nowMs } = this.simulation.world;
     // A node whose clock disagrees with the others drops nothing.
     if (this.clocks.apartMs(nowMs + SETTLE_MS) > SKEW_MS_MAX) return this.judge('ended sessions', CLOCKS_DIFFER);
