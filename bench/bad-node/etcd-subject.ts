@@ -1,17 +1,16 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { messageOf } from '../../src/contracts/errors.ts';
 import { freePorts } from '../../src/testing/free-ports.ts';
 import { withPriority } from '../../src/testing/server-process.ts';
 import { until } from '../../src/testing/until.ts';
+import { Workspace } from '../../src/testing/workspace.ts';
 import { RELAY_HOST } from '../cluster/relay.ts';
 import { requestText } from '../cluster/request.ts';
 import { ETCD } from '../stores/etcd.ts';
 import { PeerLinks } from './peer-links.ts';
-import { removedAtTheEnd } from './removed-at-the-end.ts';
 import type { Setup } from './report.ts';
 import { type Needs, NOT_REQUESTED, type Subject } from './subject.ts';
 import { fillKeys, putAndGet } from './traffic.ts';
@@ -42,24 +41,18 @@ export async function withEtcd<T>(
 ): Promise<T> {
   const links = needs.links ? new PeerLinks() : NOT_REQUESTED;
   const ports = await freePorts(2 * setup.nodes);
-  const folder = mkdtempSync(join(parent, 'quorate-bench-etcd-'));
+  const workspace = new Workspace(parent);
   const peerHost = 'reason' in links ? '127.0.0.1' : RELAY_HOST;
   const members = Array.from({ length: setup.nodes }, (_, i) => {
     const [clientPort = 0, peerPort = 0] = ports.slice(2 * i);
-    return new Member({ program, folder, name: `m${i + 1}`, clientPort, peerHost, peerPort });
+    return new Member({ program, workspace, name: `m${i + 1}`, clientPort, peerHost, peerPort });
   });
-  const remove = (): void => {
-    for (const member of members) member.signal('SIGKILL');
-    rmSync(folder, { recursive: true, force: true, maxRetries: 20, retryDelay: 50 });
-  };
-  const forget = removedAtTheEnd(remove);
   try {
     return await use(await subjectOf(members, setup, links));
   } finally {
     await Promise.all(members.map((member) => member.kill()));
     if (!('reason' in links)) links.close();
-    remove();
-    forget();
+    await workspace.remove();
   }
 }
 
@@ -112,7 +105,7 @@ const Status = z.object({ header: z.object({ member_id: z.string() }), leader: z
 
 interface MemberOptions {
   readonly program: string;
-  readonly folder: string;
+  readonly workspace: Workspace;
   readonly name: string;
   readonly clientPort: number;
   /** Where the other members reach it. */
@@ -140,10 +133,10 @@ class Member {
 
   /** Resolves once it knows a leader. Rejects with its last output if it ends before. */
   async start(members: readonly Member[], nice = 0): Promise<void> {
-    const { program, folder, name, peerPort } = this.options;
+    const { program, workspace, name, peerPort } = this.options;
     const args = [
       `--name=${name}`,
-      `--data-dir=${join(folder, name)}`,
+      `--data-dir=${join(workspace.folder, name)}`,
       `--listen-client-urls=${this.url}`,
       `--advertise-client-urls=${this.url}`,
       `--listen-peer-urls=http://127.0.0.1:${peerPort}`,
@@ -154,6 +147,9 @@ class Member {
     ];
     let output = '';
     this.child = spawn(...withPriority(program, args, nice), { stdio: ['ignore', 'ignore', 'pipe'] });
+    const track = () => workspace.track(members.flatMap(({ isRunning, child }) => (isRunning && child?.pid) || []));
+    track();
+    this.child.once('exit', track);
     this.child.stderr?.on('data', (chunk: Buffer) => {
       output = `${output}${chunk}`.slice(-OUTPUT_MAX);
     });

@@ -26,7 +26,7 @@ export async function withQuorate<T>(
   folder: string,
   use: (subject: Subject) => Promise<T>,
 ): Promise<T> {
-  const disk = needs.disk ? SlowDisk.compile() : NOT_REQUESTED;
+  const disk = needs.disk ? await SlowDisk.compile() : NOT_REQUESTED;
   const links = needs.links ? new PeerLinks() : NOT_REQUESTED;
   try {
     const env = 'reason' in disk ? {} : { [BAD]: disk.env };
@@ -34,7 +34,7 @@ export async function withQuorate<T>(
     const cluster = await LocalCluster.start({ nodes: setup.nodes, processes: setup.processes, folder, env, ...relay });
     return await cluster.during(async () => use({ ...(await subjectOf(cluster, setup)), disk, links }));
   } finally {
-    if (!('reason' in disk)) disk.remove();
+    if (!('reason' in disk)) await disk.remove();
     if (!('reason' in links)) links.close();
   }
 }

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../src/contracts/errors.ts';
-import { removedAtTheEnd } from './removed-at-the-end.ts';
+import { Workspace } from '../../src/testing/workspace.ts';
 import type { Unavailable } from './subject.ts';
 
 export const FLUSH_DELAY_MS = 300;
@@ -31,15 +31,14 @@ int fdatasync(int fd) { return flush("fdatasync", fd); }
 
 /** Slows the flushes of processes that were started with {@link env}, by a library that Linux preloads into them. */
 export class SlowDisk {
-  private readonly folder = mkdtempSync(join(tmpdir(), 'quorate-slow-disk-'));
-  private readonly library = join(this.folder, 'slow-disk.so');
-  private readonly switchFile = join(this.folder, 'is-slow');
-  private readonly forget = removedAtTheEnd(() => this.remove());
+  private readonly workspace = new Workspace(tmpdir());
+  private readonly library = join(this.workspace.folder, 'slow-disk.so');
+  private readonly switchFile = join(this.workspace.folder, 'is-slow');
   readonly env = { LD_PRELOAD: this.library, SLOW_DISK_SWITCH: this.switchFile };
 
   private constructor() {}
 
-  static compile(compiler = 'cc', platform = process.platform): SlowDisk | Unavailable {
+  static async compile(compiler = 'cc', platform = process.platform): Promise<SlowDisk | Unavailable> {
     if (platform !== 'linux') return { reason: 'it needs Linux, to preload a library into the node' };
     const disk = new SlowDisk();
     try {
@@ -47,7 +46,7 @@ export class SlowDisk {
       execFileSync(compiler, args, { input: LIBRARY, stdio: 'pipe' });
       return disk;
     } catch (error) {
-      disk.remove();
+      await disk.remove();
       return { reason: `it needs a C compiler, and \`${compiler}\` failed: ${messageOf(error).split('\n')[0]}` };
     }
   }
@@ -63,8 +62,7 @@ export class SlowDisk {
     return size;
   }
 
-  remove(): void {
-    rmSync(this.folder, { recursive: true, force: true });
-    this.forget();
+  remove(): Promise<void> {
+    return this.workspace.remove();
   }
 }
