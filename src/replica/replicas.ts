@@ -3,7 +3,7 @@ import { type Container, type CoordinatedWrite, fill } from '../core/causality/c
 import type { Actor, Dot } from '../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { checkReplaced, restoreVersions } from '../core/causality/partial-container.ts';
-import type { Siblings } from '../core/causality/sibling-list.ts';
+import type { Sibling, Siblings } from '../core/causality/sibling-list.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
@@ -12,6 +12,7 @@ import { NO_STATES, type SumState } from '../core/kinds/crdt/sum-states.ts';
 import { mayContinue } from '../core/kinds/crdt/sums.ts';
 import { isTombstone } from '../core/kinds/encoded-version.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
+import { isCopyOf } from '../core/kinds/put-copies.ts';
 import { reduce, visible } from '../core/kinds/reduction.ts';
 import { valuesIn } from '../core/kinds/sibling-stats.ts';
 import { PartitionMap } from '../core/partition-map.ts';
@@ -208,7 +209,8 @@ export class Replicas {
     if (siblings.length < 2 || lwwUntil(key) !== LWW_FOREVER) return container;
     const kept = reduce(valuesIn(siblings), lwwProof.until(key));
     const winners = reduce(kept, LWW_FOREVER);
-    const hidden = kept.filter((one) => !winners.includes(one) && !isTombstone(one.version));
+    const isSeen = (one: Sibling): boolean => winners.some((winner) => one === winner || isCopyOf(one, winner, true));
+    const hidden = kept.filter((one) => !isTombstone(one.version) && !isSeen(one));
     if (hidden.length === 0 || (this.capacity.isOverHalfFull(kept) && !isViewOutdated?.())) return container;
     return {
       siblings: siblings.filter((one) => !hidden.includes(one)),

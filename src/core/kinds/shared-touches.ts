@@ -5,13 +5,14 @@
  *
  * Why not let the touched copy win? An owner that has missed the touch would delete that one, and none would be left.
  */
-import { tryDecode } from '../bytes.ts';
+
 import { sameDot } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { compareCopies, hasTouch } from '../causality/touch.ts';
 import { isTombstone } from './encoded-version.ts';
+import { isCopyOf } from './put-copies.ts';
 import { rankedValuesIn } from './reduction.ts';
-import { decodeVersion, encodeVersion, headOf, ownReceipt } from './version.ts';
+import { decodeVersion, encodeVersion, headOf } from './version.ts';
 
 /** `merged` is the result of a merge, and `sides` are the values that went into it. Returns `merged` if nothing changes. */
 export function withSharedTouches(merged: Siblings, sides: Siblings, isLww: () => boolean): Siblings {
@@ -25,16 +26,6 @@ export function withSharedTouches(merged: Siblings, sides: Siblings, isLww: () =
       result = result.map((one) => (outdated.includes(one) ? touchedLike(one, touched) : one));
   }
   return result;
-}
-
-/** Copies have the same receipt. Those of a forwarded LWW put have none, but the same timestamp. */
-function isCopyOf(one: Sibling, touched: Sibling, isLww: boolean): boolean {
-  const [a, b] = [one, touched].map(({ version }) => tryDecode(() => decodeVersion(version)));
-  if (a === undefined || b === undefined) return false;
-  if (!a.isTombstone && Buffer.compare(a.value, b.value) !== 0) return false;
-  const [mine, its] = [ownReceipt(a, one.dot), ownReceipt(b, touched.dot)];
-  if (mine === undefined || its === undefined) return isLww && mine === its && a.timestamp === b.timestamp;
-  return mine.idempotencyKey === its.idempotencyKey && mine.tag === its.tag;
 }
 
 /** Whether a later write may have removed the touched value, which a copy must then not bring back. */
