@@ -67,6 +67,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     hedges: coordinator.deps.hedges,
     hints: replica.hints,
     promises: features.linearizable.promises,
+    hlc: replica.hlc,
     handoff: repair.handoff,
     recovery: replica.recovery,
     backups: features.backups,

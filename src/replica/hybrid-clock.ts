@@ -1,6 +1,7 @@
 import type { Sequence, Store } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter, timestampAt, timestampMs } from '../core/causality/timestamp.ts';
+import type { NodeId } from '../core/ids.ts';
 
 /** Timestamps are reserved on disk this far ahead: a record for each would double the log. */
 const RESERVED_MS = 250;
@@ -15,7 +16,7 @@ const RECORD = 'last-stamp';
 export class HybridClock {
   /** The latest timestamp that was given or received. */
   last: Timestamp;
-  private lastOfPeers: Timestamp | undefined;
+  private readonly lastOfPeers = new Map<NodeId, Timestamp>();
   private reserved: Timestamp;
   /** The sequence of the record that reserves timestamps, until that is on disk. */
   private reservation: Sequence = 0;
@@ -57,18 +58,19 @@ export class HybridClock {
     this.store.durable(sequence, 'flush').then(flushed, () => {});
   }
 
-  /**
-   * Whether no peer would follow this clock. That happens if the node has run alone with a wall clock that was ahead,
-   * and lasts until the time has caught up.
-   */
-  get isAheadOfPeers(): boolean {
-    const { last, lastOfPeers = last } = this;
-    return this.isFarAhead(last, lastOfPeers);
+  /** Whether this clock has followed a time that was set back since. That lasts until the time has caught up. */
+  get isAhead(): boolean {
+    return this.isFarAhead(this.last, NO_TIMESTAMP);
+  }
+
+  /** The nodes that accept this clock's timestamps, as far as is known. */
+  followersAmong(nodes: readonly NodeId[]): readonly NodeId[] {
+    return nodes.filter((node) => !this.isFarAhead(this.last, this.lastOfPeers.get(node) ?? this.last));
   }
 
   /** As {@link HybridClock.observe}, for the clock of another node. */
-  observePeer(timestamp: Timestamp): void {
-    if (this.lastOfPeers === undefined || timestamp > this.lastOfPeers) this.lastOfPeers = timestamp;
+  observePeer(peer: NodeId, timestamp: Timestamp): void {
+    this.lastOfPeers.set(peer, timestamp);
     this.observe(timestamp);
   }
 

@@ -63,7 +63,7 @@ export interface CallsOptions {
 
 export interface MessageClock {
   readonly last: Timestamp;
-  observePeer(timestamp: Timestamp): void;
+  observePeer(peer: NodeId, timestamp: Timestamp): void;
 }
 
 const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observePeer() {} };
@@ -249,7 +249,7 @@ export class Calls implements ReplySender {
   private received(from: NodeId, message: Uint8Array): void {
     try {
       const reader = new ByteReader(message);
-      this.hlc.observePeer(reader.varint() as Timestamp);
+      this.hlc.observePeer(from, reader.varint() as Timestamp);
       this.dispatch(from, reader);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;

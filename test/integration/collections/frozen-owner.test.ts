@@ -5,6 +5,7 @@ import { partition } from '../../../src/core/ids.ts';
 import { PAGED_TYPE } from '../../../src/core/pages/head.ts';
 import { List } from '../../../src/features/collections/types/list.ts';
 import { pagedValue } from '../../../src/features/collections/types/stored-value.ts';
+import { runAloneWithFastClock } from '../../support/fast-clock.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { itemsUpTo, LargeList } from '../../support/large-lists.ts';
 import { errorOf, get, put } from '../../support/requests.ts';
@@ -39,6 +40,17 @@ function startCopy(node: string, timeoutMs: number) {
 /** Throws if the request outlasts its timeout. */
 const copyThrough = (node: string) => cluster.settle(startCopy(node, TIMEOUT_MS), TIMEOUT_MS + 10);
 
+/** Keeps back the outsider's puts of heads, until the returned function is called. */
+function holdHeads(): () => void {
+  const heads: Parameters<typeof cluster.send>[] = [];
+  cluster.loses = (from, to, message) =>
+    from === outsider && Buffer.from(message).includes(PAGED_TYPE) && heads.push([from, to, Buffer.from(message)]) > 0;
+  return () => {
+    cluster.loses = () => false;
+    for (const head of heads) cluster.send(...head);
+  };
+}
+
 describe('the copy of a large list', () => {
   it('is hedged around a frozen first owner, and survives sweeps after that owner has stored it too', async () => {
     cluster.pause(first);
@@ -64,17 +76,12 @@ describe('the copy of a large list', () => {
     'fails if the time jumps, and its pages are swept, while its head is in flight',
     async (...items) => {
       for (const item of items) await list.send(first, ['RPUSH', item]);
-      const heads: Parameters<typeof cluster.send>[] = [];
-      cluster.loses = (from, to, message) =>
-        from === outsider &&
-        Buffer.from(message).includes(PAGED_TYPE) &&
-        heads.push([from, to, Buffer.from(message)]) > 0;
+      const deliver = holdHeads();
       const copy = startCopy(outsider, 60_000);
-      await cluster.until(() => heads.length > 0, 'the head is sent');
+      await cluster.pass(100);
       for (const id of cluster.ids) cluster.wallAheadMs.set(id, 100_000);
       await cluster.until(() => owners.every((id) => list.pagesAt(id).length === 0), 'the pages are swept');
-      cluster.loses = () => false;
-      for (const head of heads) cluster.send(...head);
+      deliver();
       await expect(cluster.settle(copy)).rejects.toMatchObject({
         code: 'deadline-exceeded',
         details: { outcome: 'not_applied' },
@@ -83,6 +90,23 @@ describe('the copy of a large list', () => {
       expect(await list.items(first)).toEqual([...items, 'next']);
     },
   );
+
+  it('leaves no page behind if its coordinator has run with a fast clock', async () => {
+    await runAloneWithFastClock(cluster, outsider, list.bucket);
+    await copyThrough(outsider);
+    await list.send(first, ['DEL']);
+    await cluster.pass(40_000);
+    expect(owners.flatMap((id) => list.pagesAt(id))).toEqual([]);
+  });
+
+  it('keeps its pages until it times out, since a proposer of release 0.6.0 relies on that', async () => {
+    const deliver = holdHeads();
+    const copy = startCopy(outsider, 60_000);
+    await cluster.pass(30_000);
+    deliver();
+    await cluster.settle(copy);
+    expect(await list.items(first)).toEqual(ITEMS);
+  });
 
   it('is stored only once if the first owner stalls briefly', async () => {
     cluster.pause(first);

@@ -2,11 +2,12 @@
  * The message `stagePages`: pages that the receiver, an owner, is to store on a majority. The reply is empty. It serves
  * values that are computed outside a Paxos round and at any node, such as the copy of another key.
  */
+
 import { StoreError } from '../../../contracts/errors.ts';
 import type { StagedPages } from '../../../contracts/page-access.ts';
 import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { askNodes } from '../../../coordinator/driver/ask-nodes.ts';
-import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
+import { type Timestamp, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import type { Page } from '../../../core/pages/page.ts';
 import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
@@ -15,6 +16,7 @@ import { defineMethod } from '../../../rpc/method.ts';
 import { ballotAt } from '../../linearizable/paxos/ballot.ts';
 import { birthOfPages, leaseEnded } from '../../linearizable/paxos/page-lease.ts';
 import type { AcceptorCalls } from '../../linearizable/proposer/acceptor-calls.ts';
+import { isAheadOfOwners } from '../../linearizable/proposer/clock-lead.ts';
 import { storePages } from './change-pages.ts';
 import { othersByPreference } from './owner-states.ts';
 import type { PageDeps } from './page-deps.ts';
@@ -37,8 +39,8 @@ const LEASE_BYTES_PER_MS = 500;
 
 /**
  * Stores the pages of a put before that is proposed (rule pages-before-head). A value may need any number of messages,
- * so each gets the request's `timeoutMs`, as does the put that follows. Returns when they were due, from which
- * the proposer can tell their birth.
+ * so each gets the request's `timeoutMs`, as does the put that follows. Returns when that put is due, from
+ * which its proposer can tell the birth of the pages.
  *
  * Errors: those of {@link storePages}, deadline-exceeded.
  */
@@ -49,11 +51,12 @@ export async function stagePages(
   { batches, bytes }: StagedPages,
   timeoutMs: number,
 ): Promise<Timestamp> {
-  const { clock, hlc } = deps;
+  const { clock, hlc, peerClocks } = deps;
   const leaseMs = LEASE_MS_MIN + bytes / LEASE_BYTES_PER_MS;
   const endMs = clock.monotonicMs() + leaseMs;
-  // Ballots follow the HLC, which is ahead of the time after that was set back.
-  const due = timestampAt(timestampMs(hlc.next(NO_TIMESTAMP)) + leaseMs);
+  // Ballots follow the owners' hybrid clocks, which are ahead of the time after that was set back.
+  const ballotMs = isAheadOfOwners(deps, { partition, key, level: 'quorum' }) ? 0 : timestampMs(hlc.last);
+  const due = timestampAt(Math.max(ballotMs, peerClocks.nowMs()) + leaseMs + timeoutMs);
   const birth = birthOfPages(due);
   for await (const batch of batches)
     for (const pages of inMessages(batch)) {

@@ -3,15 +3,15 @@
  * a ballot above their birth is chosen (rule sweep-older-pages). So they get a *lease*: a birth in the future. The
  * proposer applies the put only if the key's ballots have not reached that birth, which holds whatever the clocks do.
  */
+
 import { StoreError } from '../../../contracts/errors.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
+import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import { ballotOf } from './ballot.ts';
 
-/** The time that is left for the put after its pages were due. */
-const PUT_TIME = timestampAt(5000);
-
-export const birthOfPages = (due: Timestamp): Timestamp => (due + PUT_TIME) as Timestamp;
+/** `due`: when the put times out at the latest. Its proposer's clock may be ahead, and its sender's behind. */
+export const birthOfPages = (due: Timestamp): Timestamp => (due + timestampAt(2 * CLOCK_SKEW_MS_MAX)) as Timestamp;
 
 /** `floor` is at least the ballot of any tombstone that the key has had and lost (rule floor-before-forgetting). */
 export function hasLeaseEnded(due: Timestamp, current: Sibling | undefined, floor: Timestamp): boolean {

@@ -93,7 +93,7 @@ interface KnownPast {
 export interface ProposedRequest {
   /** Undefined for a read. */
   readonly write: LinearizableWrite | undefined;
-  /** When the client first sent it, as far as that is known. For the put of a head: when its pages were due. */
+  /** When the client first sent it, as far as that is known. For the put of a head: when it is due (./page-lease.ts). */
   readonly sent: Timestamp;
   /** Undefined for a read. */
   readonly origin: Timestamp | undefined;

@@ -16,6 +16,7 @@ import type { PromiseStore } from '../acceptor/promise-store.ts';
 import { baselineVersion } from '../paxos/acceptor.ts';
 import { type Ballot, isNack, NO_BALLOT } from '../paxos/ballot.ts';
 import type { AcceptorCalls } from './acceptor-calls.ts';
+import { isAheadOfOwners } from './clock-lead.ts';
 import { FastReadMachine } from './fast-read-machine.ts';
 import type { LinearizableKey, QueuedRequest } from './key-queues.ts';
 import type { OwnVersions } from './own-versions.ts';
@@ -148,11 +149,10 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
   }
 
   private start(): RoundEffects {
-    const { acceptors, acceptorCalls, hlc, ownVersions, peerClocks } = this.deps;
+    const { acceptors, ownVersions, peerClocks } = this.deps;
     const address = this.checkedAddress();
-    // The other owners would reject its ballots, so one of them must propose.
-    if (hlc.isAheadOfPeers && acceptorCalls.votersOf(this.key, 'accept').others.length > 0)
-      throw new Rejection('clock-skew', 'the clock of this node has been ahead of the others');
+    // A write must not even be evaluated, since this node's floor may be ahead of every origin.
+    if (this.requests.some(({ task }) => task.write !== undefined)) this.checkClock();
     const { accepted } = acceptors.read(address).reply;
     const holdsNextBallot =
       accepted?.dot.actor === acceptors.actorOf(address) && ownVersions.has(address.key, accepted.dot, address.epoch);
@@ -171,11 +171,18 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
   private promise(after: Ballot): RoundEffects {
     const { acceptors, acceptorCalls, hlc, clock } = this.deps;
     const address = this.checkedAddress();
+    this.checkClock();
     this.ballotSinceMs = clock.monotonicMs();
     const ballot: Ballot = { timestamp: hlc.next(after.timestamp), actor: acceptors.actorOf(address) };
     const { reply, sequence } = acceptors.prepare(address, ballot);
     if (isNack(reply)) return this.machine.onOwnPrepareNack(reply);
     return this.machine.onOwnPromise(address, ballot, { reply, sequence }, acceptorCalls.votersOf(this.key, 'prepare'));
+  }
+
+  /** Errors: clock-skew, so that another owner proposes. */
+  private checkClock(): void {
+    if (isAheadOfOwners(this.deps, this.key))
+      throw new Rejection('clock-skew', 'the clock of this node has been ahead of the others');
   }
 
   /** One atomic step: in between, the acceptor must promise nothing, and no other write may take the dots. */

@@ -48,7 +48,7 @@ export interface CollectionValues extends Pick<ProposalStorage, 'pagesOf'> {
   wholeValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView>;
   /** As `wholeValue`, but a value that is too large is only described. */
   shownValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView>;
-  /** Stores the pages of a put, and returns when they were due: see ../paxos/page-lease.ts. */
+  /** Stores the pages of a put, and returns when that is due: see ../paxos/page-lease.ts. */
   stage(key: ObjectKey, staged: StagedPages, timeoutMs: number): Promise<Timestamp>;
   canTouch(value: CurrentValue, pages: PageSource | undefined): boolean;
 }
@@ -129,8 +129,8 @@ export async function writeLinearizable(
     // The digest detects a reused key. A generated key is never reused, and an update gets its tag later.
     tag: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
   };
-  const pagesDue = request.staged && (await stage(deps, request, request.staged));
-  const outcome = await coordinate(deps, request, total, write, batchSize, pagesDue);
+  const due = request.staged && (await stage(deps, request, request.staged));
+  const outcome = await coordinate(deps, request, total, write, batchSize, due);
   const { verdict, current, quorum } = outcome;
   if (verdict === 'late') throw leaseEnded();
   const found = valueIn(current);
@@ -200,14 +200,14 @@ function coordinate(
   level: QuorumLevel,
   write?: LinearizableWrite,
   batchSize = 0,
-  pagesDue?: Timestamp,
+  due?: Timestamp,
 ): Promise<LinearizableOutcome> {
   const { proposers, acceptorCalls } = deps;
   const view = requireView(deps);
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
   const ageMs = ('ageMs' in request ? request.ageMs : undefined) ?? 0;
-  const sent = pagesDue ?? timestampAt(deps.peerClocks.nowMs() - ageMs);
+  const sent = due ?? timestampAt(deps.peerClocks.nowMs() - ageMs);
   const withValue = !('change' in request) || request.returnValue;
   const task = { epoch: view.epoch, partition, key, write, level, sent, withValue };
   const machine = new RequestMachine({
