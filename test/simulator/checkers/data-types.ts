@@ -55,7 +55,7 @@ function isClean(key: ObjectKey, { siblings }: Copy): boolean {
 }
 
 function checkKey(simulation: Simulation, key: ObjectKey): void {
-  const { dataTypes, history } = simulation;
+  const { dataTypes, retirements } = simulation;
   const report = (what: string): void => simulation.violated(CHECKER, `${key}: ${what}`);
   const all = dataTypes.events.filter((event) => event.key === key);
   const [any] = all;
@@ -71,12 +71,12 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
   if (new Set(texts).size > 1) report(`owners have [${texts.join('], [')}]`);
   // After a power cut at its coordinator, clocks may have only those dots of a write that later ones had not replaced.
   const isInClock = (dot: Dot): boolean => copies.some(({ causalClock }) => hasDot(causalClock, dot));
-  const events = all.filter((event) => !history.isLost(event) && event.dots.some(isInClock));
+  const lost = all.filter(({ partition, dots }) => dots.every((dot) => retirements.isLost({ partition, dot })));
+  const events = all.filter((event) => !lost.includes(event) && event.dots.some(isInClock));
   for (const id of dataTypes.known) {
     const isLost = all.some(({ request }) => request === id) && !events.some(({ request }) => request === id);
     if (isLost) report(`#${id} was acknowledged or shown, and is lost`);
   }
-  const lost = all.filter((event) => history.isLost(event));
   if (lost.length > 0) simulation.tally.excused(CHECKER, 'the write was not acknowledged', lost.length);
   simulation.tally.judged(CHECKER, events.length);
   const expected = new Expected(simulation, key, events, lost);

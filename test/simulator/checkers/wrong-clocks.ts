@@ -30,15 +30,19 @@ export function whyStillStored(
 export const mayOutlastLongTtls = ({ areClocksRight, plan }: Simulation): boolean =>
   !areClocksRight || (plan.waves !== undefined && plan.healMs > 60_000);
 
-/** Whether an owner of a linearizable key will still reject all ballots after `forMs`, because its time was set back. */
+/**
+ * Whether owners of a linearizable key will still reject all ballots after `forMs`, each because its own time was set
+ * back. A floor that another node has imposed is no excuse.
+ */
 export function lacksVote(simulation: Simulation, key: ObjectKey, forMs: number): boolean {
   const { clusterState, machines, plan, isTimeSteady } = simulation;
   if (isTimeSteady && !plan.faults.some(({ kind }) => kind === 'clock')) return false;
   if (clusterState === undefined || consistencyOf(clusterState, bucketOf(key)) !== 'linearizable') return false;
   const partition = simulation.partitionOf(key);
-  return machines
+  const blocked = machines
     .flatMap(({ id, node }) => (node !== undefined && simulation.owns(id, partition) ? node : []))
-    .some(
+    .filter(
       ({ promises, membership }) => timestampMs(promises.floorOf(partition)) > membership.peerClocks.nowMs() + forMs,
     );
+  return blocked.length > 0 && blocked.every(({ hlc }) => hlc.isAhead);
 }

@@ -144,6 +144,11 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '313787952.json.gz',
     failsOn: 'f475d86a',
   },
+  {
+    name: 'The hedged copy of an LWW put outlived its overwrite, and came back as a sibling.',
+    file: '77204155.json.gz',
+    failsOn: 'f475d86a',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
@@ -258,5 +263,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
   {
     name: 'The checker expected all owners to vote, although their time had been set back by twelve minutes.',
     file: '313788046.json.gz',
+  },
+  {
+    name: 'The checker took an operation for lost, although only its first dot was, which a later one had replaced.',
+    file: '77204133.json.gz',
   },
 ];

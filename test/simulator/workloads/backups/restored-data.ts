@@ -9,7 +9,7 @@ import {
   union,
 } from '../../../../src/core/causality/dot-set.ts';
 import type { Sibling, Siblings } from '../../../../src/core/causality/sibling-list.ts';
-import { NO_TIMESTAMP, type Timestamp } from '../../../../src/core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../../../src/core/causality/timestamp.ts';
 import { compareCopies } from '../../../../src/core/causality/touch.ts';
 import { consistencyOf, lwwUntil } from '../../../../src/core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey } from '../../../../src/core/ids.ts';
@@ -155,8 +155,12 @@ export class RestoredData {
   /** An expired LWW winner can go before its losers only if the time was set back: that delays the proof for them. */
   private whyUnbeaten(later: JournalEntry, sibling: Sibling): Excuse | undefined {
     const isOnlyLww = replacementOf(sibling, [later], NO_TIMESTAMP) === undefined;
-    const expires = later.added.some(({ version }) => headOf(version).expiresMs !== undefined);
-    return isOnlyLww && expires && !this.restore.original.areClocksRight ? 'clocks differed' : undefined;
+    const { members, areClocksRight } = this.restore.original;
+    const nowMs = Math.min(...members.flatMap(({ node }) => node?.membership.peerClocks.nowMs() ?? []));
+    const isUnproven = later.added
+      .map(({ version }) => headOf(version))
+      .some(({ expiresMs, timestamp }) => expiresMs !== undefined && timestampMs(timestamp) > nowMs);
+    return isOnlyLww && isUnproven && !areClocksRight ? 'clocks differed' : undefined;
   }
 
   /** The warning covers only the keys that have a record or a hint in the backup that it names. */
