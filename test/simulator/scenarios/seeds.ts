@@ -268,4 +268,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker took an operation for lost, although only its first dot was, which a later one had replaced.',
     file: '77204133.json.gz',
   },
+  {
+    name: 'The checker let a value win by LWW that had expired before its bucket got LWW.',
+    file: '77204322.json.gz',
+  },
 ];

@@ -9,10 +9,10 @@ import {
   union,
 } from '../../../../src/core/causality/dot-set.ts';
 import type { Sibling, Siblings } from '../../../../src/core/causality/sibling-list.ts';
-import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../../../src/core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../../../src/core/causality/timestamp.ts';
 import { compareCopies } from '../../../../src/core/causality/touch.ts';
 import { consistencyOf, lwwUntil } from '../../../../src/core/cluster/bucket-properties.ts';
-import { bucketOf, type ObjectKey } from '../../../../src/core/ids.ts';
+import { bucketOf, type Epoch, type ObjectKey } from '../../../../src/core/ids.ts';
 import { outlivesValue } from '../../../../src/core/kinds/crdt/entries.ts';
 import { mergedValues } from '../../../../src/core/kinds/crdt/merged-value.ts';
 import { isCrdtEntry, isLinearizable } from '../../../../src/core/kinds/encoded-version.ts';
@@ -140,27 +140,19 @@ export class RestoredData {
     const applied = inClock.filter((write) => !this.restore.original.retirements.isLost(write));
     for (const sibling of this.shown(key, stored.siblings)) {
       const name = formatDot(sibling.dot);
-      const later = replacementOf(sibling, applied, this.lwwUntil(key));
-      if (later !== undefined)
-        this.report(
-          key,
-          `${name} is back, although ${formatDot(later.dot)} has replaced it`,
-          this.whyUnbeaten(later, sibling),
-        );
+      const later = applied.find((write) => replacementOf(sibling, [write], this.winsUntil(write)));
+      if (later !== undefined) this.report(key, `${name} is back, although ${formatDot(later.dot)} has replaced it`);
       if (!inClock.some(({ added }) => added.some(({ dot }) => sameDot(dot, sibling.dot))))
         this.report(key, `${name} was not written to the current bucket of that name`, this.warningOf(key));
     }
   }
 
-  /** An expired LWW winner can go before its losers only if the time was set back: that delays the proof for them. */
-  private whyUnbeaten(later: JournalEntry, sibling: Sibling): Excuse | undefined {
-    const isOnlyLww = replacementOf(sibling, [later], NO_TIMESTAMP) === undefined;
-    const { members, areClocksRight } = this.restore.original;
-    const nowMs = Math.min(...members.flatMap(({ node }) => node?.membership.peerClocks.nowMs() ?? []));
-    const isUnproven = later.added
-      .map(({ version }) => headOf(version))
-      .some(({ expiresMs, timestamp }) => expiresMs !== undefined && timestampMs(timestamp) > nowMs);
-    return isOnlyLww && isUnproven && !areClocksRight ? 'clocks differed' : undefined;
+  /** A value that expires may have gone before its bucket got LWW. Then it has beaten nothing. */
+  private winsUntil({ key, epoch, added }: JournalEntry): Timestamp {
+    const until = this.lwwUntil(key);
+    if (added.every(({ version }) => headOf(version).expiresMs === undefined)) return until;
+    const state = this.restore.original.stateAt(epoch as Epoch);
+    return state === undefined ? NO_TIMESTAMP : (Math.min(until, lwwUntil(state, key)) as Timestamp);
   }
 
   /** The warning covers only the keys that have a record or a hint in the backup that it names. */
