@@ -159,7 +159,9 @@ function latestOf([first, ...others]: readonly FoundBackup[]): FoundBackup {
   for (const backup of [first, ...others]) {
     const { node } = backup.identity;
     const number = numberOf(backup);
-    if (number === undefined || !isMember(latest.metadata.state, node, number))
+    if (number === undefined)
+      throw new FatalError(`${node} was no member when it was backed up: leave its backup out`, 2);
+    if (!isMember(latest.metadata.state, node, number))
       throw new FatalError(`${node} has left the cluster since: leave its backup out`, 2);
   }
   return latest;

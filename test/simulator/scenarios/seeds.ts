@@ -272,4 +272,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker let a value win by LWW that had expired before its bucket got LWW.',
     file: '77204322.json.gz',
   },
+  {
+    name: 'The restore drill used the backup of a node that had not heard of its own join.',
+    file: '77204268.json.gz',
+  },
 ];

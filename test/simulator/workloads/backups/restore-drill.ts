@@ -44,7 +44,11 @@ export class RestoreDrill {
     private readonly original: Simulation,
     private readonly set: BackupSet,
   ) {
-    const { round, backups, writes } = set;
+    const { round, writes } = set;
+    // The command says to leave out a node that had not heard of its own join.
+    const backups = set.backups.filter(({ identity, metadata }) =>
+      metadata.state.members.some(({ id }) => id === identity.node),
+    );
     const kept = backups.filter(({ identity }) => round.omitted === undefined || identity.node !== idOf(round.omitted));
     this.backups = kept.length === 0 ? backups : kept;
     const { hashes } = original.machine(0).options;
