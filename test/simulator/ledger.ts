@@ -109,11 +109,12 @@ export class Ledger {
 
   /**
    * What a power cut has taken before anybody else had it counts no more. A write in a clock does count, even if its
-   * record is damaged, or a later change of that clock waits for a slow disk.
+   * record is damaged, or a later change of that clock waits for a slow disk. A stopped node may have any write.
    */
-  private isSomewhere({ partition, key, dot }: WriteEvent): boolean {
+  private isSomewhere({ partition, key, dot, atMs }: WriteEvent): boolean {
     return this.simulation.machines.some(
       (machine) =>
+        (machine.store === undefined && !machine.hasLeft && machine.endedMs >= atMs) ||
         hasDot(machine.store?.causalClock(partition) ?? EMPTY_DOTS, dot) ||
         hintsOf(machine, key).some(({ dots }) => hasDot(dots, dot)),
     );

@@ -276,4 +276,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The restore drill used the backup of a node that had not heard of its own join.',
     file: '77204268.json.gz',
   },
+  {
+    name: 'The simulator emptied the folder of a stopped node, which had the only copy of a write with w=1.',
+    file: '376661895.json.gz',
+  },
 ];
