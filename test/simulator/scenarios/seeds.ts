@@ -280,4 +280,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The simulator emptied the folder of a stopped node, which had the only copy of a write with w=1.',
     file: '376661895.json.gz',
   },
+  {
+    name: 'The checker let a put lose by its rank to one that had been replaced before the two met.',
+    file: '376662022.json.gz',
+  },
 ];

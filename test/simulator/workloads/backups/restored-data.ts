@@ -112,10 +112,15 @@ export class RestoredData {
   /** `held`: the siblings at the beginning of the backups, with the expiry that touches had given them by then. */
   private checkKept(key: ObjectKey, stored: Container, known: readonly JournalEntry[], held: Siblings): void {
     const { original } = this.restore;
+    const until = this.lwwUntil(key);
+    const mayBeGone = (sibling: Sibling): boolean => {
+      const leftOf = (both: Siblings) => (isCrdtEntry(sibling.version) ? reduce(both, until) : visible(both, until, 0));
+      return known.some((write) => replaces(write, sibling, leftOf));
+    };
     const left = known
       .filter((write) => !original.retirements.isLost(write))
       .flatMap(({ added }) => added)
-      .filter((sibling) => replacementOf(sibling, known, this.lwwUntil(key)) === undefined)
+      .filter((sibling) => !mayBeGone(sibling))
       .map((sibling) => held.filter(({ dot }) => sameDot(dot, sibling.dot)).reduce(laterCopy, sibling));
     const clocks = this.restore.backups.map(({ held }) => held.clocks.get(original.partitionOf(key)) ?? EMPTY_DOTS);
     const touches = known.filter(({ write }) => write?.change.kind === 'touch');
@@ -140,7 +145,8 @@ export class RestoredData {
     const applied = inClock.filter((write) => !this.restore.original.retirements.isLost(write));
     for (const sibling of this.shown(key, stored.siblings)) {
       const name = formatDot(sibling.dot);
-      const later = applied.find((write) => replacementOf(sibling, [write], this.winsUntil(write)));
+      // Ranks do not count: a put loses by its rank only if it meets the winner, which may have been replaced before.
+      const later = applied.find((write) => replaces(write, sibling, (both) => reduce(both, this.winsUntil(write))));
       if (later !== undefined) this.report(key, `${name} is back, although ${formatDot(later.dot)} has replaced it`);
       if (!inClock.some(({ added }) => added.some(({ dot }) => sameDot(dot, sibling.dot))))
         this.report(key, `${name} was not written to the current bucket of that name`, this.warningOf(key));
@@ -227,18 +233,17 @@ export function checkFolders(restored: Simulation, folders: readonly RestoredFol
     }
 }
 
-/** A write that has seen and replaced the sibling, or else one that beats it by its ballot, timestamp or rank. */
-function replacementOf(sibling: Sibling, writes: readonly JournalEntry[], until: Timestamp): JournalEntry | undefined {
-  const covers = ({ replaced, write }: JournalEntry): boolean =>
-    replaced.some((dot) => sameDot(dot, sibling.dot)) ||
-    ((write?.change.kind === 'put' || write?.change.kind === 'delete') &&
-      hasDot(write.context ?? EMPTY_DOTS, sibling.dot));
-  const beats = (other: Sibling): boolean => {
-    if (sameDot(other.dot, sibling.dot)) return false;
-    const both = ascending([sibling, other]);
-    return !(isCrdtEntry(sibling.version) ? reduce(both, until) : visible(both, until, 0)).includes(sibling);
-  };
-  return writes.find(covers) ?? writes.find(({ added }) => added.some(beats));
+/** Whether the write has seen the sibling, or has added one that beats it. `leftOf` decides between two. */
+function replaces(
+  { replaced, write, added }: JournalEntry,
+  sibling: Sibling,
+  leftOf: (both: Siblings) => Siblings,
+): boolean {
+  const context = write?.change.kind === 'put' || write?.change.kind === 'delete' ? write.context : undefined;
+  if (replaced.some((dot) => sameDot(dot, sibling.dot)) || hasDot(context ?? EMPTY_DOTS, sibling.dot)) return true;
+  return added.some(
+    (other) => !sameDot(other.dot, sibling.dot) && !leftOf(ascending([sibling, other])).includes(sibling),
+  );
 }
 
 const isIn = (dots: DotSet, { dot, added }: JournalEntry): boolean =>
