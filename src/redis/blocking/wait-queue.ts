@@ -307,15 +307,12 @@ export class WaitQueue implements Queue {
     }
   }
 
-  /** Keeps clients blocked through temporary errors, until their own timeouts. */
   private failed(error: unknown): void {
     const failure = this.failureOf(error, false);
     // Retry after a delay: some errors return immediately.
     this.isStale = false;
     this.deps.service.options.clock.after(RETRY_MS, () => this.changed());
-    const isTransient = failure.code === 'TRYAGAIN' || failure.code === 'LOADING';
-    for (const waiter of this.waiting.keys())
-      if (isTransient ? waiter.isTimedOut : waiter.needsEmptyOffers) waiter.end(failure);
+    for (const waiter of this.waiting.keys()) waiter.onKeyFailed(failure);
   }
 
   private failureOf(error: unknown, isWrite: boolean): Failure {

@@ -34,7 +34,7 @@ export class Waiter {
   private isFirst = false;
   private isDone = false;
   /** The timeout has expired, and the client only waits for operations in flight. */
-  isTimedOut = false;
+  private isTimedOut = false;
   private isGone = false;
   private onLeft: (() => void) | undefined;
 
@@ -103,6 +103,15 @@ export class Waiter {
     if (this.onLeft !== undefined) return this.abandon(this.onLeft);
     if (this.isTimedOut) return this.end(NULL_ARRAY);
     for (const queue of this.queues) queue.changed();
+  }
+
+  /**
+   * The client stays blocked through temporary errors, until its timeout. It also stays while an item of another key is
+   * being taken for it, which would otherwise be lost.
+   */
+  onKeyFailed(failure: Failure): void {
+    const isTransient = failure.code === 'TRYAGAIN' || failure.code === 'LOADING';
+    if (!this.isServed && (isTransient ? this.isTimedOut : this.needsEmptyOffers)) this.end(failure);
   }
 
   /** Replies without having taken an item. */

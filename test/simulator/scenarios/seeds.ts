@@ -149,6 +149,11 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '77204155.json.gz',
     failsOn: 'f475d86a',
   },
+  {
+    name: 'A blocking pop got the error of one key while an item of another was being taken for it, and lost that item.',
+    file: '376662120.json.gz',
+    failsOn: 'f475d86a',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
