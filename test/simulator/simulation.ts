@@ -499,6 +499,8 @@ export class Simulation {
   private async rest(): Promise<void> {
     if (this.violations.length > 0) return;
     await this.lookAtDataTypes();
+    // Owners may have dropped LWW losers since they last agreed.
+    await this.converge();
     const atRest = [new RepairsAtRest(this), new CheckpointsAtRest(this)];
     this.clients.lookAgain();
     await this.until(REST_MS, () => false);

@@ -116,23 +116,26 @@ const READ_MS = 10;
  * is read once more, from all of its owners, and whoever repairs anything, or pulls anything from another owner, goes
  * round in circles.
  *
- * There are two exceptions:
+ * There are three exceptions:
  *
  * 1. Nodes end promises of interrupted requests by another round for the key. An owner that has promised a higher ballot
  *    rejects the version, and pulls it once the others have agreed on it. The others also pull the write with which an owner
  *    folds duplicate increments.
  * 2. Each owner drops a tombstone in its own time, once it is due. A read in between removes it from the others.
+ * 3. LWW losers stay until the time has reached their winner. Each owner then drops them by a write, which the others pull.
  */
 export class RepairsAtRest {
   private readonly before: ReadonlyMap<Machine, string>;
   private readonly roundsBefore: number;
   private readonly byReadsBefore: number;
   private readonly dueCopies: number;
+  private readonly losersBefore: number;
 
   constructor(private readonly simulation: Simulation) {
     this.before = new Map(simulation.machines.map((machine) => [machine, repairsOf(machine)]));
     this.roundsBefore = roundsIn(simulation);
     this.byReadsBefore = repairsByReads(simulation);
+    this.losersBefore = undecidedKeys(simulation);
     this.dueCopies = copiesWithDueTombstones(simulation);
   }
 
@@ -142,7 +145,7 @@ export class RepairsAtRest {
     const byReads = repairsByReads(simulation) - this.byReadsBefore;
     if (byReads > dueCopies)
       simulation.violated('repairs at rest', `reads repaired ${byReads} copies, and ${dueCopies} had a due tombstone`);
-    const rounds = roundsIn(simulation) - this.roundsBefore;
+    const rounds = roundsIn(simulation) - this.roundsBefore + this.losersBefore;
     for (const [machine, before] of this.before) {
       const after = repairsOf(machine);
       if (!Array.from({ length: rounds + 1 }, (_, pulled) => repairsOf(machine, pulled)).includes(before))
@@ -153,6 +156,9 @@ export class RepairsAtRest {
 
 const roundsIn = ({ workloads }: Simulation): number =>
   workloads.reduce((sum, { events = [] }) => sum + events.length, 0);
+
+const undecidedKeys = ({ machines }: Simulation): number =>
+  machines.flatMap(({ node }) => [...(node?.replicas.all() ?? [])]).reduce((sum, one) => sum + one.undecidedCount, 0);
 
 function repairsByReads({ machines }: Simulation): number {
   const stats = machines.flatMap(({ node }) => node?.readRepairs.stats() ?? []);

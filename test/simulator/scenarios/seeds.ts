@@ -289,4 +289,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker let a put lose by its rank to one that had been replaced before the two met.',
     file: '376662022.json.gz',
   },
+  {
+    name: 'The checker took the drop of LWW losers for an idle repair, when the time had reached their winner.',
+    file: '745722121.json.gz',
+  },
 ];
