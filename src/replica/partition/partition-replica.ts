@@ -201,9 +201,14 @@ export class PartitionReplica implements ReplicaKeys {
     const gone = sides.filter(({ dot }) => !hasSibling(stored, dot));
     const tombstones = tombstonesOfOrphans(gone, siblings, this.deps.nowMs());
     if (tombstones.length === 0 && siblings === stored.siblings) return merged;
+    return this.withOwnWrite({ stored: { ...stored, siblings }, added }, EMPTY_DOTS, tombstones, this.requireActor());
+  }
+
+  /** For writes that a merge must not omit, even while this node catches up. Errors: not-ready. */
+  private requireActor(): Actor {
     const actor = this.deps.safeActor();
     if (actor === undefined) throw new StoreError('not-ready', 'this node has just started', { retryable: true });
-    return this.withOwnWrite({ stored: { ...stored, siblings }, added }, EMPTY_DOTS, tombstones, actor);
+    return actor;
   }
 
   /** Adds a write of this owner, which replaces `covered` by tombstones. Changes nothing if it may not write. */
@@ -273,7 +278,7 @@ export class PartitionReplica implements ReplicaKeys {
     const change = mergeRemote(current, causalClock, arriving, dots);
     const merged = change ?? { stored: current, added: [] };
     const isLate = revealsLateTouch(current, arriving, merged, causalClock);
-    const ended = isLate ? this.withOwnWrite(merged, EMPTY_DOTS, []) : merged;
+    const ended = isLate ? this.withOwnWrite(merged, EMPTY_DOTS, [], this.requireActor()) : merged;
     if (change === undefined && ended === merged) return this.deps.store.unflushed(this.partition, key);
     const kept = this.withRemnants(key, ended, current.siblings, arriving.siblings);
     const { stored, added } = this.settled(key, kept.stored, kept.added);

@@ -154,6 +154,11 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '376662120.json.gz',
     failsOn: 'f475d86a',
   },
+  {
+    name: 'An owner met a late touch while it caught up, and did not announce the delete, so owners differed.',
+    file: '745722256.json.gz',
+    failsOn: 'f475d86a',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
