@@ -298,4 +298,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker took the drop of LWW losers for an idle repair, when the time had reached their winner.',
     file: '745722121.json.gz',
   },
+  {
+    name: 'The simulator took a round of backups for complete while no node knew the members.',
+    file: '745722327.json.gz',
+  },
 ];

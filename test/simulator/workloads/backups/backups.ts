@@ -66,7 +66,8 @@ export class Backups implements Workload {
       clusterState?.members.some((one) => one.id === id && one.state !== 'down'),
     );
     const backups = members.flatMap((machine) => attempts.get(machine)?.backup ?? []);
-    if (backups.length === members.length) return void this.sets.push({ round, backups, writes: [...this.journal] });
+    if (clusterState !== undefined && backups.length === members.length)
+      return void this.sets.push({ round, backups, writes: [...this.journal] });
     for (const machine of members) {
       const isDue = healed || sinceReadyMs >= round.atMs + round.forMs * roll(world.seed, round.id, machine.index, 41);
       if (isDue && machine.node !== undefined && !attempts.has(machine)) void this.attempt(round, machine, attempts);
