@@ -14,7 +14,8 @@
  * versions are omitted, so a sender may go by an outdated clock of the receiver.
  *
  * The law relies on a dot naming one value, for ever. So a version with a touch is never omitted (rule
- * latest-touch-wins). A repair of damage cannot rely on dots, and must request all versions (rule compare-content).
+ * latest-touch-wins), nor a tombstone in a full comparison: it may be what is left of the receiver's value. A repair of
+ * damage cannot rely on dots, and must request all versions (rule compare-content).
  *
  * A CRDT operation sends a delta: a container with its new siblings and, as context, their dots and those that it has
  * replaced. That is enough for an owner that has applied all of the replaced writes ({@link checkReplaced}). Otherwise

@@ -159,6 +159,11 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '745722256.json.gz',
     failsOn: 'f475d86a',
   },
+  {
+    name: 'A full comparison omitted the tombstone of an LWW loser, so one owner kept the value as a sibling.',
+    file: '1197090257.json.gz',
+    failsOn: 'f475d86a',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
