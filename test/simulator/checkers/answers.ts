@@ -157,8 +157,12 @@ function checkReadExplanation(simulation: Simulation, request: Request, result: 
   const standIns = explanation.replicas.filter(
     ({ answeredMs, askedAs }) => answeredMs !== undefined && askedAs === 'fallback',
   );
+  // A fetch that ends after the result was fixed can show later siblings than the reply that has counted.
+  const fixedMs = explanation.writtenBack[0]?.askedMs ?? Number.POSITIVE_INFINITY;
   const holders = new Set([
-    ...answered.filter((replica) => replica.siblings?.join(' ') === merged).map(({ node }) => node),
+    ...answered
+      .filter(({ siblings, fetchedMs = 0 }) => siblings?.join(' ') === merged || fetchedMs > fixedMs)
+      .map(({ node }) => node),
     ...explanation.writtenBack.filter(({ durableMs }) => durableMs !== undefined).map(({ node }) => node),
   ]);
   const isHidden = hiddenIn(simulation, request, siblings);
