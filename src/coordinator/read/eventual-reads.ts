@@ -5,6 +5,7 @@ import { type Container, dotsOf } from '../../core/causality/container.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, without } from '../../core/causality/dot-set.ts';
 import { objectKey } from '../../core/ids.ts';
+import { areLinearizable } from '../../core/kinds/linearizable.ts';
 import type { GetRequest, GetResult, SiblingView } from '../api.ts';
 import { type CoordinatorDeps, localZone, requireView } from '../coordinator-deps.ts';
 import type { Channels } from '../driver/channel.ts';
@@ -61,6 +62,10 @@ class ClientRead implements DrivenRequest<ReadMessage, ReadReply, ReadOutcome, R
   }
 
   done(outcome: ReadOutcome, explanation: ReadExplanation | undefined): void {
+    // Without an incarnation, this node's state may be from before the bucket became linearizable.
+    const mayBeOutdated = this.deps.servingState.actor === undefined || this.deps.currentView() !== this.read.view;
+    if (mayBeOutdated && areLinearizable(outcome.container.siblings))
+      return this.failed(new StoreError('not-ready', 'this node has yet to learn that the bucket is linearizable'));
     const result = resultOf(this.deps, this.read, this.request.dot, outcome);
     this.resolve(explanation === undefined ? result : { ...result, explanation });
   }

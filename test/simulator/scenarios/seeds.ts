@@ -164,6 +164,11 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1197090257.json.gz',
     failsOn: 'f475d86a',
   },
+  {
+    name: 'A node with an empty folder and an old state read a linearizable key by quorums, and returned a head.',
+    file: '651265363.json.gz',
+    failsOn: 'b83cbd91',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
