@@ -86,8 +86,12 @@ export async function sendTraffic(
       succeeded: (dueMs: number, latencyMs: number) => record(dueMs, latencyMs),
       failed: (dueMs: number, failure: Failure) => record(dueMs, performance.now() - dueMs, failure),
     };
-    const startMs = nowMs + (1000 * turn) / ratePerS;
-    const schedule = { startMs, endMs: nowMs + 1000 * seconds, ratePerS: ratePerS / kinds.length };
+    const delayMs = (1000 * turn) / ratePerS;
+    const schedule = {
+      startMs: nowMs + delayMs,
+      lengthMs: 1000 * seconds - delayMs,
+      ratePerS: ratePerS / kinds.length,
+    };
     const slots = new Array<RequestKind>(IN_FLIGHT_MAX).fill(kind);
     await openLoop(slots, sourceOf(kind), recorder, schedule, TIMEOUT_MS);
     kind.close();

@@ -4,7 +4,7 @@ import type { Loop } from '../report/bench-report.ts';
 import { quorate } from '../stores/quorate.ts';
 import type { Store } from '../stores/store.ts';
 import { type TestServer, testServer } from '../stores/test-server.ts';
-import { dueBy, intendedMs, type Schedule } from './loops.ts';
+import { dueBy, intendedMs } from './loops.ts';
 import { type Load, measure } from './measure.ts';
 import { GET } from './operations.ts';
 import type { Recorder } from './recorder.ts';
@@ -17,29 +17,25 @@ describe('the schedule', () => {
     ratePerS: fc.integer({ min: 1, max: 50_000 }),
     atMs: fc.integer({ min: -100, max: 20_000 }),
   });
-  const scheduleOf = ({ startMs, lengthMs, ratePerS }: { startMs: number; lengthMs: number; ratePerS: number }) =>
-    ({ startMs, endMs: startMs + lengthMs, ratePerS }) satisfies Schedule;
 
   it('has at each moment started exactly the operations that were to start by then', () => {
     fc.assert(
-      fc.property(schedules, (one) => {
-        const schedule = scheduleOf(one);
-        const due = dueBy(schedule, one.atMs);
+      fc.property(schedules, ({ atMs, ...schedule }) => {
+        const due = dueBy(schedule, atMs);
         // A thousandth of a millisecond for the rounding of either formula.
-        if (due > 0) expect(intendedMs(schedule, due - 1)).toBeLessThanOrEqual(one.atMs + 0.001);
-        if (intendedMs(schedule, due) < schedule.endMs - 0.001) {
-          expect(intendedMs(schedule, due)).toBeGreaterThan(one.atMs - 0.001);
+        if (due > 0) expect(intendedMs(schedule, due - 1)).toBeLessThanOrEqual(atMs + 0.001);
+        if (intendedMs(schedule, due) < schedule.startMs + schedule.lengthMs - 0.001) {
+          expect(intendedMs(schedule, due)).toBeGreaterThan(atMs - 0.001);
         }
       }),
     );
   });
 
-  it('starts as many operations as its rate and its length say', () => {
+  it('starts as many operations as its rate and its length say, whenever it begins', () => {
     fc.assert(
-      fc.property(schedules, (one) => {
-        const schedule = scheduleOf(one);
-        const all = dueBy(schedule, schedule.endMs + 1e6);
-        expect(Math.abs(all - (one.lengthMs * one.ratePerS) / 1000)).toBeLessThanOrEqual(1);
+      fc.property(schedules, fc.integer({ min: 1, max: 10 }), (one, seconds) => {
+        const schedule = { ...one, startMs: one.startMs / 7, lengthMs: 1000 * seconds };
+        expect(dueBy(schedule, Number.POSITIVE_INFINITY)).toBe(seconds * one.ratePerS);
       }),
     );
   });

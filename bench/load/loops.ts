@@ -44,19 +44,19 @@ export async function closedLoop(
   await Promise.all(clients.map(oneByOne));
 }
 
-/** Operation `i` is to start at `startMs + 1000 i / ratePerS`, for all `i` with which that is before `endMs`. */
+/** Operation `i` is to start at `startMs + 1000 i / ratePerS`, for all `i` with which that is within `lengthMs`. */
 export interface Schedule {
   readonly startMs: number;
-  readonly endMs: number;
+  readonly lengthMs: number;
   readonly ratePerS: number;
 }
 
 export const intendedMs = ({ startMs, ratePerS }: Schedule, i: number): number => startMs + (1000 * i) / ratePerS;
 
 /** Operations that are to start before or at `nowMs`, counted from the start of the schedule. */
-export function dueBy({ startMs, endMs, ratePerS }: Schedule, nowMs: number): number {
+export function dueBy({ startMs, lengthMs, ratePerS }: Schedule, nowMs: number): number {
   if (nowMs < startMs) return 0;
-  const all = Math.ceil(((endMs - startMs) * ratePerS) / 1000);
+  const all = Math.ceil((lengthMs * ratePerS) / 1000);
   return Math.min(all, Math.floor(((nowMs - startMs) * ratePerS) / 1000) + 1);
 }
 
@@ -100,7 +100,8 @@ export async function openLoop(
       underWay.add(work);
     }
   };
-  while (performance.now() < schedule.endMs || sent < dueBy(schedule, schedule.endMs)) {
+  const endMs = schedule.startMs + schedule.lengthMs;
+  while (performance.now() < endMs || sent < dueBy(schedule, endMs)) {
     sendDue();
     await pause(TICK_MS);
   }

@@ -66,7 +66,7 @@ export function generatorOf(given: Load) {
       await recorder.turn((startMs) =>
         loop.kind === 'closed'
           ? closedLoop(senders, source, recorder, extent, load.thinkMs)
-          : openLoop(senders, source, recorder, { ...loop, startMs, endMs: startMs + 1000 * seconds }, giveUpMs),
+          : openLoop(senders, source, recorder, { ...loop, startMs, lengthMs: 1000 * seconds }, giveUpMs),
       );
       return recorder;
     },
