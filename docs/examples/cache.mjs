@@ -27,7 +27,7 @@ async function priceOf(key) {
 const end = new AbortController();
 const following = follow(end.signal);
 await client.put('prices', 'tea', { json: 3 });
-await pause(1000);
+while (!cache.has('tea')) await pause(10); // until the feed has connected
 console.log(await priceOf('tea'), cache.size);
 await client.put('prices', 'tea', { json: 4 }, { ttl: '2s' });
 await pause(1000);
