@@ -2,6 +2,7 @@ import { StoreError } from '../contracts/errors.ts';
 import type { PeerSecurity, ProcessPort } from '../contracts/ports.ts';
 import type { KeyApi } from '../coordinator/api.ts';
 import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
+import { requireClientView } from '../coordinator/outdated-view.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
 import { machineAddresses } from '../core/cluster/announcement.ts';
@@ -233,7 +234,7 @@ export class LocalApi implements StoreApi {
   }
 
   consistency(bucket: string): Consistency {
-    return consistencyOf(requireView(this.deps).state, bucket);
+    return consistencyOf(requireClientView(this.deps).state, bucket);
   }
 
   deleteBucket(bucket: string, timeoutMs: number): Promise<readonly NodeId[]> {

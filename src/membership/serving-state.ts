@@ -19,6 +19,7 @@ export const CATCHING_UP = 'compares its data with other owners, and serves each
 export class ServingState {
   private ownActor: Actor | undefined;
   private provisional = false;
+  private starting = true;
   /** Whether this process has lost a write that it made under the current incarnation. */
   private hasLostWrite = false;
   private waiting = new Map<() => void, Partition>();
@@ -51,6 +52,11 @@ export class ServingState {
   /** Whether other nodes' writes are applied. A folder that lacks data must be examined first. */
   acceptsWrites(partition: Partition): boolean {
     return this.ownActor !== undefined || !this.catchUp.isPending(partition);
+  }
+
+  /** Until the first incarnation brings the current cluster state, or this node gives up waiting for a leader. */
+  get isStarting(): boolean {
+    return this.starting;
   }
 
   get isProvisional(): boolean {
@@ -112,6 +118,7 @@ export class ServingState {
   }
 
   private release(): void {
+    this.starting = false;
     const tasks = this.waiting;
     this.waiting = new Map();
     // If the partition turned out to lack data, the read is dropped, and times out.

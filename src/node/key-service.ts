@@ -11,7 +11,7 @@ import type {
   WriteRequest,
   WriteResult,
 } from '../coordinator/api.ts';
-import { requireView } from '../coordinator/coordinator-deps.ts';
+import { requireClientView } from '../coordinator/outdated-view.ts';
 import { readEventual } from '../coordinator/read/eventual-reads.ts';
 import { touchEventual } from '../coordinator/write/eventual-touches.ts';
 import { type EventualDeps, writeEventual } from '../coordinator/write/eventual-writes.ts';
@@ -82,7 +82,7 @@ export class KeyService implements KeyApi {
 
   private async touch(request: WriteRequest): Promise<WriteResult> {
     const { bucket, ttlMs } = request;
-    const { state } = requireView(this.eventual);
+    const { state } = requireClientView(this.eventual);
     const details = { outcome: 'not_applied', retryable: false } as const;
     if (ttlMs === undefined && state.buckets.get(bucket)?.ttl === undefined) {
       const detail = `expected ttl or expires, since ${bucket} has no ttl of its own`;
@@ -101,7 +101,7 @@ export class KeyService implements KeyApi {
     isLinearizable: boolean,
   ): boolean {
     const view = this.eventual.currentView();
-    if (view === undefined) return false;
+    if (view === undefined || this.eventual.servingState.isStarting) return false;
     if (!isLinearizable && (condition !== undefined || staged !== undefined)) return true;
     return readIn !== undefined && mayBeDeleted(view, { epoch: readIn, key: objectKey(bucket, key) });
   }

@@ -202,16 +202,9 @@ async function serveClients(
   return { server, machine };
 }
 
-/**
- * Reads the tokens of clients. Some may have been revoked while the node was down, so they count only once it has its
- * incarnation, and with it the current cluster state, or has given up waiting for a leader.
- */
+/** Reads the tokens of clients. Some may have been revoked while the node was down (rule current-view-first). */
 function currentAccess({ membership }: Node) {
-  let isCurrent = false;
-  return () => {
-    isCurrent ||= membership.servingState.mayRead;
-    return isCurrent ? membership.view?.state.access : undefined;
-  };
+  return () => (membership.servingState.isStarting ? undefined : membership.view?.state.access);
 }
 
 /** The names and addresses at which clients may reach the node. */

@@ -5,12 +5,12 @@ import { type Container, dotsOf } from '../../core/causality/container.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, without } from '../../core/causality/dot-set.ts';
 import { objectKey } from '../../core/ids.ts';
-import { areLinearizable } from '../../core/kinds/linearizable.ts';
 import type { GetRequest, GetResult, SiblingView } from '../api.ts';
-import { type CoordinatorDeps, localZone, requireView } from '../coordinator-deps.ts';
+import { type CoordinatorDeps, localZone } from '../coordinator-deps.ts';
 import type { Channels } from '../driver/channel.ts';
 import { type DrivenRequest, drive, type Exchange } from '../driver/driver.ts';
 import type { ReadExplanation } from '../explanation.ts';
+import { missedConversion, requireClientView } from '../outdated-view.ts';
 import { requireQuorum } from '../routing/request-plan.ts';
 import { contextOfRead, visibleSiblings } from '../visible-siblings.ts';
 import { explainRead } from './explain-read.ts';
@@ -27,7 +27,7 @@ export function readEventual(deps: ReadDeps, request: GetRequest): Promise<GetRe
 
 /** Errors: not-ready, bad-parameter. */
 function planRead(deps: ReadDeps, request: GetRequest): PlannedRead {
-  const view = requireView(deps);
+  const view = requireClientView(deps);
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
   const quorum = requireQuorum(view, 'r', request.bucket, request.r, request.pr);
@@ -62,10 +62,8 @@ class ClientRead implements DrivenRequest<ReadMessage, ReadReply, ReadOutcome, R
   }
 
   done(outcome: ReadOutcome, explanation: ReadExplanation | undefined): void {
-    // Without an incarnation, this node's state may be from before the bucket became linearizable.
-    const mayBeOutdated = this.deps.servingState.actor === undefined || this.deps.currentView() !== this.read.view;
-    if (mayBeOutdated && areLinearizable(outcome.container.siblings))
-      return this.failed(new StoreError('not-ready', 'this node has yet to learn that the bucket is linearizable'));
+    const error = missedConversion(this.deps, this.read.view, this.read.key, outcome.container);
+    if (error !== undefined) return this.failed(error);
     const result = resultOf(this.deps, this.read, this.request.dot, outcome);
     this.resolve(explanation === undefined ? result : { ...result, explanation });
   }

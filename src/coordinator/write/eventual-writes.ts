@@ -15,9 +15,10 @@ import { PROOF_DELAY_MS } from '../../replica/expiry/lww-proof.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { NewVersions } from '../../replica/writes/new-versions.ts';
 import type { WriteRequest, WriteResult } from '../api.ts';
-import { localZone, requireView, ttlMsOf } from '../coordinator-deps.ts';
+import { localZone, ttlMsOf } from '../coordinator-deps.ts';
 import { drive } from '../driver/driver.ts';
 import type { WriteExplanation } from '../explanation.ts';
+import { requireClientView } from '../outdated-view.ts';
 import type { ReadDeps } from '../read/eventual-reads.ts';
 import { requireQuorum } from '../routing/request-plan.ts';
 import { visibleSiblings } from '../visible-siblings.ts';
@@ -96,7 +97,7 @@ export function runWrite(deps: EventualDeps, request: WriteRequest, task: WriteT
 
 /** Errors: not-ready, wrong-type, not-supported, bad-parameter, bad-context. */
 export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
-  const view = requireView(deps);
+  const view = requireClientView(deps);
   const { bucket, change, returnValue, timeoutMs } = request;
   if (change.kind === 'update') {
     const detail = `${bucket} is not linearizable: set its property conflict to refuse before its first use`;

@@ -2,6 +2,7 @@
 
 import type { Accuracy, BucketPage, BucketUsage, KeyCount, UsageOfBucket } from '../../coordinator/api.ts';
 import { requireView } from '../../coordinator/coordinator-deps.ts';
+import { requireClientView } from '../../coordinator/outdated-view.ts';
 import { dotCount, equalDotSets } from '../../core/causality/dot-set.ts';
 import { consistencyOf, propertiesIn } from '../../core/cluster/bucket-properties.ts';
 import { compareKeys, type NodeId, type Partition } from '../../core/ids.ts';
@@ -20,7 +21,7 @@ const AGREEMENT_TRIES = 3;
 
 /** Lists buckets after the named one, until the page is full or half of the time is over. Errors: not-ready. */
 export async function listBuckets(deps: ListingDeps, after: string, timeoutMs: number): Promise<BucketPage> {
-  const view = requireView(deps);
+  const view = requireClientView(deps);
   const configured = configuredBuckets(view);
   const census = new Census(deps, timeoutMs);
   const found = new Map<string, BucketUsage>();
@@ -51,7 +52,7 @@ export async function listBuckets(deps: ListingDeps, after: string, timeoutMs: n
 
 /** Errors: not-ready. */
 export async function usageOf(deps: ListingDeps, bucket: string, timeoutMs: number): Promise<UsageOfBucket> {
-  const view = requireView(deps);
+  const view = requireClientView(deps);
   const sums = new Sums(await new Census(deps, timeoutMs).take('one', bucket, partitionsOf(view)));
   return { ...sums.usageOf(bucket), missingPartitions: sums.missingPartitions };
 }
@@ -74,7 +75,7 @@ export async function bytesOutside(
  * each owner may lack another key. Errors: not-ready; conflict while the bucket is being deleted.
  */
 export async function countKeys(deps: ListingDeps, bucket: string, timeoutMs: number): Promise<KeyCount> {
-  const view = requireView(deps);
+  const view = requireClientView(deps);
   checkNotDeleting(view.state, bucket);
   let uncounted = partitionsOf(view);
   let keys = 0;

@@ -1,6 +1,7 @@
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import { requireView } from '../../coordinator/coordinator-deps.ts';
+import { requireClientView } from '../../coordinator/outdated-view.ts';
 import {
   type BucketProperties,
   type ConversionStage,
@@ -40,7 +41,7 @@ export class Buckets {
 
   /** The bucket's own properties, with those of the cluster and this node as defaults. */
   effectiveProperties(bucket: string) {
-    const { state } = requireView(this.deps);
+    const { state } = requireClientView(this.deps);
     const { r, w } = state.settings;
     const own = propertiesIn(state.buckets.get(bucket));
     const waitsFor = deletionWaitsFor(state, bucket);

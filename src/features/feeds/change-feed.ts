@@ -14,6 +14,7 @@ import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import type { ListedEntry } from '../../coordinator/api.ts';
 import { requireView } from '../../coordinator/coordinator-deps.ts';
+import { requireClientView } from '../../coordinator/outdated-view.ts';
 import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { addDots, type DotSet } from '../../core/causality/dot-set.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
@@ -105,7 +106,7 @@ export class ChangeFeeds {
 
   /** Errors: not-ready; bad-parameter if the cursor does not belong to this bucket. */
   begin({ bucket, since }: FeedRequest): FeedStep {
-    const view = requireView(this.deps);
+    const view = requireClientView(this.deps);
     const partitionCount = view.state.ownership.length;
     const all = (position: FeedPosition): readonly FeedPosition[] =>
       Array.from({ length: partitionCount }, () => position);

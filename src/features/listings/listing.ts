@@ -2,6 +2,7 @@ import { StoreError, tryStore } from '../../contracts/errors.ts';
 import { endsWithin } from '../../contracts/ports.ts';
 import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult } from '../../coordinator/api.ts';
 import { type CoordinatorDeps, localZone, requireView } from '../../coordinator/coordinator-deps.ts';
+import { missedConversion, requireClientView } from '../../coordinator/outdated-view.ts';
 import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { requireQuorum } from '../../coordinator/routing/request-plan.ts';
 import { contextOfRead, visibleSiblings } from '../../coordinator/visible-siblings.ts';
@@ -54,7 +55,7 @@ export async function listKeys(
   request: ListKeysRequest,
 ): Promise<ListKeysResult> {
   const { bucket, cursor, limit, values } = request;
-  const view = requireView(deps);
+  const view = requireClientView(deps);
   const macOf = deps.tokenMac(view);
   const order = keyOrder(request.reverse);
   const whole = keyRange(bucket, request);
@@ -144,6 +145,8 @@ export function partitionsOf({ state: { ownership } }: MembershipView, only?: nu
 
 export function listedEntry(deps: CoordinatorDeps, view: MembershipView, { key, container }: ListedKey): ListedEntry {
   if (container === undefined) return { key: keyOf(key) };
+  const error = missedConversion(deps, view, key, container);
+  if (error !== undefined) throw error;
   const siblings = visibleSiblings(deps, key, container.siblings);
   // Writes to linearizable buckets have no context.
   const hasFencingToken = siblings[0]?.fencingToken !== undefined;

@@ -215,10 +215,14 @@ describe('in a cluster of three', () => {
       const { detector } = cluster.node('n1').membership;
       expect(detector.isUp(nodeId('n2'), cluster.clock.monotonicMs())).toBe(true);
       expect(detector.mayCoordinate(nodeId('n2'), cluster.clock.monotonicMs())).toBe(false);
+      await write('n1', put(key, 'meanwhile'));
+      await cluster.pass(100);
+      expect(storedAt('n2', key)).toEqual(storedAt('n1', key));
+      // It serves its own clients once it has given up waiting for a leader.
+      await cluster.pass(5000);
       const through = await write('n2', put(key, 'after', { w: 'all' }));
       expect(through.quorum.owners).toBe(3);
       expect(storedAt('n2', key)).toEqual(storedAt('n1', key));
-      // Reads wait at this node, so the other two serve them.
       expect(valuesOf(await cluster.settle(api('n2').keys.get(get(key))))).toEqual(['after']);
     });
 
@@ -244,9 +248,9 @@ describe('in a cluster of three', () => {
       const { servingState } = cluster.node('n2').membership;
       const before = cluster.clock.waiting;
       const all = { r: 'all', timeoutMs: 500 } as const;
-      const errors = cluster.ids.flatMap((id) => [1, 2, 3].map((i) => errorOf(api(id).keys.get(get(`k${i}`, all)))));
+      const errors = ['n1', 'n3'].flatMap((id) => [1, 2, 3].map((i) => errorOf(api(id).keys.get(get(`k${i}`, all)))));
       await cluster.pass(10);
-      expect(servingState.waitingReads).toBe(9);
+      expect(servingState.waitingReads).toBe(6);
       for (const error of errors) expect(await cluster.settle(error)).toMatchObject({ code: 'deadline-exceeded' });
       expect(servingState.waitingReads).toBe(0);
       expect(cluster.clock.waiting).toBeLessThan(before + 20);

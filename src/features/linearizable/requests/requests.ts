@@ -5,6 +5,7 @@ import type { PageAccess, StagedPages } from '../../../contracts/page-access.ts'
 import type { GetRequest, GetResult, SiblingView, WriteRequest, WriteResult } from '../../../coordinator/api.ts';
 import { requireView, ttlMsOf } from '../../../coordinator/coordinator-deps.ts';
 import { drive } from '../../../coordinator/driver/driver.ts';
+import { requireClientView } from '../../../coordinator/outdated-view.ts';
 import { requireQuorum } from '../../../coordinator/routing/request-plan.ts';
 import { siblingView } from '../../../coordinator/visible-siblings.ts';
 import { sameDot } from '../../../core/causality/dot.ts';
@@ -67,7 +68,7 @@ export interface LinearizableDeps extends ProposerDeps {
  * never mix.
  */
 function requireServing(deps: LinearizableDeps, bucket: string): void {
-  const { state } = requireView(deps);
+  const { state } = requireClientView(deps);
   checkNotDeleting(state, bucket);
   if (consistencyOf(state, bucket) !== 'converting') return;
   const detail = `${bucket} is becoming linearizable: if that change was interrupted, repeat it`;
