@@ -90,7 +90,7 @@ export class RacingClients implements Workload {
     const race = this.raceOf(operation);
     const { machines } = this.simulation;
     const isSet = ({ node }: Machine): boolean =>
-      node?.membership.view === undefined || node.api.bucket(LWW).conflict === 'lww';
+      node?.membership.view === undefined || node.membership.view.state.buckets.get(LWW)?.conflict === 'lww';
     if (race.isLww && !machines.every(isSet)) return;
     if (operation.kind === 'get') return void this.read(race, operation, operation.level);
     const write = (): void => void this.writeWithContext(race, operation);
