@@ -4,7 +4,7 @@ import { actorOf, writeDot } from '../../src/core/causality/dot.ts';
 import { EMPTY_DOTS } from '../../src/core/causality/dot-set.ts';
 import { timestampAt } from '../../src/core/causality/timestamp.ts';
 import { logIndex, memberNumber, objectKey } from '../../src/core/ids.ts';
-import { encodeVersion } from '../../src/core/kinds/version.ts';
+import { encodeVersion } from '../../src/core/versions/version.ts';
 import { type RepairCluster, range } from './cluster.ts';
 
 export const PARTITIONS = 256;

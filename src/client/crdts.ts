@@ -1,4 +1,4 @@
-import type { CrdtType } from '../core/kinds/version.ts';
+import type { CrdtType } from '../core/versions/version.ts';
 import type { PutOptions, ReadOptions } from './call-options.ts';
 import { badArgument, badOption, ClientError } from './client-error.ts';
 import { fieldsOf } from './requests/response.ts';

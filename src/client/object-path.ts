@@ -1,5 +1,5 @@
 import { isWellFormed } from '../core/bytes.ts';
-import type { CrdtType } from '../core/kinds/version.ts';
+import type { CrdtType } from '../core/versions/version.ts';
 import { badArgument, type ClientError } from './client-error.ts';
 
 /**

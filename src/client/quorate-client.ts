@@ -1,4 +1,4 @@
-import type { CrdtType } from '../core/kinds/version.ts';
+import type { CrdtType } from '../core/versions/version.ts';
 import { Bucket } from './bucket.ts';
 import {
   type BatchOptions,

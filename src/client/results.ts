@@ -1,5 +1,5 @@
 import { messageOf } from '../contracts/errors.ts';
-import { CRDT_TYPES, type CrdtType } from '../core/kinds/version.ts';
+import { CRDT_TYPES, type CrdtType } from '../core/versions/version.ts';
 import { headerText } from '../encoding/header-text.ts';
 import { ClientError } from './client-error.ts';
 import { contextOf, valueContext } from './conditions.ts';

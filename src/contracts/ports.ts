@@ -7,7 +7,7 @@ import type { DotSet } from '../core/causality/dot-set.ts';
 import type { ClusterIdentity } from '../core/cluster/cluster-identity.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import type { KeyOrder } from '../core/key-order.ts';
-import type { Counts } from '../core/kinds/weight.ts';
+import type { Counts } from '../core/reduction/weight.ts';
 
 export interface Clock {
   /** Wall clock time: milliseconds since 1970. It may jump when the clock is adjusted. */
@@ -209,7 +209,7 @@ export interface Store {
    */
   scan(partition: Partition, after: ObjectKey | undefined, limit: number, bytesMax?: number): readonly StoredObject[];
   /**
-   * The same, but with the outline (`src/core/kinds/outline.ts`) in place of each large object, so the size of values
+   * The same, but with the outline (`src/core/reduction/outline.ts`) in place of each large object, so the size of values
    * does not matter. Damage within such a value is not noticed.
    */
   scanOutlines(partition: Partition, after: ObjectKey | undefined, scan: OutlineScan): readonly StoredObject[];

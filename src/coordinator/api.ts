@@ -5,12 +5,12 @@ import type { Durability } from '../contracts/ports.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { Condition } from '../core/condition.ts';
+import type { SumState } from '../core/crdt/sum-states.ts';
 import type { Epoch, NodeId } from '../core/ids.ts';
 import type { KeyChange, Update, Updated } from '../core/key-change.ts';
 import type { KeyBounds } from '../core/key-range.ts';
-import type { SumState } from '../core/kinds/crdt/sum-states.ts';
-import type { CrdtType } from '../core/kinds/version.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
+import type { CrdtType } from '../core/versions/version.ts';
 import type { ReadExplanation, WriteExplanation } from './explanation.ts';
 
 export interface KeyApi {

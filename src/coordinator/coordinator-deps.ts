@@ -1,9 +1,9 @@
 import { StoreError } from '../contracts/errors.ts';
 import type { Clock, Random, Store } from '../contracts/ports.ts';
 import { parseTtl, UNLIMITED } from '../core/cluster/bucket-properties.ts';
+import type { TokenMac } from '../core/contexts/context-token.ts';
 import type { HedgeDelay } from '../core/hedging/hedge-delay.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
-import type { TokenMac } from '../core/kinds/context-token.ts';
 import type { FailureDetector } from '../membership/failure-detection/failure-detector.ts';
 import type { PeerClocks } from '../membership/failure-detection/peer-clocks.ts';
 import type { UpgradeObstacle } from '../membership/joining/skipped-release.ts';

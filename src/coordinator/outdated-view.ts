@@ -4,7 +4,7 @@ import { StoreError } from '../contracts/errors.ts';
 import type { Container } from '../core/causality/container.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey } from '../core/ids.ts';
-import { areLinearizable } from '../core/kinds/linearizable.ts';
+import { areLinearizable } from '../core/reduction/linearizable.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { NO_INCARNATION } from '../membership/serving-state.ts';
 import { type ClusterDeps, requireView } from './coordinator-deps.ts';

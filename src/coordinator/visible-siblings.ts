@@ -2,12 +2,12 @@
 import type { Container } from '../core/causality/container.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
 import { timestampMs } from '../core/causality/timestamp.ts';
+import { sealContext, visibleReceipts } from '../core/contexts/context-token.ts';
+import { type MergedValue, mergedValues } from '../core/crdt/merged-value.ts';
+import { NO_STATES } from '../core/crdt/sum-states.ts';
 import type { ObjectKey } from '../core/ids.ts';
-import { sealContext, visibleReceipts } from '../core/kinds/context-token.ts';
-import { type MergedValue, mergedValues } from '../core/kinds/crdt/merged-value.ts';
-import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
-import { valuesIn } from '../core/kinds/sibling-stats.ts';
-import { decodeVersion, dotOfWrite } from '../core/kinds/version.ts';
+import { valuesIn } from '../core/versions/sibling-stats.ts';
+import { decodeVersion, dotOfWrite } from '../core/versions/version.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { SiblingView } from './api.ts';
 import type { CoordinatorDeps, StorageDeps } from './coordinator-deps.ts';

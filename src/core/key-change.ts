@@ -1,7 +1,7 @@
+import type { Operation } from './crdt/operation.ts';
 import type { ObjectKey } from './ids.ts';
-import type { Operation } from './kinds/crdt/operation.ts';
-import type { Version } from './kinds/version.ts';
 import type { Page, PageSource } from './pages/page.ts';
+import type { Version } from './versions/version.ts';
 
 export type KeyChange = Put | Delete | Operate | ChangeExpiry;
 

@@ -2,7 +2,7 @@ import { StoreError } from '../contracts/errors.ts';
 import type { Store } from '../contracts/ports.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf } from '../core/ids.ts';
-import { areLinearizable } from '../core/kinds/linearizable.ts';
+import { areLinearizable } from '../core/reduction/linearizable.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { NO_INCARNATION, type ServingState } from '../membership/serving-state.ts';
 import { checkNotDeleted } from './deleted-buckets.ts';

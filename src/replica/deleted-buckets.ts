@@ -6,8 +6,8 @@ import { deletionOf, hasDeletionsSince, waitsFor, wasDeletedSince } from '../cor
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { bucketOf, type ObjectKey, objectKey } from '../core/ids.ts';
-import { acceptedIn } from '../core/kinds/linearizable.ts';
 import { ownerKeyOf, PAGES_BUCKET } from '../core/pages/page-keys.ts';
+import { acceptedIn } from '../core/reduction/linearizable.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { KeyAddress } from './messages/key-address.ts';
 

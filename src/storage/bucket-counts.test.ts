@@ -17,9 +17,9 @@ import { ByteWriter } from '../core/bytes.ts';
 import { encodeContainer } from '../core/causality/container.ts';
 import { EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { bucketOf, type ObjectKey, objectKey, type Partition } from '../core/ids.ts';
-import type { Version } from '../core/kinds/version.ts';
-import { type Counts, NO_COUNTS, NO_WEIGHT, reweighed, weightOf } from '../core/kinds/weight.ts';
 import { pageKeyOf } from '../core/pages/page-keys.ts';
+import { type Counts, NO_COUNTS, NO_WEIGHT, reweighed, weightOf } from '../core/reduction/weight.ts';
+import type { Version } from '../core/versions/version.ts';
 import { bucketRowKey, CheckedTable, objectStateKey, STALE_COUNTS_KEY, STORE_KEY } from './state/state-format.ts';
 
 let test: TestStore;

@@ -1,5 +1,6 @@
 import type { BucketCounts, BytesListener, CountedBucket, Recount } from '../contracts/ports.ts';
 import { bucketOf, compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
+import { PartitionMap } from '../core/partition-map.ts';
 import {
   bytesIn,
   type Counts,
@@ -9,8 +10,7 @@ import {
   sameCounts,
   type Weight,
   weightOf,
-} from '../core/kinds/weight.ts';
-import { PartitionMap } from '../core/partition-map.ts';
+} from '../core/reduction/weight.ts';
 import type { StateWrite } from './devices.ts';
 import { CountTable } from './state/count-table.ts';
 import { storedBytes } from './state/lmdb-file.ts';

@@ -4,10 +4,10 @@ import { addDots, type DotSet, EMPTY_DOTS, union } from '../core/causality/dot-s
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { ASCENDING } from '../core/key-order.ts';
-import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
-import { NO_WEIGHT, weightOf } from '../core/kinds/weight.ts';
 import { sum } from '../core/lists.ts';
 import { PartitionMap } from '../core/partition-map.ts';
+import { NO_WEIGHT, weightOf } from '../core/reduction/weight.ts';
+import { isTombstoneRecord } from '../core/versions/tombstone.ts';
 import { StoredCounts } from './bucket-counts.ts';
 import type { StateWrite } from './devices.ts';
 import type { LogRecord, ObjectRecord } from './log/log-format.ts';

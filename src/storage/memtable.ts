@@ -2,8 +2,8 @@ import type { Sequence } from '../contracts/ports.ts';
 import { copyInto, viewOf } from '../core/bytes.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
-import { NO_WEIGHT, type Weight } from '../core/kinds/weight.ts';
 import { PartitionMap } from '../core/partition-map.ts';
+import { NO_WEIGHT, type Weight } from '../core/reduction/weight.ts';
 import { storedBytes } from './state/lmdb-file.ts';
 
 /**

@@ -1,6 +1,6 @@
 import * as crypto from 'node:crypto';
 import { ByteWriter } from '../core/bytes.ts';
-import { TOKEN_MAC_BYTES, type TokenMac } from '../core/kinds/context-token.ts';
+import { TOKEN_MAC_BYTES, type TokenMac } from '../core/contexts/context-token.ts';
 
 const message = new ByteWriter();
 const ALGORITHM = 'sha512-256';

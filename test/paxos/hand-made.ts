@@ -3,10 +3,10 @@ import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
 import { epoch, logIndex, memberNumber, type NodeId, nodeId } from '../../src/core/ids.ts';
 import { DELETE } from '../../src/core/key-change.ts';
-import { GENERATED_PREFIX } from '../../src/core/kinds/receipt.ts';
-import { withoutExpired } from '../../src/core/kinds/reduction.ts';
-import { headWithReceipts } from '../../src/core/kinds/version.ts';
+import { withoutExpired } from '../../src/core/reduction/reduction.ts';
 import { TIMEOUT_MS_MAX } from '../../src/core/timeout.ts';
+import { GENERATED_PREFIX } from '../../src/core/versions/receipt.ts';
+import { headWithReceipts } from '../../src/core/versions/version.ts';
 import {
   type AcceptorState,
   acceptNack,

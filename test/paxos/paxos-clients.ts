@@ -4,9 +4,9 @@ import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { DELETE, type Delete, type Put } from '../../src/core/key-change.ts';
-import { GENERATED_PREFIX } from '../../src/core/kinds/receipt.ts';
-import { decodeVersion, headOf } from '../../src/core/kinds/version.ts';
 import { TIMEOUT_MS_MAX } from '../../src/core/timeout.ts';
+import { GENERATED_PREFIX } from '../../src/core/versions/receipt.ts';
+import { decodeVersion, headOf } from '../../src/core/versions/version.ts';
 import { receiptsIn } from '../../src/features/linearizable/paxos/linearizable-receipts.ts';
 import {
   hasClientKey,

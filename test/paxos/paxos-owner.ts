@@ -16,7 +16,7 @@ import {
   objectKey,
   partition,
 } from '../../src/core/ids.ts';
-import { reduce } from '../../src/core/kinds/reduction.ts';
+import { reduce } from '../../src/core/reduction/reduction.ts';
 import {
   type AcceptorReplica,
   Acceptors,

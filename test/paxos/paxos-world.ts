@@ -8,7 +8,7 @@ import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { epoch, type NodeId } from '../../src/core/ids.ts';
-import { reduce, withoutExpired } from '../../src/core/kinds/reduction.ts';
+import { reduce, withoutExpired } from '../../src/core/reduction/reduction.ts';
 import { floorAfterLoss } from '../../src/features/linearizable/paxos/acceptor.ts';
 import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
 import type { PaxosRoundDeps } from '../../src/features/linearizable/proposer/paxos-round.ts';

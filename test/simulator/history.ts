@@ -3,7 +3,7 @@ import type { Dot } from '../../src/core/causality/dot.ts';
 import { compareDots, formatDot, sameDot } from '../../src/core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../src/core/causality/dot-set.ts';
 import type { Epoch, NodeId, ObjectKey } from '../../src/core/ids.ts';
-import { headOf } from '../../src/core/kinds/version.ts';
+import { headOf } from '../../src/core/versions/version.ts';
 import type { Operation } from './planning/plan.ts';
 import { isForwarded, type Minted } from './world/observed-store.ts';
 

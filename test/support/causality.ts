@@ -23,7 +23,7 @@ import { NO_VERSION } from '../../src/core/causality/partial-container.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { timestampAt } from '../../src/core/causality/timestamp.ts';
 import { logIndex, memberNumber } from '../../src/core/ids.ts';
-import { encodeVersion, type Version } from '../../src/core/kinds/version.ts';
+import { encodeVersion, type Version } from '../../src/core/versions/version.ts';
 
 /** Builders of dots, versions and containers for tests. */
 export const actor = (member: number, incarnation = 1): Actor => actorOf(memberNumber(member), logIndex(incarnation));

@@ -4,17 +4,17 @@ import { addDots, type DotSet, dotSetOf, union } from '../../src/core/causality/
 import { checkReplaced, MissingVersions } from '../../src/core/causality/partial-container.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/causality/timestamp.ts';
-import { applyOperation, type OperationContext } from '../../src/core/kinds/crdt/apply-operation.ts';
-import { withoutExpiredEntries } from '../../src/core/kinds/crdt/crdt-kind.ts';
-import { decodeEntries, receiptsVersion } from '../../src/core/kinds/crdt/entries.ts';
-import { foldDuplicates } from '../../src/core/kinds/crdt/fold-duplicates.ts';
-import { mergedValues } from '../../src/core/kinds/crdt/merged-value.ts';
-import type { Operation, Step } from '../../src/core/kinds/crdt/operation.ts';
-import { mayContinue } from '../../src/core/kinds/crdt/sums.ts';
-import { isReceiptPage } from '../../src/core/kinds/encoded-version.ts';
-import type { IsStable } from '../../src/core/kinds/kind.ts';
-import { lastTimestamp, reduce, visible } from '../../src/core/kinds/reduction.ts';
-import { headOf, openCrdtEntry } from '../../src/core/kinds/version.ts';
+import { applyOperation, type OperationContext } from '../../src/core/crdt/apply-operation.ts';
+import { withoutExpiredEntries } from '../../src/core/crdt/crdt-kind.ts';
+import { decodeEntries, receiptsVersion } from '../../src/core/crdt/entries.ts';
+import { foldDuplicates } from '../../src/core/crdt/fold-duplicates.ts';
+import { mergedValues } from '../../src/core/crdt/merged-value.ts';
+import type { Operation, Step } from '../../src/core/crdt/operation.ts';
+import { mayContinue } from '../../src/core/crdt/sums.ts';
+import { lastTimestamp, reduce, visible } from '../../src/core/reduction/reduction.ts';
+import { isReceiptPage } from '../../src/core/versions/encoded-version.ts';
+import type { IsStable } from '../../src/core/versions/kind.ts';
+import { headOf, openCrdtEntry } from '../../src/core/versions/version.ts';
 import { ReplicaCopy } from './causality.ts';
 
 export const increment = (by: number, field = ''): Step => ({ kind: 'increment', field, by });

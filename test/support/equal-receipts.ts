@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'vitest';
-import { EncodedReceipt } from '../../src/core/kinds/receipt.ts';
+import { EncodedReceipt } from '../../src/core/versions/receipt.ts';
 
 /** Receipts are equal if their fields are, whichever bytes they are views of. */
 expect.addEqualityTesters([

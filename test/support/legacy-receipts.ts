@@ -1,9 +1,9 @@
 import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
 import { writeDot } from '../../src/core/causality/dot.ts';
 import { HAS_TIMESTAMPS, hasAnyFlag } from '../../src/core/causality/version-flags.ts';
-import { isLinearizable, mayExpire } from '../../src/core/kinds/encoded-version.ts';
-import { RADIX, TIMESTAMPS } from '../../src/core/kinds/legacy-receipts.ts';
-import { readReceipts } from '../../src/core/kinds/receipt.ts';
+import { isLinearizable, mayExpire } from '../../src/core/versions/encoded-version.ts';
+import { RADIX, TIMESTAMPS } from '../../src/core/versions/legacy-receipts.ts';
+import { readReceipts } from '../../src/core/versions/receipt.ts';
 
 /** Encodes an agreed version as release 0.4.0 has stored it, for tests that read such versions. */
 export function asBefore050(version: Uint8Array): Uint8Array {

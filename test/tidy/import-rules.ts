@@ -10,7 +10,10 @@ const LAYERS: readonly (readonly string[])[] = [
   ['core'],
   ...within('core', [
     ['access', 'causality', 'health', 'hedging', 'pages', 'predictions', 'quorum', 'raft', 'ring', 'text'],
-    ['kinds'],
+    ['versions'],
+    ['crdt', 'idempotency'],
+    ['contexts', 'races'],
+    ['reduction'],
     ['condition.ts', 'key-change.ts'],
     ['cluster'],
   ]),

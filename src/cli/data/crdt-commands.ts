@@ -1,8 +1,8 @@
 /** CRDT commands: each combines its options in one operation, and prints the resulting value as JSON. */
 import type { Command } from 'commander';
 import type { PutOptions, ReadOptions } from '../../client/call-options.ts';
-import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
-import type { CrdtType } from '../../core/kinds/version.ts';
+import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
+import type { CrdtType } from '../../core/versions/version.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { expecting, levelFrom, timeoutMs, ttl } from '../option-values.ts';
 import { clientOf, remote, type UrlOptions } from '../remote-command.ts';

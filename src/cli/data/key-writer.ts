@@ -9,7 +9,7 @@ import { NODE_FAILED } from '../../client/requests/round.ts';
 import type { Content, ReadResult } from '../../client/results.ts';
 import { FatalError, messageOf } from '../../contracts/errors.ts';
 import { jitteredBackoffMs } from '../../core/backoff.ts';
-import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
+import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { type Hashes, loadHashes } from '../../system/hash.ts';
 import {
   type DumpedCrdt,

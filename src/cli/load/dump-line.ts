@@ -5,8 +5,8 @@ import type { ListedEntry } from '../../client/many-keys/listing.ts';
 import type { StoredValue } from '../../client/stored-value.ts';
 import { messageOf } from '../../contracts/errors.ts';
 import { isWellFormed } from '../../core/bytes.ts';
-import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
-import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
+import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
+import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import { decodeBase64 } from '../../encoding/json-value.ts';
 
 export interface DumpedKey {

@@ -1,5 +1,5 @@
 import { unpack } from 'msgpackr';
-import type { CrdtType } from '../../core/kinds/version.ts';
+import type { CrdtType } from '../../core/versions/version.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
 import { checkConditions, expiryIn, namesOf, type PutOptions, RESULT_FIELDS, rejectUnknown } from '../call-options.ts';
 import { badOption, ClientError } from '../client-error.ts';

@@ -8,13 +8,13 @@
 
 import { EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
+import { NO_FACTS } from '../../core/contexts/context-facts.ts';
+import { TOKEN_LATEST_RECEIPTS } from '../../core/contexts/context-token.ts';
+import type { KeySummary } from '../../core/contexts/key-summary.ts';
+import { latestReceipts } from '../../core/idempotency/receipts.ts';
 import { invariant } from '../../core/invariant.ts';
 import type { KeyChange } from '../../core/key-change.ts';
-import { NO_FACTS } from '../../core/kinds/context-facts.ts';
-import { TOKEN_LATEST_RECEIPTS } from '../../core/kinds/context-token.ts';
-import type { KeySummary } from '../../core/kinds/key-summary.ts';
-import { LOWEST_RANK } from '../../core/kinds/rank.ts';
-import { latestReceipts } from '../../core/kinds/receipts.ts';
+import { LOWEST_RANK } from '../../core/races/rank.ts';
 import type { SummaryRequest } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { WriteRequest } from '../api.ts';

@@ -5,13 +5,13 @@ import { EMPTY_CONTAINER, readContainer, writeContainer } from '../../core/causa
 import { readDot, writeDot } from '../../core/causality/dot.ts';
 import { readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
+import { NO_FACTS, readFacts, writeFacts } from '../../core/contexts/context-facts.ts';
+import { type KeySummary, readSummary, writeSummary } from '../../core/contexts/key-summary.ts';
+import { decodeOperation, encodeOperation } from '../../core/crdt/operation.ts';
+import { NO_STATES, readSumStates, writeSumStates } from '../../core/crdt/sum-states.ts';
 import { DELETE, type Operate, type Put, TOUCH } from '../../core/key-change.ts';
-import { NO_FACTS, readFacts, writeFacts } from '../../core/kinds/context-facts.ts';
-import { decodeOperation, encodeOperation } from '../../core/kinds/crdt/operation.ts';
-import { NO_STATES, readSumStates, writeSumStates } from '../../core/kinds/crdt/sum-states.ts';
-import { type KeySummary, readSummary, writeSummary } from '../../core/kinds/key-summary.ts';
-import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
 import { LEVEL_WORDS, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
+import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { readAddress, writeAddress } from '../../replica/messages/key-address.ts';
 import type { ForwardedWrite } from '../../replica/writes/client-write.ts';

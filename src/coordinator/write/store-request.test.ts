@@ -14,11 +14,11 @@ import {
 import { ByteReader, DecodeError } from '../../core/bytes.ts';
 import { dotSetOf } from '../../core/causality/dot-set.ts';
 import { timestampAt } from '../../core/causality/timestamp.ts';
+import type { Operation, Step } from '../../core/crdt/operation.ts';
+import type { SumState } from '../../core/crdt/sum-states.ts';
 import { DELETE } from '../../core/key-change.ts';
-import type { Operation, Step } from '../../core/kinds/crdt/operation.ts';
-import type { SumState } from '../../core/kinds/crdt/sum-states.ts';
-import { EncodedReceipt } from '../../core/kinds/receipt.ts';
-import { CRDT_TYPES } from '../../core/kinds/version.ts';
+import { EncodedReceipt } from '../../core/versions/receipt.ts';
+import { CRDT_TYPES } from '../../core/versions/version.ts';
 import type { ForwardedWrite } from '../../replica/writes/client-write.ts';
 import { readForwardedWrite, writeForwardedWrite } from './store-message.ts';
 

@@ -1,8 +1,8 @@
 import type { ErrorDetails } from '../../contracts/errors.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
+import { type KeySummary, mergeSummaries } from '../../core/contexts/key-summary.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
-import { type KeySummary, mergeSummaries } from '../../core/kinds/key-summary.ts';
 import { type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { NO_EFFECTS } from '../driver/machine.ts';
 import { type Contact, isOwner, type RequestPlan } from '../routing/request-plan.ts';

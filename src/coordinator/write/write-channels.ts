@@ -1,9 +1,9 @@
 /** How the messages of a write reach this node and others. */
 
 import { messageOf, StoreError } from '../../contracts/errors.ts';
+import { readSummary } from '../../core/contexts/key-summary.ts';
 import { HedgeDelay, WRITES } from '../../core/hedging/hedge-delay.ts';
 import { invariant } from '../../core/invariant.ts';
-import { readSummary } from '../../core/kinds/key-summary.ts';
 import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
 import { writeHintRequest } from '../../replica/hints/hint-messages.ts';
 import { writeSummaryRequest } from '../../replica/messages/key-summaries.ts';

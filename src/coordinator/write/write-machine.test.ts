@@ -4,10 +4,10 @@ import { createCommand, History } from '../../../test/support/cluster-states.ts'
 import { clientWrite } from '../../../test/support/replicas.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
+import type { KeySummary } from '../../core/contexts/key-summary.ts';
 import { memberNumber, nodeId, objectKey, partition } from '../../core/ids.ts';
-import type { KeySummary } from '../../core/kinds/key-summary.ts';
-import { LOWEST_RANK } from '../../core/kinds/rank.ts';
-import { ALL_ZONES } from '../../core/kinds/version.ts';
+import { LOWEST_RANK } from '../../core/races/rank.ts';
+import { ALL_ZONES } from '../../core/versions/version.ts';
 import { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 import { MembershipView } from '../../membership/membership-view.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';

@@ -1,11 +1,11 @@
 import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
+import type { KeySummary } from '../../core/contexts/key-summary.ts';
+import { forwardedName } from '../../core/idempotency/receipts.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
-import type { KeySummary } from '../../core/kinds/key-summary.ts';
-import { forwardedName } from '../../core/kinds/receipts.ts';
-import { ALL_ZONES } from '../../core/kinds/version.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
+import { ALL_ZONES } from '../../core/versions/version.ts';
 import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { actor } from '../../../test/support/causality.ts';
-import { decodeVersion, encodeVersion, NO_CONTENT } from '../kinds/version.ts';
+import { decodeVersion, encodeVersion, NO_CONTENT } from '../versions/version.ts';
 import { type Container, merge, sameSiblings } from './container.ts';
 import { dotSetOf } from './dot-set.ts';
 import { revealsLateTouch } from './late-touch.ts';

@@ -1,4 +1,4 @@
-/** The first two bytes of an encoded version: its format and its flags. `src/core/kinds/version.ts` has the rest. */
+/** The first two bytes of an encoded version: its format and its flags. `src/core/versions/version.ts` has the rest. */
 
 export const FORMAT = 2;
 /** The same, with a touch after the expiry time ({@link ./touch.ts}). Since folder format 5. */
@@ -11,7 +11,7 @@ export const IS_TOMBSTONE = 2;
 export const HAS_RECEIPTS = 4;
 export const IS_CRDT_ENTRY = 8;
 export const IS_LINEARIZABLE = 16;
-/** Legacy: unset before 0.4.0, and in linearizable versions before 0.5.0. See ../kinds/legacy-receipts.ts. */
+/** Legacy: unset before 0.4.0, and in linearizable versions before 0.5.0. See ../versions/legacy-receipts.ts. */
 export const HAS_TIMESTAMPS = 32;
 /** The put has read a majority. Without `HAS_RANK`, that was one of all owners. */
 export const HAS_READ_MAJORITY = 64;

@@ -1,7 +1,7 @@
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { bucketOf, type ObjectKey } from '../ids.ts';
-import { LWW_FOREVER } from '../kinds/kind.ts';
 import type { QuorumLevel } from '../quorum/quorum-spec.ts';
+import { LWW_FOREVER } from '../versions/kind.ts';
 
 export interface BucketProperties {
   readonly r?: QuorumLevel;

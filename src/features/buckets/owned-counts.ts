@@ -12,7 +12,7 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../../core/ids.ts';
-import { isTombstone } from '../../core/kinds/encoded-version.ts';
+import { isTombstone } from '../../core/versions/encoded-version.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import { readableClock } from '../listings/owned-keys.ts';
 

@@ -2,8 +2,8 @@
 
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
-import { pagedHeadIn } from '../../core/kinds/version.ts';
 import type { Page, PageSource } from '../../core/pages/page.ts';
+import { pagedHeadIn } from '../../core/versions/version.ts';
 import type { Proposal, RoundPages } from '../linearizable/proposer/proposal-storage.ts';
 import type { CollectionValues } from '../linearizable/requests/requests.ts';
 import { storePages } from './pages/change-pages.ts';

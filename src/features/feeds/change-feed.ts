@@ -21,7 +21,7 @@ import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { olderMember } from '../../core/cluster/member-status.ts';
 import { keyOf, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import { keyRange } from '../../core/key-range.ts';
-import { acceptedIn } from '../../core/kinds/linearizable.ts';
+import { acceptedIn } from '../../core/reduction/linearizable.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { withoutHeads } from '../collections/pages/whole-value.ts';
 import { type LinearizableDeps, readLinearizable } from '../linearizable/requests/requests.ts';

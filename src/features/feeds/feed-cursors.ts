@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { readActor, writeActor } from '../../core/causality/dot.ts';
 import { type ActorDots, readDotSet } from '../../core/causality/dot-set.ts';
 import { ALL_COUNTERS, isAll, type Runs, readRuns, writeRuns } from '../../core/causality/runs.ts';
-import type { TokenMac } from '../../core/kinds/context-token.ts';
+import type { TokenMac } from '../../core/contexts/context-token.ts';
 import { seal, unseal } from '../listings/cursors.ts';
 import { type Clocks, readCompressed, runsByActor, writeCompressed } from './compressed-clocks.ts';
 

@@ -35,7 +35,7 @@ import {
   partition as partitionOf,
 } from '../../core/ids.ts';
 import type { KeyRange } from '../../core/key-range.ts';
-import { hasAllHeads } from '../../core/kinds/outline.ts';
+import { hasAllHeads } from '../../core/reduction/outline.ts';
 import { decodeStored } from '../../replica/partition/damaged-records.ts';
 import { keysOfDots } from '../../replica/partition/dot-log.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';

@@ -5,9 +5,9 @@
  */
 
 import { StoreError } from '../../contracts/errors.ts';
+import { TOKEN_MAC_BYTES, type TokenMac } from '../../core/contexts/context-token.ts';
 import { decodedObjectKey, type ObjectKey, objectKey } from '../../core/ids.ts';
 import type { KeyOrder } from '../../core/key-order.ts';
-import { TOKEN_MAC_BYTES, type TokenMac } from '../../core/kinds/context-token.ts';
 
 /** `body` starts with the kind. */
 export function seal(bucket: string, body: Uint8Array, macOf: TokenMac): string {

@@ -14,9 +14,9 @@ import { bucketOf, keyOf, type NodeId, type ObjectKey, type Partition, partition
 import { type KeyOrder, keyOrder } from '../../core/key-order.ts';
 import { type KeyPage, mergePages } from '../../core/key-page.ts';
 import { ALL_KEYS, type KeyRange, keyRange } from '../../core/key-range.ts';
-import { pagedHeadIn } from '../../core/kinds/version.ts';
 import { groupedBy } from '../../core/lists.ts';
 import { type QuorumLevel, resolveLevel } from '../../core/quorum/quorum-spec.ts';
+import { pagedHeadIn } from '../../core/versions/version.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
 import { withoutHeads } from '../collections/pages/whole-value.ts';

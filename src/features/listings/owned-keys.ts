@@ -19,11 +19,11 @@ import {
 import { keyOrder } from '../../core/key-order.ts';
 import { cutPage, inKeyOrder, type KeyPage, laggingSources, type PageShape } from '../../core/key-page.ts';
 import type { KeyRange } from '../../core/key-range.ts';
-import { hasCrdtEntries } from '../../core/kinds/encoded-version.ts';
-import { hasAllHeads } from '../../core/kinds/outline.ts';
-import { pagedHeadIn } from '../../core/kinds/version.ts';
 import { totalsOfHead } from '../../core/pages/head.ts';
 import { isPageKey, PAGES_BUCKET } from '../../core/pages/page-keys.ts';
+import { hasAllHeads } from '../../core/reduction/outline.ts';
+import { hasCrdtEntries } from '../../core/versions/encoded-version.ts';
+import { pagedHeadIn } from '../../core/versions/version.ts';
 import { type DamagedKeys, decodeStored } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import { defineMethod } from '../../rpc/method.ts';

@@ -1,10 +1,10 @@
 import { validateHeaderName, validateHeaderValue } from 'node:http';
 import { type ErrorDetails, messageOf, StoreError } from '../../contracts/errors.ts';
 import { bufferOf, isWellFormed } from '../../core/bytes.ts';
+import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
+import { encodeOperation } from '../../core/crdt/operation.ts';
 import { DELETE, type KeyChange, type Operate } from '../../core/key-change.ts';
-import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
-import { encodeOperation } from '../../core/kinds/crdt/operation.ts';
-import { CRDT_TYPES } from '../../core/kinds/version.ts';
+import { CRDT_TYPES } from '../../core/versions/version.ts';
 import { headerBytes } from '../../encoding/header-text.ts';
 import { decodeBase64 } from '../../encoding/json-value.ts';
 import { checkKey } from '../../serving/names.ts';

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { StoreError } from '../../contracts/errors.ts';
 import type { SiblingView } from '../../coordinator/api.ts';
-import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
-import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
+import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
+import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
 import { badParameter, writeParameters } from '../request/query-parameters.ts';

@@ -1,7 +1,7 @@
 /** The operations of the routes that bypass Hono: keys, types, collections, batches and change feeds. */
 
 import { z } from 'zod';
-import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
+import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import { CURSOR_BODY } from '../data/changes-route.ts';
 import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from '../request/request-target.ts';
 import { DEFAULT_CONTENT_TYPE, EVENTS_TYPE, JSON_TYPE, LINES_TYPE } from '../response/representations.ts';

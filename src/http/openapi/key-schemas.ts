@@ -1,7 +1,7 @@
 /** The bodies of the routes of keys, and problem documents. Tests compare them with the parsers and real responses. */
 import { z } from 'zod';
 import { ERROR_CODES } from '../../contracts/errors.ts';
-import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
+import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import { CONTENT_TYPES } from '../../features/collections/types/json-form.ts';
 import { BATCH_ITEMS_MAX } from '../http-limits.ts';
 import { EXPLANATION } from './explanation-schemas.ts';

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { StoreError } from '../../contracts/errors.ts';
-import { JSON_LEVELS_MAX } from '../../core/kinds/crdt/parse-operation.ts';
+import { JSON_LEVELS_MAX } from '../../core/crdt/parse-operation.ts';
 import { tooManyValues } from './request-body.ts';
 
 /** The nesting of a value in a map, which is in `items.0.operation.update.FIELD.assign`. */

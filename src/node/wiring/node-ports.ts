@@ -1,5 +1,5 @@
 import type { Clock, Logger, PeerSecurity, ProcessPort, Random, Store, Transport } from '../../contracts/ports.ts';
-import type { TokenMac } from '../../core/kinds/context-token.ts';
+import type { TokenMac } from '../../core/contexts/context-token.ts';
 import type { MetadataLogLimits } from '../../membership/raft-group/raft-storage.ts';
 import type { SyncLimits } from '../../repair/anti-entropy/messages/sent-keys.ts';
 import type { Pacer } from '../../scheduling/pacer.ts';

@@ -3,7 +3,7 @@ import type { Dot } from '../../core/causality/dot.ts';
 import { hasDot } from '../../core/causality/dot-set.ts';
 import { timestampMs } from '../../core/causality/timestamp.ts';
 import type { Partition } from '../../core/ids.ts';
-import type { IsStable } from '../../core/kinds/kind.ts';
+import type { IsStable } from '../../core/versions/kind.ts';
 import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 import type { PeerClocks } from '../../membership/failure-detection/peer-clocks.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';

@@ -1,9 +1,9 @@
 import { type DotSet, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import { timestampMs } from '../../core/causality/timestamp.ts';
 import { olderMember } from '../../core/cluster/member-status.ts';
+import { inFlightMs } from '../../core/idempotency/receipts.ts';
 import type { Epoch, Partition } from '../../core/ids.ts';
-import type { EncodedReceipt } from '../../core/kinds/receipt.ts';
-import { inFlightMs } from '../../core/kinds/receipts.ts';
+import type { EncodedReceipt } from '../../core/versions/receipt.ts';
 import type { CausalStability, StabilityDeps } from './causal-stability.ts';
 
 /** Puts with a longer timeout keep their receipts, so that one waiting time serves all others. */

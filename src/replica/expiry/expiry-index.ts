@@ -8,8 +8,8 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../../core/ids.ts';
-import { arePermanent, dueMsOf } from '../../core/kinds/reduction.ts';
-import { statsOf } from '../../core/kinds/sibling-stats.ts';
+import { arePermanent, dueMsOf } from '../../core/reduction/reduction.ts';
+import { statsOf } from '../../core/versions/sibling-stats.ts';
 
 export interface DueKey {
   readonly record: string;

@@ -6,7 +6,7 @@ import { dotOf } from '../../core/causality/dot.ts';
 import { EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { ObjectKey } from '../../core/ids.ts';
-import { encodeVersion, NO_CONTENT } from '../../core/kinds/version.ts';
+import { encodeVersion, NO_CONTENT } from '../../core/versions/version.ts';
 import { Pacer } from '../../scheduling/pacer.ts';
 import type { Dropped } from '../partition/partition-replica.ts';
 import { Expiry } from './expiry.ts';

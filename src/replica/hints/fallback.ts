@@ -6,7 +6,7 @@ import { type Actor, type Dot, readDot, writeDot } from '../../core/causality/do
 import { dotSetOf, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
-import { statsOf } from '../../core/kinds/sibling-stats.ts';
+import { statsOf } from '../../core/versions/sibling-stats.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
 import { type LocalWrite, type Replicas, repeatedWrite } from '../replicas.ts';
 import type { MayContinue, WriteToStore } from '../writes/client-write.ts';

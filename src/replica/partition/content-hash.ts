@@ -4,7 +4,7 @@ import { writeDot } from '../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, isSubset, union } from '../../core/causality/dot-set.ts';
 import { difference, type Sibling } from '../../core/causality/sibling-list.ts';
 import { compareKeys, type ObjectKey } from '../../core/ids.ts';
-import { permanent, permanentDifference } from '../../core/kinds/reduction.ts';
+import { permanent, permanentDifference } from '../../core/reduction/reduction.ts';
 
 /** Hashes the key, the sibling's dot and its version to an unsigned 32-bit number. */
 export type SiblingHash = (key: ObjectKey, sibling: Sibling) => number;

@@ -15,22 +15,15 @@ import { revealsLateTouch } from '../../core/causality/late-touch.ts';
 import { areSame, difference, type Sibling, type Siblings } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import { hasTouch } from '../../core/causality/touch.ts';
+import { moveIndex } from '../../core/crdt/entry-index.ts';
+import { tombstonesOfOrphans } from '../../core/idempotency/orphaned-receipts.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
-import { moveIndex } from '../../core/kinds/crdt/entry-index.ts';
-import { isPlain, isTombstone } from '../../core/kinds/encoded-version.ts';
-import { type IsStable, LWW_FOREVER } from '../../core/kinds/kind.ts';
-import { tombstonesOfOrphans } from '../../core/kinds/orphaned-receipts.ts';
-import { deleteOfLosers } from '../../core/kinds/rank.ts';
-import {
-  hasLosers,
-  lacksValueOf,
-  rankedValuesIn,
-  reduce,
-  reducedUntil,
-  withoutExpired,
-} from '../../core/kinds/reduction.ts';
-import { withSharedTouches } from '../../core/kinds/shared-touches.ts';
-import { valuesIn } from '../../core/kinds/sibling-stats.ts';
+import { deleteOfLosers, hasLosers, rankedValuesIn } from '../../core/races/rank.ts';
+import { withSharedTouches } from '../../core/races/shared-touches.ts';
+import { lacksValueOf, reduce, reducedUntil, withoutExpired } from '../../core/reduction/reduction.ts';
+import { isPlain, isTombstone } from '../../core/versions/encoded-version.ts';
+import { type IsStable, LWW_FOREVER } from '../../core/versions/kind.ts';
+import { valuesIn } from '../../core/versions/sibling-stats.ts';
 import type { ExpiryIndex } from '../expiry/expiry-index.ts';
 import type { LwwProof } from '../expiry/lww-proof.ts';
 import type { CapacityGuard } from '../writes/capacity-guard.ts';

@@ -3,7 +3,7 @@ import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.
 import type { Actor } from '../../core/causality/dot.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import { objectKey } from '../../core/ids.ts';
-import { encodeVersion, NO_CONTENT } from '../../core/kinds/version.ts';
+import { encodeVersion, NO_CONTENT } from '../../core/versions/version.ts';
 import { CapacityGuard } from './capacity-guard.ts';
 
 const HEAD = { timestamp: NO_TIMESTAMP, expiresMs: undefined, isTombstone: false, receipts: [] };

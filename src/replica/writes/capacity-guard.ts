@@ -3,11 +3,11 @@ import type { SpaceClaim, Store } from '../../contracts/ports.ts';
 import { type Container, hasSibling, versionBytes } from '../../core/causality/container.ts';
 import { difference, type Siblings } from '../../core/causality/sibling-list.ts';
 import { valueBytesIn } from '../../core/cluster/bucket-properties.ts';
+import { visibleEntries } from '../../core/crdt/crdt-kind.ts';
 import type { ObjectKey } from '../../core/ids.ts';
-import { visibleEntries } from '../../core/kinds/crdt/crdt-kind.ts';
-import { isRemoval, isTombstone } from '../../core/kinds/encoded-version.ts';
-import { contentBytes, crdtBytes, statsOf, valuesIn } from '../../core/kinds/sibling-stats.ts';
-import { pagedBytesOf } from '../../core/kinds/weight.ts';
+import { pagedBytesOf } from '../../core/reduction/weight.ts';
+import { isRemoval, isTombstone } from '../../core/versions/encoded-version.ts';
+import { contentBytes, crdtBytes, statsOf, valuesIn } from '../../core/versions/sibling-stats.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Quotas } from './quotas.ts';
 

@@ -2,10 +2,10 @@ import type { Container, CoordinatedWrite } from '../../core/causality/container
 import type { Dot } from '../../core/causality/dot.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
+import type { SumState } from '../../core/crdt/sum-states.ts';
 import type { KeyChange } from '../../core/key-change.ts';
-import type { SumState } from '../../core/kinds/crdt/sum-states.ts';
-import type { EncodedReceipt } from '../../core/kinds/receipt.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
+import type { EncodedReceipt } from '../../core/versions/receipt.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
 
 /** A client's write, forwarded to the node that coordinates it. It is never forwarded again. */

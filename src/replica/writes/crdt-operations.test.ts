@@ -7,10 +7,10 @@ import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.
 import type { Actor } from '../../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
+import type { Step } from '../../core/crdt/operation.ts';
 import { epoch, objectKey, partition } from '../../core/ids.ts';
-import type { Step } from '../../core/kinds/crdt/operation.ts';
-import { reduce, visible } from '../../core/kinds/reduction.ts';
-import { headOf } from '../../core/kinds/version.ts';
+import { reduce, visible } from '../../core/reduction/reduction.ts';
+import { headOf } from '../../core/versions/version.ts';
 import { CapacityGuard } from './capacity-guard.ts';
 import type { ForwardedWrite } from './client-write.ts';
 

@@ -4,14 +4,13 @@ import type { Dot } from '../../core/causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot } from '../../core/causality/dot-set.ts';
 import { type Sibling, type Siblings, siblingsIn } from '../../core/causality/sibling-list.ts';
 import { expiryTimeMs, type Timestamp } from '../../core/causality/timestamp.ts';
-import type { ObjectKey } from '../../core/ids.ts';
 import {
   applyOperation,
   type NewReceipt,
   type OperationContext,
   type OperationDelta,
   OperationRejection,
-} from '../../core/kinds/crdt/apply-operation.ts';
+} from '../../core/crdt/apply-operation.ts';
 import {
   contextWithout,
   coverable,
@@ -22,17 +21,18 @@ import {
   receiptPagesIn,
   typesIn,
   type ValueType,
-} from '../../core/kinds/crdt/entries.ts';
-import { affectedBy } from '../../core/kinds/crdt/entry-index.ts';
-import { predatesFold } from '../../core/kinds/crdt/fold-duplicates.ts';
-import type { Operation } from '../../core/kinds/crdt/operation.ts';
-import { fieldHash } from '../../core/kinds/crdt/receipt-list.ts';
-import { LatestStates, NO_STATES, type SumState } from '../../core/kinds/crdt/sum-states.ts';
-import { removedSums, statesRemoved } from '../../core/kinds/crdt/sums.ts';
-import { hasCrdtEntries } from '../../core/kinds/encoded-version.ts';
-import { lastTimestamp, visible } from '../../core/kinds/reduction.ts';
-import { statsOf } from '../../core/kinds/sibling-stats.ts';
-import type { CrdtType } from '../../core/kinds/version.ts';
+} from '../../core/crdt/entries.ts';
+import { affectedBy } from '../../core/crdt/entry-index.ts';
+import { predatesFold } from '../../core/crdt/fold-duplicates.ts';
+import type { Operation } from '../../core/crdt/operation.ts';
+import { fieldHash } from '../../core/crdt/receipt-list.ts';
+import { LatestStates, NO_STATES, type SumState } from '../../core/crdt/sum-states.ts';
+import { removedSums, statesRemoved } from '../../core/crdt/sums.ts';
+import type { ObjectKey } from '../../core/ids.ts';
+import { lastTimestamp, visible } from '../../core/reduction/reduction.ts';
+import { hasCrdtEntries } from '../../core/versions/encoded-version.ts';
+import { statsOf } from '../../core/versions/sibling-stats.ts';
+import type { CrdtType } from '../../core/versions/version.ts';
 import type { HybridClock } from '../hybrid-clock.ts';
 import type { ClientWrite, FirstAttempt, MayContinue, NewWrite } from './client-write.ts';
 

@@ -5,9 +5,9 @@ import { type DotSet, dotsIn, EMPTY_DOTS, hasDot } from '../../core/causality/do
 import type { Sibling, Siblings } from '../../core/causality/sibling-list.ts';
 import { expiryTimeMs } from '../../core/causality/timestamp.ts';
 import { compareTouches, type Touch } from '../../core/causality/touch.ts';
+import { NO_STATES } from '../../core/crdt/sum-states.ts';
 import { invariant } from '../../core/invariant.ts';
-import { NO_STATES } from '../../core/kinds/crdt/sum-states.ts';
-import { decodeVersion, encodeVersion } from '../../core/kinds/version.ts';
+import { decodeVersion, encodeVersion } from '../../core/versions/version.ts';
 import { Rejection } from '../../rpc/transport/rejection.ts';
 import type { ClientWrite, NewWrite } from './client-write.ts';
 

@@ -16,7 +16,7 @@ import { ByteWriter } from '../../core/bytes.ts';
 import { encodeContainer } from '../../core/causality/container.ts';
 import { EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { keyOf } from '../../core/ids.ts';
-import { outlineOf } from '../../core/kinds/outline.ts';
+import { outlineOf } from '../../core/reduction/outline.ts';
 import { CheckedTable, objectStateKey, outlineStateKey, STORE_KEY } from './state-format.ts';
 
 const LARGE = 10_000;

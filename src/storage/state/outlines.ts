@@ -1,7 +1,7 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import type { KeyOrder } from '../../core/key-order.ts';
-import { outlineOf } from '../../core/kinds/outline.ts';
+import { outlineOf } from '../../core/reduction/outline.ts';
 import type { StateWrite } from '../devices.ts';
 import type { KeyedEntry, Region } from '../memtable.ts';
 import {
@@ -23,7 +23,7 @@ const OUTDATED_MAX = 1000;
 
 /**
  * A covering index for listings: beside each large object, the state table has its outline
- * (`src/core/kinds/outline.ts`).
+ * (`src/core/reduction/outline.ts`).
  *
  * 1. An outline is written or removed in the same transaction as its object, so it is never stale.
  * 2. It is optional. If it is missing or damaged, the object is read instead. So logs and backups have no outlines.

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { CrdtType } from '../../core/kinds/version.ts';
+import type { CrdtType } from '../../core/versions/version.ts';
 import { Name } from '../name.tsx';
 import { useOneStop } from '../one-stop.ts';
 import { Form, Lines, Outcome, Text } from '../shared.tsx';

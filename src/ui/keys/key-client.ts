@@ -1,7 +1,7 @@
 /** Optimistic concurrency control for one key. Uses batches, whose responses have all properties of a value. */
 
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
-import type { CrdtType } from '../../core/kinds/version.ts';
+import type { CrdtType } from '../../core/versions/version.ts';
 import { Problem, request, sendJson } from '../api.ts';
 import { type Draft, draftOf, EMPTY, fieldsOf } from './draft.ts';
 import type { Operation, Version } from './value-text.ts';

@@ -1,5 +1,5 @@
 /** Converts values to text and back. JSON is processed as tokens, because parsed numbers would lose digits. */
-import type { CrdtType } from '../../core/kinds/version.ts';
+import type { CrdtType } from '../../core/versions/version.ts';
 import { originsOf } from '../text-diff.ts';
 
 /** A string, a punctuation mark or another token, with the whitespace before it. */

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { GetResult, WriteRequest } from '../../../src/coordinator/api.ts';
+import type { Operation } from '../../../src/core/crdt/operation.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
-import type { Operation } from '../../../src/core/kinds/crdt/operation.ts';
 import { withPageKeys } from '../../../src/core/pages/page-keys.ts';
 import { partitioner } from '../../../src/core/ring/partitioner.ts';
 import { restoredCluster } from '../../../src/features/backups/restored-cluster.ts';

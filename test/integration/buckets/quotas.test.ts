@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { StoreError } from '../../../src/contracts/errors.ts';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
-import { setSteps } from '../../../src/core/kinds/crdt/parse-operation.ts';
+import { setSteps } from '../../../src/core/crdt/parse-operation.ts';
 import { UNTAKE } from '../../../src/redis/blocking/take.ts';
 import { updateOf } from '../../../src/redis/keys/update.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';

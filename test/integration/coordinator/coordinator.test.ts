@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
+import { openContext } from '../../../src/core/contexts/context-token.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
-import { openContext } from '../../../src/core/kinds/context-token.ts';
 import { tokenMacs } from '../../../src/system/token-mac.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';

@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
-import { CRDT_RULES } from '../../../src/core/kinds/crdt/crdt-rules.ts';
-import type { Step } from '../../../src/core/kinds/crdt/operation.ts';
-import type { CrdtType } from '../../../src/core/kinds/version.ts';
+import { CRDT_RULES } from '../../../src/core/crdt/crdt-rules.ts';
+import type { Step } from '../../../src/core/crdt/operation.ts';
+import type { CrdtType } from '../../../src/core/versions/version.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
 import { add, assign, increment, remove as removal } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
-import type { Step } from '../../../src/core/kinds/crdt/operation.ts';
+import type { Step } from '../../../src/core/crdt/operation.ts';
 import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
 import { updateOf } from '../../../src/redis/keys/update.ts';
 import { decodeReplies } from '../../../src/redis/keys/update-replies.ts';

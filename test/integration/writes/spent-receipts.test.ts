@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
-import { headWithReceipts } from '../../../src/core/kinds/version.ts';
+import { headWithReceipts } from '../../../src/core/versions/version.ts';
 import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

@@ -3,7 +3,7 @@ import { formatDot } from '../../../src/core/causality/dot.ts';
 import { hasDot, withoutFloors } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import { bucketOf, keyOf, type ObjectKey } from '../../../src/core/ids.ts';
-import { decodeVersion, headOf } from '../../../src/core/kinds/version.ts';
+import { decodeVersion, headOf } from '../../../src/core/versions/version.ts';
 import type { WriteEvent } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
 import { type ChurnedWrite, isChurned, isLasting, isStrict, kindOf, valueWrittenBy } from '../workloads/churn.ts';

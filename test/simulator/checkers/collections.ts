@@ -1,8 +1,8 @@
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import { keyOf, type ObjectKey } from '../../../src/core/ids.ts';
-import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
 import { isPageKey, pageKeyOf } from '../../../src/core/pages/page-keys.ts';
+import { pagedHeadIn } from '../../../src/core/versions/version.ts';
 import { pageIn } from '../../../src/features/collections/pages/page-store.ts';
 import { referencesOfHead, referencesOfPage } from '../../../src/features/collections/tree/page-format.ts';
 import type { Excuse } from '../excuses.ts';

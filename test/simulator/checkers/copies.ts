@@ -4,7 +4,7 @@ import { type Container, decodeContainer, EMPTY_CONTAINER } from '../../../src/c
 import { hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import type { Partition } from '../../../src/core/ids.ts';
-import { isLinearizable } from '../../../src/core/kinds/encoded-version.ts';
+import { isLinearizable } from '../../../src/core/versions/encoded-version.ts';
 import { ballotOf, compareBallots } from '../../../src/features/linearizable/paxos/ballot.ts';
 import { decodeHint, HINTS, parseHintKey } from '../../../src/replica/hints/hint-records.ts';
 import type { WriteEvent } from '../history.ts';

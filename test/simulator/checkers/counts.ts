@@ -3,10 +3,10 @@ import { decodeContainer, encodeContainer } from '../../../src/core/causality/co
 import { EMPTY_DOTS } from '../../../src/core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../../src/core/causality/timestamp.ts';
 import { bucketOf, type Partition, partition as partitionOf } from '../../../src/core/ids.ts';
-import { visible } from '../../../src/core/kinds/reduction.ts';
-import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
 import { NO_PAGES } from '../../../src/core/pages/page.ts';
 import { isPageKey } from '../../../src/core/pages/page-keys.ts';
+import { visible } from '../../../src/core/reduction/reduction.ts';
+import { pagedHeadIn } from '../../../src/core/versions/version.ts';
 import { decodeHead } from '../../../src/features/collections/tree/page-format.ts';
 import type { Simulation } from '../simulation.ts';
 

@@ -1,9 +1,9 @@
 import { type Dot, formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import { hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { Siblings } from '../../../src/core/causality/sibling-list.ts';
-import { LWW_FOREVER } from '../../../src/core/kinds/kind.ts';
-import { reduce } from '../../../src/core/kinds/reduction.ts';
-import { ALL_ZONES, decodeVersion } from '../../../src/core/kinds/version.ts';
+import { reduce } from '../../../src/core/reduction/reduction.ts';
+import { LWW_FOREVER } from '../../../src/core/versions/kind.ts';
+import { ALL_ZONES, decodeVersion } from '../../../src/core/versions/version.ts';
 import type { Excuse } from '../excuses.ts';
 import type { Fault } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';

@@ -1,6 +1,6 @@
 import { versionBytes } from '../../../src/core/causality/container.ts';
 import { olderMember } from '../../../src/core/cluster/member-status.ts';
-import { receiptPagesIn } from '../../../src/core/kinds/crdt/entries.ts';
+import { receiptPagesIn } from '../../../src/core/crdt/entries.ts';
 import { PROTOCOL_VERSION } from '../../../src/rpc/protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import { whenStored } from '../world/when-stored.ts';

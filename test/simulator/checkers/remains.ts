@@ -11,9 +11,9 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../../../src/core/ids.ts';
-import { hasCrdtEntries } from '../../../src/core/kinds/encoded-version.ts';
-import { visible } from '../../../src/core/kinds/reduction.ts';
-import { headOf } from '../../../src/core/kinds/version.ts';
+import { visible } from '../../../src/core/reduction/reduction.ts';
+import { hasCrdtEntries } from '../../../src/core/versions/encoded-version.ts';
+import { headOf } from '../../../src/core/versions/version.ts';
 import { type DueKey, ExpiryIndex } from '../../../src/replica/expiry/expiry-index.ts';
 import { HINTS } from '../../../src/replica/hints/hint-records.ts';
 import type { Simulation } from '../simulation.ts';

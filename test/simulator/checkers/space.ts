@@ -1,9 +1,9 @@
 /** Once the faults are over, stored bytes are within a constant factor of the live data. */
 
 import type { ObjectKey, Partition } from '../../../src/core/ids.ts';
-import { pagedHeadIn } from '../../../src/core/kinds/version.ts';
 import { totalsOfHead } from '../../../src/core/pages/head.ts';
 import { isPageKey, ownerKeyOf, pageNameIn } from '../../../src/core/pages/page-keys.ts';
+import { pagedHeadIn } from '../../../src/core/versions/version.ts';
 import { operationsOf } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Machine } from '../world/machine.ts';

@@ -2,7 +2,7 @@ import { decodeContainer, EMPTY_CONTAINER } from '../../../src/core/causality/co
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import { dotSetOf, hasDot, isSubset, subtract, union } from '../../../src/core/causality/dot-set.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
-import { ALL_ZONES, headOf } from '../../../src/core/kinds/version.ts';
+import { ALL_ZONES, headOf } from '../../../src/core/versions/version.ts';
 import type { Answer, Request, WriteEvent } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
 import { storedDots } from './stored-data.ts';

@@ -2,7 +2,7 @@ import type { Siblings } from '../../../src/core/causality/sibling-list.ts';
 import { timestampMs } from '../../../src/core/causality/timestamp.ts';
 import { consistencyOf } from '../../../src/core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey } from '../../../src/core/ids.ts';
-import { lastTimestamp } from '../../../src/core/kinds/reduction.ts';
+import { lastTimestamp } from '../../../src/core/reduction/reduction.ts';
 import type { Excuse } from '../excuses.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Machine } from '../world/machine.ts';

@@ -45,7 +45,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'contexts are version vectors',
     rule: 'exact-dot-sets',
-    file: 'core/kinds/context-token.js',
+    file: 'core/contexts/context-token.js',
     find: 'writeDotSet(scratch.reset().u8(FORMAT).varint(timestamp), context);',
     replace:
       'writeDotSet(scratch.reset().u8(FORMAT), context.map(({ actor, runs }) => ({ actor, runs: [1, runs.at(-1)] })));',

@@ -7,7 +7,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   {
     name: 'deletes are remembered for ever where the last write wins',
     rule: 'no-resurrection',
-    file: 'core/kinds/value.js',
+    file: 'core/reduction/value.js',
     find: 'return timestamp > lwwUntil || isStable(timestamp);',
     replace: 'return timestamp > lwwUntil;',
     checkers: ['remains'],
@@ -17,7 +17,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   {
     name: 'deletes that were agreed on are remembered for ever',
     rule: 'floor-before-forgetting',
-    file: 'core/kinds/linearizable.js',
+    file: 'core/reduction/linearizable.js',
     find: 'if (head.isTombstone && isStable(head.timestamp, sibling.dot))',
     replace: 'if (false)',
     checkers: ['remains'],

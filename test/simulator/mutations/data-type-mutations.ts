@@ -14,7 +14,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a node that has started again goes on with its earlier sum at once',
     rule: 'crdt-counts-once',
-    file: 'core/kinds/crdt/sums.js',
+    file: 'core/crdt/sums.js',
     find: 'return floorIncarnation(causalClock, actorMember(actor)) >= actorIncarnation(actor) - 1;',
     replace: 'return true;',
     checkers: ['data types'],
@@ -24,7 +24,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an increment that came again at another owner counts twice',
     rule: 'crdt-counts-once',
-    file: 'core/kinds/crdt/duplicate-increments.js',
+    file: 'core/crdt/duplicate-increments.js',
     find: 'counted.filter((one) => one !== original)',
     replace: '[]',
     checkers: ['data types'],
@@ -34,7 +34,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a receipt names its counter only by a hash',
     rule: 'crdt-counts-once',
-    file: 'core/kinds/crdt/receipt-list.js',
+    file: 'core/crdt/receipt-list.js',
     find: 'this.namesSums ? bytes.readDoubleLE(start + SINCE) : undefined',
     replace: 'undefined',
     checkers: ['data types'],
@@ -44,7 +44,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a removal names an unseen counter only by a hash',
     rule: 'crdt-counts-once',
-    file: 'core/kinds/crdt/apply-operation.js',
+    file: 'core/crdt/apply-operation.js',
     find: "held.of(state) === undefined ? entryName(field, undefined) : ''",
     replace: "''",
     checkers: ['data types'],
@@ -64,7 +64,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a removal takes away what its client had not seen',
     rule: 'crdt-counts-once',
-    file: 'core/kinds/crdt/apply-operation.js',
+    file: 'core/crdt/apply-operation.js',
     find: 'if (context === undefined || hasDot(context, one.sibling.dot))',
     replace: '',
     checkers: ['data types'],
@@ -74,7 +74,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a removal forgets what its coordinator has not seen yet',
     rule: 'crdt-counts-once',
-    file: 'core/kinds/crdt/apply-operation.js',
+    file: 'core/crdt/apply-operation.js',
     find: 'if (seen.length > 0)',
     replace: 'if (false)',
     checkers: ['data types'],
@@ -84,7 +84,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a removed field leaves its sums behind',
     rule: 'crdt-counts-once',
-    file: 'core/kinds/crdt/apply-operation.js',
+    file: 'core/crdt/apply-operation.js',
     find: 'member === undefined ? current.entries : ',
     replace: "member === undefined ? current.entries.filter(({ entry }) => entry.kind !== 'sum') : ",
     checkers: ['data types'],
@@ -94,7 +94,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a removal leaves a sum that has grown since as it was',
     rule: 'crdt-counts-once',
-    file: 'core/kinds/crdt/apply-operation.js',
+    file: 'core/crdt/apply-operation.js',
     find: 'this.noteStates(field, current.entries)',
     replace: 'undefined',
     checkers: ['data types'],
@@ -114,7 +114,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a deleted key forgets what its removals wait for',
     rule: 'crdt-counts-once',
-    file: 'core/kinds/crdt/entries.js',
+    file: 'core/crdt/entries.js',
     find: '(isRemoval(version) || isReceiptPage(version))',
     replace: 'isReceiptPage(version)',
     checkers: ['data types', 'contents'],
@@ -124,7 +124,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a counter, set or map is shown until it is dropped',
     rule: 'fixed-expiry',
-    file: 'core/kinds/crdt/crdt-kind.js',
+    file: 'core/crdt/crdt-kind.js',
     find: 'isValueExpired(value, nowMs) || ',
     replace: '',
     checkers: ['data types'],
@@ -134,7 +134,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a counter, set or map that has expired stays on the disk',
     rule: 'fixed-expiry',
-    file: 'core/kinds/crdt/crdt-kind.js',
+    file: 'core/crdt/crdt-kind.js',
     find: 'const canDrop = isStable(timestampAt(expiresMs));',
     replace: 'const canDrop = false;',
     checkers: ['data types'],
@@ -144,7 +144,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an outage keeps only the receipts of increments from around its beginning',
     rule: 'drop-on-proof',
-    file: 'core/kinds/crdt/crdt-kind.js',
+    file: 'core/crdt/crdt-kind.js',
     find: '!list.hasIncrements || isStable(timestampAt(expiredMs))',
     replace: `isStable(timestampAt(expiredMs)) || expiredPages(decoded, nowMs).some((first) =>
       !isStable(timestampAt(first.expiredMs)) && expiredMs - first.expiredMs > 2 * (first.expiredMs - timestampMs(first.timestamp)))`,

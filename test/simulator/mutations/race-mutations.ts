@@ -5,7 +5,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a blind write replaces only what one owner holds',
     rule: 'read-before-write',
-    file: 'core/kinds/key-summary.js',
+    file: 'core/contexts/key-summary.js',
     find: 'union(a.context, b.context)',
     replace: 'a.context',
     checkers: ['back'],
@@ -15,7 +15,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a blind write takes the earliest timestamp that it has read',
     rule: 'read-before-write',
-    file: 'core/kinds/key-summary.js',
+    file: 'core/contexts/key-summary.js',
     find: 'Math.max(a.timestamp, b.timestamp)',
     replace: 'Math.min(a.timestamp, b.timestamp)',
     checkers: ['lost', 'empty'],
@@ -87,7 +87,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'racing blind puts all stay',
     rule: 'ranked-races',
-    file: 'core/kinds/rank.js',
+    file: 'core/races/rank.js',
     find: 'one.majorityZone !== undefined && one.majorityZone === higher.majorityZone',
     replace: 'false',
     checkers: ['racing puts'],
@@ -97,7 +97,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a put with a context loses to a blind put',
     rule: 'ranked-races',
-    file: 'core/kinds/rank.js',
+    file: 'core/races/rank.js',
     find: 'one.majorityZone !== undefined && one.majorityZone === higher.majorityZone',
     replace: 'higher.majorityZone !== undefined',
     checkers: ['lost'],
@@ -107,7 +107,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a retry beats the put that has replaced its first attempt',
     rule: 'ranked-races',
-    file: 'core/kinds/rank.js',
+    file: 'core/races/rank.js',
     find: ' && !remembers(one, higher)',
     replace: '',
     checkers: ['lost'],
@@ -117,7 +117,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a copy of a write survives a version that has its receipt',
     rule: 'ranked-races',
-    file: 'core/kinds/rank.js',
+    file: 'core/races/rank.js',
     find: 'if (remembers(higher, one))',
     replace: 'if (false)',
     checkers: ['back', 'twice'],
@@ -127,7 +127,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a version with the receipt of a write beats it at any rank',
     rule: 'ranked-races',
-    file: 'core/kinds/rank.js',
+    file: 'core/races/rank.js',
     find: 'return ascending.slice(ascending.indexOf(one) + 1).findLast((higher) => losesTo(one, higher));',
     replace: `const isOther = (other) => other.receipts[0]?.idempotencyKey !== one.receipts[0]?.idempotencyKey;
     return ascending.findLast((other, i) => i > ascending.indexOf(one) ? losesTo(one, other) : isOther(other) && remembers(other, one));`,
@@ -169,7 +169,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the tombstone of a loser outranks the winner',
     rule: 'ranked-races',
-    file: 'core/kinds/rank.js',
+    file: 'core/races/rank.js',
     find: 'Math.max(loser.rank, winner.rank - 1)',
     replace: 'winner.rank + 2 ** 20',
     checkers: ['empty', 'lost'],
@@ -179,7 +179,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'dots break ties between the copies of two writes',
     rule: 'ranked-races',
-    file: 'core/kinds/rank.js',
+    file: 'core/races/rank.js',
     find: 'if (one !== other)',
     replace: 'if (false)',
     checkers: ['empty', 'flips'],

@@ -268,7 +268,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: "a context's MAC is not checked",
     rule: 'signed-contexts',
-    file: 'core/kinds/context-token.js',
+    file: 'core/contexts/context-token.js',
     find: 'return difference === 0;',
     replace: 'return true;',
     checkers: ['crash', 'refusals', 'clocks', 'acknowledgements', 'contexts', 'convergence'],

@@ -15,7 +15,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an operation removes the members of a set that only seems expired',
     rule: 'drop-on-proof',
-    file: 'core/kinds/crdt/apply-operation.js',
+    file: 'core/crdt/apply-operation.js',
     find: 'return between.slice(0, last + 1).flat();',
     replace: 'return expired.flat();',
     checkers: ['touches'],
@@ -35,7 +35,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the tombstone of a touched value stays',
     rule: 'no-resurrection',
-    file: 'core/kinds/value.js',
+    file: 'core/reduction/value.js',
     find: '&& mayHaveMissedTouch(head, isStable)',
     replace: '',
     checkers: ['touches'],

@@ -5,7 +5,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a value is shown after its time',
     rule: 'fixed-expiry',
-    file: 'core/kinds/value.js',
+    file: 'core/reduction/value.js',
     find: '!one.isTombstone && !isExpired(one, nowMs)',
     replace: '!one.isTombstone',
     checkers: ['expiry'],
@@ -25,7 +25,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'where the last write wins, the first one does',
     rule: 'causal-timestamps',
-    file: 'core/kinds/value.js',
+    file: 'core/reduction/value.js',
     find: 'compareTimestamps(one, other) < 0',
     replace: 'compareTimestamps(one, other) > 0',
     checkers: ['last write'],

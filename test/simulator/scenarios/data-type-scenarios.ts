@@ -1,5 +1,5 @@
-import type { Step } from '../../../src/core/kinds/crdt/operation.ts';
-import type { CrdtType } from '../../../src/core/kinds/version.ts';
+import type { Step } from '../../../src/core/crdt/operation.ts';
+import type { CrdtType } from '../../../src/core/versions/version.ts';
 import type { Fault, Plan } from '../planning/plan.ts';
 import { BRIEF_KEY, incrementOf, markerOf, type TypedOperation } from '../workloads/typed-operations.ts';
 import { CALM } from '../world/simulated-network.ts';

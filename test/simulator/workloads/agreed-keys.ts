@@ -2,7 +2,7 @@ import { StoreError } from '../../../src/contracts/errors.ts';
 import { type Dot, formatDot } from '../../../src/core/causality/dot.ts';
 import type { Condition } from '../../../src/core/condition.ts';
 import { bucketOf, keyOf, type ObjectKey } from '../../../src/core/ids.ts';
-import { isLinearizable } from '../../../src/core/kinds/encoded-version.ts';
+import { isLinearizable } from '../../../src/core/versions/encoded-version.ts';
 import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update-replies.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { redisUpdate } from '../../support/redis-updates.ts';

@@ -9,9 +9,9 @@ import type {
 } from '../../../src/coordinator/api.ts';
 import type { Dot } from '../../../src/core/causality/dot.ts';
 import type { DotSet } from '../../../src/core/causality/dot-set.ts';
+import { openContext, type TokenMac } from '../../../src/core/contexts/context-token.ts';
 import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, objectKey } from '../../../src/core/ids.ts';
 import { DELETE, type Put } from '../../../src/core/key-change.ts';
-import { openContext, type TokenMac } from '../../../src/core/kinds/context-token.ts';
 import type { CountLevel } from '../../../src/core/quorum/quorum-spec.ts';
 import { tokenMacs } from '../../../src/system/token-mac.ts';
 import type { Answer, Request, Siblings } from '../history.ts';

@@ -1,5 +1,5 @@
-import type { Step } from '../../../src/core/kinds/crdt/operation.ts';
-import type { CrdtType } from '../../../src/core/kinds/version.ts';
+import type { Step } from '../../../src/core/crdt/operation.ts';
+import type { CrdtType } from '../../../src/core/versions/version.ts';
 import type { Plan } from '../planning/plan.ts';
 import { type Asks, drawAsks, drawManners, drawMoment } from '../planning/request-parameters.ts';
 import { seedOf } from '../planning/swarm.ts';

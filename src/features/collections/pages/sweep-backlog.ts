@@ -2,10 +2,10 @@ import { tryDecode } from '../../../core/bytes.ts';
 import { type Container, versionBytes } from '../../../core/causality/container.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
-import { isLinearizable } from '../../../core/kinds/encoded-version.ts';
-import { pagedHeadIn } from '../../../core/kinds/version.ts';
 import { liveBytesOfHead, totalsOfHead } from '../../../core/pages/head.ts';
 import { isPageKey, ownerKeyOf } from '../../../core/pages/page-keys.ts';
+import { isLinearizable } from '../../../core/versions/encoded-version.ts';
+import { pagedHeadIn } from '../../../core/versions/version.ts';
 
 /** Beyond this, the oldest key is forgotten. It is found again when its partition is scanned. */
 const KEYS_MAX = 50_000;

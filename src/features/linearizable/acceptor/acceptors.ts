@@ -7,7 +7,7 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, type ObjectKey, type Partition } from '../../../core/ids.ts';
-import { acceptedIn } from '../../../core/kinds/linearizable.ts';
+import { acceptedIn } from '../../../core/reduction/linearizable.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import type { ServingState } from '../../../membership/serving-state.ts';
 import { type Admit, checkBackpressure } from '../../../replica/admission.ts';

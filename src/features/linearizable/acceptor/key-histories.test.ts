@@ -6,7 +6,7 @@ import { ByteWriter } from '../../../core/bytes.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { timestampAt } from '../../../core/causality/timestamp.ts';
 import { objectKey } from '../../../core/ids.ts';
-import { receiptCountIn } from '../../../core/kinds/encoded-version.ts';
+import { receiptCountIn } from '../../../core/versions/encoded-version.ts';
 import { KeyHistories } from './key-histories.ts';
 
 const [first, second] = [objectKey('b', 'first'), objectKey('b', 'second')];

@@ -1,7 +1,7 @@
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
-import { receiptCountIn } from '../../../core/kinds/encoded-version.ts';
 import { type CacheEntry, SecondChanceCache } from '../../../core/second-chance-cache.ts';
+import { receiptCountIn } from '../../../core/versions/encoded-version.ts';
 import { KeyHistory } from '../paxos/key-history.ts';
 
 /** The maximum number of remembered writes, of all keys. Each takes about 200 bytes. */

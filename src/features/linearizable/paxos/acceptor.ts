@@ -1,8 +1,8 @@
 import { sameDot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
-import { isLinearizable, writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
-import { isAbsent } from '../../../core/kinds/linearizable.ts';
+import { isAbsent } from '../../../core/reduction/linearizable.ts';
+import { isLinearizable, writtenTimestampOf } from '../../../core/versions/encoded-version.ts';
 import { type Ballot, ballotAt, ballotOf, compareBallots, maxBallot, nextBallot } from './ballot.ts';
 import { Origins } from './origins.ts';
 

@@ -2,7 +2,7 @@ import type { ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import { type Actor, readActor, writeActor } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
-import { ballotTimestampOf } from '../../../core/kinds/encoded-version.ts';
+import { ballotTimestampOf } from '../../../core/versions/encoded-version.ts';
 
 /**
  * A Paxos ballot, ordered by timestamp, then by the proposer's actor.

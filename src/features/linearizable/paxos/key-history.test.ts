@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { ballot, put, versionBy } from '../../../../test/support/paxos.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, timestampAt } from '../../../core/causality/timestamp.ts';
-import { withTimestamp } from '../../../core/kinds/legacy-receipts.ts';
-import { decodeVersion, encodeVersion } from '../../../core/kinds/version.ts';
+import { withTimestamp } from '../../../core/versions/legacy-receipts.ts';
+import { decodeVersion, encodeVersion } from '../../../core/versions/version.ts';
 import { KeyHistory } from './key-history.ts';
 
 const SECOND_MS = 1000;

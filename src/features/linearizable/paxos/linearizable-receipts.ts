@@ -6,8 +6,8 @@
 import { type Dot, sameDot } from '../../../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../../core/causality/dot-set.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
-import type { EncodedReceipt } from '../../../core/kinds/receipt.ts';
-import { type HeadWithReceipts, headWithReceipts } from '../../../core/kinds/version.ts';
+import type { EncodedReceipt } from '../../../core/versions/receipt.ts';
+import { type HeadWithReceipts, headWithReceipts } from '../../../core/versions/version.ts';
 
 /** How many earlier writes a version remembers beside those of its own round. */
 export const RECEIPTS_KEPT = 8;

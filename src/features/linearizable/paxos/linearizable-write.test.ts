@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { ballot, put, remove, versionBy } from '../../../../test/support/paxos.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { timestampAt } from '../../../core/causality/timestamp.ts';
-import { GENERATED_PREFIX } from '../../../core/kinds/receipt.ts';
-import { RECEIPTS_MS } from '../../../core/kinds/receipts.ts';
-import { decodeVersion, headOf } from '../../../core/kinds/version.ts';
+import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
+import { GENERATED_PREFIX } from '../../../core/versions/receipt.ts';
+import { decodeVersion, headOf } from '../../../core/versions/version.ts';
 import { receiptsIn } from './linearizable-receipts.ts';
 import { type LinearizableWrite, receiptOf, reproposedVersion, verdictOn, writeDotOf } from './linearizable-write.ts';
 

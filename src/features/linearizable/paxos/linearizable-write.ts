@@ -15,11 +15,12 @@ import {
   timestampMs,
 } from '../../../core/causality/timestamp.ts';
 import { type Condition, isUnchanged } from '../../../core/condition.ts';
+import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
 import type { Delete, Put, Update } from '../../../core/key-change.ts';
-import { mayExpire, writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
-import { isAbsent } from '../../../core/kinds/linearizable.ts';
-import { EncodedReceipt, GENERATED_PREFIX, type Receipt } from '../../../core/kinds/receipt.ts';
-import { RECEIPTS_MS } from '../../../core/kinds/receipts.ts';
+import { isAbsent } from '../../../core/reduction/linearizable.ts';
+import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
+import { mayExpire, writtenTimestampOf } from '../../../core/versions/encoded-version.ts';
+import { EncodedReceipt, GENERATED_PREFIX, type Receipt } from '../../../core/versions/receipt.ts';
 import {
   decodeVersion,
   dotOfWrite,
@@ -28,8 +29,7 @@ import {
   headWithReceipts,
   isExpired,
   NO_CONTENT,
-} from '../../../core/kinds/version.ts';
-import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
+} from '../../../core/versions/version.ts';
 import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import type { Ballot } from './ballot.ts';
 import { inheritedReceipts, RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';

@@ -14,8 +14,8 @@
 import { ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
-import { writtenTimestampOf } from '../../../core/kinds/encoded-version.ts';
-import { headOf } from '../../../core/kinds/version.ts';
+import { writtenTimestampOf } from '../../../core/versions/encoded-version.ts';
+import { headOf } from '../../../core/versions/version.ts';
 import { receiptsIn } from './linearizable-receipts.ts';
 
 /** The maximum number of cancelled origins in a version. Each takes two or three bytes. */

@@ -3,8 +3,8 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { UNLIMITED } from '../../../core/cluster/bucket-properties.ts';
 import { invariant } from '../../../core/invariant.ts';
 import type { CurrentValue, Paging, Put, Update, Updated } from '../../../core/key-change.ts';
-import { decodeVersion, headOf } from '../../../core/kinds/version.ts';
 import type { Page } from '../../../core/pages/page.ts';
+import { decodeVersion, headOf } from '../../../core/versions/version.ts';
 import { isLive, type LinearizableWrite, type PlainWrite } from './linearizable-write.ts';
 
 /** The reply of an update, which holds if its receipt has this dot. */

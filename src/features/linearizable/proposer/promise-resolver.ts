@@ -5,7 +5,7 @@ import { type DotSet, isSubset, readDotSet } from '../../../core/causality/dot-s
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partition } from '../../../core/ids.ts';
-import { acceptedIn } from '../../../core/kinds/linearizable.ts';
+import { acceptedIn } from '../../../core/reduction/linearizable.ts';
 import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import { rethrowIfBug, tryRead } from '../../../replica/partition/damaged-records.ts';

@@ -12,13 +12,13 @@ import type { Sibling, Siblings } from '../../../../src/core/causality/sibling-l
 import { NO_TIMESTAMP, type Timestamp } from '../../../../src/core/causality/timestamp.ts';
 import { compareCopies } from '../../../../src/core/causality/touch.ts';
 import { consistencyOf, lwwUntil } from '../../../../src/core/cluster/bucket-properties.ts';
+import { outlivesValue } from '../../../../src/core/crdt/entries.ts';
+import { mergedValues } from '../../../../src/core/crdt/merged-value.ts';
 import { bucketOf, type Epoch, type ObjectKey } from '../../../../src/core/ids.ts';
-import { outlivesValue } from '../../../../src/core/kinds/crdt/entries.ts';
-import { mergedValues } from '../../../../src/core/kinds/crdt/merged-value.ts';
-import { isCrdtEntry, isLinearizable } from '../../../../src/core/kinds/encoded-version.ts';
-import { reduce, visible } from '../../../../src/core/kinds/reduction.ts';
-import { headOf, pagedHeadIn } from '../../../../src/core/kinds/version.ts';
 import { isPageKey, pageKeyOf } from '../../../../src/core/pages/page-keys.ts';
+import { reduce, visible } from '../../../../src/core/reduction/reduction.ts';
+import { isCrdtEntry, isLinearizable } from '../../../../src/core/versions/encoded-version.ts';
+import { headOf, pagedHeadIn } from '../../../../src/core/versions/version.ts';
 import { BackupTable } from '../../../../src/features/backups/backup-table.ts';
 import type { RestoredFolder } from '../../../../src/features/backups/merged-backups.ts';
 import type { RestoredCluster } from '../../../../src/features/backups/restored-cluster.ts';

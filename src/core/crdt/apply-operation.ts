@@ -1,0 +1,325 @@
+import type { Dot } from '../causality/dot.ts';
+import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract } from '../causality/dot-set.ts';
+import type { Sibling } from '../causality/sibling-list.ts';
+import type { Timestamp } from '../causality/timestamp.ts';
+import { groupedBy } from '../lists.ts';
+import type { CrdtType } from '../versions/version.ts';
+import {
+  type CrdtEntry,
+  type DecodedEntries,
+  type DecodedEntry,
+  decodeEntries,
+  encodeEntry,
+  entryName,
+  expiryOf,
+  isValueEntry,
+  isValueExpired,
+  latestOf,
+  ownState,
+  receiptsVersion,
+  valuesOf,
+} from './entries.ts';
+import type { Operation, Step } from './operation.ts';
+import { fieldHash, type OperationReceipt, ReceiptList } from './receipt-list.ts';
+import { LatestStates, type SumState } from './sum-states.ts';
+import { incrementedSum, type RemovalContext, removedSums, statesRemoved, sumOf } from './sums.ts';
+
+export interface OperationContext extends RemovalContext {
+  /** The dot of the first new entry; those of the others follow it. */
+  readonly dot: Dot;
+  readonly timestamp: Timestamp;
+  readonly nowMs: number;
+  readonly expiresMs: number | undefined;
+  /** Undefined if the client does not retry the operation. */
+  readonly receipt: NewReceipt | undefined;
+}
+
+export interface NewReceipt extends Pick<OperationReceipt, 'fingerprint' | 'digest'> {
+  readonly expiresMs: number;
+}
+
+/** The change that an operation makes to a key: `added` replaces the siblings that `covered` has. */
+export interface OperationDelta {
+  readonly covered: DotSet;
+  /** Ascending. */
+  readonly added: readonly Sibling[];
+  /** The states of sums that the client has seen, with those that it has just made. */
+  readonly sums: readonly SumState[];
+  /** Sums that the client has added to without having seen all that is in them. Its context must not cover them. */
+  readonly unseen: DotSet;
+}
+
+/** The key holds another type, or its new value would not fit into a number. Nothing is changed. */
+export class OperationRejection extends Error {
+  override readonly name = 'OperationRefusal';
+
+  constructor(
+    readonly reason: 'wrong-type' | 'too-large',
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+/** Applies an operation to a replica's siblings of the key. Errors: OperationRejection, DecodeError. */
+export function applyOperation(
+  siblings: readonly Sibling[],
+  { type, steps }: Operation,
+  ctx: OperationContext,
+): OperationDelta {
+  const { entries, receipts } = decodeEntries(siblings);
+  const ofValue = entries.filter((one) => one.type === type && isValueEntry(one));
+  const change = new DeltaBuilder(type, { entries: ofValue, receipts }, ctx);
+  for (const step of steps) change.applyStep(step);
+  change.noteExpiry(steps.every(({ kind }) => kind === 'remove'));
+  change.noteReceipts();
+  change.noteRemovedSums(entries);
+  const sums = new LatestStates([...ctx.sums, ...change.counted]).all;
+  return { covered: dotSetOf(change.covered), added: change.added, sums, unseen: dotSetOf(change.unseen) };
+}
+
+/** Collects the entries that the steps of one operation replace and add. */
+class DeltaBuilder {
+  readonly covered: Dot[] = [];
+  readonly added: Sibling[] = [];
+  /** States of sums that the client has made, and has seen all of. */
+  readonly counted: SumState[] = [];
+  /** Sums that the client has added to without having seen all of them. */
+  readonly unseen: Dot[] = [];
+  /** By `RemovedSums.field`. */
+  private readonly removedStates = new Map<string, SumState[]>();
+  /** The entries that the key has and that have not expired, by field. */
+  private readonly fields = new Map<string, FieldEntries>();
+  private readonly expiries: DecodedEntry[] = [];
+  private readonly expiresMs: number | undefined;
+  /** When the current value began. Undefined if none of its entries expires: then it does not matter. */
+  private readonly sinceMs: number | undefined;
+  private readonly increments: { readonly by: number; readonly field: number; readonly since: number }[] = [];
+  private readonly hashes = new Set<number>();
+
+  constructor(
+    private readonly type: CrdtType,
+    private readonly before: DecodedEntries,
+    private readonly ctx: OperationContext,
+  ) {
+    const { nowMs } = ctx;
+    const all = valuesOf(before.entries);
+    const current = all.filter((value) => !isValueExpired(value, nowMs)).flat();
+    for (const one of current) {
+      if (one.entry.kind === 'expiry') this.expiries.push(one);
+      else this.field(one.entry.field).entries.push(one);
+    }
+    // The last of these entries stays, to expire entries that only other owners have.
+    const expired = beyondLimit(all.filter((value) => isValueExpired(value, nowMs - EXPIRY_GRACE_MS)));
+    const last = latestOf(expired)?.sibling;
+    for (const { sibling } of expired) if (sibling !== last) this.covered.push(sibling.dot);
+    this.expiresMs = expiryOf(current);
+    this.sinceMs = current.some(({ expiresMs }) => expiresMs !== undefined) ? current[0]?.sinceMs : undefined;
+  }
+
+  applyStep(step: Step): void {
+    switch (step.kind) {
+      case 'remove':
+        return this.remove(step.field, step.member);
+      case 'increment':
+        return this.increment(step);
+      case 'add':
+        for (const one of this.ofKind(step.field, 'member').withMember(step.member)) this.cover(one);
+        this.add({ kind: 'member', field: step.field, member: step.member });
+        return;
+      case 'assign':
+        for (const one of this.ofKind(step.field, 'register').entries) this.cover(one);
+        this.add({ kind: 'register', field: step.field, json: step.json });
+        return;
+      default:
+        step satisfies never;
+    }
+  }
+
+  /**
+   * Call it after all steps. A value expires when its latest entry says so. If a removal has covered that entry, or
+   * sets another time, an entry of its own must say when. That holds also if only other owners have the entries yet.
+   */
+  noteExpiry(isRemoval: boolean): void {
+    const isChanged = this.covered.length + this.added.length > 0;
+    if (!isChanged && this.ctx.expiresMs === undefined) return;
+    for (const { sibling } of this.expiries) this.covered.push(sibling.dot);
+    if (!isRemoval) return;
+    const { timestamp, expiresMs = this.expiresMs } = this.ctx;
+    const left = valuesOf([...this.fields.values()].flatMap((field) => field.left));
+    const isWaiting = this.added.length > 0;
+    if (left.length === 0 ? isWaiting && expiresMs !== undefined : left.some((value) => expiryOf(value) !== expiresMs))
+      this.addVersion(
+        encodeEntry(this.type, { kind: 'expiry', field: '' }, { timestamp, expiresMs, sinceMs: this.sinceMs }),
+      );
+  }
+
+  /** Call it after all entries are added. An operation rewrites one page of receipts; each page expires as a whole. */
+  noteReceipts(): void {
+    const { dot, timestamp, receipt, nowMs } = this.ctx;
+    if (receipt === undefined) return;
+    // An expired page is not continued: another owner may be folding its duplicates.
+    const open = this.before.receipts.find(
+      ({ sibling, list, expiresMs = 0 }) =>
+        sibling.dot.actor === dot.actor && expiresMs > nowMs && !list.isFull && list.namesSums,
+    );
+    if (open !== undefined) this.covered.push(open.sibling.dot);
+    const list = (open?.list ?? ReceiptList.EMPTY).plus(this.newReceipts(receipt));
+    this.addVersion(receiptsVersion(list, timestamp, Math.max(receipt.expiresMs, open?.expiresMs ?? 0)));
+  }
+
+  private newReceipts({ fingerprint, digest }: NewReceipt): Parameters<ReceiptList['plus']>[0] {
+    const { counter } = this.ctx.dot;
+    const dots = this.added.length;
+    const increments = this.increments.length === 0 ? [{ by: 0, field: 0, since: 0 }] : this.increments;
+    return increments.map(({ by, field, since }) => ({ fingerprint, digest, counter, dots, by, field, since }));
+  }
+
+  private remove(field: string, member: string | undefined): void {
+    const { context, causalClock } = this.ctx;
+    const current = this.field(field);
+    for (const one of member === undefined ? current.entries : current.withMember(member))
+      if (context === undefined || hasDot(context, one.sibling.dot)) this.cover(one);
+    if (member === undefined) this.noteStates(field, current.entries);
+    const seen = context === undefined ? EMPTY_DOTS : subtract(context, causalClock);
+    if (seen.length > 0) this.add({ kind: 'removal', field, member, seen });
+  }
+
+  private noteStates(field: string, entries: readonly DecodedEntry[]): void {
+    const hash = fieldHash(field);
+    const held = new LatestStates(entries.flatMap(({ state = [] }) => state));
+    for (const state of statesRemoved(entries, this.ctx, (one) => one.field === hash)) {
+      const name = held.of(state) === undefined ? entryName(field, undefined) : '';
+      const states = this.removedStates.get(name);
+      if (states === undefined) this.removedStates.set(name, [state]);
+      else states.push(state);
+    }
+  }
+
+  /** Call it last: the entries that it adds must not be among those that the client's context covers. */
+  noteRemovedSums(entries: readonly DecodedEntry[]): void {
+    const earlier = entries.filter(({ entry }) => entry.kind === 'removed sums');
+    for (const [field, states] of this.removedStates) {
+      const { entry, replaced } = removedSums(earlier, states, field);
+      this.covered.push(...replaced);
+      this.add(entry);
+    }
+  }
+
+  /** Continues this actor's last sum, and takes over its other sums and those of its previous incarnations. */
+  private increment({ field, by }: Step & { readonly kind: 'increment' }): void {
+    const { context, dot } = this.ctx;
+    const sums = this.ofKind(field, 'sum').left;
+    const total = sumOf(sums, field) + by;
+    if (!Number.isSafeInteger(total) && Math.sign(total) === Math.sign(by))
+      throw new OperationRejection('too-large', `the counter would be ${total}`);
+    const mine = sums.filter(({ sibling }) => this.ctx.continues(sibling.dot));
+    for (const one of mine) this.cover(one);
+    const hash = fieldHash(field);
+    // Hash and first dot name a sum. If two fields' hashes collide, the second sum begins with its own entry's dot.
+    const first = this.hashes.has(hash) ? { ...dot, counter: dot.counter + this.added.length } : dot;
+    this.hashes.add(hash);
+    const entry = incrementedSum(mine, { field, by, dot: first }, this.before.receipts);
+    this.increments.push({ by, field: hash, since: entry.since });
+    const sibling = this.add(entry);
+    if (context === undefined || mine.every((one) => hasDot(context, one.sibling.dot)))
+      this.counted.push(ownState(sibling.dot, entry), ...entry.others);
+    else this.unseen.push(sibling.dot);
+  }
+
+  private field(name: string): FieldEntries {
+    let field = this.fields.get(name);
+    if (field === undefined) {
+      field = new FieldEntries();
+      this.fields.set(name, field);
+    }
+    return field;
+  }
+
+  /** Errors: OperationRejection, if the field holds something else. */
+  private ofKind(name: string, kind: CrdtEntry['kind']): FieldEntries {
+    const field = this.field(name);
+    const other = field.kindLeft();
+    if (other === undefined || other === kind) return field;
+    const message = `the field ${JSON.stringify(name)} holds a ${NAMES[other]}, not a ${NAMES[kind]}`;
+    throw new OperationRejection('wrong-type', message);
+  }
+
+  private cover(one: DecodedEntry): void {
+    const { gone } = this.field(one.entry.field);
+    if (gone.has(one)) return;
+    gone.add(one);
+    this.covered.push(one.sibling.dot);
+  }
+
+  private add(entry: CrdtEntry): Sibling {
+    const { timestamp, expiresMs } = this.ctx;
+    return this.addVersion(encodeEntry(this.type, entry, { timestamp, expiresMs, sinceMs: this.sinceMs }));
+  }
+
+  private addVersion(version: Uint8Array): Sibling {
+    const { actor, counter } = this.ctx.dot;
+    const sibling = { dot: { actor, counter: counter + this.added.length }, version };
+    this.added.push(sibling);
+    return sibling;
+  }
+}
+
+/** Limits for the expired values of a key: all stay for this long, and older ones up to this size. */
+const EXPIRY_GRACE_MS = 60_000;
+const EXPIRED_BYTES_MAX = 16 * 1024;
+
+/**
+ * The entries of expired values for which there is no room, given those values in their order.
+ *
+ * An owner that has not been heard may have prolonged a value, so it is dropped only once its expiry is stable (rule
+ * drop-on-proof). But during an outage, a key with a short TTL may begin thousands of values. The first always
+ * stays, since the absent owner knew it. So does the last, since this owner may be the one that was absent.
+ */
+function beyondLimit(expired: readonly (readonly DecodedEntry[])[]): readonly DecodedEntry[] {
+  const between = expired.slice(1, -1);
+  let bytes = 0;
+  const last = between.findLastIndex((value) => {
+    for (const { sibling } of value) bytes += sibling.version.length;
+    return bytes > EXPIRED_BYTES_MAX;
+  });
+  return between.slice(0, last + 1).flat();
+}
+
+const NAMES: Readonly<Record<CrdtEntry['kind'], string>> = {
+  sum: 'counter',
+  member: 'set',
+  register: 'value',
+  removal: 'removal',
+  'removed sums': 'removal',
+  expiry: 'expiry',
+};
+
+/** Linear searches for a member before an index is built, which costs more than a few searches. */
+const SEARCHES_MAX = 8;
+
+class FieldEntries {
+  readonly entries: DecodedEntry[] = [];
+  readonly gone = new Set<DecodedEntry>();
+  private searches = 0;
+  private byMember: ReadonlyMap<string | undefined, DecodedEntry[]> | undefined;
+  private kind: { readonly left: CrdtEntry['kind'] | undefined } | undefined;
+
+  /** The entries that the operation has not covered. */
+  get left(): readonly DecodedEntry[] {
+    return this.entries.filter((one) => !this.gone.has(one));
+  }
+
+  /** The kind of the latest entry that is left. Call it after all removals. */
+  kindLeft(): CrdtEntry['kind'] | undefined {
+    this.kind ??= { left: latestOf(this.left)?.entry.kind };
+    return this.kind.left;
+  }
+
+  withMember(member: string): readonly DecodedEntry[] {
+    if (this.searches++ < SEARCHES_MAX)
+      return this.entries.filter(({ entry }) => entry.kind === 'member' && entry.member === member);
+    this.byMember ??= groupedBy(this.entries, ({ entry }) => (entry.kind === 'member' ? entry.member : undefined));
+    return this.byMember.get(member) ?? [];
+  }
+}

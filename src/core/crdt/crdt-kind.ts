@@ -1,0 +1,142 @@
+/** Decides which CRDT entries a replica may hide or drop on its own. A value expires as a whole. */
+
+import { type DotSet, EMPTY_DOTS, hasDot, union } from '../causality/dot-set.ts';
+import type { Sibling, Siblings } from '../causality/sibling-list.ts';
+import { timestampAt, timestampMs } from '../causality/timestamp.ts';
+import { isReceiptPage, isRemoval } from '../versions/encoded-version.ts';
+import type { ExpiryResult, IsStable, SiblingKind } from '../versions/kind.ts';
+import { statsOf } from '../versions/sibling-stats.ts';
+import { duplicateIncrements } from './duplicate-increments.ts';
+import {
+  type DecodedEntries,
+  type DecodedEntry,
+  decodeEntries,
+  entryName,
+  expiryOf,
+  isRemovedSum,
+  isValueEntry,
+  isValueExpired,
+  outlivesValue,
+  type ReceiptPage,
+  removalsFrom,
+  valuesOf,
+} from './entries.ts';
+
+/** LWW does not apply to CRDTs: each entry is only a part of the value, so the latest cannot replace the others. */
+export const crdtKind: SiblingKind = {
+  reduce: withoutRemoved,
+  visible: (siblings, _lwwUntil, nowMs) => visibleEntries(siblings, nowMs),
+  permanent,
+  withoutExpired: (siblings, _lwwUntil, nowMs, isStable) => withoutExpiredEntries(siblings, nowMs, isStable),
+  masksOlder: () => true,
+};
+
+/** Applies removals to the entries that they have waited for. */
+function withoutRemoved(siblings: Siblings): Siblings {
+  if (!statsOf(siblings).bookkeeping.some(({ version }) => isRemoval(version))) return siblings;
+  const { entries } = decodeEntries(siblings);
+  const removed = new Map<string, DotSet>();
+  for (const { entry } of entries) {
+    if (entry.kind !== 'removal') continue;
+    const name = entryName(entry.field, entry.member);
+    removed.set(name, union(removed.get(name) ?? EMPTY_DOTS, entry.seen));
+  }
+  const isRemoved = (name: string, { dot }: Sibling): boolean => hasDot(removed.get(name) ?? EMPTY_DOTS, dot);
+  const gone = new Set<Sibling>();
+  // An entry with several sums goes with the last of them.
+  const left = new Set<Sibling>();
+  for (const one of entries.filter(isValueEntry)) {
+    const { entry, sibling } = one;
+    const isMember = entry.kind === 'member' && isRemoved(entryName(entry.field, entry.member), sibling);
+    if (isMember || isRemovedSum(one) || isRemoved(entryName(entry.field, undefined), sibling)) gone.add(sibling);
+    else left.add(sibling);
+  }
+  for (const sibling of left) gone.delete(sibling);
+  return gone.size === 0 ? siblings : siblings.filter((sibling) => !gone.has(sibling));
+}
+
+/** The visible entries, with the receipts and removed states that sums need. Empty if no value is left. */
+export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
+  if (statsOf(siblings).collectable.length === 0) return siblings;
+  const { entries, receipts } = decodeEntries(withoutRemoved(siblings));
+  const current = valuesOf(entries).flatMap((value) =>
+    isValueExpired(value, nowMs) || !hasContent(value) ? [] : value,
+  );
+  const removed = entries.filter(({ entry }) => entry.kind === 'removed sums');
+  return current.length === 0 ? [] : [...new Set([...current, ...removed, ...receipts].map(({ sibling }) => sibling))];
+}
+
+/** The time from which {@link visibleEntries} is empty: 0 if it always is, infinity if it never is. */
+export function visibleUntilMs(siblings: Siblings): number {
+  if (statsOf(siblings).collectable.length === 0) return Number.POSITIVE_INFINITY;
+  // Most values never expire. Any of their entries shows that, and there may be thousands.
+  const first = onlyReceiptsExpire(siblings) ? siblings.find((one) => !outlivesValue(one)) : undefined;
+  if (first !== undefined && hasContent(decodeEntries([first]).entries)) return Number.POSITIVE_INFINITY;
+  return valuesOf(decodeEntries(withoutRemoved(siblings)).entries)
+    .filter(hasContent)
+    .reduce((untilMs, value) => Math.max(untilMs, expiryOf(value) ?? Number.POSITIVE_INFINITY), 0);
+}
+
+const hasContent = (value: readonly DecodedEntry[]): boolean => value.some(({ entry }) => entry.kind !== 'expiry');
+
+function permanent(siblings: Siblings): Siblings {
+  const { collectable, bookkeeping } = statsOf(siblings);
+  // A CRDT with any expiring entry is not permanent.
+  if (collectable.length === siblings.length) return [];
+  if (onlyReceiptsExpire(siblings))
+    return bookkeeping.length === 0 ? siblings : siblings.filter((one) => !outlivesValue(one));
+  const { entries } = decodeEntries(siblings);
+  const values = valuesOf(entries).filter((value) => value.every((one) => one.expiresMs === undefined));
+  const kept = new Set(values.flat().map(({ sibling }) => sibling));
+  for (const { sibling } of removalsFrom(values.flat(), entries)) kept.add(sibling);
+  return siblings.filter((one) => kept.has(one));
+}
+
+/** Whether all siblings are entries, of which only receipts may expire. */
+export function onlyReceiptsExpire(siblings: Siblings): boolean {
+  const { values, collectable } = statsOf(siblings);
+  return values === 0 && collectable.every(({ version }) => isReceiptPage(version));
+}
+
+/**
+ * Drops
+ * - a value that has expired, once no write can arrive that would have prolonged it;
+ * - a removal, once nothing can arrive that it removes;
+ * - receipts that have expired, once no duplicate of their increments can arrive from another owner. If one has
+ *   arrived, they name an increment that is in the sums twice, and stay ({@link ./fold-duplicates.ts}).
+ */
+export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStable: IsStable): ExpiryResult {
+  const decoded = decodeEntries(siblings);
+  const expired = new Set<Sibling>();
+  let blockedSinceMs: number | undefined;
+  const dropOrWait = (one: Sibling, sinceMs: number, canDrop: boolean): void => {
+    if (canDrop) expired.add(one);
+    else blockedSinceMs = Math.min(blockedSinceMs ?? nowMs, sinceMs);
+  };
+  const needed = removalsFrom(decoded.entries, decoded.entries);
+  for (const one of decoded.entries.filter((entry) => !isValueEntry(entry))) {
+    const canDrop = !needed.includes(one) && isStable(one.timestamp, one.sibling.dot);
+    dropOrWait(one.sibling, timestampMs(one.timestamp), canDrop);
+  }
+  for (const value of valuesOf(decoded.entries)) {
+    const expiresMs = expiryOf(value);
+    if (expiresMs === undefined || expiresMs > nowMs) continue;
+    const canDrop = isStable(timestampAt(expiresMs));
+    for (const { sibling } of value) dropOrWait(sibling, expiresMs, canDrop);
+  }
+  for (const { sibling, list, expiredMs } of expiredPages(decoded, nowMs))
+    dropOrWait(sibling, expiredMs, !list.hasIncrements || isStable(timestampAt(expiredMs)));
+  return { siblings: siblings.filter((one) => !expired.has(one)), blockedSinceMs };
+}
+
+type ExpiredPage = ReceiptPage & { readonly expiredMs: number };
+
+/** The pages of receipts that have expired, without those that name an increment which is in the sums twice. */
+function expiredPages(decoded: DecodedEntries, nowMs: number): readonly ExpiredPage[] {
+  const expiredReceipts = decoded.receipts.flatMap((one) =>
+    one.expiresMs !== undefined && one.expiresMs <= nowMs ? { ...one, expiredMs: one.expiresMs } : [],
+  );
+  if (expiredReceipts.length === 0) return expiredReceipts;
+  const duplicates = new Set(duplicateIncrements(decoded).map(({ receipt }) => receipt.fingerprint));
+  return expiredReceipts.filter(({ list }) => !list.hasAny(duplicates));
+}

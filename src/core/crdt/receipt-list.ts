@@ -1,0 +1,162 @@
+/**
+ * Receipts that one actor has given for operations on a key, each with the `Idempotency-Key` of its operation.
+ *
+ * A client may retry an increment at an owner that does not know of the first attempt yet. Then both are in the sums,
+ * and the receipts reveal it ({@link ./duplicate-increments.ts}).
+ *
+ * A busy counter has tens of thousands of them, on many pages, and every operation looks for one. So they stay encoded,
+ * as records of fixed size, ascending by fingerprint, for binary search. One byte precedes the records, and makes
+ * the length odd. That tells a page from one of 0.5.0, which has no such byte, and whose records lack `since`.
+ */
+import { bufferOf, DecodeError } from '../bytes.ts';
+
+export interface OperationReceipt {
+  /** Hash of the `Idempotency-Key`: 53 bits. */
+  readonly fingerprint: number;
+  /** The counter of the operation's first dot. */
+  readonly counter: number;
+  /** How many dots the operation has, beside that of its receipts. */
+  readonly dots: number;
+  /** Hash of the operation: 32 bits. */
+  readonly digest: number;
+  /** The amount that the operation has added to a sum. It has a receipt for each sum. */
+  readonly by: number;
+  /** Hash of the field whose sum that is: 32 bits. */
+  readonly field: number;
+  /** The counter of that sum's first write. With actor and hash, it names the sum. Undefined on pages of 0.5.0. */
+  readonly since: number | undefined;
+}
+
+const PAGE_RECEIPTS = 128;
+const BYTES = 44;
+const LEGACY_BYTES = 36;
+/** The first byte of a page. */
+const FORMAT = 1;
+/** The offsets of the fields in a record, after the fingerprint. */
+const COUNTER = 8;
+const BY = 16;
+const DIGEST = 24;
+const FIELD = 28;
+const DOTS = 32;
+const SINCE = 36;
+
+export class ReceiptList {
+  static readonly EMPTY = new ReceiptList(Uint8Array.of(FORMAT));
+
+  private readonly bytes: Buffer;
+  private readonly headBytes: number;
+  private readonly recordBytes: number;
+  readonly length: number;
+
+  /** Errors: DecodeError. */
+  constructor(bytes: Uint8Array) {
+    this.headBytes = bytes.length % 2;
+    this.recordBytes = this.namesSums ? BYTES : LEGACY_BYTES;
+    if (this.namesSums && bytes[0] !== FORMAT) throw new DecodeError(`receipts of the unknown format ${bytes[0]}`);
+    this.bytes = bufferOf(bytes);
+    this.length = (bytes.length - this.headBytes) / this.recordBytes;
+    if (!Number.isInteger(this.length)) throw new DecodeError('half a receipt');
+  }
+
+  /** Whether its receipts have `since`. */
+  get namesSums(): boolean {
+    return this.headBytes > 0;
+  }
+
+  fingerprintAt(index: number): number {
+    return this.bytes.readDoubleLE(this.startOf(index));
+  }
+
+  get isFull(): boolean {
+    return this.length >= PAGE_RECEIPTS;
+  }
+
+  private startOf(index: number): number {
+    return this.headBytes + index * this.recordBytes;
+  }
+
+  at(index: number): OperationReceipt {
+    const [{ bytes }, start] = [this, this.startOf(index)];
+    return {
+      fingerprint: bytes.readDoubleLE(start),
+      counter: bytes.readDoubleLE(start + COUNTER),
+      by: bytes.readDoubleLE(start + BY),
+      digest: bytes.readUInt32LE(start + DIGEST),
+      field: bytes.readUInt32LE(start + FIELD),
+      dots: bytes.readUInt32LE(start + DOTS),
+      since: this.namesSums ? bytes.readDoubleLE(start + SINCE) : undefined,
+    };
+  }
+
+  /** The receipts of one operation. */
+  with(fingerprint: number): readonly OperationReceipt[] {
+    const found: OperationReceipt[] = [];
+    for (let at = this.firstFrom(fingerprint); at < this.length && this.fingerprintAt(at) === fingerprint; at++)
+      found.push(this.at(at));
+    return found;
+  }
+
+  /** Only increments need their receipts after the expiry, since only their duplicates are corrected. */
+  get hasIncrements(): boolean {
+    for (let at = 0; at < this.length; at++) if (this.bytes.readDoubleLE(this.startOf(at) + BY) !== 0) return true;
+    return false;
+  }
+
+  hasAny(fingerprints: ReadonlySet<number>): boolean {
+    for (let at = 0; at < this.length; at++) if (fingerprints.has(this.fingerprintAt(at))) return true;
+    return false;
+  }
+
+  /** The encoded list with the receipts of one more operation. Pages of 0.5.0 must not be extended. */
+  plus(receipts: readonly (OperationReceipt & { readonly since: number })[]): Uint8Array {
+    const at = this.startOf(this.firstFrom(receipts[0]?.fingerprint ?? 0));
+    const end = at + receipts.length * this.recordBytes;
+    const longer = Buffer.allocUnsafe(this.bytes.length + end - at);
+    this.bytes.copy(longer, 0, 0, at);
+    for (const [i, { fingerprint, counter, by, digest, field, dots, since }] of receipts.entries()) {
+      const start = at + i * this.recordBytes;
+      longer.writeDoubleLE(fingerprint, start);
+      longer.writeDoubleLE(counter, start + COUNTER);
+      longer.writeDoubleLE(by, start + BY);
+      longer.writeUInt32LE(digest, start + DIGEST);
+      longer.writeUInt32LE(field, start + FIELD);
+      longer.writeUInt32LE(dots, start + DOTS);
+      longer.writeDoubleLE(since, start + SINCE);
+    }
+    this.bytes.copy(longer, end, at);
+    return longer;
+  }
+
+  private firstFrom(fingerprint: number): number {
+    let [low, high] = [0, this.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.fingerprintAt(middle) < fingerprint) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+/** Fingerprints in several lists. Hot path of counter reads: sorting 50,000 takes 7 ms, a map 26 ms. */
+export function sharedFingerprints(lists: readonly ReceiptList[]): ReadonlySet<number> {
+  const all = new Float64Array(lists.reduce((length, list) => length + list.length, 0));
+  let count = 0;
+  for (const list of lists) {
+    let last: number | undefined;
+    for (let index = 0; index < list.length; index++) {
+      const fingerprint = list.fingerprintAt(index);
+      if (fingerprint !== last) all[count++] = fingerprint;
+      last = fingerprint;
+    }
+  }
+  const sorted = all.subarray(0, count).sort();
+  return new Set(sorted.filter((fingerprint, i) => fingerprint === sorted[i - 1]));
+}
+
+/** FNV-1a hash. */
+export function fieldHash(field: string): number {
+  let hash = 0x811c9dc5;
+  for (let i = 0; i < field.length; i++) hash = Math.imul(hash ^ field.charCodeAt(i), 0x01000193);
+  return hash >>> 0;
+}

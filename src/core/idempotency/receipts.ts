@@ -1,0 +1,135 @@
+/**
+ * Idempotency records: what a key remembers of writes with an `Idempotency-Key`, so that no retry is applied twice
+ * (rule idempotent-retries).
+ *
+ * Each sibling has its own receipt, and of the writes that it has replaced, directly or through others, the latest
+ * {@link RECEIPTS_KEPT}. So a key remembers the writes whose value is still there, and the latest 8 others.
+ *
+ * A node that forwards a put may send it to several owners, so it names a put that has no `Idempotency-Key`
+ * ({@link forwardedName}). These receipts are counted apart: they never push out a client's.
+ *
+ * Why does a write inherit them even after their timeout? An owner that has stored a copy in time, and was then paused,
+ * brings it any time later. Without the receipt, that copy would be a sibling, or outlive a delete. So a write omits
+ * only those that are proven to be *spent*: see `repair/anti-entropy/spent-receipts.ts`.
+ *
+ * Laws, for either sort, with `r(H)` the latest 8 receipts of the writes `H`, one for each `Idempotency-Key`:
+ * 1. `r(A ∪ B) = r(r(A) ∪ r(B))`. So it does not matter in which order siblings are joined, or at which owner.
+ * 2. If the sibling `b` replaces `a`, `b` has every receipt of `a` that is not spent, or 8 that are later.
+ *
+ * Which receipt is later? Neither dots nor positions in a list can tell: two siblings may both have begun with the same
+ * 7 writes, and the one that is joined last would push the other out. So receipts have the timestamps of their writes.
+ * Those of versions that a release before 0.4.0 has written have none ({@link NO_TIMESTAMP}). They count as earlier
+ * than all others, in the order in which their siblings list them.
+ */
+
+import { compareDots, sameDot } from '../causality/dot.ts';
+import type { Sibling } from '../causality/sibling-list.ts';
+import { NO_TIMESTAMP } from '../causality/timestamp.ts';
+import { TIMEOUT_MS_MAX } from '../timeout.ts';
+import { isPlain } from '../versions/encoded-version.ts';
+import { withTimestamp } from '../versions/legacy-receipts.ts';
+import { type EncodedReceipt, GENERATED_PREFIX, NO_RECEIPTS } from '../versions/receipt.ts';
+import { type HeadWithReceipts, headWithReceipts, ownReceipt, withHead } from '../versions/version.ts';
+
+/** How many replaced writes with an `Idempotency-Key` are recognised, beside those whose value is still there. */
+const RECEIPTS_KEPT = 8;
+
+/** How long receipts outlive a deleted or expired value: clients may still retry the writes. */
+export const RECEIPTS_MS = 600_000;
+
+/** The name of a forwarded put. No copy of it is stored after its timeout, which tells tombstones when to expire. */
+export const forwardedName = (unique: string, timeoutMs: number): string =>
+  `${GENERATED_PREFIX}${Math.ceil(timeoutMs / 1000)} ${unique.replace(GENERATED_PREFIX, '')}`;
+
+export const isForwardedName = (name: string): boolean => name.startsWith(GENERATED_PREFIX);
+
+/**
+ * How long a tombstone must keep these receipts. A generated name without a timeout is that of a linearizable version,
+ * which a restore of release 0.6.0 has left in an eventual bucket.
+ */
+export function receiptsLifeMs(receipts: readonly EncodedReceipt[]): number {
+  const lifeMs = (one: EncodedReceipt): number =>
+    one.isGenerated
+      ? 1000 * (Number.parseInt(one.idempotencyKey.slice(GENERATED_PREFIX.length), 10) || 0)
+      : RECEIPTS_MS;
+  return Math.max(0, ...receipts.map(lifeMs));
+}
+
+/** For how long copies of these writes may be in flight. A client's name does not tell the timeout. */
+export const inFlightMs = (receipts: readonly EncodedReceipt[]): number =>
+  Math.min(TIMEOUT_MS_MAX, receiptsLifeMs(receipts));
+
+export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'receipts'> {
+  readonly sibling: Pick<Sibling, 'dot'>;
+}
+
+/** The receipts that a write inherits from the siblings that it replaces. `seen` are those in the client's context. */
+export function receiptsOf(siblings: readonly Sibling[], seen = NO_RECEIPTS): readonly EncodedReceipt[] {
+  if (seen.length === 0 && siblings.every(({ version }) => isPlain(version))) return NO_RECEIPTS;
+  const heads = siblings.map(withHead);
+  const missing = seen.filter((one) => !heads.some((head) => hasReceipt(head, one)));
+  const [first] = heads;
+  if (first !== undefined && heads.length === 1 && missing.length === 0)
+    return timestamped(first).filter(quotaOfEachSort(RECEIPTS_KEPT));
+  return latestReceipts([...heads.map(timestamped), missing]);
+}
+
+/** The latest `count` receipts of either sort, one for each name. Each list has its latest one first. */
+export function latestReceipts(
+  lists: readonly (readonly EncodedReceipt[])[],
+  count = RECEIPTS_KEPT,
+): readonly EncodedReceipt[] {
+  const placed = lists.flatMap((list) => list.map((receipt, place) => ({ receipt, place, time: receipt.timestamp })));
+  placed.sort((a, b) => b.time - a.time || compareReceipts(b.receipt, a.receipt) || a.place - b.place);
+  const receipts: EncodedReceipt[] = [];
+  const admit = quotaOfEachSort(count);
+  for (const { receipt } of placed) if (!hasReceipt({ receipts }, receipt) && admit(receipt)) receipts.push(receipt);
+  return receipts;
+}
+
+/** The receipts that a key must not lose: those of its latest write, and of the 8 before. */
+export const receiptsStillDue = (holders: readonly ReceiptHolder[]): readonly EncodedReceipt[] =>
+  latestReceipts(holders.map(timestamped), RECEIPTS_KEPT + 1);
+
+/** Returns a test that admits the first `count` receipts of either sort. */
+function quotaOfEachSort(count: number): (receipt: EncodedReceipt) => boolean {
+  let clients = 0;
+  let forwarded = 0;
+  return ({ isGenerated }) => (isGenerated ? forwarded++ : clients++) < count;
+}
+
+/** Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. */
+export function areReceiptsInherited(gone: ReceiptHolder, later: readonly ReceiptHolder[]): boolean {
+  return timestamped(gone).every((receipt) => isInherited(receipt, later));
+}
+
+export const isInherited = (receipt: EncodedReceipt, later: readonly ReceiptHolder[]): boolean =>
+  later.some((one) => hasReceipt(one, receipt) || isEvicted(receipt, one));
+
+export function hasReceipt({ receipts }: Pick<ReceiptHolder, 'receipts'>, receipt: EncodedReceipt): boolean {
+  for (const one of receipts) if (one.isSameWrite(receipt)) return true;
+  return false;
+}
+
+export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string): EncodedReceipt | undefined {
+  for (const { version } of siblings)
+    for (const receipt of headWithReceipts(version).receipts) if (receipt.hasName(idempotencyKey)) return receipt;
+  return undefined;
+}
+
+/** Whether the sibling has replaced 8 later writes of the receipt's sort. */
+function isEvicted(receipt: EncodedReceipt, one: ReceiptHolder): boolean {
+  const { isGenerated } = receipt;
+  const own = ownReceipt(one, one.sibling.dot);
+  const last = one.receipts.filter((other) => other !== own && other.isGenerated === isGenerated)[RECEIPTS_KEPT - 1];
+  return last !== undefined && compareReceipts(last, receipt) >= 0;
+}
+
+/** Legacy: fills in the timestamp of the version's own receipt. It can go with ../versions/legacy-receipts.ts. */
+function timestamped({ sibling, timestamp, receipts }: ReceiptHolder): readonly EncodedReceipt[] {
+  const isOwn = (one: EncodedReceipt): boolean => !one.hasTimestamp && sameDot(one.dot, sibling.dot);
+  return receipts.some(isOwn) ? receipts.map((one) => (isOwn(one) ? withTimestamp(one, timestamp) : one)) : receipts;
+}
+
+const compareReceipts = (a: EncodedReceipt, b: EncodedReceipt): number =>
+  a.timestamp - b.timestamp || (a.timestamp === NO_TIMESTAMP ? 0 : compareDots(a.dot, b.dot));

@@ -1,0 +1,133 @@
+/**
+ * The one order that decides between racing writes, and between copies of one write (rule ranked-races).
+ *
+ * Versions are ordered by rank, then by name, then by dot. The rank is the timestamp, except for two writes whose
+ * retries must not overtake what came after their first attempt: a keyed write with a context ranks just above that
+ * context, and a keyed put that could not read a majority ranks lowest.
+ *
+ * A value *loses* to a higher version if
+ * 1. that version has the value's receipt: it is another copy of the write, or has replaced one; or
+ * 2. both are blind puts that have read a majority of the same zones, and the value lacks that version's receipt.
+ *
+ * So concurrent writes with a context stay siblings, and the highest version never loses.
+ *
+ * Readers hide losers, and owners delete them with a write of their own. Why not just drop them? Another owner
+ * may get the loser only after its winner was deleted. It would keep it, and both would have the same clock.
+ */
+
+import { compareDots, type Dot } from '../causality/dot.ts';
+import type { Siblings } from '../causality/sibling-list.ts';
+import { NO_SIBLINGS } from '../causality/sibling-list.ts';
+import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
+import { hasReceipt, receiptsLifeMs, receiptsStillDue } from '../idempotency/receipts.ts';
+import { isLinearizable } from '../versions/encoded-version.ts';
+import type { EncodedReceipt } from '../versions/receipt.ts';
+import { valuesIn } from '../versions/sibling-stats.ts';
+import { encodeVersion, NO_CONTENT, ownReceipt, type SiblingWithHead, withHead } from '../versions/version.ts';
+
+export const LOWEST_RANK = 1 as Timestamp;
+
+type Ranked = SiblingWithHead;
+
+/** The write with which an owner deletes losers. */
+export interface LosersDelete {
+  readonly covered: readonly Dot[];
+  /** Versions that keep the losers' receipts. Otherwise a retry would pass for a new write. */
+  readonly tombstones: readonly Uint8Array[];
+}
+
+/** The siblings to which this order applies. */
+export function rankedValuesIn(siblings: Siblings): Siblings {
+  const values = valuesIn(siblings);
+  return values.some(({ version }) => isLinearizable(version)) ? [] : values;
+}
+
+export const hasLosers = (siblings: Siblings): boolean =>
+  siblings.length > 1 && losersAmong(rankedValuesIn(siblings)).length > 0;
+
+/** `values` are plain values and tombstones of one key. */
+export function losersAmong(values: Siblings): Siblings {
+  if (values.length < 2) return NO_SIBLINGS;
+  const all = inRankOrder(values);
+  return all.filter((one) => winnerOver(one, all) !== undefined).map(({ sibling }) => sibling);
+}
+
+/**
+ * Undefined if no value loses. The delete also covers tombstones that only keep receipts which are no longer due, so
+ * that a key with many racing writers does not grow. Those up to `lwwUntil` or with a touch have another job, and stay.
+ */
+export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: number): LosersDelete | undefined {
+  if (values.length < 2) return undefined;
+  const all = inRankOrder(values);
+  const losses = all.flatMap((loser) => {
+    const winner = winnerOver(loser, all);
+    return winner === undefined ? [] : { loser, winner };
+  });
+  if (losses.length === 0) return undefined;
+  const due = { receipts: receiptsStillDue(all) };
+  const isSpent = (one: Ranked): boolean =>
+    one.isTombstone &&
+    one.touch === undefined &&
+    one.timestamp > lwwUntil &&
+    !one.receipts.some((receipt) => hasReceipt(due, receipt));
+  const tombstones = losses.flatMap(({ loser, winner }) => {
+    const keepers = all.filter((one) => one === winner || (one.isTombstone && compareRanks(one, loser) > 0));
+    const isOrphan = (receipt: EncodedReceipt): boolean =>
+      hasReceipt(due, receipt) && !keepers.some((one) => hasReceipt(one, receipt));
+    const orphans = loser.receipts.filter(isOrphan);
+    return orphans.length === 0 ? [] : tombstoneBetween(loser, winner, orphans, nowMs);
+  });
+  const gone = [...losses.map(({ loser }) => loser), ...all.filter(isSpent)];
+  return { covered: gone.map(({ sibling }) => sibling.dot), tombstones };
+}
+
+/** It outranks every copy of the loser, but no copy of the winner: not even once the bucket is set to LWW. */
+function tombstoneBetween(
+  loser: Ranked,
+  winner: Ranked,
+  receipts: readonly EncodedReceipt[],
+  nowMs: number,
+): Uint8Array {
+  return encodeVersion({
+    ...NO_CONTENT,
+    timestamp: Math.min(loser.timestamp, winner.timestamp - 1) as Timestamp,
+    rank: Math.max(loser.rank, winner.rank - 1) as Timestamp,
+    expiresMs: Math.max(Math.floor(nowMs), timestampMs(loser.timestamp)) + receiptsLifeMs(receipts),
+    isTombstone: true,
+    receipts,
+  });
+}
+
+/** The highest version to which a value loses. */
+function winnerOver(one: Ranked, ascending: readonly Ranked[]): Ranked | undefined {
+  if (one.isTombstone) return undefined;
+  return ascending.slice(ascending.indexOf(one) + 1).findLast((higher) => losesTo(one, higher));
+}
+
+function losesTo(one: Ranked, higher: Ranked): boolean {
+  if (remembers(higher, one)) return true;
+  return one.majorityZone !== undefined && one.majorityZone === higher.majorityZone && !remembers(one, higher);
+}
+
+function remembers(one: Ranked, other: Ranked): boolean {
+  const receipt = ownReceipt(other, other.sibling.dot);
+  return receipt !== undefined && hasReceipt(one, receipt);
+}
+
+function inRankOrder(values: Siblings): readonly Ranked[] {
+  return values.map(withHead).sort(compareRanks);
+}
+
+/** Names come before dots, so that all copies of a write stand together. */
+function compareRanks(a: Ranked, b: Ranked): number {
+  if (a.rank !== b.rank) return a.rank - b.rank;
+  const [one = '', other = ''] = [a.receipts[0]?.idempotencyKey, b.receipts[0]?.idempotencyKey];
+  if (one !== other) return one < other ? -1 : 1;
+  return Number(isLosersTombstone(a)) - Number(isLosersTombstone(b)) || compareDots(a.sibling.dot, b.sibling.dot);
+}
+
+/**
+ * Whether {@link tombstoneBetween} made it. Such a tombstone outranks its equals. A value that has become a tombstone
+ * by expiry or under LWW still has its own receipt, and keeps its place in the order.
+ */
+const isLosersTombstone = (one: Ranked): boolean => one.isTombstone && ownReceipt(one, one.sibling.dot) === undefined;
