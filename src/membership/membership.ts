@@ -16,7 +16,6 @@ import { isPausing } from '../core/health/symptoms.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { OwnershipTable } from '../core/ring/planner.ts';
 import type { Calls } from '../rpc/calls.ts';
-import { RELEASE_MIN } from '../rpc/protocol.ts';
 import { CompactionTurns } from './compaction-turns.ts';
 import { isCutOff } from './failure-detection/cut-off.ts';
 import { type Condition, FailureDetector } from './failure-detection/failure-detector.ts';
@@ -24,6 +23,7 @@ import { HEARTBEAT, Heartbeats, PauseDetector } from './failure-detection/heartb
 import { PeerClocks, SKEW_MS_MAX } from './failure-detection/peer-clocks.ts';
 import { Vitals } from './failure-detection/vitals.ts';
 import { CatchUp } from './joining/catch-up.ts';
+import type { DataFolder } from './joining/data-folder.ts';
 import type { Incarnation } from './joining/incarnation.ts';
 import type { JoinProblem } from './joining/join-cluster.ts';
 import { leaderAdvice } from './joining/lost-folders.ts';
@@ -119,6 +119,10 @@ export class Membership {
 
   get logger(): Logger {
     return this.options.logger;
+  }
+
+  get folder(): Pick<DataFolder, 'isUpgraded' | 'onUpgradedPeer' | 'releaseMin'> {
+    return this.groupMembership.folder;
   }
 
   get upgradeObstacle(): UpgradeObstacle | undefined {
@@ -223,7 +227,7 @@ export class Membership {
 
   /** The first release with which the peer would work with this node. Undefined if it does, or is unreachable. */
   releaseNeededBy(peer: NodeId): string | undefined {
-    return this.tooOld.has(peer) ? RELEASE_MIN : undefined;
+    return this.tooOld.has(peer) ? this.folder.releaseMin : undefined;
   }
 
   timedOut(peer: NodeId, waitedMs: number): void {

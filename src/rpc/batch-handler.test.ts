@@ -5,7 +5,6 @@ import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { epoch, nodeId } from '../core/ids.ts';
 import { batchHandler, readReply } from './batch-handler.ts';
 import { awaitingEpoch, IncomingRequest, type RequestHandler } from './incoming.ts';
-import { PROTOCOL_VERSION } from './protocol.ts';
 
 let told: string[];
 beforeEach(() => {
@@ -32,10 +31,7 @@ async function serve(handler: RequestHandler, ...requests: readonly (readonly [e
     },
     ...([nodeId('n2'), 1, 1, 1, 1000] as const),
   );
-  await batchHandler(handler, memoryLogger(), { protocolOf: () => PROTOCOL_VERSION })(
-    new ByteReader(message.copy()),
-    batch,
-  );
+  await batchHandler(handler, memoryLogger())(new ByteReader(message.copy()), batch);
 }
 
 const textIn = (body: ByteReader): string => {

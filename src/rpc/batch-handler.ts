@@ -4,11 +4,10 @@
  */
 
 import type { PeerError } from '../contracts/errors.ts';
-import type { Logger, Transport } from '../contracts/ports.ts';
+import type { Logger } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { readError, writeError } from './envelope.ts';
 import { IncomingRequest, type ReplySender, type RequestHandler, runHandler } from './incoming.ts';
-import { forProtocol } from './legacy-subcodes.ts';
 
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 const TOO_LARGE: PeerError = { code: 'internal', message: 'the answers of one message are too large' };
@@ -19,11 +18,7 @@ const REPLIED = 1;
  * Serves each request of a batch separately. One message has all replies, once the last is ready and all that they
  * stored is durable: the writes of one event-loop tick share a flush.
  */
-export function batchHandler(
-  handler: RequestHandler,
-  logger: Logger,
-  peers: Pick<Transport, 'protocolOf'>,
-): RequestHandler {
+export function batchHandler(handler: RequestHandler, logger: Logger): RequestHandler {
   return (message, batch) =>
     new Promise((resolve, reject) => {
       const requests = requestsOf(message);
@@ -40,7 +35,7 @@ export function batchHandler(
       const sender: ReplySender = {
         // Most replies are empty, and an empty copy takes 180 bytes. The others go into Node's shared pool.
         sendReply: ({ id }, body) => onReply(id, body.length === 0 ? body : Buffer.from(body)),
-        sendFailure: ({ id, from }, error) => onReply(id, forProtocol(error, peers.protocolOf(from))),
+        sendFailure: ({ id }, error) => onReply(id, error),
       };
       const { from, nonce, method, deadlineMs } = batch;
       for (const [index, body] of requests.entries()) {

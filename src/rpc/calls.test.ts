@@ -390,6 +390,7 @@ class TestWire implements Transport {
   }
 
   setClusterIdentity(): void {}
+  setMinVersion(): void {}
   setPeers(): void {}
   protocolOf(): undefined {}
 

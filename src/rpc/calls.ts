@@ -16,7 +16,6 @@ import {
   runHandler,
   type ViewDeps,
 } from './incoming.ts';
-import { forProtocol } from './legacy-subcodes.ts';
 import type { Method } from './method.ts';
 import { PeerTimes } from './peer-times.ts';
 import { PendingCalls } from './pending-calls.ts';
@@ -48,6 +47,8 @@ export interface CallsOptions {
   readonly logger: Logger;
   /** This node's hybrid logical clock, which every message carries (rule causal-timestamps). Default: none. */
   readonly hlc?: MessageClock;
+  /** Every message says whether its sender's data folder is upgraded (rule upgrade-before-data). Default: it is not. */
+  readonly folder?: UpgradableFolder;
   /** For methods with an epoch. Default: their requests never wait. */
   readonly views?: ViewDeps;
   readonly onConnected?: (peer: NodeId) => void;
@@ -66,6 +67,12 @@ export interface MessageClock {
   observePeer(peer: NodeId, timestamp: Timestamp): void;
 }
 
+interface UpgradableFolder {
+  readonly isUpgraded: boolean;
+  onUpgradedPeer(): void;
+}
+
+const NO_FOLDER: UpgradableFolder = { isUpgraded: false, onUpgradedPeer() {} };
 const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observePeer() {} };
 const METHODS = 256;
 const PENDING_MAX = 16_384;
@@ -99,6 +106,7 @@ export class Calls implements ReplySender {
   /** Drawn at random for this run of the process. */
   private readonly nonce: number;
   private readonly hlc: MessageClock;
+  private readonly folder: UpgradableFolder;
   private readonly pending: PendingCalls<CallOutcome>;
   private readonly writer = new ByteWriter();
   private nextId = 1;
@@ -110,6 +118,7 @@ export class Calls implements ReplySender {
 
   constructor(private readonly options: CallsOptions) {
     this.hlc = options.hlc ?? NO_HLC;
+    this.folder = options.folder ?? NO_FOLDER;
     this.nonce = new ByteReader(options.random.bytes(4)).u32();
     const { clock, pendingMax = PENDING_MAX, onTimeout = () => {} } = options;
     this.pending = new PendingCalls<CallOutcome>(clock, pendingMax, failed('timeout'), onTimeout);
@@ -117,10 +126,10 @@ export class Calls implements ReplySender {
 
   /** Registers the handler of a method's requests. It also serves each request of a batch. */
   serve(method: Method, handler: RequestHandler): void {
-    const { views, logger, transport } = this.options;
+    const { views, logger } = this.options;
     const whole = method.hasEpoch && views !== undefined ? awaitingEpoch(views, handler) : handler;
     this.requests.set(this.register(method), whole);
-    if (method.batch !== undefined) this.serve(method.batch, batchHandler(whole, logger, transport));
+    if (method.batch !== undefined) this.serve(method.batch, batchHandler(whole, logger));
   }
 
   /** Registers the handler of a method's notices. */
@@ -195,8 +204,7 @@ export class Calls implements ReplySender {
   /** @internal */
   sendFailure(request: IncomingRequest, error: PeerError): void {
     if (this.isTooLate(request)) return;
-    const sent = forProtocol(error, this.options.transport.protocolOf(request.from));
-    const message = writeFailure(this.withTimestamp(this.writer), request.nonce, request.id, sent);
+    const message = writeFailure(this.withHeader(this.writer), request.nonce, request.id, error);
     this.transmit(request.from, request.method, message);
   }
 
@@ -260,6 +268,10 @@ export class Calls implements ReplySender {
 
   private dispatch(from: NodeId, reader: ByteReader): void {
     let kind = reader.u8();
+    if (kind === ENVELOPE.upgraded) {
+      this.folder.onUpgradedPeer();
+      kind = reader.u8();
+    }
     let dueMs = Number.POSITIVE_INFINITY;
     if (kind === ENVELOPE.due) {
       dueMs = reader.varint();
@@ -335,10 +347,11 @@ export class Calls implements ReplySender {
   }
 
   private writerFor(body: Uint8Array): ByteWriter {
-    return this.withTimestamp(body.length > SHARED_WRITER_BYTES ? new ByteWriter() : this.writer);
+    return this.withHeader(body.length > SHARED_WRITER_BYTES ? new ByteWriter() : this.writer);
   }
 
-  private withTimestamp(writer: ByteWriter): ByteWriter {
-    return writer.reset().varint(this.hlc.last);
+  private withHeader(writer: ByteWriter): ByteWriter {
+    writer.reset().varint(this.hlc.last);
+    return this.folder.isUpgraded ? writer.u8(ENVELOPE.upgraded) : writer;
   }
 }

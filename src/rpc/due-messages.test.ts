@@ -22,7 +22,7 @@ async function node(seed: number) {
     start: async (its: TransportReceiver) => {
       receiver = its;
     },
-    ...{ setClusterIdentity() {}, setPeers() {} },
+    ...{ setClusterIdentity() {}, setMinVersion() {}, setPeers() {} },
     ...{ identify: async () => undefined, stop: async () => {} },
     protocolOf: () => undefined,
     send(_to: NodeId, message: Uint8Array) {

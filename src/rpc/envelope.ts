@@ -7,18 +7,18 @@
  * reply    [hlc][2][u32 nonce][id][body]
  * failure  [hlc][3][u32 nonce][id][code][message], and [subcode] if it has one
  * due      [hlc][4][deadlineMs], then a notice or request without its hlc
+ * upgraded [hlc][5], then any of the above without its hlc
  * ```
  * `hlc` is the sender's hybrid logical clock timestamp.
  * `nonce` belongs to one run of the caller's process, `id` to one call of that run. A request carries the time that
  * remains, rounded down, since clocks differ. `deadlineMs` is on the receiver's monotonic clock, for messages that must
- * not take effect late.
+ * not take effect late. `upgraded` wraps every message of a node that may send what the previous release cannot read.
  */
 
 import { ERROR_CODES, type PeerError, SUBCODES } from '../contracts/errors.ts';
 import type { ByteReader, ByteWriter } from '../core/bytes.ts';
-import { subcodeOfSentence } from './legacy-subcodes.ts';
 
-export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4 } as const;
+export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4, upgraded: 5 } as const;
 
 const MESSAGE_CHARS_MAX = 256;
 
@@ -58,7 +58,7 @@ export function writeError(writer: ByteWriter, { code, message, subcode }: PeerE
 export function readError(reader: ByteReader): PeerError {
   const code = among(ERROR_CODES, reader.string()) ?? 'internal';
   const message = reader.string();
-  const subcode = reader.remaining > 0 ? among(SUBCODES, reader.string()) : subcodeOfSentence(message);
+  const subcode = reader.remaining > 0 ? among(SUBCODES, reader.string()) : undefined;
   reader.end();
   return { code, message, subcode };
 }

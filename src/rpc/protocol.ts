@@ -6,8 +6,8 @@
  */
 
 /** Incremented with every change of an encoding. Two nodes use the highest version that both support. */
-export const PROTOCOL_VERSION = 18;
+export const PROTOCOL_VERSION = 19;
 /** The lowest version that this release still supports, for rolling upgrades. */
-export const PROTOCOL_VERSION_MIN = 17;
+export const PROTOCOL_VERSION_MIN = 18;
 /** The first release with {@link PROTOCOL_VERSION_MIN}. Earlier ones must be upgraded to it first. */
-export const RELEASE_MIN = '0.6.0';
+export const RELEASE_MIN = '0.7.0';

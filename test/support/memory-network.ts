@@ -9,10 +9,10 @@ import {
 import { type ClusterIdentity, relationOf } from '../../src/core/cluster/cluster-identity.ts';
 import type { NodeId } from '../../src/core/ids.ts';
 import { invariant } from '../../src/core/invariant.ts';
-import { PROTOCOL_VERSION } from '../../src/rpc/protocol.ts';
 import {
   checkHello,
   checkReply,
+  commonVersion,
   encodeAcceptance,
   encodeHello,
   encodeRejection,
@@ -127,6 +127,11 @@ export class MemoryTransport implements Transport {
     this.network.relink();
   }
 
+  setMinVersion(least: number, release: string): void {
+    this.identity = { ...this.identity, versions: { ...this.identity.versions, least, release } };
+    this.network.relink();
+  }
+
   setPeers(peers: Addresses): void {
     this.peers = peers;
     this.network.relink();
@@ -142,7 +147,8 @@ export class MemoryTransport implements Transport {
   }
 
   protocolOf(peer: NodeId): number | undefined {
-    return this.links.has(peer) ? PROTOCOL_VERSION : undefined;
+    const target = this.links.get(peer)?.target;
+    return target && commonVersion(this.identity.versions, target.identity.versions);
   }
 
   send(to: NodeId, message: Uint8Array): SendOutcome {

@@ -8,7 +8,6 @@ import { actorOf, compareDots, type Dot, sameDot } from '../../src/core/causalit
 import { dotSetOf, union } from '../../src/core/causality/dot-set.ts';
 import { epoch, logIndex, memberNumber, objectKey, partition } from '../../src/core/ids.ts';
 import type { KeyAddress } from '../../src/replica/messages/key-address.ts';
-import { rejectLegacyWrite } from '../../src/replica/messages/legacy-write.ts';
 import type { ReplicateRequest } from '../../src/replica/writes/replicated-write.ts';
 
 export const dot: fc.Arbitrary<Dot> = fc
@@ -76,7 +75,7 @@ export function isSound<T>(name: string, form: Form<T>): void {
           try {
             read = form.read(new ByteReader(message));
           } catch (error) {
-            if (!(error instanceof DecodeError)) expect(rejectLegacyWrite).toThrow(error as Error);
+            expect(error).toBeInstanceOf(DecodeError);
             return;
           }
           expect(form.read(new ByteReader(encoded(form, read)))).toEqual(read);

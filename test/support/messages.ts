@@ -10,7 +10,7 @@ export const requestMethod = (message: Uint8Array): number | undefined => reques
 
 /** Undefined for everything that is no request. */
 export function requestOf(message: Uint8Array): { readonly method: number; readonly body: ByteReader } | undefined {
-  const reader = new ByteReader(withoutTimestamp(message));
+  const reader = new ByteReader(withoutHeader(message));
   if (reader.u8() !== ENVELOPE.request) return undefined;
   reader.u32();
   reader.varint();
@@ -21,7 +21,7 @@ export function requestOf(message: Uint8Array): { readonly method: number; reado
 
 /** The id that a request shares with its reply. */
 export function callIdOf(message: Uint8Array): number {
-  const reader = new ByteReader(withoutTimestamp(message));
+  const reader = new ByteReader(withoutHeader(message));
   reader.u8();
   reader.u32();
   return reader.varint();
@@ -29,32 +29,32 @@ export function callIdOf(message: Uint8Array): number {
 
 /** The method of a notice; undefined for everything else. */
 export function noticeMethod(message: Uint8Array): number | undefined {
-  const envelope = withoutTimestamp(message);
+  const envelope = withoutHeader(message);
   return envelope[0] === ENVELOPE.notice ? envelope[1] : undefined;
 }
 
-/** Every message begins with its sender's hybrid clock, and some go on with their deadline. */
-function withoutTimestamp(message: Uint8Array): Uint8Array {
+/** The message after its sender's hybrid clock, the mark of an upgraded sender, and the deadline. */
+function withoutHeader(message: Uint8Array): Uint8Array {
   const reader = new ByteReader(message);
   reader.varint();
-  const rest = reader.rest();
-  if (rest[0] !== ENVELOPE.due) return rest;
-  const due = new ByteReader(rest);
-  due.u8();
-  due.varint();
-  return due.rest();
+  if (reader.peekVarint() === ENVELOPE.upgraded) reader.u8();
+  if (reader.peekVarint() === ENVELOPE.due) {
+    reader.u8();
+    reader.varint();
+  }
+  return reader.rest();
 }
 
 /** The request as its receiver sees it if its clock has stood still: with all of its time left. */
 export function withoutDeadline(message: Uint8Array): Uint8Array {
   const timestamp = new ByteReader(message).varint();
-  return new ByteWriter().varint(timestamp).raw(withoutTimestamp(message)).copy();
+  return new ByteWriter().varint(timestamp).raw(withoutHeader(message)).copy();
 }
 
-export const isReply = (message: Uint8Array): boolean => withoutTimestamp(message)[0] === ENVELOPE.reply;
-export const isNotice = (message: Uint8Array): boolean => withoutTimestamp(message)[0] === ENVELOPE.notice;
+export const isReply = (message: Uint8Array): boolean => withoutHeader(message)[0] === ENVELOPE.reply;
+export const isNotice = (message: Uint8Array): boolean => withoutHeader(message)[0] === ENVELOPE.notice;
 
-export const noticeBody = (message: Uint8Array): Uint8Array => withoutTimestamp(message).subarray(2);
+export const noticeBody = (message: Uint8Array): Uint8Array => withoutHeader(message).subarray(2);
 
 export const isHeartbeat = (message: Uint8Array): boolean => noticeMethod(message) === METHOD.heartbeat;
 

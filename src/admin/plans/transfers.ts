@@ -63,7 +63,7 @@ export interface NodeReport {
   /** The approximate size of each partition on the node's disk. Partitions without objects may be missing. */
   readonly bytes: ReadonlyMap<Partition, number>;
   readonly incoming: readonly IncomingTransfer[];
-  /** As in the store's statistics. Absent if they are unknown, and from nodes of release 0.6.0. */
+  /** As in the store's statistics. Absent if they are unknown. */
   readonly diskBytes?: number | undefined;
   readonly bytesForMoves?: number | undefined;
 }

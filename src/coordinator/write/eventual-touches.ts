@@ -5,10 +5,8 @@
 
 import { StoreError } from '../../contracts/errors.ts';
 import { dotSetOf } from '../../core/causality/dot-set.ts';
-import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../core/causality/timestamp.ts';
-import { olderMember } from '../../core/cluster/member-status.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import type { SiblingView, WriteRequest, WriteResult } from '../api.ts';
-import { requireView } from '../coordinator-deps.ts';
 import { readEventual } from '../read/eventual-reads.ts';
 import { checkedTask, type EventualDeps, runWrite } from './eventual-writes.ts';
 import { withFields } from './read-before-write.ts';
@@ -30,7 +28,6 @@ export async function touchEventual(deps: EventualDeps, request: WriteRequest): 
   for (let attempt = 1; ; attempt++) {
     const values = await valuesToTouch(deps, { ...request, timeoutMs: leftMs() });
     await deps.touchedBuckets.ensureMarked(request.bucket, Math.max(1, leftMs()));
-    checkLegacyOwners(deps, request.bucket, values);
     if (leftMs() < 1)
       throw new StoreError('deadline-exceeded', 'the read took all of the time; nothing was stored', NOT_APPLIED);
     try {
@@ -39,21 +36,6 @@ export async function touchEventual(deps: EventualDeps, request: WriteRequest): 
       if (attempt === ATTEMPTS_MAX || leftMs() < 1 || !mayHaveLostValue(error)) throw error;
     }
   }
-}
-
-const FIRST_WITH_PROOFS = 18;
-
-/**
- * Legacy: a node of 0.6.0 drops an expired value without asking whether its bucket has been marked as touched. So it
- * could lose the touch of a value that expires just after the mark. Errors: conflict.
- */
-function checkLegacyOwners(deps: EventualDeps, bucket: string, values: readonly SiblingView[]): void {
-  const { state } = requireView(deps);
-  if (olderMember(state, FIRST_WITH_PROOFS) === undefined) return;
-  const sinceMs = timestampMs(state.buckets.get(bucket)?.touchedSince ?? NO_TIMESTAMP);
-  if (values.every(({ expiresMs }) => expiresMs === undefined || expiresMs > sinceMs)) return;
-  const detail = 'the value expires within a second of the first touch in its bucket: write it again instead';
-  throw new StoreError('conflict', detail, { outcome: 'not_applied', retryable: false });
 }
 
 const NOT_APPLIED = { outcome: 'not_applied', retryable: true } as const;

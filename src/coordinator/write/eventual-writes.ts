@@ -3,10 +3,8 @@
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
-import { olderMember } from '../../core/cluster/member-status.ts';
 import { NO_FACTS } from '../../core/contexts/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/contexts/context-token.ts';
-import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { type ObjectKey, objectKey } from '../../core/ids.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { EncodedReceipt } from '../../core/versions/receipt.ts';
@@ -102,11 +100,6 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
   if (change.kind === 'update') {
     const detail = `${bucket} is not linearizable: set its property conflict to refuse before its first use`;
     throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });
-  }
-  const older = change.kind === 'operate' && olderMember(view.state, CRDT_RULES[change.operation.type].since);
-  if (older) {
-    const detail = `${older.id} has yet to be upgraded: it does not know the type ${change.operation.type}`;
-    throw new StoreError('not-supported', detail, { outcome: 'not_applied' });
   }
   const key = objectKey(bucket, request.key);
   const quorum = requireQuorum(view, 'w', bucket, request.w, request.pw);

@@ -31,7 +31,7 @@ export interface BucketRecord extends BucketProperties {
   readonly lastWonUntil?: Timestamp;
   /** The bucket is converting to linearizable, and rejects requests until every member is known to be empty of it. */
   readonly isClosed?: true;
-  /** Set before the first touch in an eventual bucket. The time itself matters only beside nodes of 0.6.0. */
+  /** Set before the first touch in an eventual bucket. The time itself is not used. */
   readonly touchedSince?: Timestamp;
 }
 

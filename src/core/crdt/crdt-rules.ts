@@ -6,8 +6,6 @@ import { counterSteps, type Fields, mapSteps, type ParseSteps, setSteps } from '
 
 /** What differs between the CRDTs. */
 export interface CrdtRules {
-  /** The first version of the protocol between nodes that knows the type. */
-  readonly since: number;
   /** The JSON of an empty value, from which all has been removed. */
   readonly empty: string;
   readonly read: ParseSteps;
@@ -20,9 +18,9 @@ export interface CrdtRules {
 type Rendered = readonly [json: string, operation: string];
 
 export const CRDT_RULES: Readonly<Record<CrdtType, CrdtRules>> = {
-  counter: { since: 13, empty: '0', read: counterSteps, render: renderField, replace: replaceNumber },
-  set: { since: 13, empty: '[]', read: setSteps, render: renderField, replace: replaceMembers },
-  map: { since: 13, empty: '{}', read: mapSteps, render: renderFields, replace: replaceFields },
+  counter: { empty: '0', read: counterSteps, render: renderField, replace: replaceNumber },
+  set: { empty: '[]', read: setSteps, render: renderField, replace: replaceMembers },
+  map: { empty: '{}', read: mapSteps, render: renderFields, replace: replaceFields },
 };
 
 /** Shows the kind that was written last, if concurrent writers have made two kinds of the field. */

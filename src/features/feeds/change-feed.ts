@@ -18,7 +18,6 @@ import { requireClientView } from '../../coordinator/outdated-view.ts';
 import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { addDots, type DotSet } from '../../core/causality/dot-set.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
-import { olderMember } from '../../core/cluster/member-status.ts';
 import { keyOf, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import { keyRange } from '../../core/key-range.ts';
 import { acceptedIn } from '../../core/reduction/linearizable.ts';
@@ -36,7 +35,7 @@ import {
   type SnapshotSource,
 } from './change-queries.ts';
 import type { ChangeSignal } from './change-signal.ts';
-import { FIRST_WITH_COMPRESSED_CURSORS, openFeedCursor, sealFeedCursor } from './feed-cursors.ts';
+import { openFeedCursor, sealFeedCursor } from './feed-cursors.ts';
 
 /** `since` is `now`, `beginning` or a cursor. */
 export interface FeedRequest {
@@ -181,8 +180,7 @@ export class ChangeFeeds {
   private stepOf(bucket: string, events: readonly FeedEvent[], positions: readonly FeedPosition[]): FeedStep {
     const view = requireView(this.deps);
     const clocks = positions.map((position) => (position.kind === 'at' ? position.clock : undefined));
-    const mayCompress = olderMember(view.state, FIRST_WITH_COMPRESSED_CURSORS) === undefined;
-    return { events, positions, cursor: sealFeedCursor(bucket, clocks, this.deps.tokenMac(view), mayCompress) };
+    return { events, positions, cursor: sealFeedCursor(bucket, clocks, this.deps.tokenMac(view)) };
   }
 
   private async poll(request: FeedRequest, positions: readonly FeedPosition[]): Promise<PollResult> {

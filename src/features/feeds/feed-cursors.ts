@@ -27,9 +27,7 @@ const FORM = { all: 0, upTo: 1, runs: 2 } as const;
 
 /** The kind of long feed cursors: see `compressed-clocks.ts`. */
 const FEED_COMPRESSED = 0x5a;
-/** The first protocol version whose nodes read {@link FEED_COMPRESSED}. */
-export const FIRST_WITH_COMPRESSED_CURSORS = 18;
-/** About 4,000 characters. Shorter cursors fit any header, take less time to write, and stay valid after a downgrade. */
+/** About 4,000 characters. Shorter cursors fit any header, and take less time to write. */
 const UNCOMPRESSED_BYTES_MAX = 3000;
 
 const FEED_READERS = [
@@ -38,15 +36,14 @@ const FEED_READERS = [
   [FEED_BY_PARTITION, readByPartition],
 ] as const;
 
-/** `mayCompress`: all members read compressed cursors. The reader may resume at any of them. */
-export function sealFeedCursor(bucket: string, clocks: Clocks, macOf: TokenMac, mayCompress: boolean): string {
+export function sealFeedCursor(bucket: string, clocks: Clocks, macOf: TokenMac): string {
   const encode = (kind: number, write: typeof writeByActor): Uint8Array => {
     const out = new ByteWriter().u8(kind);
     write(out, clocks);
     return out.view();
   };
   const plain = encode(FEED_BY_ACTOR, writeByActor);
-  if (!mayCompress || plain.length <= UNCOMPRESSED_BYTES_MAX) return seal(bucket, plain, macOf);
+  if (plain.length <= UNCOMPRESSED_BYTES_MAX) return seal(bucket, plain, macOf);
   const compressed = encode(FEED_COMPRESSED, writeCompressed);
   return seal(bucket, compressed.length < plain.length ? compressed : plain, macOf);
 }

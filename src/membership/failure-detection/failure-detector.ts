@@ -32,7 +32,7 @@ export interface Condition {
   readonly awaitsIncarnation?: boolean;
   /** Its process has not yet seen default quorums for all partitions, so writes it coordinates may fail. */
   readonly lacksQuorums?: boolean;
-  /** It reaches too few owners to serve Redis clients. Nodes of 0.6.0 do not report this. */
+  /** It reaches too few owners to serve Redis clients. */
   readonly isCutOff?: boolean;
   /** It compacts its state file, or is about to. */
   readonly claimsCompaction?: boolean;

@@ -46,8 +46,7 @@ const FLAGS = [
  * ```
  * [u8 flags 0-7][u32 further flags][0][wall clock in ms][monotonic clock in ms][slowWritesMs][loopDelayMs][vitals]
  * ```
- * Legacy: the zero is unused, but release 0.6.0 skips it. It can go with a new protocol version, and so can
- * `loopDelayMs`, which {@link Vitals} replace.
+ * Legacy: the zero is unused, but release 0.7.0 expects it, and `loopDelayMs`, which {@link Vitals} replace.
  *
  * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not
  * once for each, and its reply to the leader's Raft message goes into the same packet.

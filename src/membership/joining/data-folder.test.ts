@@ -16,7 +16,7 @@ import { DataFolder } from './data-folder.ts';
 const expected = { cluster: 'test', node: nodeId('n1'), partitions: 8 };
 
 const folderOn = ({ store }: Pick<TestStore, 'store'>): DataFolder =>
-  new DataFolder({ store, random: systemRandom(), onClusterIdentity: () => {} });
+  new DataFolder({ store, random: systemRandom(), transport: { setMinVersion() {} }, onClusterIdentity: () => {} });
 
 async function claimed(disk: Pick<TestStore, 'store'>, { node, ...config } = expected): Promise<DataFolder> {
   const folder = folderOn(disk);
@@ -50,7 +50,7 @@ describe('the identity of a data folder', () => {
 
   it('keeps a node from starting with a folder of a later format, and says which release it needs', async () => {
     const disk = await openTestStore();
-    const identity = { ...expected, format: 6, readFrom: '0.9.0', store: 's' };
+    const identity = { ...expected, format: 7, readFrom: '0.9.0', store: 's' };
     disk.store.applyMeta([{ key: 'identity', value: pack(identity) }]);
     const message = expect.stringContaining('install release 0.9.0 or a later one');
     await expect(claimed(disk)).rejects.toMatchObject({ exitCode: 2, message });
@@ -82,7 +82,23 @@ describe('the format of a data folder', () => {
     };
   }
 
-  it('is 5 from the start, since this release has no other way to write', async () => {
+  it.each([2, 5])(
+    'goes from %i to 6 once every member has started with this release, and never back',
+    async (format) => {
+      const formatWith = await inFormat(format);
+      expect([formatWith(now, now, before), formatWith(now, now, 0)]).toEqual([5, 5]);
+      expect([formatWith(now, now, now), formatWith(now, now, before)]).toEqual([6, 6]);
+    },
+  );
+
+  it('becomes 6 with a message of an upgraded node, if the folder belongs to a cluster', async () => {
+    const [free, member] = [await openTestStore(), await openTestStore()];
+    (await claimed(free)).onUpgradedPeer();
+    (await joined(member)).onUpgradedPeer();
+    expect([formatOn(free), formatOn(member)]).toEqual([5, 6]);
+  });
+
+  it('is 5 at first, so that a new node can join nodes of the previous release', async () => {
     const disk = await openTestStore();
     await claimed(disk);
     expect(formatOn(disk)).toBe(5);

@@ -1,16 +1,19 @@
 import { pack } from 'msgpackr';
 import { FatalError } from '../../contracts/errors.ts';
-import type { MetaChange, Random, Store } from '../../contracts/ports.ts';
+import type { MetaChange, Random, Store, Transport } from '../../contracts/ports.ts';
 import type { ClusterIdentity } from '../../core/cluster/cluster-identity.ts';
 import type { Addresses, ClusterState, Member } from '../../core/cluster/cluster-state.ts';
+import { membersBefore } from '../../core/cluster/member-status.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../../core/ids.ts';
-import { PROTOCOL_VERSION } from '../../rpc/protocol.ts';
+import { PROTOCOL_VERSION, RELEASE_MIN } from '../../rpc/protocol.ts';
 import { recordIn } from '../raft-group/command-codec.ts';
 import { upgradeLegacyIdentity } from './legacy-folder.ts';
 import { upgradeObstacle } from './skipped-release.ts';
 
-/** The format that this release writes, and the first release that reads it. Earlier ones reject the folder. */
+/** The format of new folders, and the first release that reads it. Earlier ones reject the folder. */
 const FORMAT = { format: 5, readFrom: '0.6.0' } as const;
+/** The format of a folder that may hold what the previous release cannot read: see {@link DataFolder.isUpgraded}. */
+const UPGRADED_FORMAT = { format: 6, readFrom: '0.8.0' } as const;
 /** Legacy: earlier formats store tombstones with values. Can go when folders before format 4 need not open. */
 const FIRST_WITH_TOMBSTONES_APART = 4;
 
@@ -68,6 +71,7 @@ const ATTEMPTS_MAX = 256;
 export interface DataFolderDeps {
   readonly store: Store;
   readonly random: Random;
+  readonly transport: Pick<Transport, 'setMinVersion'>;
   /** Called when the folder's cluster becomes known or changes. `isConfirmed`: the node has an incarnation. */
   readonly onClusterIdentity: (clusterIdentity: ClusterIdentity, isConfirmed: boolean) => void;
 }
@@ -123,27 +127,54 @@ export class DataFolder {
     return this.claimed.store;
   }
 
-  get format(): number {
-    return this.claimed.format;
+  /**
+   * Whether this node may store and send what the previous release cannot read. It stays true for the folder.
+   *
+   * 1. The first folder is upgraded when every member has started with this release.
+   * 2. An upgraded node has no connection to the previous release.
+   * 3. Every message of an upgraded node says so, and its receiver upgrades its own folder before it reads on.
+   *
+   * So such data reaches no folder that the previous release would open, and no node that could pass it on to that
+   * release. Why not let each node decide by its cluster state alone? It may be behind, or may skip the state in which
+   * all members had this release, if one was downgraded just then.
+   */
+  get isUpgraded(): boolean {
+    return this.identity !== undefined && this.identity.format >= UPGRADED_FORMAT.format;
+  }
+
+  /** The earliest release that this node works with. */
+  get releaseMin(): string {
+    return this.isUpgraded ? UPGRADED_FORMAT.readFrom : RELEASE_MIN;
   }
 
   /**
-   * Gives an older folder the current format as soon as this node may write. Until then the node can return to its
-   * earlier release, with its folder as it was.
+   * Gives the folder the format that is due in this state. None is due before this node may write, so a node that has
+   * skipped a release can return to its earlier one, with its folder as it was.
    */
   raiseFormat(state: ClusterState): void {
-    if (this.format === FORMAT.format) return;
+    if (this.isUpgraded) return;
     const own = state.members.find(({ number }) => number === this.number);
-    if (own === undefined || own.protocol < PROTOCOL_VERSION || upgradeObstacle(state, this.format) !== undefined)
-      return;
-    this.identity = { ...this.claimed, ...FORMAT };
+    if (own === undefined || own.protocol < PROTOCOL_VERSION || upgradeObstacle(state) !== undefined) return;
+    this.raiseTo(membersBefore(state, PROTOCOL_VERSION).length === 0 ? UPGRADED_FORMAT : FORMAT);
+  }
+
+  /** Call it before a message of an upgraded node is read. A folder without a cluster gets no data, and stays free. */
+  onUpgradedPeer(): void {
+    if (this.identity?.clusterId !== undefined) this.raiseTo(UPGRADED_FORMAT);
+  }
+
+  private raiseTo(format: StoredFormat): void {
+    if (this.claimed.format >= format.format) return;
+    this.identity = { ...this.claimed, ...format };
     // No flush is needed: data in the new format follows this record in the log, so it is never durable without it.
     this.deps.store.applyMeta([identityRecord(this.identity)]);
     this.useFormat();
   }
 
   private useFormat(): void {
-    if (this.claimed.format >= FIRST_WITH_TOMBSTONES_APART) this.deps.store.keepTombstonesApart();
+    const { store, transport } = this.deps;
+    if (this.claimed.format >= FIRST_WITH_TOMBSTONES_APART) store.keepTombstonesApart();
+    if (this.isUpgraded) transport.setMinVersion(PROTOCOL_VERSION, this.releaseMin);
   }
 
   get clusterIdentity(): ClusterIdentity {
@@ -224,7 +255,7 @@ export class DataFolder {
 /** Undefined in a new folder. Errors: FatalError (2) if a later release has written it. */
 export function storedIdentity(store: Pick<Store, 'meta'>): StoreIdentity | undefined {
   const found = recordIn<StoreIdentity>(store, IDENTITY);
-  if (found === undefined || found.format <= FORMAT.format) return found;
+  if (found === undefined || found.format <= UPGRADED_FORMAT.format) return found;
   const needed = found.readFrom === undefined ? 'a later one' : `release ${found.readFrom} or a later one`;
   throw new FatalError(
     `this release cannot read the data folder, which has format ${found.format}: install ${needed}`,

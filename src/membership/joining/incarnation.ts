@@ -40,7 +40,7 @@ export async function requestIncarnation(
       );
       if (result.kind === 'granted') {
         await folder.recordIncarnation(start, result.grant);
-        await waitForUpgrades({ clock, logger, folder }, group);
+        await waitForUpgrades({ clock, logger }, group);
         // If the folder was dropped from the group meanwhile, the incarnation is void.
         if (group.isStopped) return undefined;
         const state = group.currentState;
@@ -67,10 +67,10 @@ export async function requestIncarnation(
  * of this node: otherwise nodes that are upgraded together would wait for each other.
  */
 async function waitForUpgrades(
-  { clock, logger, folder }: Pick<JoinDeps, 'clock' | 'logger' | 'folder'>,
+  { clock, logger }: Pick<JoinDeps, 'clock' | 'logger'>,
   group: MetadataGroup,
 ): Promise<void> {
-  const obstacle = () => group.currentState && upgradeObstacle(group.currentState, folder.format);
+  const obstacle = () => group.currentState && upgradeObstacle(group.currentState);
   const first = obstacle();
   if (first === undefined) return;
   logger.warn({ action: first.action }, `this node coordinates no writes yet: ${first.problem}`);

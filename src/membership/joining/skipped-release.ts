@@ -14,12 +14,13 @@ export interface UpgradeObstacle {
   readonly action: string;
 }
 
-/** `format`: that of this node's data folder. */
-export function upgradeObstacle(state: ClusterState, format: number): UpgradeObstacle | undefined {
-  const member = incompatibleMember(state);
-  if (member === undefined) return unfinishedUpgrade(state, format);
-  const problem = `${member} last ran a release before ${RELEASE_MIN}, which would misread the writes of this one`;
-  return { problem, action: actionFor(member) };
+export function upgradeObstacle(state: ClusterState): UpgradeObstacle | undefined {
+  const id = incompatibleMember(state);
+  if (id === undefined) return undefined;
+  return {
+    problem: `${id} last ran a release before ${RELEASE_MIN}, which would misread the writes of this one`,
+    action: `Start ${id} with ${RELEASE_MIN} or a later release. If it is lost, return this node to ${RELEASE_MIN}, and replace ${id} first`,
+  };
 }
 
 /**
@@ -40,21 +41,3 @@ function incompatibleMember({ members, metadata }: ClusterState): NodeId | undef
   const upgraded = voters.filter(({ protocol }) => protocol >= PROTOCOL_VERSION);
   return previous === undefined && upgraded.length > voters.length / 2 ? undefined : tooOld.id;
 }
-
-const FIRST_FORMAT_WITH_LEADERLESS_WRITES = 5;
-
-/**
- * Legacy: release 0.6.0 keeps folder format 4 and the write protocol of 0.5.0 until every member has started, even in a
- * cluster that never ran 0.5.0. This release does not serve that protocol. Can go once no member can run 0.6.0.
- */
-function unfinishedUpgrade(state: ClusterState, format: number): UpgradeObstacle | undefined {
-  if (format >= FIRST_FORMAT_WITH_LEADERLESS_WRITES) return undefined;
-  const members = state.members.filter((one) => one.state !== 'down');
-  const member = members.find(({ grant }) => grant === 0)?.id;
-  if (member === undefined || !members.some(({ protocol }) => protocol === PROTOCOL_VERSION_MIN)) return undefined;
-  const problem = `${member} has never started, so the nodes of ${RELEASE_MIN} still use a write protocol that this release does not support`;
-  return { problem, action: actionFor(member) };
-}
-
-const actionFor = (id: NodeId): string =>
-  `Start ${id} with ${RELEASE_MIN} or a later release. If it is lost, return this node to ${RELEASE_MIN}, and replace ${id} first`;

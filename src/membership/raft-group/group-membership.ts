@@ -37,7 +37,7 @@ export interface MembershipOptions {
   readonly self: NodeId;
   readonly config: ClusterConfig;
   readonly store: Store;
-  readonly transport: Pick<Transport, 'setPeers' | 'identify'>;
+  readonly transport: Pick<Transport, 'setPeers' | 'identify' | 'setMinVersion'>;
   /** Default: this node has no secret. */
   readonly security?: PeerSecurity | undefined;
   readonly clock: Clock;
@@ -77,7 +77,7 @@ export interface GroupMembershipOptions extends MembershipOptions {
  * rejoin-after-loss, new-id-after-loss).
  */
 export class GroupMembership {
-  private readonly folder: DataFolder;
+  readonly folder: DataFolder;
   /** Undefined until this node joins for the first time. */
   private deps: JoinDeps | undefined;
   private group: MetadataGroup | undefined;
@@ -275,7 +275,7 @@ export class GroupMembership {
   /** Why this node cannot start to write, if the release of another member is the reason. */
   get upgradeObstacle(): UpgradeObstacle | undefined {
     const state = this.hadIncarnation ? undefined : this.group?.currentState;
-    return state && upgradeObstacle(state, this.folder.format);
+    return state && upgradeObstacle(state);
   }
 
   /** Errors: FatalError (2). Without a secret, the node would serve everyone the data that the others protect. */

@@ -31,6 +31,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
   const { servingState, detector, catchUp, peerClocks } = membership;
   const currentView = () => membership.view;
   const confirmView = () => membership.refresh(CONFIRM_MS);
+  const isUpgraded = () => membership.folder.isUpgraded;
   const pacer = ports.pacer ?? new Pacer(clock);
   const common = {
     pacer,
@@ -41,6 +42,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
     logger,
     currentView,
     confirmView,
+    isUpgraded,
     servingState,
     detector,
     catchUp,

@@ -9,7 +9,6 @@ import { hintHandler, KEEP_HINT, READ_HINT, readHintHandler } from '../../replic
 import { HintStore } from '../../replica/hints/hint-store.ts';
 import { HybridClock } from '../../replica/hybrid-clock.ts';
 import { KeySummaries, READ_SUMMARY, summaryHandler } from '../../replica/messages/key-summaries.ts';
-import { LEGACY_WRITE, rejectLegacyWrite } from '../../replica/messages/legacy-write.ts';
 import { READ_KEY, readHandler } from '../../replica/messages/read.ts';
 import { REPLICATE, replicateHandler, writeIngester } from '../../replica/messages/replicate.ts';
 import { siblingHash } from '../../replica/partition/content-hash.ts';
@@ -69,7 +68,6 @@ export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer
   calls.serve(REPLICATE, replicateHandler(replica.ingest, common.store));
   calls.serve(KEEP_HINT, hintHandler(deps));
   calls.serve(READ_HINT, readHintHandler(deps));
-  calls.serve(LEGACY_WRITE, rejectLegacyWrite);
   replica.recovery.serve(calls);
 }
 

@@ -13,6 +13,7 @@ export function createCalls(
   const calls = new Calls({
     ...ports,
     hlc,
+    folder: membership.folder,
     views: {
       currentEpoch: () => membership.view?.epoch ?? NO_EPOCH,
       onLaterEpoch: (epoch) => membership.onLaterEpoch(epoch),

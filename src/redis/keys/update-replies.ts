@@ -80,7 +80,7 @@ export function membersIn(reply: Reply): readonly Reply[] {
   return members;
 }
 
-// Release 0.6.0 sends no code for the errors of size limits, so these words are part of the wire format.
+// Release 0.7.0 sends no code for the errors of size limits, so these words are part of the wire format.
 const TOO_LARGE = 'would have more than';
 const REJECTED_TOGETHER = ' after all these commands: nothing was changed';
 

@@ -1,6 +1,5 @@
 import { type DotSet, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import { timestampMs } from '../../core/causality/timestamp.ts';
-import { olderMember } from '../../core/cluster/member-status.ts';
 import { inFlightMs } from '../../core/idempotency/receipts.ts';
 import type { Epoch, Partition } from '../../core/ids.ts';
 import type { EncodedReceipt } from '../../core/versions/receipt.ts';
@@ -11,7 +10,6 @@ const SHORT_TIMEOUT_MS = 5000;
 /** The margin is for clocks that differ in rate or time. */
 const WAIT_MS = SHORT_TIMEOUT_MS + 1000;
 const CHECK_MS = 1000;
-const FIRST_WITH_SPENT_RECEIPTS = 18;
 
 interface Progress {
   readonly epoch: Epoch;
@@ -48,7 +46,7 @@ export class SpentReceipts {
     return receipts.filter((one) => !one.isGenerated || !isSpent(one));
   }
 
-  /** Begins again with each epoch, since the owners or their releases may have changed. */
+  /** Begins again with each epoch, since the owners may have changed. */
   private settled(partition: Partition): DotSet {
     const { clock, currentView, replicas } = this.deps;
     const view = currentView();
@@ -59,7 +57,6 @@ export class SpentReceipts {
     if (last?.epoch === view.epoch) {
       if (nowMs < last.checkAtMs) return last.settled;
       last.checkAtMs = nowMs + CHECK_MS;
-      if (olderMember(view.state, FIRST_WITH_SPENT_RECEIPTS) !== undefined) return last.settled;
       if (!this.stability.hasWritesUntil(partition, last.timedOutMs)) return last.settled;
       settled = last.next;
     }

@@ -2,7 +2,6 @@ import type { Clock, Logger } from '../../contracts/ports.ts';
 import { versionBytes } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
-import { olderMember } from '../../core/cluster/member-status.ts';
 import { visibleEntries } from '../../core/crdt/crdt-kind.ts';
 import { duplicateIncrements } from '../../core/crdt/duplicate-increments.ts';
 import { decodeEntries, type ReceiptPage, receiptPagesIn } from '../../core/crdt/entries.ts';
@@ -30,8 +29,6 @@ const DUPLICATES_SHARE = 1 / 64;
 const OUTAGE_SHARE = 1 / 4;
 /** Above this share, a key keeps only the receipts from the beginning of the outage. */
 const NEARLY_FULL_SHARE = 3 / 4;
-/** Nodes of earlier protocol versions append to pages that have expired, which would bring a folded page back. */
-const FIRST_WITH_FOLDS = 18;
 const WARNING_INTERVAL_MS = 60_000;
 
 /**
@@ -74,7 +71,6 @@ export class ReceiptLimits {
   ): void {
     const view = this.deps.currentView();
     if (view?.servingOwnersOf(replica.partition)[0]?.id !== this.deps.self) return;
-    if (olderMember(view.state, FIRST_WITH_FOLDS) !== undefined) return;
     const entries = visibleEntries(crdtEntriesIn(replica.container(key).siblings), nowMs);
     const fold = foldDuplicates(entries, isFinal, timestampAt(nowMs));
     if (fold !== undefined) replica.writeAsOwner(key, fold.covered, [fold.version]);

@@ -14,7 +14,6 @@ import { rethrowIfBug } from '../partition/damaged-records.ts';
 import type { Replicas } from '../replicas.ts';
 import type { ReplicateRequest } from '../writes/replicated-write.ts';
 import { readAddress, writeAddress } from './key-address.ts';
-import { rejectLegacyWrite } from './legacy-write.ts';
 
 /** Makes an owner merge a write: from its coordinator, a read repair or a hint. */
 export const REPLICATE = defineMethod('replicate', 5, { batchId: 7, hasEpoch: true, latencyOf: 'writes' });
@@ -125,7 +124,6 @@ function replicateLocally(calls: Calls, ingest: IngestWrite, write: ReplicateReq
 /** The flags of a request. */
 const HINT_DELIVERY = 1;
 const WRITE_BACK = 2;
-const LEGACY_BLIND = 4;
 const DELTA = 16;
 
 export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest): void {
@@ -144,7 +142,6 @@ export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest
 export function readReplicateRequest(source: ByteReader): ReplicateRequest {
   const { epoch, partition, key } = readAddress(source);
   const flags = source.u8();
-  if ((flags & LEGACY_BLIND) !== 0) rejectLegacyWrite();
   if ((flags & ~(HINT_DELIVERY | WRITE_BACK | DELTA)) !== 0) throw new DecodeError('an unknown flag');
   const deltaClock = (flags & DELTA) === 0 ? undefined : readDotSet(source);
   const count = source.count('dots');

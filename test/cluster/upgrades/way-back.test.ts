@@ -1,4 +1,4 @@
-/** Each node can return to the previous release, with its data and all later writes. */
+/** Until the last node is upgraded, each one can return to the previous release, with its data and all later writes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { releasedProgram } from '../../support/releases.ts';
 import { eventually, headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
@@ -102,12 +102,15 @@ describe('a node that returns to the release before', { timeout: 400_000 }, () =
     await expect.poll(() => contents('n1'), { timeout: 60_000 }).toEqual(before);
   });
 
-  it('can do so after the last upgrade too, since both releases have the same folder format', async () => {
+  it('is told which release it needs after the last upgrade, and its folder stays intact', async () => {
     await restart('n1');
     await restart('n3');
     await write('new');
     const before = await contents('n1');
-    await restart('n1', released);
+    await cluster.kill(['n1'], 'SIGTERM');
+    const { code, stderr } = await cluster.end(cluster.launch('n1', cluster.file, released));
+    expect([code, stderr]).toEqual([2, expect.stringContaining('has format 6: install release 0.8.0 or a later one')]);
+    await cluster.start(['n1']);
     expect(await contents('n1')).toEqual(before);
   });
 });

@@ -1,9 +1,7 @@
-import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
-import { CRDT_RULES } from '../../../src/core/crdt/crdt-rules.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
 import type { CrdtType } from '../../../src/core/versions/version.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
 import { add, assign, increment, remove as removal } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, get, put, remove } from '../../support/requests.ts';
@@ -319,21 +317,5 @@ describe('counters, sets and maps', () => {
     }
     const { siblings } = await settled(api(other).keys.get(get('k', { r: 'all' })));
     expect(siblings.map((one) => Buffer.from(one.value).toString())).toEqual(['10']);
-  });
-
-  it('are refused while a member does not know their type', async () => {
-    const mixed = new InProcessCluster({ partitions: 1 });
-    mixed.versions.set('n3', { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION - 1, release: RELEASE_MIN });
-    await mixed.start();
-    const { since } = CRDT_RULES.set;
-    Object.assign(CRDT_RULES.set, { since: PROTOCOL_VERSION });
-    onTestFinished(() => void Object.assign(CRDT_RULES.set, { since }));
-    const { keys } = mixed.node('n1').api;
-    const error = await mixed.settle(errorOf(keys.write(change('set', 'new', [add('x')]))));
-    expect(error).toMatchObject({
-      code: 'not-supported',
-      message: expect.stringContaining('n3 has yet to be upgraded'),
-    });
-    await mixed.settle(keys.write(change('counter', 'old', [increment(1)])));
   });
 });

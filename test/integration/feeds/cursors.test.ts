@@ -8,7 +8,6 @@ import { type Clocks, readCompressed, writeCompressed } from '../../../src/featu
 import { openFeedCursor, sealFeedCursor } from '../../../src/features/feeds/feed-cursors.ts';
 import { tokenMacs } from '../../../src/system/token-mac.ts';
 import { actor, floor } from '../../support/causality.ts';
-import { InProcessCluster } from '../../support/in-process-cluster.ts';
 
 const macOf = tokenMacs('cluster', Buffer.alloc(32, 1));
 /** The space for `Last-Event-ID` in nginx's buffer for one header, which is limited to 8 KiB. */
@@ -27,7 +26,7 @@ function clockOf(partition: number): DotSet {
 
 it('the cursor of 256 partitions passes through a proxy as a header, and is the same when it comes back', () => {
   const clocks = Array.from({ length: 256 }, (_, partition) => (partition === 9 ? undefined : clockOf(partition)));
-  const cursor = sealFeedCursor('b', clocks, macOf, false);
+  const cursor = sealFeedCursor('b', clocks, macOf);
   expect(openFeedCursor('b', cursor, macOf)).toEqual(clocks);
   expect(cursor.length).toBeLessThan(HEADER_CHARS_MAX);
   expect(openFeedCursor('other', cursor, macOf)).toBeUndefined();
@@ -46,7 +45,7 @@ it('any clocks come back as they were', () => {
   const clock = fc.option(fc.array(dot, { minLength: 1, maxLength: 9 }).map(dotSetOf), { nil: undefined });
   fc.assert(
     fc.property(fc.array(clock, { minLength: 1, maxLength: 500 }), (clocks) => {
-      expect(openFeedCursor('b', sealFeedCursor('b', clocks, macOf, false), macOf)).toEqual(clocks);
+      expect(openFeedCursor('b', sealFeedCursor('b', clocks, macOf), macOf)).toEqual(clocks);
     }),
     { numRuns: 30 },
   );
@@ -110,39 +109,13 @@ it.each([
   [1024, 3, 1_000_000, HEADER_CHARS_MAX],
 ])('%i partitions on %i nodes with %i writes each fit %i characters', (partitions, nodes, writes, charsMax) => {
   const clocks = clocksAfter(partitions, nodes, () => writes);
-  const cursor = sealFeedCursor('b', clocks, macOf, true);
+  const cursor = sealFeedCursor('b', clocks, macOf);
   expect(cursor.length).toBeLessThan(charsMax);
-  expect(sealFeedCursor('b', clocks, macOf, false).length).toBeGreaterThan(charsMax);
+
   expect(openFeedCursor('b', cursor, macOf)).toEqual(clocks);
 });
 
 it('hot partitions do not lengthen the counters of the others', () => {
   const clocks = clocksAfter(4096, 3, (partition) => (partition % 500 === 0 ? 1e9 : 10));
-  expect(sealFeedCursor('b', clocks, macOf, true).length).toBeLessThan(HEADER_CHARS_MAX);
-});
-
-it('a short cursor keeps the format of 0.6.0', () => {
-  const clocks = clocksAfter(256, 3, () => 1e6);
-  expect(sealFeedCursor('b', clocks, macOf, true)).toBe(sealFeedCursor('b', clocks, macOf, false));
-});
-
-it('a node compresses cursors only while all members can read them', async () => {
-  const cluster = new InProcessCluster({ partitions: 256 });
-  await cluster.start();
-  const { api, membership } = cluster.node('n1');
-  const state = membership.view?.state ?? expect.unreachable();
-  const mac = tokenMacs(state.clusterId, state.secret);
-  const clocks = Array.from({ length: 256 }, (_, partition) =>
-    [1, 2, 3, 4, 5, 6].map((start) => ({ actor: actor(1, start), runs: [1, 50_000 + partition] })),
-  );
-  const plain = sealFeedCursor('b', clocks, mac, false);
-  const resumed = (since: string) => api.feeds.begin({ bucket: 'b', prefix: undefined, since }).cursor;
-  const short = resumed(plain);
-  expect(short.length).toBeLessThan(plain.length);
-
-  await cluster.stop('n3');
-  cluster.versions.set('n3', { least: 17, latest: 17, release: '0.6.0' });
-  await cluster.start(['n3']);
-  await cluster.until(() => api.health().summary.includes('n3 has yet to be upgraded'), 'the downgrade to be known');
-  expect(resumed(short)).toBe(plain);
+  expect(sealFeedCursor('b', clocks, macOf).length).toBeLessThan(HEADER_CHARS_MAX);
 });

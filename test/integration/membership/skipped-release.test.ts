@@ -13,20 +13,18 @@ const [NOW, PREVIOUS, TOO_OLD] = [PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, PROTOC
 const NEVER_STARTED = 0;
 
 it.each([
-  ['in a rolling upgrade', [NOW, PREVIOUS, PREVIOUS], 5, undefined],
-  ['in a rolling upgrade with a member that has never started', [NOW, PREVIOUS, NEVER_STARTED], 5, undefined],
-  ['if a majority has skipped a release, and the rest is refused', [NOW, NOW, TOO_OLD], 5, undefined],
-  ['with three releases', [NOW, PREVIOUS, TOO_OLD], 4, 'n3'],
-  ['while the release of the other voter is unknown', [NOW, TOO_OLD, TOO_OLD], 4, 'n2'],
-  ['if 0.6.0 has kept its old write protocol', [NOW, PREVIOUS, NEVER_STARTED], 4, 'n3'],
-  ['once no node of such a cluster runs 0.6.0', [NOW, NOW, NEVER_STARTED], 4, undefined],
-])('the member that prevents writes %s: %j, format %i, %s', (_, protocols, format, expected) => {
+  ['in a rolling upgrade', [NOW, PREVIOUS, PREVIOUS], undefined],
+  ['in a rolling upgrade with a member that has never started', [NOW, PREVIOUS, NEVER_STARTED], undefined],
+  ['if a majority has skipped a release, and the rest is refused', [NOW, NOW, TOO_OLD], undefined],
+  ['with three releases', [NOW, PREVIOUS, TOO_OLD], 'n3'],
+  ['while the release of the other voter is unknown', [NOW, TOO_OLD, TOO_OLD], 'n2'],
+])('the member that prevents writes %s: %j, %s', (_, protocols, expected) => {
   const { present } = new History(createCommand());
   const members = present.members.map((member, i) => {
     const protocol = protocols[i] ?? NEVER_STARTED;
     return { ...member, protocol, grant: logIndex(protocol === NEVER_STARTED ? 0 : 5 + i) };
   });
-  expect(upgradeObstacle({ ...present, members }, format)?.problem.split(' ')[0]).toBe(expected);
+  expect(upgradeObstacle({ ...present, members })?.problem.split(' ')[0]).toBe(expected);
 });
 
 it('a node coordinates no writes while they could reach a member that is too old, and says why', async () => {
@@ -54,9 +52,9 @@ it('a node coordinates no writes while they could reach a member that is too old
     details: { outcome: 'not_applied' },
   });
   expect(cluster.node('n1').api.health().problems).toContainEqual({
-    problem: 'n3 last ran a release before 0.6.0, which would misread the writes of this one',
+    problem: 'n3 last ran a release before 0.7.0, which would misread the writes of this one',
     effect: expect.any(String),
-    action: expect.stringContaining('Start n3 with 0.6.0 or a later release'),
+    action: expect.stringContaining('Start n3 with 0.7.0 or a later release'),
   });
 
   await cluster.stop('n2');

@@ -1,11 +1,9 @@
 /** Large collections take space in proportion to their members, and give it back even on a full disk. */
 
 import { describe, expect, it } from 'vitest';
-import { ByteWriter } from '../../../src/core/bytes.ts';
-import { nodeId, objectKey, partition } from '../../../src/core/ids.ts';
+import { partition } from '../../../src/core/ids.ts';
 import { invariant } from '../../../src/core/invariant.ts';
 import { isPageKey, pageNameIn } from '../../../src/core/pages/page-keys.ts';
-import { HOLD_PAGES } from '../../../src/features/collections/pages/page-holds.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get } from '../../support/requests.ts';
@@ -198,22 +196,6 @@ describe('a reader', () => {
     await run('DEL k');
     await cluster.pass(2 * SWEEP_MS);
     expect(pageNames()).toEqual(held);
-  });
-
-  it('at a node of release 0.6.0, which names no version, keeps all pages', async () => {
-    const { cluster, run, pageNames } = await start(3);
-    await run('RPUSH k', range(500).map(member));
-    const held = pageNames();
-    await run('DEL k');
-    const notice = new ByteWriter().string(objectKey('redis', 'k')).copy();
-    for (const _ of range(10)) {
-      for (const to of cluster.ids)
-        cluster.node(to === nodeId('n1') ? 'n2' : 'n1').calls.notify(to, HOLD_PAGES, notice);
-      await cluster.pass(1000);
-    }
-    expect(pageNames()).toEqual(held);
-    await cluster.pass(SWEEP_MS);
-    expect(pageNames()).toEqual([]);
   });
 });
 

@@ -3,15 +3,13 @@ import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import { headWithReceipts } from '../../../src/core/versions/version.ts';
-import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';
 
-async function start(nodes = 4, hasOlderMember = false) {
+async function start(nodes = 4) {
   const cluster = new InProcessCluster({ partitions: 1, nodes, zones: 1 });
-  if (hasOlderMember) cluster.versions.set('n3', { least: PROTOCOL_VERSION_MIN, latest: 17, release: RELEASE_MIN });
   await cluster.start();
   await cluster.pass(1500);
   const api = (node: string) => cluster.node(node).api;
@@ -47,24 +45,20 @@ describe('an object that forwarded puts overwrite now and then', () => {
     { when: 'if they have contexts', hasContext: true, left: 1 },
     { when: 'if they have an Idempotency-Key', isKeyed: true, left: 4 },
     { when: 'if they have a long timeout', timeoutMs: 6000, left: 4 },
-    { when: 'beside an older member', hasOlderMember: true, left: 4 },
-  ])(
-    'keeps $left of 4 receipts $when',
-    async ({ nodes, hasOlderMember, hasContext, isKeyed, timeoutMs = 2000, left }) => {
-      const { cluster, stranger, write, passBusy, receipts } = await start(nodes, hasOlderMember);
-      let context: string | undefined;
-      for (let i = 0; i < 4; i++) {
-        if (i > 1) await passBusy(30_000);
-        const written = await write(
-          stranger,
-          put('k', 'v', { context, timeoutMs, idempotencyKey: isKeyed ? `${i}` : undefined }),
-        );
-        if (hasContext) context = written.context;
-      }
-      await cluster.pass(100);
-      expect(receipts()).toEqual([[left], [left], [left]]);
-    },
-  );
+  ])('keeps $left of 4 receipts $when', async ({ nodes, hasContext, isKeyed, timeoutMs = 2000, left }) => {
+    const { cluster, stranger, write, passBusy, receipts } = await start(nodes);
+    let context: string | undefined;
+    for (let i = 0; i < 4; i++) {
+      if (i > 1) await passBusy(30_000);
+      const written = await write(
+        stranger,
+        put('k', 'v', { context, timeoutMs, idempotencyKey: isKeyed ? `${i}` : undefined }),
+      );
+      if (hasContext) context = written.context;
+    }
+    await cluster.pass(100);
+    expect(receipts()).toEqual([[left], [left], [left]]);
+  });
 });
 
 describe('a delete long after a hedged put removes the copy that its client has not read (drop-on-proof)', () => {

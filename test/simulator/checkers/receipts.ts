@@ -1,7 +1,5 @@
 import { versionBytes } from '../../../src/core/causality/container.ts';
-import { olderMember } from '../../../src/core/cluster/member-status.ts';
 import { receiptPagesIn } from '../../../src/core/crdt/entries.ts';
-import { PROTOCOL_VERSION } from '../../../src/rpc/protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import { whenStored } from '../world/when-stored.ts';
 import { ownedContainers } from './stored-data.ts';
@@ -13,11 +11,9 @@ const EXPIRY_MS = 30_000;
 
 /** Once all receipts of a counter, set or map have expired, only a few stay for its duplicates. */
 export async function awaitExpiredReceipts(simulation: Simulation): Promise<void> {
-  const { plan, config, members, dataTypes, machines, world } = simulation;
+  const { plan, config, dataTypes, machines, world } = simulation;
   const { idempotencyMs } = plan.shape;
-  const state = members[0]?.node?.membership.view?.state;
-  // Duplicates are folded only after an upgrade.
-  if (idempotencyMs === undefined || state === undefined || olderMember(state, PROTOCOL_VERSION)) return;
+  if (idempotencyMs === undefined) return;
   const keys = [...new Set(dataTypes.events.map(({ key }) => key))];
   const findLarge = () =>
     keys.find((key) =>

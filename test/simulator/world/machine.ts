@@ -265,14 +265,15 @@ export class Machine {
       (dot, asFallback) => writeOf(dot, asFallback),
     );
     if (!this.options.remembersWrites) store.takeLogged();
+    const protocol = this.options.startsAsPrevious && this.lives === 1 ? PROTOCOL_VERSION_MIN : PROTOCOL_VERSION;
     const node: Node = createNode(config, this.id, {
       ...{ clock, logger, store, hash64, checksum32, tokenMacs },
       random,
-      transport: network.transport(this.id, life, this.address),
+      transport: network.transport(this.id, life, this.address, protocol),
       onFatal: failed,
       fullReplyBytes: this.options.fullReplyBytes,
       dotLogMax: this.options.dotLogMax,
-      protocol: this.options.startsAsPrevious && this.lives === 1 ? PROTOCOL_VERSION_MIN : PROTOCOL_VERSION,
+      protocol,
       retirementMs: this.options.retirementMs,
       antiEntropy: this.options.antiEntropy,
       ...(this.options.metadataLog && { metadataLog: this.options.metadataLog }),

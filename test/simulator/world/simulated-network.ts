@@ -8,11 +8,12 @@ import {
 import { type ClusterIdentity, relationOf } from '../../../src/core/cluster/cluster-identity.ts';
 import type { NodeId } from '../../../src/core/ids.ts';
 import { KEEP_ALIVE_MS } from '../../../src/rpc/limits.ts';
-import { PROTOCOL_VERSION } from '../../../src/rpc/protocol.ts';
 import {
   checkDuplicate,
+  commonVersion,
   type Identity,
   NO_CLUSTER,
+  OWN_VERSIONS,
   type Rejected,
   RUN_ID_BYTES,
 } from '../../../src/rpc/transport/handshake.ts';
@@ -94,8 +95,8 @@ export class SimulatedNetwork {
   ) {}
 
   /** The transport of one life. */
-  transport(node: NodeId, life: NodeLife, address: PeerAddress): SimulatedTransport {
-    return new SimulatedTransport(node, address, this, life, ++this.lives);
+  transport(node: NodeId, life: NodeLife, address: PeerAddress, protocol = OWN_VERSIONS.latest): SimulatedTransport {
+    return new SimulatedTransport(node, address, this, life, ++this.lives, protocol);
   }
 
   /** Nothing gets from one to the other any more. Connections stay: that is for the nodes to find out. */
@@ -265,10 +266,12 @@ export class SimulatedTransport implements Transport {
     private readonly network: SimulatedNetwork,
     private readonly life: NodeLife,
     readonly number: number,
+    protocol: number,
   ) {
     const incarnation = new Uint8Array(RUN_ID_BYTES);
     new DataView(incarnation.buffer).setUint32(0, number);
-    this.identity = { cluster: 'simulated', node, address, runId: incarnation, ...NO_CLUSTER };
+    const versions = { ...OWN_VERSIONS, latest: protocol };
+    this.identity = { cluster: 'simulated', node, address, runId: incarnation, ...NO_CLUSTER, versions };
   }
 
   async start(receiver: TransportReceiver): Promise<void> {
@@ -284,6 +287,11 @@ export class SimulatedTransport implements Transport {
       target.loseLink(this.node, this, 'of another cluster');
     }
     this.network.dialAgain();
+  }
+
+  /** No link has to be closed: simulated nodes are never downgraded, so none with an earlier version runs by then. */
+  setMinVersion(least: number, release: string): void {
+    this.identity = { ...this.identity, versions: { ...this.identity.versions, least, release } };
   }
 
   setPeers(peers: ReadonlyMap<NodeId, readonly PeerAddress[]>): void {
@@ -311,7 +319,8 @@ export class SimulatedTransport implements Transport {
   }
 
   protocolOf(peer: NodeId): number | undefined {
-    return this.links.has(peer) ? PROTOCOL_VERSION : undefined;
+    const target = this.links.get(peer)?.target;
+    return target && commonVersion(this.identity.versions, target.identity.versions);
   }
 
   send(to: NodeId, message: Uint8Array): SendOutcome {

@@ -18,7 +18,7 @@ import type { NewPages, PageChanges, PageClaim } from './page-store.ts';
 
 export const CHANGE_PAGES = defineMethod('changePages', 40, { hasEpoch: true });
 
-/** In the order of their codes. Release 0.6.0 does not know `replacing`, and reads it as `copying`. */
+/** In the order of their codes. */
 const CLAIMS: readonly PageClaim[] = ['copying', 'growing', 'replacing'];
 
 /**

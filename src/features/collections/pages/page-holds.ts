@@ -14,8 +14,8 @@ const HOLD_MS = 5000;
 const READ_MS_MAX = 15 * 60_000;
 
 export interface Hold {
-  /** The head that is being read. Undefined holds all versions: release 0.6.0 names only the key. */
-  readonly head: Uint8Array | undefined;
+  /** The head that is being read. */
+  readonly head: Uint8Array;
   untilMs: number;
 }
 
@@ -46,7 +46,7 @@ export class PageHolds {
   /** Errors: DecodeError. */
   onNotice(body: ByteReader): void {
     const key = decodedObjectKey(body.string());
-    this.renew(key, body.remaining === 0 ? undefined : new Uint8Array(body.rest()));
+    this.renew(key, new Uint8Array(body.rest()));
   }
 
   /** The key's unexpired holds. A hold stays the same object while it is renewed. */
@@ -54,8 +54,10 @@ export class PageHolds {
     return [...this.pruned(key).values()];
   }
 
-  private renew(key: ObjectKey, head: Uint8Array | undefined): void {
-    const roots = (head === undefined ? [] : referencesOfHead(head)).map(({ name }) => name).join();
+  private renew(key: ObjectKey, head: Uint8Array): void {
+    const roots = referencesOfHead(head)
+      .map(({ name }) => name)
+      .join();
     for (const held of this.holds.keys()) {
       if (this.pruned(held).size > 0) break;
       this.holds.delete(held);

@@ -283,8 +283,7 @@ export class PageSweeper {
     const { pageStore, acceptorCalls } = this.deps;
     const { partition, key } = candidate;
     const dueMs = readMs + (lacksSpace(this.deps, partition, 'growing') ? FULL_DISK_MS : GRACE_MS);
-    // A reader at a node of release 0.6.0 does not say which version it holds, so all pages must stay.
-    if (dueMs > this.nowMs || this.holdsOf(candidate).some(({ head }) => head === undefined)) return;
+    if (dueMs > this.nowMs) return;
     this.garbage.delete(key);
     this.garbagePages -= garbage.length;
     // A reader's first notice may have come during the grace period.

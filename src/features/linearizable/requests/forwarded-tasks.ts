@@ -19,7 +19,6 @@ import { LEVEL_WORDS, parseLevel } from '../../../core/quorum/quorum-spec.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/versions/version.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import { readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
-import { rejectLegacyWrite } from '../../../replica/messages/legacy-write.ts';
 import type { CallDone } from '../../../rpc/calls.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { defineMethod } from '../../../rpc/method.ts';
@@ -87,7 +86,7 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
 export function linearizableHandler(deps: ProposerDeps): RequestHandler {
   return coordinatorHandler<ProposerReply>(deps, (body, view) => {
     const task = readForwardedTask(body, deps.readUpdate);
-    if (task.write !== undefined && task.origin === undefined) rejectLegacyWrite();
+    if (task.write !== undefined && task.origin === undefined) throw new DecodeError('a write without its origin');
     deps.replicas.ownership.check(task);
     requireKnownQuorum(view, { total: task.level, owners: 0 });
     return {

@@ -6,24 +6,19 @@ import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { CallBatcher } from './call-batcher.ts';
 import { type CallOutcome, Calls } from './calls.ts';
-import { readError, writeError } from './envelope.ts';
-import { forProtocol } from './legacy-subcodes.ts';
+import { readError } from './envelope.ts';
 import { defineMethod } from './method.ts';
 import { notApplied, Rejection } from './transport/rejection.ts';
 
 const [A, B] = [nodeId('a'), nodeId('b')];
 const FAILS = defineMethod('fails', 1, { batchId: 2 });
 const STALE = new Rejection('not-ready', 'any words', {}, { subcode: 'stale-timestamp' });
-const SENTENCE = 'the write came too late';
 
-it.each([
-  [17, SENTENCE],
-  [18, 'any words'],
-])('a subcode reaches a peer of protocol %i, alone and in a batch', async (version, message) => {
+it('a subcode reaches the caller, alone and in a batch', async () => {
   const clock = new ManualClock();
   const network = new MemoryNetwork(clock);
   const start = async (node: NodeId) => {
-    const transport = Object.assign(network.transport(node), { protocolOf: () => version });
+    const transport = network.transport(node);
     const calls = new Calls({ transport, clock, random: seededRandom(1), logger: memoryLogger() });
     await calls.start();
     transport.setPeers(peersInMemory(A, B));
@@ -38,12 +33,9 @@ it.each([
   for (const way of ['callAlone', 'call', 'call'] as const) batcher[way](B, Buffer.of(1), 100, (one) => seen.push(one));
   batcher.sendAll();
   clock.advance(10);
-  expect(seen).toEqual(Array(3).fill({ kind: 'refused', code: 'not-ready', subcode: 'stale-timestamp', message }));
-});
-
-it.each([17, undefined])('a peer of protocol %s gets the bytes of 0.6.0, and no more', (version) => {
-  const before = new ByteWriter().string('not-ready').string(SENTENCE).copy();
-  expect(writeError(new ByteWriter(), forProtocol(STALE, version)).copy()).toEqual(before);
+  expect(seen).toEqual(
+    Array(3).fill({ kind: 'refused', code: 'not-ready', subcode: 'stale-timestamp', message: 'any words' }),
+  );
 });
 
 it('a subcode of a later release counts as none', () => {
