@@ -1,15 +1,16 @@
 /**
  * The mutations fit the compiled product as it is now. `npm run check` looks too: any line that changes may have one.
  */
+import { existsSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { compiledText } from './simulator/mutations/mutant.ts';
-import { type Mutation, mutated } from './simulator/mutations/mutation.ts';
+import { isSimulated, mutated, type SimulatedMutation } from './simulator/mutations/mutation.ts';
 import { MUTATIONS } from './simulator/mutations/mutations.ts';
 import { RACE_SCENARIOS } from './simulator/scenarios/race-scenarios.ts';
 import { scenarioNames } from './simulator/scenarios/scenarios.ts';
 import { typescriptFiles } from './tidy/project-files.ts';
 
-const mutation = (change: Partial<Mutation>): Mutation => ({
+const mutation = (change: Partial<SimulatedMutation>): SimulatedMutation => ({
   ...{
     name: 'm',
     rule: 'sync-within-one-run',
@@ -55,11 +56,17 @@ describe('the list of mutations', () => {
     expect(() => mutated(compiledText(one), one)).not.toThrow();
   });
 
+  it('names tests that there are', () => {
+    const tests = MUTATIONS.flatMap((one) => (isSimulated(one) ? [] : one.test));
+    expect(tests.filter((path) => !existsSync(new URL(`../${path}`, import.meta.url)))).toEqual([]);
+  });
+
   it('names checkers and scenarios that there are', () => {
     const simulator = typescriptFiles('test/simulator').filter(({ path }) => !path.includes('/mutations/'));
     const isThere = (checker: string) => simulator.some(({ text }) => text.includes(`'${checker}'`));
-    expect(MUTATIONS.flatMap(({ checkers }) => checkers).filter((checker) => !isThere(checker))).toEqual([]);
-    const scenarios = MUTATIONS.flatMap(({ scenario }) => scenario ?? []);
+    const simulated = MUTATIONS.filter(isSimulated);
+    expect(simulated.flatMap(({ checkers }) => checkers).filter((checker) => !isThere(checker))).toEqual([]);
+    const scenarios = simulated.flatMap(({ scenario }) => scenario ?? []);
     // test/simulation.test.ts runs every race.
     expect(new Set([...scenarios, ...RACE_SCENARIOS.keys()])).toEqual(new Set(scenarioNames()));
   });

@@ -5,6 +5,7 @@
 import { afterAll, describe, expect, it } from 'vitest';
 import { BAD_NODE_MUTATIONS } from './simulator/mutations/bad-node-mutations.ts';
 import { Mutants } from './simulator/mutations/mutant.ts';
+import { isSimulated } from './simulator/mutations/mutation.ts';
 import { MUTATIONS } from './simulator/mutations/mutations.ts';
 import { paxosSchedule } from './simulator/mutations/paxos-schedules.ts';
 import { raftSchedule } from './simulator/mutations/raft-schedules.ts';
@@ -14,7 +15,8 @@ import { scenarioNamed } from './simulator/scenarios/scenarios.ts';
 const REQUESTS_MAX = 2000;
 
 /** For each rule the mutation whose scenario has the fewest requests. */
-const quick = MUTATIONS.flatMap((one) => (one.scenario === undefined ? [] : [{ ...one, scenario: one.scenario }]))
+const quick = MUTATIONS.filter(isSimulated)
+  .flatMap((one) => (one.scenario === undefined ? [] : [{ ...one, scenario: one.scenario }]))
   .filter(({ scenario }) => requests(scenario) <= REQUESTS_MAX)
   .toSorted((a, b) => requests(a.scenario) - requests(b.scenario))
   .filter(({ rule }, index, all) => all.findIndex((one) => one.rule === rule) === index);

@@ -4,7 +4,7 @@
  */
 import { availableParallelism } from 'node:os';
 import { Mutants, type Verdict } from './mutant.ts';
-import type { Mutation } from './mutation.ts';
+import { isSimulated, type Mutation } from './mutation.ts';
 import { MUTATIONS } from './mutations.ts';
 
 const wanted = process.argv.slice(2);
@@ -36,7 +36,9 @@ function described(mutation: Mutation, verdict: Verdict): string {
   }
 }
 
-function effort({ scenario, among }: Mutation, seeds: number): string {
+function effort(mutation: Mutation, seeds: number): string {
+  if (!isSimulated(mutation)) return 'its own';
+  const { scenario, among } = mutation;
   if (scenario !== undefined) return `scenario: ${scenario}`;
   return among === undefined ? String(seeds) : `${seeds} (${among})`;
 }
@@ -44,7 +46,8 @@ function effort({ scenario, among }: Mutation, seeds: number): string {
 function row(mutation: Mutation): string {
   const verdict = verdicts.get(mutation);
   const { name, rule } = mutation;
-  if (verdict?.kind !== 'caught') return `| ${name} | ${rule} | **not found** | ${mutation.seedsMax} |`;
+  if (verdict?.kind !== 'caught')
+    return `| ${name} | ${rule} | **not found** | ${isSimulated(mutation) ? mutation.seedsMax : ''} |`;
   return `| ${name} | ${rule} | ${verdict.checker} | ${effort(mutation, verdict.seeds)} |`;
 }
 

@@ -1,15 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { memoized } from '../../../src/core/memoized.ts';
 import { Pool } from '../pool.ts';
 import type { Job } from '../run-seed.ts';
 import { scenarioNamed } from '../scenarios/scenarios.ts';
 import type { Violation } from '../simulation.ts';
-import type { Mutation } from './mutation.ts';
+import { failingTests } from './mutant-test.ts';
+import { isSimulated, type Mutation, mutated, type SimulatedMutation, type TestedMutation } from './mutation.ts';
 
 /** Where `tsc` puts what it compiles; from the sources as well as from there. */
 const DIST = new URL(import.meta.url.endsWith('.ts') ? '../../../dist/' : '../../../', import.meta.url);
 
-const DRAWN: Readonly<Record<NonNullable<Mutation['among']>, Pick<Job, 'kind' | 'among'>>> = {
+const DRAWN: Readonly<Record<NonNullable<SimulatedMutation['among']>, Pick<Job, 'kind' | 'among'>>> = {
   'dense plans': { kind: 'dense' },
   'bad-node plans': { kind: 'bad-node' },
   'raft schedules': { among: 'raft schedules' },
@@ -34,6 +36,7 @@ export class Mutants {
   private readonly pool: Pool;
   /** What the unbroken product does in the same runs. Many mutations are caught by the same one. */
   private readonly controls = new Map<string, Promise<readonly Violation[]>>();
+  private readonly testControls = new Map<string, Promise<readonly string[]>>();
 
   constructor(processes: number) {
     this.pool = new Pool(processes);
@@ -43,7 +46,20 @@ export class Mutants {
     this.pool.close();
   }
 
-  async judge(mutation: Mutation): Promise<Verdict> {
+  judge(mutation: Mutation): Promise<Verdict> {
+    return isSimulated(mutation) ? this.simulate(mutation) : this.runTest(mutation);
+  }
+
+  private async runTest(mutation: TestedMutation): Promise<Verdict> {
+    const { test, file } = mutation;
+    const [what] = await failingTests(test, { file, text: mutated(compiledText(mutation), mutation) });
+    if (what === undefined) return { kind: 'survived', seeds: 1 };
+    const [unbroken] = await memoized(this.testControls, test, () => failingTests(test));
+    if (unbroken !== undefined) return { kind: 'wrong', reason: `"${unbroken}" fails without the mutation too` };
+    return { kind: 'caught', seeds: 1, checker: test, what };
+  }
+
+  private async simulate(mutation: SimulatedMutation): Promise<Verdict> {
     const { seedsMax, scenario, checkers } = mutation;
     const last = scenario === undefined ? seedsMax : 1;
     for (let seed = 1; seed <= last; seed++) {
@@ -62,7 +78,7 @@ export class Mutants {
     return { kind: 'survived', seeds: last };
   }
 
-  private control(mutation: Mutation, seed: number): Promise<readonly Violation[]> {
+  private control(mutation: SimulatedMutation, seed: number): Promise<readonly Violation[]> {
     const name = mutation.scenario ?? `${mutation.among} ${mutation.features} ${seed}`;
     const known = this.controls.get(name) ?? this.violations(mutation, seed, false);
     this.controls.set(name, known);
@@ -70,7 +86,7 @@ export class Mutants {
   }
 
   private async violations(
-    { name, scenario, among, features = DEFAULT_FEATURES }: Mutation,
+    { name, scenario, among, features = DEFAULT_FEATURES }: SimulatedMutation,
     seed: number,
     isBroken: boolean,
   ) {

@@ -1,7 +1,9 @@
 import type { Feature } from '../planning/swarm.ts';
 
 /** A product broken on purpose, in one place: data, so that the product itself needs no hooks. */
-export interface Mutation {
+export type Mutation = SimulatedMutation | TestedMutation;
+
+interface Breakage {
   /** What is broken, as one would say it. */
   readonly name: string;
   /** The rule that it breaks: see docs/inside/rules.md. */
@@ -11,6 +13,16 @@ export interface Mutation {
   /** Occurs there exactly once. */
   readonly find: string;
   readonly replace: string;
+}
+
+/** A mutation that an ordinary test finds. */
+export interface TestedMutation extends Breakage {
+  /** The test file, from the root of the repository. */
+  readonly test: string;
+}
+
+/** A mutation that a checker of the simulator finds. */
+export interface SimulatedMutation extends Breakage {
   /** The checkers that may be the first to find it. */
   readonly checkers: readonly string[];
   /** It is found within the seeds from 1 to this one. */
@@ -22,6 +34,8 @@ export interface Mutation {
   /** Run this schedule of `scenarios.ts` instead of seeds: what it takes is too rare for chance. */
   readonly scenario?: string;
 }
+
+export const isSimulated = (mutation: Mutation): mutation is SimulatedMutation => !('test' in mutation);
 
 /**
  * The broken text. Local names may have changed: if the text to be found is not there, the only place that reads the same but for these is taken. Fails when
