@@ -184,7 +184,7 @@ export interface WriteRequest {
   /** TTL or expiry time, as `endMs` expects it; {@link UNLIMITED} for none. Default: the bucket's `ttl`. */
   readonly ttlMs?: number | undefined;
   readonly idempotencyKey?: string | undefined;
-  /** The time since the client first sent the write, if this is a retry. */
+  /** The time since the client first sent the write. 0 marks the first attempt; undefined may be a retry. */
   readonly ageMs?: number | undefined;
   /** A compare-and-set condition for the write. Only in linearizable buckets. */
   readonly condition?: Condition | undefined;

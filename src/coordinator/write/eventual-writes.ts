@@ -127,7 +127,8 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
   // Returned values may be large: each has a message of its own.
   const isBatched = batchSize > 0 && !returnValue;
   const zone = localZone(deps, view);
-  return { write, view, zone, isBatched, batchSize, isLww, readAt: opened?.timestamp, timeoutMs };
+  const isFirstAttempt = request.ageMs === 0;
+  return { write, view, zone, isBatched, batchSize, isLww, isFirstAttempt, readAt: opened?.timestamp, timeoutMs };
 }
 
 function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, token: string): OpenedContext {

@@ -18,6 +18,7 @@ import { LOWEST_RANK } from '../../core/races/rank.ts';
 import type { SummaryRequest } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { WriteRequest } from '../api.ts';
+import type { WriteTask } from './write-messages.ts';
 
 /**
  * Whether the write replaces values that its client has not read. Under LWW, a put does so by its timestamp alone, so
@@ -28,6 +29,16 @@ export function needsRead({ change, context, idempotencyKey }: WriteToStore, isL
     return context === undefined && change.operation.steps.some(({ kind }) => kind === 'remove' || kind === 'assign');
   if (!isLww) return context === undefined;
   return idempotencyKey !== undefined || (context === undefined && change.kind === 'delete');
+}
+
+/**
+ * Whether the write would have no effect if its read reached no owner. It removes only what was read, except that a
+ * delete under LWW also wins by its timestamp.
+ */
+export function needsOwner({ change, context }: WriteToStore, isLww: boolean): boolean {
+  if (context !== undefined) return false;
+  if (change.kind === 'operate') return change.operation.steps.some(({ kind }) => kind === 'remove');
+  return change.kind === 'delete' && !isLww;
 }
 
 export function purposeOf(change: KeyChange): SummaryRequest['purpose'] {
@@ -75,10 +86,9 @@ export function rankOf(
 
 /** The write after its read. `majorityZone`: where a majority has replied, or `ALL_ZONES`. Undefined if none has. */
 export function withSummary(
-  write: WriteToStore,
+  { write, isLww, isFirstAttempt }: Pick<WriteTask, 'write' | 'isLww' | 'isFirstAttempt'>,
   { context, timestamp, receipts, sums }: KeySummary,
   majorityZone: string | undefined,
-  isLww: boolean,
 ): WriteToStore {
   if (write.context !== undefined) {
     const inherited = latestReceipts([write.receipts ?? NO_FACTS.receipts, receipts]);
@@ -86,7 +96,7 @@ export function withSummary(
   }
   const isRanked = write.change.kind === 'put' && !isLww;
   // It may be a retry whose receipt the read has missed, so it must neither replace nor outrank any value.
-  if (isRanked && majorityZone === undefined && write.idempotencyKey !== undefined)
+  if (isRanked && majorityZone === undefined && write.idempotencyKey !== undefined && !isFirstAttempt)
     return withFields(write, { context: EMPTY_DOTS, timestamp, rank: LOWEST_RANK, isBlind: true });
   const zone = isRanked ? majorityZone : undefined;
   return withFields(write, { context, timestamp, receipts, sums, isBlind: true, majorityZone: zone });

@@ -6,13 +6,13 @@ import { invariant } from '../../core/invariant.ts';
 import { type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { NO_EFFECTS } from '../driver/machine.ts';
 import { type Contact, isOwner, type RequestPlan } from '../routing/request-plan.ts';
-import { asSeenBy, isRetryDestructive, mayBeRetry, purposeOf } from './read-before-write.ts';
+import { asSeenBy, isRetryDestructive, mayBeRetry, needsOwner, purposeOf } from './read-before-write.ts';
 import type { SummaryMessage, WriteEffects, WriteTask } from './write-messages.ts';
 
 const MAJORITY = { total: 'quorum', owners: 0 } as const;
 const LOCAL_MAJORITY = { total: 'local_quorum', owners: 0 } as const;
 
-/** `minority`: no majority is in reach, but the nodes that have replied can store the write. */
+/** `minority`: no majority is in reach, but the owners that are up have replied, and the write can meet its quorum. */
 type SummaryOutcome = 'pending' | 'majority' | 'minority' | 'failed';
 
 interface Queried {
@@ -113,9 +113,11 @@ export class SummaryRead {
     if (this.count(of, 'complete') >= total)
       return this.exceedsMajority && this.awaitsQuorum() ? 'pending' : 'majority';
     if (this.wantsMajority()) return 'pending';
-    const contacts = this.responders();
-    if (this.meetsQuorum(contacts)) return 'minority';
-    return this.meetsQuorum([...contacts, ...this.awaited()]) ? 'pending' : 'failed';
+    const [responders, awaited] = [this.responders(), this.awaited()];
+    if (!this.meetsQuorum([...responders, ...awaited])) return 'failed';
+    if (!this.meetsQuorum(responders) || this.awaitsOwner()) return 'pending';
+    if (this.hasReadOwner || !needsOwner(this.task.write, this.task.isLww)) return 'minority';
+    return awaited.some(isOwner) ? 'pending' : 'failed';
   }
 
   /** How many other nodes have replied. */
@@ -143,6 +145,19 @@ export class SummaryRead {
    */
   private get isMajorityOptional(): boolean {
     return requiredBy(this.quorum) === 1 && !mayBeRetry(this.task.write, this.task.isLww);
+  }
+
+  private get hasReadOwner(): boolean {
+    return this.queried.some(({ contact, state }) => state === 'complete' && isOwner(contact));
+  }
+
+  /**
+   * Fallbacks know only their hints, so their replies cannot replace that of an owner which is up. A write for which the
+   * majority is optional waits for one owner only.
+   */
+  private awaitsOwner(): boolean {
+    if (this.isMajorityOptional && this.hasReadOwner) return false;
+    return this.awaited().some((contact) => isOwner(contact) && contact.status !== 'suspect');
   }
 
   private awaitsQuorum(): boolean {

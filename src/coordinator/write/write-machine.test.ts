@@ -56,6 +56,7 @@ class Put {
         view,
         zone: first?.zone ?? '',
         isBatched: false,
+        isFirstAttempt: false,
         batchSize: 0,
         isLww,
         readAt: undefined,

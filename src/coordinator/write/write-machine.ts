@@ -193,7 +193,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    * timestamp (rule hedge-same-write), so the write then takes only the receipts.
    */
   private adopt(summary: KeySummary, majorityZone: string | undefined): void {
-    const write = withSummary(this.task.write, summary, majorityZone, this.task.isLww);
+    const write = withSummary(this.task, summary, majorityZone);
     this.write = this.attempts.mayHaveStored ? withFields(this.write, { receipts: write.receipts }) : write;
   }
 

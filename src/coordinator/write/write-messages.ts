@@ -26,6 +26,8 @@ export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' 
   /** How many writes its batch has; 0 if it is in none. */
   readonly batchSize: number;
   readonly isLww: boolean;
+  /** The client has marked the write: no earlier attempt with its `Idempotency-Key` can have been applied. */
+  readonly isFirstAttempt: boolean;
   /** The timestamp in the client's `Causal-Context`. */
   readonly readAt: Timestamp | undefined;
   readonly timeoutMs: number;

@@ -86,7 +86,7 @@ export const RETRY_AGE_HEADERS = {
   'Idempotency-Age': z
     .int()
     .min(0)
-    .describe('When retrying a conditional write: milliseconds since the first attempt.'),
+    .describe('With an `Idempotency-Key`: 0 on the first attempt, and on a retry the milliseconds since then.'),
 };
 
 export const RETRY_HEADERS = {

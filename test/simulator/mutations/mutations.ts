@@ -8,6 +8,7 @@ import { FEED_MUTATIONS } from './feed-mutations.ts';
 import { HINT_MUTATIONS } from './hint-mutations.ts';
 import { MEMBERSHIP_MUTATIONS } from './membership-mutations.ts';
 import type { Mutation } from './mutation.ts';
+import { OUTAGE_MUTATIONS } from './outage-mutations.ts';
 import { OWNERSHIP_MUTATIONS } from './ownership-mutations.ts';
 import { PAGE_MUTATIONS } from './page-mutations.ts';
 import { PAXOS_MUTATIONS } from './paxos-mutations.ts';
@@ -26,6 +27,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...REQUEST_MUTATIONS,
   ...CAUSALITY_MUTATIONS,
   ...RACE_MUTATIONS,
+  ...OUTAGE_MUTATIONS,
   ...HINT_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...MEMBERSHIP_MUTATIONS,

@@ -189,7 +189,10 @@ export const REQUEST_PARAMETERS: Readonly<Record<string, Parameter>> = {
     drawn: 'the same write again, at once or late, after others have written, to any nodes',
     draw: (drawing) => (drawing.isRead || (drawing.isDelete && !drawing.isChurn) ? {} : drawRepetition(drawing)),
   },
-  'Idempotency-Age': { drawn: 'whenever a conditional write goes again', draw: () => ({}) },
+  'Idempotency-Age': {
+    drawn: 'whenever a conditional write goes again; 0 on half of the first attempts in races',
+    draw: () => ({}),
+  },
   ETag: { testedIn: 'src/http/response/representations.test.ts' },
   'If-Unmodified-Since': { testedIn: 'src/http/data/kv-write.test.ts' },
   'Content-Encoding': { testedIn: 'src/http/data/kv-write.test.ts' },

@@ -192,6 +192,7 @@ export class RacingClients implements Workload {
       change: changeTo(kind === 'put' ? String(id) : undefined),
       context: write.token?.text,
       idempotencyKey: retries && String(id),
+      ageMs: write.attempts.length === 1 && id % 2 === 0 ? 0 : undefined,
       ttlMs: kind === 'put' ? ttlMs : undefined,
       w: level,
       sloppy,
