@@ -83,6 +83,7 @@ export class ClientCalls {
       use,
       hasIdempotencyKey: idempotencyKey !== undefined && idempotencyKey !== null,
       firstSentMs,
+      isFirstAttempt: options.isFirstAttempt,
     });
     if (response.status > 300) throw writeProblemOf(response);
     return response;
@@ -104,11 +105,12 @@ export class ClientCalls {
       isRead: call.isRead,
       hasIdempotencyKey: call.hasIdempotencyKey,
       firstSentMs: call.firstSentMs,
+      isFirstAttempt: call.isFirstAttempt,
     } satisfies Record<keyof TransportRequest, unknown>);
   }
 }
 
-export type SentOptions = PutOptions & Pick<TouchOptions, 'r'> & Partial<Pick<WriteId, 'firstSentMs'>>;
+export type SentOptions = PutOptions & Pick<TouchOptions, 'r'> & Partial<Omit<WriteId, 'idempotencyKey'>>;
 
 type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 
@@ -164,6 +166,8 @@ export interface WriteId {
   readonly idempotencyKey: string;
   /** When it was first sent, by `performance.now()`. Undefined while no node can have applied it. */
   readonly firstSentMs: number | undefined;
+  /** No node can have applied it. Never with a key of the program's own, which an earlier call may have had too. */
+  readonly isFirstAttempt: boolean;
 }
 
 /** Retries a write while it may have been applied. The nodes recognise it by its key, and apply it once. */
@@ -175,6 +179,7 @@ export async function writeOnce<Result>(
   let name: WriteId = {
     idempotencyKey: idempotencyKey ?? randomBytes(12).toString('base64url'),
     firstSentMs: undefined,
+    isFirstAttempt: (idempotencyKey ?? undefined) === undefined,
   };
   let unknown: ClientError | undefined;
   for (let sends = 1; ; sends++) {
@@ -184,7 +189,7 @@ export async function writeOnce<Result>(
       if (error instanceof ClientError && error.outcome === 'unknown') unknown = error;
       // That a later attempt was not applied says nothing about the earlier ones.
       if (unknown === undefined || sends === SENDS_MAX) throw unknown ?? error;
-      name = { ...name, firstSentMs: startedMs };
+      name = { ...name, firstSentMs: startedMs, isFirstAttempt: false };
       await setTimeout(PAUSE_MS);
     }
   }

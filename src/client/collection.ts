@@ -79,7 +79,7 @@ export class Collection {
         await this.calls.write(method, this.target, { ...options, ...id, contentType }, body);
       } catch (error) {
         if (error instanceof ClientError && error.outcome === 'unknown')
-          this.unsure = { ...id, firstSentMs: id.firstSentMs ?? startedMs };
+          this.unsure = { ...id, firstSentMs: id.firstSentMs ?? startedMs, isFirstAttempt: false };
         throw error;
       }
     }, options.idempotencyKey);

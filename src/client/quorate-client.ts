@@ -35,7 +35,7 @@ import {
   sentItem,
   updateItem,
 } from './many-keys/batch.ts';
-import { CallBatcher } from './many-keys/call-batcher.ts';
+import { CallBatcher, type SentBatchOptions } from './many-keys/call-batcher.ts';
 import { changeFeed, type FeedEvent } from './many-keys/change-feed.ts';
 import {
   allPages,
@@ -139,7 +139,7 @@ export class QuorateClient extends ClusterAdmin {
         writeResult(await this.calls.write('PUT', targetOf(bucket, key), call, encoded));
       if (this.batcher === undefined || isAlone(call)) return alone();
       const item = hasBytes(encoded) ? putItem(key, encoded, call) : ({ op: 'put', key } as const);
-      return this.batchWrite(bucket, item, options, alone);
+      return this.batchWrite(bucket, item, call, alone);
     });
   }
 
@@ -290,12 +290,12 @@ export class QuorateClient extends ClusterAdmin {
   private async batchWrite(
     bucket: string,
     item: SentItem,
-    { w, pw, sloppy, timeoutMs, signal }: DeleteOptions,
+    { w, pw, sloppy, timeoutMs, signal, isFirstAttempt }: SentOptions,
     alone: () => Promise<WriteResult>,
   ): Promise<WriteResult> {
     if (this.batcher === undefined) return alone();
     checkBucketAndKey(bucket, item.key);
-    const options = { w, pw, sloppy, timeoutMs, signal };
+    const options = { w, pw, sloppy, timeoutMs, signal, ...(isFirstAttempt !== undefined && { isFirstAttempt }) };
     const written = async () => ({ kind: 'written', ...(await alone()) }) as const;
     const { kind: _, ...result } = await this.batcher.add({ bucket, item, options, alone: written });
     return result;
@@ -327,7 +327,7 @@ export class QuorateClient extends ClusterAdmin {
   private async sendBatch(
     bucket: string,
     items: readonly SentItem[],
-    { r, pr, w, pw, sloppy, timeoutMs, signal, ttl }: BatchOptions,
+    { r, pr, w, pw, sloppy, timeoutMs, signal, ttl, isFirstAttempt }: SentBatchOptions,
   ): Promise<readonly BatchResult[]> {
     const isRead = items.every(({ op }) => op === 'get');
     const response = await this.calls.send({
@@ -342,6 +342,7 @@ export class QuorateClient extends ClusterAdmin {
       isRead,
       hedgeAs: isRead ? 'batch-read' : undefined,
       hasIdempotencyKey: items.every(({ op, idempotencyKey }) => op === 'get' || idempotencyKey !== undefined),
+      isFirstAttempt: isFirstAttempt && !isRead,
     });
     if (response.status !== 200) throw isRead ? problemOf(response) : writeProblemOf(response);
     const results = batchResults(response, bucket, items);

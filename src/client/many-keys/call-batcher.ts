@@ -10,18 +10,23 @@ import type { FailedResult, SentItem, WrittenResult } from './batch.ts';
 
 type Success = ReadResult | WrittenResult;
 
+export interface SentBatchOptions extends BatchOptions {
+  /** Whether all puts with an `Idempotency-Key` are first attempts. One header says so for the whole batch. */
+  readonly isFirstAttempt?: boolean | undefined;
+}
+
 export interface BatchedCall {
   readonly bucket: string;
   readonly item: SentItem;
   /** The options of a read, with `r` and `pr`, or of a write, with `w` and `pw`. */
-  readonly options: BatchOptions;
+  readonly options: SentBatchOptions;
   alone(): Promise<Success>;
 }
 
 export type SendBatch = (
   bucket: string,
   items: readonly SentItem[],
-  options: BatchOptions,
+  options: SentBatchOptions,
 ) => Promise<readonly (Success | FailedResult)[]>;
 
 const CALLS_MAX = 1000;
@@ -43,7 +48,7 @@ interface Group {
   readonly bucket: string;
   /** The preferred owner of these keys, if it is known. */
   readonly node: string | undefined;
-  readonly options: BatchOptions;
+  readonly options: SentBatchOptions;
   readonly calls: Waiting[];
   bytes: number;
   /** Groups that must complete first, since they share a key with this one. */
@@ -203,7 +208,7 @@ async function sendAlone(calls: readonly Waiting[]): Promise<void> {
   await Promise.all(latest.values());
 }
 
-function optionsOf(calls: readonly Waiting[], { options }: Group): BatchOptions {
+function optionsOf(calls: readonly Waiting[], { options }: Group): SentBatchOptions {
   const { r, pr, w, pw, ...others } = options;
   const reads = calls.filter(({ call }) => call.item.op === 'get').length;
   return { ...others, ...(reads > 0 ? { r, pr } : {}), ...(reads < calls.length ? { w, pw } : {}) };
@@ -219,6 +224,6 @@ const hasCapacity = ({ calls, bytes }: Group, more: number): boolean =>
 /** Whether the group has the options of the call. Those that apply only to the other kind of call do not matter. */
 function fits(group: Group, { bucket, options }: BatchedCall): boolean {
   if (group.bucket !== bucket) return false;
-  const names = Object.keys(options) as (keyof BatchOptions)[];
+  const names = Object.keys(options) as (keyof SentBatchOptions)[];
   return names.every((name) => !(name in group.options) || group.options[name] === options[name]);
 }

@@ -24,6 +24,8 @@ export interface RoundRequest extends NodeRequest {
   /** Default: only the handshake of a write is hedged. */
   readonly hedgeAs?: HedgedRequest | undefined;
   readonly firstSentMs: number;
+  /** Whether no node can have applied a write with its `Idempotency-Key` when the round begins. Default: one may. */
+  readonly isFirstAttempt?: boolean | undefined;
 }
 
 export interface RoundNodes {
@@ -53,13 +55,15 @@ export const NODE_FAILED: ReadonlySet<string> = new Set([
  * The server still has its whole timeout, since the client waits a second longer than that.
  */
 const PAUSE_MS = 400;
-/** A write of at least this age is sent with `Idempotency-Age`. */
+/** A write of at least this age, unless it is a first attempt, is sent with its age. */
 const NEW_MS = 10;
 
 interface Running {
   readonly attempt: Attempt;
+  /** Its headers mark it as the first attempt. */
+  readonly isMarked: boolean;
   isHung: boolean;
-  /** Its node has responded to the handshake, but another one had the write. */
+  /** Its node has responded to the handshake, but another one had the write. It will be asked again. */
   isSecond: boolean;
   /** The step that is being timed. */
   wait: { readonly kind: WaitKind; readonly end: (hasResponded: boolean) => void } | undefined;
@@ -73,6 +77,8 @@ export class Round {
   private readonly running = new Set<Running>();
   /** The attempt that has the write, while no other may get it. */
   private writer: Running | undefined;
+  /** The attempts that were given the write, and have not reported that it was not applied. */
+  private readonly mayHaveApplied = new Set<Running>();
   private hedge: Running | undefined;
   /** The call's own wait, from the first attempt that begins a step to the first that ends it. */
   private wait: { readonly kind: WaitKind; readonly sinceMs: number; timer?: NodeJS.Timeout } | undefined;
@@ -122,8 +128,10 @@ export class Round {
       ended: (result: AttemptResult) => this.ended(running, result),
     };
     const hasOthers = this.urls.length > 0 || this.running.size > 0;
-    const attempt = new Attempt(this.nodes.node(url), withAge(this.request), this.deadline, listener, hasOthers);
-    const running: Running = { attempt, isHung: false, isSecond: false, wait: undefined };
+    const isMarked = this.request.isFirstAttempt === true && this.mayHaveApplied.size === 0;
+    const request = withAge(this.request, isMarked);
+    const attempt = new Attempt(this.nodes.node(url), request, this.deadline, listener, hasOthers);
+    const running: Running = { attempt, isMarked, isHung: false, isSecond: false, wait: undefined };
     this.running.add(running);
     attempt.begin();
     return running;
@@ -163,9 +171,11 @@ export class Round {
   }
 
   private maySend(running: Running): boolean {
-    running.isSecond = this.writer !== undefined || !this.running.has(running);
+    const isMarkOutdated = running.isMarked && this.mayHaveApplied.size > 0;
+    running.isSecond = this.writer !== undefined || isMarkOutdated || !this.running.has(running);
     if (running.isSecond) return false;
     this.writer = running;
+    this.mayHaveApplied.add(running);
     running.isHung = false;
     return true;
   }
@@ -192,6 +202,7 @@ export class Round {
     const { url } = running.attempt.node;
     const isMissing = this.request.isRead && !(result instanceof ClientError) && isNotFound(result);
     const problem = isMissing ? undefined : problemIn(result);
+    if (problem?.outcome === 'not_applied') this.mayHaveApplied.delete(running);
     if (running.isSecond) this.urls.unshift(url);
     else if (problem !== undefined && isNodeFailure(this.request, problem)) this.nodeFailed(running, result, problem);
     else {
@@ -244,10 +255,13 @@ export class Round {
   }
 }
 
-/** Adds the age of a retry. A node that does not remember writes for that long must not apply it again. */
-function withAge(request: RoundRequest): NodeRequest {
-  const ageMs = Math.ceil(performance.now() - request.firstSentMs);
-  if (request.isRead || !request.isIdempotent || ageMs < NEW_MS) return request;
+/**
+ * Adds `Idempotency-Age`. A node that does not remember writes for that long must not apply a retry again. The age 0
+ * marks a first attempt, which a node may apply even if it cannot look for its receipt at a majority.
+ */
+function withAge(request: RoundRequest, isMarked: boolean): NodeRequest {
+  const ageMs = isMarked ? 0 : Math.ceil(performance.now() - request.firstSentMs);
+  if (!isMarked && (request.isRead || !request.isIdempotent || ageMs < NEW_MS)) return request;
   return { ...request, headers: { ...request.headers, 'idempotency-age': String(ageMs) } };
 }
 

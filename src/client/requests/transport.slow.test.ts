@@ -3,6 +3,7 @@ import dns from 'node:dns';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type CannedAnswer, CannedServer, closedAddress, FACTS, problem } from '../../../test/support/canned-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { packDocument } from '../../encoding/message-pack.ts';
 import { QuorateClient } from '../quorate-client.ts';
 import { readyCheck } from '../routing/failed-nodes.ts';
 import { FixedOrder } from '../routing/node-order.ts';
@@ -105,6 +106,39 @@ describe('when no node takes a request', () => {
     servers.push(late);
     await written;
     expect(late.requests).toHaveLength(1);
+  });
+
+  it('a put is marked as the first attempt only while no node can have applied it', async () => {
+    const marksIn = ({ requests }: CannedServer) => requests.map(({ headers }) => headers['idempotency-age'] === '0');
+    const unknown = problem(504, 'quorum-not-met', 'Too few', '1 of 2', { outcome: 'unknown' });
+    for (const [failure, marks] of [
+      [overloaded('0'), [true, true]],
+      ['cut', [true, false]],
+      [unknown, [true, false]],
+    ] as const) {
+      // With one address the retry is a new round, and with two it is part of the first.
+      for (const hosts of [['127.0.0.1'], ['127.0.0.1', 'localhost']]) {
+        const node = await answering(failure, SERVED);
+        const urls = hosts.map((host) => node.address.replace('127.0.0.1', host));
+        await new QuorateClient(urls, { retryWrites: true }).put('b', 'k', 'v');
+        expect(marksIn(node).filter((_, i) => node.requests[i]?.method === 'PUT')).toEqual(marks);
+      }
+    }
+  });
+
+  it("a put with a key of the program's own is never marked, and shares no batch with one that is", async () => {
+    const items = packDocument({ items: Array(2).fill({ status: 204, context: 'C' }) });
+    const node = await answering({ status: 200, headers: FACTS, body: items });
+    const client = new QuorateClient([node.address], { retryWrites: true, batch: true });
+    await Promise.all([
+      ...['a', 'b'].map((key) => client.put('b', key, 'generated')),
+      ...['c', 'd'].map((key) => client.put('b', key, 'given', { idempotencyKey: key })),
+    ]);
+    const sent = node.requests.map(({ headers, body }) => [body.includes('given'), headers['idempotency-age'] === '0']);
+    expect(sent.toSorted()).toEqual([
+      [false, true],
+      [true, false],
+    ]);
   });
 
   it('a write that all have refused is as new as at first, and one that may have been done grows older', async () => {

@@ -59,6 +59,7 @@ export class Transport implements RoundNodes {
         // No node has applied the write, so its age starts again. That helps after a restart of the owners, which
         // reject a write that is older than the receipts that they remember.
         if (firstSentMs === undefined && !isUnknown(result)) request = roundRequestOf(call);
+        else request = { ...request, isFirstAttempt: false };
         const next = await this.tryNodes(request, deadline);
         result = combined(result, next.result);
         pauseMs = next.pauseMs;
@@ -89,10 +90,10 @@ export class Transport implements RoundNodes {
 
 /** Names each field: on the path of every call, spreads and rest properties cost microseconds each (Node 20). */
 function roundRequestOf(call: TransportRequest): RoundRequest {
-  const { method, target, headers, body, timeoutMs, use, hedgeAs } = call;
+  const { method, target, headers, body, timeoutMs, use, hedgeAs, isFirstAttempt } = call;
   const { isRead = method === 'GET', hasIdempotencyKey = false, firstSentMs = performance.now() } = call;
   const isIdempotent = isRead || hasIdempotencyKey;
-  return { method, target, headers, body, timeoutMs, use, hedgeAs, isRead, isIdempotent, firstSentMs };
+  return { method, target, headers, body, timeoutMs, use, hedgeAs, isRead, isIdempotent, firstSentMs, isFirstAttempt };
 }
 
 /** If the earlier round may have applied a write, an error of the later one does not change that. */
