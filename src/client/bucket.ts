@@ -1,6 +1,6 @@
 import type { BucketsView, DeletionView, EffectiveProperties } from '../admin/api.ts';
 import type { UsageOfBucket } from '../coordinator/api.ts';
-import { type BucketProperties, canonicalConflict } from '../core/cluster/bucket-properties.ts';
+import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import { namesOf, rejectUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
 import { definedFields } from './defined-fields.ts';
@@ -46,8 +46,6 @@ export class Bucket {
     const own = buckets.find(({ bucket }) => bucket === this.name)?.properties;
     const named = Object.entries(changes).filter(([, value]) => value !== undefined);
     const properties = definedFields({ ...own, ...Object.fromEntries(named) });
-    // Nodes before 0.7.0 do not know the alias.
-    if (changes.conflict) properties.conflict = canonicalConflict(changes.conflict);
     // Without `conflict`, a linearizable bucket would stay so, and the node would report success.
     if (changes.conflict === null && own?.conflict === 'refuse') properties.conflict = 'siblings';
     await this.calls.change('PUT', `/v1/buckets/${this.name}`, options, properties);

@@ -15,14 +15,12 @@ interface Conditions {
 /** No causal context begins like this, since those are base64url. */
 const PREFIX = 'etag:';
 const ABSENT = `${PREFIX}none`;
-/** Nodes of 0.6.0 list values without their ETags. */
-const UNKNOWN = `${PREFIX}unknown`;
 
 /** A result's `context`, from what the node has sent. It has no quotes, so that it can be pasted into a shell. */
-export function contextOf(causal: unknown, etag: unknown, hasValue = false): string {
+export function contextOf(causal: unknown, etag: unknown): string {
   if (typeof causal === 'string' && causal !== '') return causal;
   if (typeof etag === 'string') return `${PREFIX}${etag.replaceAll('"', '~')}`;
-  return hasValue ? UNKNOWN : ABSENT;
+  return ABSENT;
 }
 
 /** Ends the context of a value that was read. `path`: its bucket and key. */
@@ -59,10 +57,6 @@ interface SentConditions extends Omit<Conditions, 'ifAbsent'> {
 export function sentConditions({ context, ifMatch, ifAbsent }: Conditions): SentConditions {
   if (!context || !isOfLinearizable(context))
     return { context: context || undefined, ifMatch, ifNoneMatch: ifAbsent === true ? '*' : undefined };
-  if (context === UNKNOWN)
-    throw badOption(
-      'context: expected that of a get, since a node before 0.7.0 has listed this value without its ETag',
-    );
   if (context === ABSENT) {
     if (ifMatch !== undefined) throw badOption('ifMatch: expected none beside the context of a missing key');
     return { ifNoneMatch: '*' };

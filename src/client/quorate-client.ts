@@ -62,7 +62,6 @@ import {
   writeResult,
 } from './results.ts';
 import { readyCheck } from './routing/failed-nodes.ts';
-import { isLegacyNode } from './routing/legacy-nodes.ts';
 import { FixedOrder, type KeyUse, type NodeOrder, nodeUrls } from './routing/node-order.ts';
 import { fetchRing, RingRouter } from './routing/ring-router.ts';
 import { GivenZones, zoneFetcher } from './routing/zones.ts';
@@ -409,8 +408,7 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   private async partitionsToScan(): Promise<number> {
-    const cluster = await this.cluster();
-    return isLegacyNode(cluster) ? 0 : cluster.partitions;
+    return (await this.cluster()).partitions;
   }
 
   /** All keys of a bucket, fetched on demand: `for await (const key of client.keys('users', { prefix: 'a' }))`. */

@@ -1,6 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { Unreachable, wordsOf } from './api.ts';
-import { isUnsupported } from './legacy-nodes.ts';
 import { withPlainEnds } from './text-diff.ts';
 
 export interface SectionProps {
@@ -29,10 +28,9 @@ export function Prose({ text }: { readonly text: string }): VNode {
 }
 
 /** Why a section is empty. Renders nothing while the node is unreachable, which is reported once for the whole page. */
-export function Missing({ error, what }: { readonly error: unknown; readonly what: string }): VNode | null {
+export function Missing({ error }: { readonly error: unknown }): VNode | null {
   if (error === undefined || error instanceof Unreachable) return null;
-  const text = isUnsupported(error) ? `This node runs a release that does not report ${what} yet.` : wordsOf(error);
-  return <p class="soft">{text}</p>;
+  return <p class="soft">{wordsOf(error)}</p>;
 }
 
 export function Outcome({ error }: { readonly error: unknown }): VNode | null {

@@ -1,13 +1,11 @@
-/** The methods between nodes, as released. A test compares them with those that a node serves. */
+/** The methods between nodes, as released. A test compares them with those that a node serves. Ids 6 and 8 are retired. */
 export const METHOD = {
   heartbeat: 1,
   raft: 2,
   introduce: 3,
   read: 4,
   replicate: 5,
-  write: 6,
   replicateAll: 7,
-  writeAll: 8,
   hintAll: 9,
   promise: 10,
   accept: 11,

@@ -49,7 +49,6 @@ function describe({ buckets, others, deleting = [], complete, usage, missingPart
   const lines = [rows.length === 0 ? 'No buckets.\n' : table([HEADINGS, ...rows])];
   if (missingPartitions > 0) lines.push(`No owner could count ${missingPartitions} partitions: keys may be missing.\n`);
   else if (!complete) lines.push('There may be more buckets.\n');
-  if (usage === undefined && complete) lines.push('Keys are counted once all members run release 0.6.0.\n');
   return lines.join('');
 }
 

@@ -299,12 +299,6 @@ describe('quorate status', () => {
     expect(text).toContain('  1 waits for room on the disk of n4\n');
     expect(await against(['status', '--wait', 'long'])).toMatchObject({ code: 2 });
   });
-
-  it('is shown by a node of a release that moves nothing', async () => {
-    const { staged: _, ...cluster } = CLUSTER;
-    const responses = { GET: cluster, 'GET /transfers': problem(400, 'not-supported', 'Not supported yet', '') };
-    expect(await against(['status'], responses)).toMatchObject({ code: 0, text: expect.stringContaining('active') });
-  });
 });
 
 describe('quorate status --check', () => {
@@ -313,7 +307,6 @@ describe('quorate status --check', () => {
     status: 'degraded',
     summary: 'n3 is unreachable: reads and writes continue. Start n3 again.',
   };
-  const unknown = problem(404, 'not-found', 'Not found', 'there is no such route');
 
   it.each([
     [WELL, 0],
@@ -328,18 +321,6 @@ describe('quorate status --check', () => {
     const { code, stdout } = await quorate(['status', '--check', '--url', await closedAddress()]);
     expect(code).toBe(8);
     expect(stdout.toString()).toMatch(/^Cannot connect: .* \(unreachable\)\n$/);
-  });
-
-  it('goes by the members that a node of an earlier release sees', async () => {
-    const unreachable = {
-      ...CLUSTER,
-      members: [...CLUSTER.members, { ...MEMBER, id: 'n2', state: 'active', seenAs: 'down' }],
-    };
-    const check = (cluster: object) => against(['status', '--check'], { GET: cluster, 'GET /health': unknown });
-    expect(await check(CLUSTER)).toMatchObject({ code: 0, text: 'All members are up.\n' });
-    expect(await check(unreachable)).toMatchObject({ code: 7, text: 'n2 is seen as down.\n' });
-    const shown = await against(['status'], { 'GET /health': unknown });
-    expect(shown).toMatchObject({ code: 0, text: expect.stringMatching(/^cluster +demo\n/) });
   });
 
   it('does not wait', async () => {

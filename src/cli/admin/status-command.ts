@@ -12,7 +12,6 @@ import { durationMs } from '../option-values.ts';
 import { progressLines } from '../progress.ts';
 import { clientOf, nextCommand, remote, show, type UrlOptions } from '../remote-command.ts';
 import { LiveLines, print, say, table } from '../terminal.ts';
-import { healthOf, legacyVerdict, transfersOf, type Verdict } from './legacy-status.ts';
 import { memberTable } from './member-table.ts';
 import { releaseLines, secretLines } from './node-differences.ts';
 import { describeChange } from './plan-text.ts';
@@ -49,18 +48,17 @@ async function status(options: StatusOptions): Promise<number> {
   if (check) return checkHealth(client, options.json);
   const isDone = wait === undefined || (await awaitTransfers(client, wait === true ? Number.POSITIVE_INFINITY : wait));
   if (!isDone) say('--wait timed out: transfers or changes of members are still in progress');
-  const health = await healthOf(client);
-  const view = await (health?.epoch === 0 ? undefinedOn('not-ready', client.cluster()) : client.cluster());
+  const health = await client.health();
+  const view = await (health.epoch === 0 ? undefinedOn('not-ready', client.cluster()) : client.cluster());
   // A node without the cluster state can at least report why.
   if (view === undefined) {
-    await print(`${options.json ? JSON.stringify(health) : health?.summary}\n`);
+    await print(`${options.json ? JSON.stringify(health) : health.summary}\n`);
     return EXIT.error;
   }
   const [transfers, states] = options.json ? [[], []] : await Promise.all([transfersOf(client), statesOf(client)]);
   await show(view, options.json, () => {
     const problems = [...problemLines(view, health), ...releaseLines(states), ...secretLines(states)];
-    const all = describe(view, transfers, problems, options);
-    return health === undefined ? all : `${health.summary}\n\n${all}`;
+    return `${health.summary}\n\n${describe(view, transfers, problems, options)}`;
   });
   return isDone ? EXIT.ok : EXIT.error;
 }
@@ -105,6 +103,8 @@ async function awaitTransfers(client: QuorateClient, limitMs: number): Promise<b
   }
 }
 
+const transfersOf = async (client: QuorateClient): Promise<readonly Transfer[]> => (await client.transfers()).transfers;
+
 async function movesLeft(client: QuorateClient, withBars: boolean): Promise<readonly string[]> {
   const lines = progressLines(await transfersOf(client), withBars);
   if (lines.length > 0) return lines;
@@ -123,8 +123,7 @@ async function statesOf(client: QuorateClient): Promise<NodesView['nodes']> {
   }
 }
 
-function problemLines({ problems = [] }: ClusterView, health: HealthView | undefined): readonly string[] {
-  const judged = health?.problems ?? [];
+function problemLines({ problems = [] }: ClusterView, { problems: judged }: HealthView): readonly string[] {
   const others = problems.filter((problem) => judged.every((one) => one.problem !== problem));
   const details = judged.flatMap(({ problem, effect, action }, index) => [
     `problem: ${problem}`,
@@ -194,9 +193,9 @@ const CODES: Readonly<Record<HealthView['status'], number>> = {
 
 /** Prints to stdout even if a node does not respond, because monitoring systems show only that. */
 export async function checkHealth(client: QuorateClient, json: true | undefined): Promise<number> {
-  let verdict: Verdict;
+  let verdict: HealthView;
   try {
-    verdict = (await healthOf(client)) ?? legacyVerdict(await client.cluster());
+    verdict = await client.health();
   } catch (error) {
     if (!(error instanceof ClientError) || !SILENT.has(error.code)) throw error;
     await show(error.problem, json, () => `${error.message}\n`);

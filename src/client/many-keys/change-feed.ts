@@ -201,7 +201,7 @@ function lineOf(line: Uint8Array, bucket: string, url: string): Line | undefined
       kind: 'change',
       key,
       part,
-      context: contextOf(context, etag, !isDeleted),
+      context: contextOf(context, etag),
       ...(typeof etag === 'string' && { etag }),
       siblings: found,
       deleted: isDeleted,

@@ -56,12 +56,10 @@ it('has each line once, in the order of the keys, however little room there is',
   await fc.assert(
     fc.asyncProperty(
       bucket,
-      fc.integer({ min: 0, max: 20 }),
+      fc.integer({ min: 1, max: 20 }),
       fc.integer({ min: 0, max: 3000 }),
       async (all, count, heldBytes) => {
-        const parts = Array.from({ length: Math.max(1, count) }, (_, i) =>
-          all.filter((_line, at) => at % Math.max(1, count) === i),
-        );
+        const parts = Array.from({ length: count }, (_, i) => all.filter((_line, at) => at % count === i));
         const { list, running } = aBucket(parts);
         const found = await textFrom(linesInOrder(list, async () => count, heldBytes));
         expect(found).toBe(inOrder(all).map(textOf).join(''));

@@ -71,7 +71,7 @@ function entryOf(item: unknown, response: NodeResponse, bucket: string): ListedE
     throw badResponse(response, 'an item without key or context');
   return {
     key,
-    context: contextOf(context, etag, /* hasValue */ true),
+    context: contextOf(context, etag),
     ...(typeof etag === 'string' && { etag }),
     siblings: siblingsOf(siblings, response, `${bucket}/${key}`),
   };

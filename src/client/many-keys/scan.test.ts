@@ -49,12 +49,6 @@ it('behind the first page, each partition is listed to its end, some at a time',
   expect(asked.most).toBe(8);
 });
 
-it('where no partition can be listed alone, one page follows the other', async () => {
-  const { asked, list } = aBucket(4);
-  expect(await namesOf(scan(list, async () => 0))).toEqual(['all/0', 'all/1', 'all/2', 'all/3']);
-  expect(asked.most).toBe(1);
-});
-
 it('an error ends it, and the other requests', async () => {
   const { places: positions, list } = aBucket(4, { fails: '3/2' });
   await expect(namesOf(scan(list, async () => 20))).rejects.toThrow('3/2');

@@ -17,7 +17,7 @@ export const PAGES_MAX = 8;
  * Yields all pages of a bucket, from several partitions in parallel: in no particular order, but the keys of each
  * partition are ordered. A bucket that fits into one page takes one request.
  *
- * `partitions`: their number; 0 if the nodes cannot list a single one.
+ * `partitions`: their number.
  */
 export async function* scan<Page extends ScannedPage>(
   list: (position: ScanPosition) => Promise<Page>,
@@ -52,9 +52,9 @@ export async function* scan<Page extends ScannedPage>(
   }
 }
 
-/** Where the rest of each partition begins; a single position if partitions cannot be listed separately. */
+/** Where the rest of each partition begins. */
 export function positionsAfter(cursor: string, partitions: number): ScanPosition[] {
-  return partitions === 0 ? [{ cursor }] : Array.from({ length: partitions }, (_, i) => ({ partition: i, cursor }));
+  return Array.from({ length: partitions }, (_, i) => ({ partition: i, cursor }));
 }
 
 const LINES_MAX = 1000;

@@ -8,7 +8,6 @@ import type { Credentials } from '../requests/credentials.ts';
 import { badResponse, documentOf, type NodeResponse, problemOf } from '../requests/response.ts';
 import { Transport } from '../requests/transport.ts';
 import { FailedNodes, type ReadyCheck, readyCheck } from './failed-nodes.ts';
-import { isLegacyNode } from './legacy-nodes.ts';
 import { FixedOrder, type KeyUse, memberUrl, type NodeFacts, type NodeOrder, nodeUrls } from './node-order.ts';
 import { hasLocalQuorums, inZoneOfFirst } from './zones.ts';
 
@@ -207,7 +206,6 @@ export async function fetchRing(
 
 /** From another machine, or outside a container, a member's address may lead nowhere or to another cluster. */
 async function isInCluster(url: string, cluster: ClusterView, credentials?: Credentials): Promise<boolean> {
-  if (isLegacyNode(cluster)) return false;
   try {
     const response = await get(transportTo([url], credentials), '/v1/cluster', CHECK_MS);
     return documentOf<ClusterView>(response, 'epoch').creation === cluster.creation;

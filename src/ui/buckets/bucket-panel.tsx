@@ -35,7 +35,7 @@ export function BucketPanel({ bucket, usage, changed }: BucketPanelProps): VNode
       <h2 tabIndex={-1} ref={reveal}>
         {bucket}
       </h2>
-      <Missing error={error} what="the properties of a bucket" />
+      <Missing error={error} />
       {hasDeletionBegun && <Deletion bucket={bucket} changed={changed} />}
       {data !== undefined && (
         <div class="columns">
@@ -129,7 +129,7 @@ function Deletion({ bucket, changed }: Omit<BucketPanelProps, 'usage'>): VNode {
       <p role="status">
         {isDone ? 'The bucket was deleted.' : `The bucket is being deleted, even if you close this page.${waits}`}
       </p>
-      <Missing error={error} what="the state of a deletion" />
+      <Missing error={error} />
     </>
   );
 }

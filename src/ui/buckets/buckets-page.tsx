@@ -24,7 +24,7 @@ export function BucketsPage(): VNode {
   const [chosen, after] = [given.get('bucket') ?? undefined, given.get('after') ?? undefined];
   const query = after === undefined ? '' : `?after=${encodeURIComponent(after)}`;
   const { data, error, refresh } = usePoll<BucketsView>(`/v1/buckets${query}`, EVERY_MS);
-  if (data === undefined) return <Missing error={error} what="which buckets there are" />;
+  if (data === undefined) return <Missing error={error} />;
   const usage = data.usage?.find(({ bucket }) => bucket === chosen);
   return (
     <>
@@ -32,7 +32,7 @@ export function BucketsPage(): VNode {
       <Section title="Buckets" note="sizes are those of one replica">
         <BucketTable view={data} after={after} />
         <Notes view={data} />
-        <Missing error={error} what="which buckets there are" />
+        <Missing error={error} />
         <div class="row">
           {after !== undefined && <a href={hrefTo('buckets')}>First page</a>}
           {data.next !== undefined && <a href={hrefTo('buckets', { after: data.next })}>Next page</a>}
@@ -132,7 +132,6 @@ function Notes({ view: { usage, complete, next, missingPartitions = 0 } }: { rea
         <p class="trouble">No owner could count {count(missingPartitions, 'partition')}: buckets may be missing.</p>
       )}
       {!complete && next === undefined && missingPartitions === 0 && <p class="trouble">There may be more buckets.</p>}
-      {usage === undefined && complete && <p class="soft">Keys are counted once all members run release 0.6.0.</p>}
       {used.map(([accuracy, meaning]) => (
         <p key={accuracy} class="soft">
           <b>{accuracy}</b>: {meaning}.

@@ -56,7 +56,7 @@ export function Changes({ cluster, refresh }: ChangesProps): VNode {
         </ul>
       )}
       {plan.data !== undefined && <Plan key={plan.data.epoch} plan={plan.data} action={action} run={run} />}
-      <Missing error={plan.error} what="what a change would move" />
+      <Missing error={plan.error} />
       <Outcome error={action.error} />
       {mayChange ? (
         <StageForm cluster={cluster} isBusy={action.isBusy} stage={stage} />

@@ -4,7 +4,6 @@ import type { SyncView } from '../../admin/sync-view.ts';
 import { formatList, sum } from '../../core/lists.ts';
 import { Unreachable } from '../api.ts';
 import { bytes, count, seconds } from '../format.ts';
-import { lacksHealth } from '../legacy-nodes.ts';
 import type { Overview } from '../overview.ts';
 import { Bar, Missing, Prose, Section } from '../shared.tsx';
 import { RING_EVERY_MS, usePoll } from '../use-poll.ts';
@@ -14,7 +13,7 @@ import { Members } from './members.tsx';
 export function ClusterPage({ cluster, health }: Overview): VNode {
   const view = cluster.data;
   const ring = usePoll<RingView>('/v1/cluster/ring', RING_EVERY_MS, view?.epoch);
-  if (view === undefined) return <Missing error={cluster.error} what="who is in the cluster" />;
+  if (view === undefined) return <Missing error={cluster.error} />;
   const isMoving = ring.data?.partitions.some(({ next }) => next !== null) === true;
   return (
     <>
@@ -47,7 +46,7 @@ function Headline({ cluster, health }: Overview): ComponentChildren {
             </li>
           ))}
         </ul>
-        {!lacksHealth(error) && <Missing error={error} what="the health of the cluster" />}
+        <Missing error={error} />
       </>
     );
   }
@@ -80,7 +79,7 @@ function Repair(): VNode {
   if (hints.data === undefined && hints.error !== undefined)
     return (
       <Section title="Repair">
-        <Missing error={hints.error} what="what is left to repair" />
+        <Missing error={hints.error} />
       </Section>
     );
   return (
@@ -171,7 +170,7 @@ function Transfers(): VNode {
           ))}
         </tbody>
       </table>
-      <Missing error={error} what="what moves" />
+      <Missing error={error} />
     </Section>
   );
 }

@@ -85,7 +85,7 @@ export function Members({ cluster, ring }: MembersProps): VNode {
           Nothing is stored yet. <a href={hrefTo('keys')}>How to begin</a>
         </p>
       )}
-      <Missing error={nodes.error} what="the load of the nodes" />
+      <Missing error={nodes.error} />
     </Section>
   );
 }

@@ -66,7 +66,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
     keep({ seen: found, mine, draft: editedFrom(mine) });
   };
   const body = (): ComponentChildren => {
-    if (seen === undefined) return <Missing error={error} what="values" />;
+    if (seen === undefined) return <Missing error={error} />;
     const edit = (draft: Edited): void => keep({ ...(work ?? { seen }), draft });
     const cancel = work === undefined ? undefined : end;
     const [only] = seen.versions;
@@ -141,7 +141,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
           )}
         </div>
       )}
-      {seen !== undefined && <Missing error={error} what="values" />}
+      {seen !== undefined && <Missing error={error} />}
       {body()}
     </section>
   );

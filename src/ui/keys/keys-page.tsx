@@ -65,7 +65,7 @@ function BucketList({ found: { data, error }, chosen }: BucketListProps): VNode 
         ))}
       </ul>
       {data?.complete === false && <p class="soft">There may be more.</p>}
-      <Missing error={error} what="which buckets there are" />
+      <Missing error={error} />
       <Form class="row" onSubmit={() => go(hrefTo('keys', { bucket: name.trim() }))}>
         <Text label="Another bucket" value={name} onInput={setName} />
         <button type="submit" disabled={name.trim() === ''}>
@@ -117,7 +117,7 @@ function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
         <span>{bucket}</span>
       </h2>
       <Text label="Keys that begin with" value={prefix} onInput={setPrefix} />
-      <Missing error={error} what="which keys there are" />
+      <Missing error={error} />
       {page !== undefined && (
         <>
           {page.keys.length === 0 && <p class="soft">No keys.</p>}

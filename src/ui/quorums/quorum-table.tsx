@@ -28,7 +28,7 @@ export function QuorumTable({ r, w, choose }: QuorumTableProps): VNode {
     return (
       <Section title="All quorums">
         {data === undefined && asked.error === undefined && <p class="soft">The node works it out …</p>}
-        <Missing error={asked.error} what="what each quorum would give" />
+        <Missing error={asked.error} />
         {data !== undefined && (
           <>
             <p>

@@ -85,8 +85,7 @@ function spanOf(replica: AskedReplica): Span {
   };
 }
 
-/** Legacy: nodes of 0.6.0 report no `read` until all members have started. */
-function writeTrace({ read = [], coordinators, replicas, required, dot }: WriteExplanation): Trace {
+function writeTrace({ read, coordinators, replicas, required, dot }: WriteExplanation): Trace {
   const reads = read.map(summarySpan);
   if (coordinators.length === 0)
     return { spans: reads, decidedMs: undefined, decision: 'No node was asked to store the write.' };

@@ -17,7 +17,7 @@ const EVERY_MS = 5000;
 
 export function RequestsPage(): VNode {
   const { data, error } = usePoll<RequestsView>('/v1/cluster/requests', EVERY_MS);
-  if (data === undefined) return <Missing error={error} what="which requests it has served" />;
+  if (data === undefined) return <Missing error={error} />;
   const { stepS, from, reads, writes, slow, node } = data;
   const fromS = Date.parse(from) / 1000;
   const times = reads.count.map((_, i) => fromS + i * stepS);

@@ -23,7 +23,7 @@ export function RingPage({ cluster: { data: view, error } }: Pick<Overview, 'clu
   const query = `bucket=${encodeURIComponent(bucket)}&key=${encodeURIComponent(key)}`;
   const placement = usePoll<KeyPlacement>(key ? `/v1/cluster/ring?${query}` : undefined, RING_EVERY_MS, view?.epoch);
   const arcs = useMemo(() => arcsByNode(ring.data?.partitions ?? []), [ring.data]);
-  if (view === undefined || ring.data === undefined) return <Missing error={error ?? ring.error} what="its ring" />;
+  if (view === undefined || ring.data === undefined) return <Missing error={error ?? ring.error} />;
   const { partitions, n } = view;
   const nodes = view.members
     .filter(({ state }) => state !== 'waiting')
@@ -45,7 +45,7 @@ export function RingPage({ cluster: { data: view, error } }: Pick<Overview, 'clu
       </Section>
       <Section title="Find a key" class="find">
         <KeyForm key={query} bucket={bucket} name={key} />
-        <Missing error={placement.error} what="where a key is" />
+        <Missing error={placement.error} />
         {placement.data !== undefined && <Placement placement={placement.data} members={view.members} />}
         {placement.data !== undefined && <a href={hrefTo('keys', { bucket, key })}>Open the key</a>}
       </Section>
