@@ -12,6 +12,7 @@ import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { PartitionMap } from '../core/partition-map.ts';
 import { isCopyOf } from '../core/races/put-copies.ts';
+import { allDots, ownDotsOf } from '../core/reduction/reconcile.ts';
 import { reduce, visible } from '../core/reduction/reduction.ts';
 import { isTombstone } from '../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../core/versions/kind.ts';
@@ -118,7 +119,7 @@ export class Replicas {
     if (write.idempotencyKey === undefined) return undefined;
     const { partition, key } = write;
     const replica = this.of(partition);
-    const current = replica.reduced(key, replica.container(key));
+    const current = replica.reduceAndMark(key, replica.container(key));
     const dots = this.deps.versions.dotsOfFirstAttempt(write, current);
     const sequence = this.deps.store.unflushed(partition, key);
     return dots && repeatedWrite(write, dots, fill(current, replica.causalClock), sequence);
@@ -138,16 +139,24 @@ export class Replicas {
     const before = replica.container(key);
     const dot = replica.nextDot(actor);
     // No client has seen the losing siblings, so its context need not cover them.
-    const made = versions.make(write, dot, replica.reduced(key, before), replica.causalClock, mayContinue, partition);
-    const { stored, added } = replica.settled(key, made.stored, made.dots);
+    const made = versions.make(
+      write,
+      dot,
+      replica.reduceAndMark(key, before),
+      replica.causalClock,
+      mayContinue,
+      partition,
+    );
+    const change = replica.settleAndMark(key, made.stored, made.dots);
+    const { stored } = change;
     if (write.change.kind !== 'delete') this.checkLimits(replica, key, before, stored);
-    const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, added));
+    const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, allDots(change)));
     if (write.change.kind === 'operate') replica.ownDots.noteOperationAsOwner(dot);
     const filled = fill(stored, replica.causalClock);
     const { covered, visibleDots: dots, sums, timestamp } = made;
     // If this owner has also deleted the losers of a race, the others need the whole container: a delta lacks that.
-    const delta = added === made.dots ? made.delta : undefined;
-    const deletes = delta === undefined ? [...added.slice(made.dots.length), ...replica.unsentDeletes.take(key)] : [];
+    const delta = change.ownWrites.length === 0 ? made.delta : undefined;
+    const deletes = delta === undefined ? [...ownDotsOf(change), ...replica.unsentDeletes.take(key)] : [];
     const sentDots = deletes.length === 0 ? dots : [...dots, ...deletes];
     return { dot, dots, sentDots, sums, filled, delta, covered, timestamp, sequence };
   }
@@ -160,7 +169,7 @@ export class Replicas {
     const effect = replica.withoutLosers(key, after);
     this.capacity.checkWrite(key, before, effect);
     if (effect === after) return;
-    const current = replica.reduced(key, before);
+    const current = replica.reduceAndMark(key, before);
     if (valueCount(replica.withoutLosers(key, current).siblings) === valueCount(current.siblings)) return;
     this.deps.lwwProof.request('urgent');
     this.capacity.checkSiblings(valuesIn(current.siblings), valuesIn(after.siblings));
@@ -172,11 +181,12 @@ export class Replicas {
     const { partition, key } = write;
     const replica = this.of(partition);
     const before = replica.container(key);
-    const current = replica.reduced(key, before);
+    const current = replica.reduceAndMark(key, before);
     if (versions.dotsOfFirstAttempt(write, current) !== undefined) return false;
     const dot = replica.nextDot(actor);
     const { stored } = versions.make(write, dot, current, replica.causalClock, mayContinue, partition);
-    return isGrowth(before.siblings, replica.withoutLosers(key, replica.settled(key, stored, [dot]).stored).siblings);
+    const settled = replica.settleAndMark(key, stored, [dot]).stored;
+    return isGrowth(before.siblings, replica.withoutLosers(key, settled).siblings);
   }
 
   /**

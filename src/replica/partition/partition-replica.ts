@@ -1,41 +1,40 @@
-import { StoreError, tryStore } from '../../contracts/errors.ts';
+import { tryStore } from '../../contracts/errors.ts';
 import type { Clock, Sequence } from '../../contracts/ports.ts';
-import {
-  type Container,
-  dotsOf,
-  EMPTY_CONTAINER,
-  hasSibling,
-  type MergedWrite,
-  mergeRemote,
-  replaceCovered,
-} from '../../core/causality/container.ts';
+import { type Container, dotsOf, EMPTY_CONTAINER, hasSibling } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
-import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, isSubset, lastCounter } from '../../core/causality/dot-set.ts';
-import { revealsLateTouch } from '../../core/causality/late-touch.ts';
-import { areSame, difference, type Sibling, type Siblings } from '../../core/causality/sibling-list.ts';
+import { type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
+import { areSame, difference, type Sibling } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
-import { hasTouch } from '../../core/causality/touch.ts';
 import { moveIndex } from '../../core/crdt/entry-index.ts';
-import { tombstonesOfOrphans } from '../../core/idempotency/orphaned-receipts.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
-import { deleteOfLosers, hasLosers, rankedValuesIn } from '../../core/races/rank.ts';
-import { withSharedTouches } from '../../core/races/shared-touches.ts';
-import { lacksValueOf, reduce, reducedUntil, withoutExpired } from '../../core/reduction/reduction.ts';
-import { isPlain, isTombstone } from '../../core/versions/encoded-version.ts';
+import { hasLosers } from '../../core/races/rank.ts';
+import {
+  addOwnWrite,
+  allDots,
+  dropLwwLosers,
+  type KeyChange,
+  keyChange,
+  type OwnerContext,
+  ownDotsOf,
+  reconcile,
+  settle,
+} from '../../core/reduction/reconcile.ts';
+import { reduce, reducedUntil, withoutExpired } from '../../core/reduction/reduction.ts';
+import { isTombstone } from '../../core/versions/encoded-version.ts';
 import { type IsStable, LWW_FOREVER } from '../../core/versions/kind.ts';
-import { valuesIn } from '../../core/versions/sibling-stats.ts';
 import type { ExpiryIndex } from '../expiry/expiry-index.ts';
-import type { LwwProof } from '../expiry/lww-proof.ts';
 import type { CapacityGuard } from '../writes/capacity-guard.ts';
 import { ContentHash, type SiblingHash } from './content-hash.ts';
 import { DamagedKeys, type DamageTotals, decodeStored } from './damaged-records.ts';
 import type { DotLog, DotLogs } from './dot-log.ts';
+import { KeyContext, type KeyContextDeps, noActorYet } from './key-context.ts';
 import type { OwnDots } from './own-dots.ts';
 import type { ReplicaKeys } from './replica-keys.ts';
 import { ReplicaScan } from './replica-scan.ts';
 import { ReplicaSync, type ReplicaSyncDeps } from './replica-sync.ts';
 import type { StoredContainers } from './stored-containers.ts';
 import { StoredContexts } from './stored-contexts.ts';
+import { UndecidedKeys } from './undecided-keys.ts';
 import { UnsentDeletes } from './unsent-deletes.ts';
 
 /** Lets higher layers follow what the replicas store. Each call is part of the synchronous step that it reports. */
@@ -56,16 +55,9 @@ export interface SharedParts {
   readonly damaged: DamageTotals;
 }
 
-export interface PartitionReplicaDeps extends ReplicaSyncDeps {
+export interface PartitionReplicaDeps extends ReplicaSyncDeps, KeyContextDeps {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly hashOf: SiblingHash;
-  readonly lwwProof: Pick<LwwProof, 'until' | 'request'>;
-  /** The actor, unless this process has lost one of its writes. */
-  readonly safeActor: () => Actor | undefined;
-  /** The actor, if this node owns the partition and may write to it. */
-  readonly writingActor: (partition: Partition) => Actor | undefined;
-  /** The wall clock that most nodes agree on. */
-  readonly nowMs: () => number;
   readonly observer?: ReplicaObserver;
   readonly onUnsentDelete?: (partition: Partition, key: ObjectKey) => void;
   /** Must be called when this process turns out to have lost a write of its own. */
@@ -106,13 +98,7 @@ export class PartitionReplica implements ReplicaKeys {
   readonly scan: ReplicaScan = new ReplicaScan(this);
   /** The last key that was removed, if the replica is being dropped. */
   private droppedThrough: ObjectKey | undefined;
-  /**
-   * Keys with siblings that lose, but cannot go yet: under LWW they wait for a {@link LwwProof}, or they need a
-   * delete that this node may not write. The key that has waited longest since its last change comes first.
-   */
-  private undecided: Set<ObjectKey> | undefined;
-  /** Keys from which LWW has dropped a value, until {@link PartitionReplica.apply} makes the others fetch them. */
-  private unannounced: Set<ObjectKey> | undefined;
+  private readonly undecided = new UndecidedKeys();
 
   constructor(
     readonly partition: Partition,
@@ -131,7 +117,7 @@ export class PartitionReplica implements ReplicaKeys {
   }
 
   get undecidedCount(): number {
-    return this.undecided?.size ?? 0;
+    return this.undecided.size;
   }
 
   /** The last counter that this process has issued as `actor`. */
@@ -153,14 +139,27 @@ export class PartitionReplica implements ReplicaKeys {
     return this.damaged.track(key, () => this.deps.store.read(this.partition, key));
   }
 
-  /** Drops siblings that a later one supersedes, as under LWW. Their dots must be in the clock after this change. */
-  reduced(key: ObjectKey, container: Container): Container {
+  contextOf(key: ObjectKey): OwnerContext {
+    return new KeyContext(this, key, this.deps);
+  }
+
+  /**
+   * Drops the siblings that a later one supersedes, as under LWW, and marks the key if that takes a write of this owner,
+   * which {@link PartitionReplica.apply} adds. Their dots must be in the clock after this change.
+   */
+  reduceAndMark(key: ObjectKey, container: Container): Container {
     if (container.siblings.length < 2) return container;
-    const kept = reducedUntil(container, this.deps.lwwProof.until(key));
-    if (kept === container || !lacksValueOf(container, kept)) return kept;
-    this.unannounced = (this.unannounced ?? new Set<ObjectKey>()).add(key);
-    this.undecided = (this.undecided ?? new Set<ObjectKey>()).add(key);
-    return kept;
+    return this.mark(key, dropLwwLosers(keyChange(container, []), this.contextOf(key))).stored;
+  }
+
+  /** The same, and also deletes the values that lose by their rank, if this node may write. Stores nothing. */
+  settleAndMark(key: ObjectKey, container: Container, added: readonly Dot[]): KeyChange {
+    return this.mark(key, settle(keyChange(container, added), this.contextOf(key)));
+  }
+
+  private mark(key: ObjectKey, change: KeyChange): KeyChange {
+    if (change.dropsLwwLoser) this.undecided.markOwing(key);
+    return change;
   }
 
   /** What will be left of a reduced container once its LWW losers may go. Limits judge a change by that. */
@@ -169,67 +168,28 @@ export class PartitionReplica implements ReplicaKeys {
     return isLww ? reducedUntil(container, LWW_FOREVER) : container;
   }
 
-  /**
-   * Reduces a changed container, and deletes the values that lose by their rank (rule ranked-races), if this node may
-   * write. `added` are the dots of the change, and the result has those of the delete after them. Stores nothing.
-   */
-  settled(key: ObjectKey, container: Container, added: readonly Dot[]): MergedWrite {
-    const stored = this.reduced(key, container);
-    if (stored.siblings.length < 2) return { stored, added };
-    const deleted = deleteOfLosers(rankedValuesIn(stored.siblings), this.deps.lwwUntil(key), this.deps.nowMs());
-    if (deleted === undefined) return { stored, added };
-    return this.withOwnWrite({ stored, added }, dotSetOf(deleted.covered), deleted.tombstones);
-  }
-
-  /**
-   * Keeps what a merge would lose of either side: receipts that nothing else has (rule idempotent-retries), and the
-   * touch of a put's other copy (rule latest-touch-wins). Errors: not-ready, if that takes a write and this node has no
-   * incarnation yet. The merge is then left to a later sync.
-   */
-  withRemnants(key: ObjectKey, merged: MergedWrite, mine: Siblings, theirs: Siblings): MergedWrite {
-    if (!mine.some(mayLeaveRemnant) && !theirs.some(mayLeaveRemnant)) return merged;
-    const { stored, added } = merged;
-    const sides = [...valuesIn(mine), ...valuesIn(theirs)];
-    const siblings = withSharedTouches(stored.siblings, sides, () => this.deps.lwwUntil(key) === LWW_FOREVER);
-    const gone = sides.filter(({ dot }) => !hasSibling(stored, dot));
-    const tombstones = tombstonesOfOrphans(gone, siblings, this.deps.nowMs());
-    if (tombstones.length === 0 && siblings === stored.siblings) return merged;
-    return this.withOwnWrite({ stored: { ...stored, siblings }, added }, EMPTY_DOTS, tombstones, this.requireActor());
-  }
-
-  /** For writes that a merge must not omit, even while this node catches up. Errors: not-ready. */
-  private requireActor(): Actor {
-    const actor = this.deps.safeActor();
-    if (actor === undefined) throw new StoreError('not-ready', 'this node has just started', { retryable: true });
-    return actor;
-  }
-
-  /** Adds a write of this owner, which replaces `covered` by tombstones. Changes nothing if it may not write. */
-  private withOwnWrite(
-    change: MergedWrite,
-    covered: DotSet,
-    versions: readonly Uint8Array[],
-    actor = this.deps.writingActor(this.partition),
-  ): MergedWrite {
-    const { stored, added } = change;
+  /** Adds a write of this owner, which replaces `covered` by `versions`. Changes nothing if it may not write. */
+  private withUpkeep(
+    key: ObjectKey,
+    change: KeyChange,
+    covered: readonly Dot[] = [],
+    versions: readonly Uint8Array[] = [],
+  ): KeyChange {
+    const actor = this.deps.writingActor(this.partition);
     if (actor === undefined) return change;
-    const counter = Math.max(this.lastOwnCounter(actor), lastCounter(dotSetOf(added), actor)) + 1;
-    const tombstones = versions.map((version, i) => ({ dot: { actor, counter: counter + i }, version }));
-    const dots = tombstones.length === 0 ? [{ actor, counter }] : tombstones.map(({ dot }) => dot);
-    // The losers' dots are in the clock after this change, so the context need not name them.
-    const { siblings } = replaceCovered(stored, this.causalClock, covered, tombstones);
-    return { stored: { siblings, context: stored.context }, added: [...added, ...dots] };
+    return addOwnWrite(change, { reason: 'upkeep', actor, covered, versions }, this.contextOf(key));
   }
 
-  /**
-   * Replaces `before` by `after`, which must have been {@link PartitionReplica.reduced}. If that has dropped a value,
-   * it adds a write of this owner, so that the others fetch the key. They may have stored it under other settings, and
-   * would keep the value although their clocks are equal to this one (rule replicas-converge).
-   */
+  /** Replaces `before` by `after`, which must be reduced. Adds the write that this owner owes for the key, if it may. */
   apply(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
-    const dots = this.unannounced?.has(key) ? this.withOwnWrite({ stored: after, added }, EMPTY_DOTS, []).added : added;
-    if (dots !== added) this.unannounced?.delete(key);
+    const writes = this.canMakeOwedWrite(key);
+    const dots = writes ? allDots(this.withUpkeep(key, keyChange(after, added))) : added;
+    if (writes) this.undecided.markWritten(key);
     return this.replace(key, before, this.contexts.withPinned(before, after), dots);
+  }
+
+  private canMakeOwedWrite(key: ObjectKey): boolean {
+    return this.undecided.owesWrite(key) && this.deps.writingActor(this.partition) !== undefined;
   }
 
   /** Stores the change, and updates everything that is derived from the keys. */
@@ -265,22 +225,17 @@ export class PartitionReplica implements ReplicaKeys {
   ): Sequence {
     for (const dot of dots) this.checkOwnDot(dot);
     for (const { dot } of remote.siblings) this.checkOwnDot(dot);
-    const arriving = this.sync.withoutLateWrites(key, remote, mine);
-    const current = this.reduced(key, mine);
-    const { causalClock } = this;
-    const change = mergeRemote(current, causalClock, arriving, dots);
-    const merged = change ?? { stored: current, added: [] };
-    const isLate = revealsLateTouch(current, arriving, merged, causalClock);
-    const ended = isLate ? this.withOwnWrite(merged, EMPTY_DOTS, [], this.requireActor()) : merged;
-    if (change === undefined && ended === merged) return this.deps.store.unflushed(this.partition, key);
-    const kept = this.withRemnants(key, ended, current.siblings, arriving.siblings);
-    const { stored, added } = this.settled(key, kept.stored, kept.added);
-    if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, this.withoutLosers(key, stored), claim);
-    if (added !== merged.added) {
-      this.unsentDeletes.add(key, added.slice(merged.added.length));
+    const container = this.sync.withoutLateWrites(key, remote, mine);
+    const { kind, change } = reconcile(mine, { container, dots }, this.contextOf(key));
+    this.mark(key, change);
+    if (kind === 'unchanged') return this.deps.store.unflushed(this.partition, key);
+    if (kind === 'needs-actor') throw noActorYet();
+    if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, this.withoutLosers(key, change.stored), claim);
+    if (change.ownWrites.length > 0) {
+      this.unsentDeletes.add(key, ownDotsOf(change));
       this.deps.onUnsentDelete?.(this.partition, key);
     }
-    return this.apply(key, mine, stored, added);
+    return this.apply(key, mine, change.stored, allDots(change));
   }
 
   /** Whether the write may be stored or replaced here. During a full comparison, keys are ahead of the clock. */
@@ -305,7 +260,7 @@ export class PartitionReplica implements ReplicaKeys {
 
   /** Drops or deletes the losing siblings that could not go when they were stored. False if some must still stay. */
   dropLosers(): boolean {
-    for (const key of this.undecided ?? []) if (!tryStore(() => this.resolveUndecided(key))) return false;
+    for (const key of this.undecided.list()) if (!tryStore(() => this.resolveUndecided(key))) return false;
     return true;
   }
 
@@ -315,7 +270,7 @@ export class PartitionReplica implements ReplicaKeys {
     const mine = this.container(key);
     // Without its dot in the clock, a sibling that is missing here would come back.
     if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, blockedSinceMs: nowMs, hasValue: true };
-    const reduced = this.reduced(key, mine).siblings;
+    const reduced = this.reduceAndMark(key, mine).siblings;
     const { siblings, blockedSinceMs } = withoutExpired(reduced, lwwUntil, nowMs, isStable, hasTouches);
     const isChanged = !areSame(siblings, mine.siblings);
     if (isChanged) this.apply(key, mine, { ...mine, siblings }, []);
@@ -325,9 +280,10 @@ export class PartitionReplica implements ReplicaKeys {
   /** Replaces siblings by a write of this owner, which the others fetch with their next sync. False if it may not write. */
   writeAsOwner(key: ObjectKey, covered: readonly Dot[], versions: readonly Uint8Array[]): boolean {
     const before = this.container(key);
-    const { stored, added } = this.withOwnWrite({ stored: before, added: [] }, dotSetOf(covered), versions);
-    if (added.length > 0) this.apply(key, before, this.reduced(key, stored), added);
-    return added.length > 0;
+    const change = this.withUpkeep(key, keyChange(before, []), covered, versions);
+    if (change.ownWrites.length === 0) return false;
+    this.apply(key, before, this.reduceAndMark(key, change.stored), allDots(change));
+    return true;
   }
 
   /** Removes up to `limit` more keys of a replica that is being dropped. False if none was left. */
@@ -348,8 +304,7 @@ export class PartitionReplica implements ReplicaKeys {
   purge(key: ObjectKey): boolean {
     const before = tryStore(() => this.container(key));
     if (before === undefined) this.content.invalidate();
-    const unwritten = { stored: EMPTY_CONTAINER, added: [] };
-    const { added } = before?.siblings.length === 0 ? unwritten : this.withOwnWrite(unwritten, EMPTY_DOTS, []);
+    const added = before?.siblings.length === 0 ? [] : allDots(this.withUpkeep(key, keyChange(EMPTY_CONTAINER, [])));
     this.apply(key, before ?? EMPTY_CONTAINER, EMPTY_CONTAINER, added);
     return !this.contexts.has(key);
   }
@@ -366,21 +321,17 @@ export class PartitionReplica implements ReplicaKeys {
   /** Drops or deletes losing siblings. False if that is not possible yet. Errors: storage-failed. */
   private resolveUndecided(key: ObjectKey): boolean {
     const before = this.container(key);
-    const { stored, added } = this.settled(key, before, []);
-    const mayAnnounce = this.unannounced?.has(key) && this.deps.writingActor(this.partition) !== undefined;
-    if (stored !== before || mayAnnounce) this.apply(key, before, stored, added);
+    const change = this.settleAndMark(key, before, []);
+    const isChanged = change.ownWrites.length > 0 || !areSame(change.stored.siblings, before.siblings);
+    if (isChanged || this.canMakeOwedWrite(key)) this.apply(key, before, change.stored, allDots(change));
     else this.noteUndecided(key, before);
-    return this.undecided?.has(key) !== true;
+    return !this.undecided.has(key);
   }
 
   private noteUndecided(key: ObjectKey, { siblings }: Container): void {
     const until = siblings.length < 2 ? NO_TIMESTAMP : this.deps.lwwUntil(key);
     const isReduced = until === NO_TIMESTAMP || reduce(siblings, until) === siblings;
-    this.undecided?.delete(key);
-    if (isReduced && !hasLosers(siblings) && !this.unannounced?.has(key)) return;
-    this.undecided = (this.undecided ?? new Set<ObjectKey>()).add(key);
+    this.undecided.update(key, !isReduced || hasLosers(siblings));
     if (!isReduced) this.deps.lwwProof.request('normal');
   }
 }
-
-const mayLeaveRemnant = ({ version }: Sibling): boolean => !isPlain(version) || hasTouch(version);

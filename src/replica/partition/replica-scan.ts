@@ -1,8 +1,10 @@
 import { tryStore } from '../../contracts/errors.ts';
-import { type Container, EMPTY_CONTAINER, type MergedWrite, merge, strip } from '../../core/causality/container.ts';
+import { type Container, EMPTY_CONTAINER, merge, strip } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../core/causality/dot-set.ts';
 import type { ObjectKey } from '../../core/ids.ts';
+import { allDots, keepRemnants, keyChange } from '../../core/reduction/reconcile.ts';
+import { noActorYet } from './key-context.ts';
 import type { ReplicaKeys } from './replica-keys.ts';
 
 /** Whether all records of a replica have been read since the start, and the replacement of unreadable ones. */
@@ -45,7 +47,7 @@ export class ReplicaScan {
     const readAgain = (): true => {
       const stored = replica.container(key);
       const missing = dotsOutside(replica.causalClock, stored);
-      if (missing.length > 0) replica.apply(key, stored, replica.reduced(key, stored), missing);
+      if (missing.length > 0) replica.apply(key, stored, replica.reduceAndMark(key, stored), missing);
       return true;
     };
     return tryStore(readAgain) ?? false;
@@ -58,11 +60,15 @@ export class ReplicaScan {
   restore(key: ObjectKey, ...copies: readonly Container[]): void {
     const theirs = copies.reduce(merge, EMPTY_CONTAINER);
     const { causalClock } = this.replica;
-    let kept: MergedWrite = { stored: strip(theirs, causalClock), added: dotsOutside(causalClock, theirs) };
-    for (const { siblings } of copies) kept = this.replica.withRemnants(key, kept, [], siblings);
+    let change = keyChange(strip(theirs, causalClock), dotsOutside(causalClock, theirs));
+    for (const { siblings } of copies) {
+      const kept = keepRemnants(change, [], siblings, this.replica.contextOf(key));
+      if (kept === undefined) throw noActorYet();
+      change = kept;
+    }
     // The hash contains siblings of the old record, which are not known.
     this.replica.content.invalidate();
-    this.replica.apply(key, EMPTY_CONTAINER, this.replica.reduced(key, kept.stored), kept.added);
+    this.replica.apply(key, EMPTY_CONTAINER, this.replica.reduceAndMark(key, change.stored), allDots(change));
   }
 }
 

@@ -155,7 +155,7 @@ export class ReplicaSync {
     const mine = this.replica.container(key);
     const both = repairSiblings(mine, theirs, shared);
     const kept = both === mine ? mine : { ...both, siblings: withoutSupersededSums(both.siblings) };
-    const repaired = this.replica.reduced(key, kept);
+    const repaired = this.replica.reduceAndMark(key, kept);
     const isSame = areSame(repaired.siblings, mine.siblings);
     if (!isSame) this.replica.apply(key, mine, repaired, []);
     return !isSame;

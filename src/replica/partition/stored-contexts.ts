@@ -47,7 +47,8 @@ export class StoredContexts {
       this.keys?.delete(key);
       const stored = this.replica.container(key);
       const stripped = strip(stored, causalClock);
-      if (stripped.context !== stored.context) this.replica.apply(key, stored, this.replica.reduced(key, stripped), []);
+      if (stripped.context !== stored.context)
+        this.replica.apply(key, stored, this.replica.reduceAndMark(key, stripped), []);
       else this.note(key, stored);
     }
     return checked;

@@ -148,10 +148,9 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'losers are dropped without a write',
     rule: 'ranked-races',
-    file: 'replica/partition/partition-replica.js',
-    find: 'return { stored: { siblings, context: stored.context }, added: [...added, ...dots] };',
-    replace:
-      'return { stored: { siblings: siblings.filter((one) => !tombstones.includes(one)), context: stored.context }, added };',
+    file: 'core/reduction/reconcile.js',
+    find: 'return { ...change, stored, ownWrites: [...change.ownWrites, { reason, dots }] };',
+    replace: 'return { ...change, stored: { ...stored, siblings: siblings.filter((one) => !added.includes(one)) } };',
     checkers: ['lost', 'differ', 'contents'],
     among: 'dense plans',
     seedsMax: 300,
@@ -159,9 +158,9 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'losers stay hidden until the next write to their key',
     rule: 'ranked-races',
-    file: 'replica/partition/partition-replica.js',
-    find: 'this.settled(key, kept.stored, kept.added)',
-    replace: '{ stored: this.reduced(key, merged.stored), added: merged.added }',
+    file: 'core/reduction/reconcile.js',
+    find: 'settle(kept, context)',
+    replace: 'dropLwwLosers(merged, context)',
     checkers: ['flips'],
     seedsMax: 1,
     scenario: 'a put is read, loses to a racing one, and the winner is deleted',

@@ -201,9 +201,9 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     rule: 'honest-outcomes',
     file: 'replica/replicas.js',
     find: `            this.checkLimits(copy, key, before, stored);
-        const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, dots));`,
+        const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, allDots(change)));`,
     replace: `{}
-        const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, dots));
+        const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, allDots(change)));
         if (write.change.kind !== "delete") this.checkLimits(copy, key, before, stored);`,
     checkers: ['crash', 'refusals', 'convergence'],
     seedsMax: 5,

@@ -45,9 +45,9 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'losers of lww are dropped without a proof of the settings',
     rule: 'drop-on-proof',
-    file: 'replica/partition/partition-replica.js',
-    find: 'this.deps.lwwProof.until(key)',
-    replace: 'this.deps.lwwUntil(key)',
+    file: 'replica/partition/key-context.js',
+    find: 'this.deps.lwwProof.until(this.key)',
+    replace: 'this.deps.lwwUntil(this.key)',
     checkers: ['properties', 'contents'],
     features: ['bucket-settings', 'long-faults'],
     seedsMax: 360,

@@ -1,0 +1,171 @@
+/**
+ * What an owner stores when another replica's container of a key arrives (rule one-merge).
+ *
+ * The causal merge ({@link mergeRemote}) decides by dots alone. The other steps decide by timestamps, ranks and touches,
+ * so their results depend on the order in which writes arrive. An owner therefore records each such decision as a write
+ * of its own, which the other owners fetch like any other.
+ *
+ * Laws, for the owners of one key:
+ * 1. If they exchange their containers until nothing changes, that ends, and they have equal clocks and equal values
+ *    (rule replicas-converge). Tombstones may differ: each owner drops them in its own time.
+ * 2. A value that a client's write has covered is never stored again (rule no-resurrection).
+ * 3. Own writes have new, consecutive dots of the owner's actor (rule unique-dots).
+ */
+
+import { type Container, hasSibling, mergeRemote, replaceCovered, sameSiblings } from '../causality/container.ts';
+import type { Actor, Dot } from '../causality/dot.ts';
+import { type DotSet, dotSetOf, lastCounter } from '../causality/dot-set.ts';
+import { revealsLateTouch } from '../causality/late-touch.ts';
+import type { Sibling, Siblings } from '../causality/sibling-list.ts';
+import type { Timestamp } from '../causality/timestamp.ts';
+import { hasTouch } from '../causality/touch.ts';
+import { tombstonesOfOrphans } from '../idempotency/orphaned-receipts.ts';
+import { deleteOfLosers, rankedValuesIn } from '../races/rank.ts';
+import { withSharedTouches } from '../races/shared-touches.ts';
+import { isPlain } from '../versions/encoded-version.ts';
+import { LWW_FOREVER } from '../versions/kind.ts';
+import { valuesIn } from '../versions/sibling-stats.ts';
+import { lacksValueOf, reducedUntil } from './reduction.ts';
+
+/** What an owner knows beside the key's siblings. Most merges need only the clock, so the rest is asked on demand. */
+export interface OwnerContext {
+  readonly causalClock: DotSet;
+  /** The timestamp up to which the key's bucket uses last-write-wins (LWW), by this node's view. */
+  lwwUntil(): Timestamp;
+  /** The same, as far as it is proven (rule drop-on-proof). */
+  provenLwwUntil(): Timestamp;
+  nowMs(): number;
+  /** The actor for writes that a merge must not omit, even while the owner catches up. */
+  safeActor(): Actor | undefined;
+  /** The actor for writes that can wait. */
+  writingActor(): Actor | undefined;
+  lastOwnCounter(actor: Actor): number;
+}
+
+/** Another replica's filled container, which shows the writes `dots`. */
+export interface Arrival {
+  readonly container: Container;
+  readonly dots: readonly Dot[];
+}
+
+export interface OwnWrite {
+  readonly reason: 'late-touch' | 'remnants' | 'race' | 'upkeep';
+  /** One for each tombstone that it adds, or one if it adds none. */
+  readonly dots: readonly Dot[];
+}
+
+/** A change of one key that is not stored yet. */
+export interface KeyChange {
+  readonly stored: Container;
+  /** The dots that the clock gains, apart from those of `ownWrites`. */
+  readonly added: readonly Dot[];
+  readonly ownWrites: readonly OwnWrite[];
+  /** Whether LWW has dropped a value. The owner then owes the others a write, so that they fetch the key. */
+  readonly dropsLwwLoser: boolean;
+}
+
+export interface Reconciled {
+  /** `needs-actor`: the merge takes an own write, and the owner has no actor yet. */
+  readonly kind: 'changed' | 'unchanged' | 'needs-actor';
+  /** To be stored only if the kind is `changed`. */
+  readonly change: KeyChange;
+}
+
+/** Merges `theirs` into `mine`, the owner's stored container. */
+export function reconcile(mine: Container, theirs: Arrival, context: OwnerContext): Reconciled {
+  const current = dropLwwLosers(keyChange(mine, NONE), context);
+  const news = mergeRemote(current.stored, context.causalClock, theirs.container, theirs.dots);
+  const merged = news === undefined ? current : keyChange(news.stored, news.added, current.dropsLwwLoser);
+  const hasLateTouch = revealsLateTouch(current.stored, theirs.container, merged, context.causalClock);
+  if (news === undefined && !hasLateTouch) return { kind: 'unchanged', change: current };
+
+  const ended = hasLateTouch ? deleteLateTouch(merged, context) : merged;
+  const kept = ended && keepRemnants(ended, current.stored.siblings, theirs.container.siblings, context);
+  if (kept === undefined) return { kind: 'needs-actor', change: current };
+  return { kind: 'changed', change: settle(kept, context) };
+}
+
+/** The last steps of each change, also of a client's write: the siblings that lose go. */
+export function settle(change: KeyChange, context: OwnerContext): KeyChange {
+  return deleteRaceLosers(dropLwwLosers(change, context), context);
+}
+
+/** Drops the siblings that a later one supersedes, as under LWW. Their dots must be in the clock after the change. */
+export function dropLwwLosers(change: KeyChange, context: OwnerContext): KeyChange {
+  if (change.stored.siblings.length < 2) return change;
+  const stored = reducedUntil(change.stored, context.provenLwwUntil());
+  return { ...change, stored, dropsLwwLoser: change.dropsLwwLoser || lacksValueOf(change.stored, stored) };
+}
+
+/** Makes the other owners drop a value that had expired here before its touch arrived (rule latest-touch-wins). */
+function deleteLateTouch(change: KeyChange, context: OwnerContext): KeyChange | undefined {
+  const actor = context.safeActor();
+  return actor === undefined ? undefined : addOwnWrite(change, { reason: 'late-touch', actor }, context);
+}
+
+/**
+ * Keeps what a merge would lose of either side: receipts that nothing else has (rule idempotent-retries), and the touch
+ * of a put's other copy (rule latest-touch-wins). Undefined if that takes a write, and the owner has no actor.
+ */
+export function keepRemnants(
+  change: KeyChange,
+  mine: Siblings,
+  theirs: Siblings,
+  context: OwnerContext,
+): KeyChange | undefined {
+  if (!mine.some(mayLeaveRemnant) && !theirs.some(mayLeaveRemnant)) return change;
+  const sides = [...valuesIn(mine), ...valuesIn(theirs)];
+  const siblings = withSharedTouches(change.stored.siblings, sides, () => context.lwwUntil() === LWW_FOREVER);
+  const stored = { ...change.stored, siblings };
+  const gone = sides.filter(({ dot }) => !hasSibling(stored, dot));
+  const versions = tombstonesOfOrphans(gone, siblings, context.nowMs());
+  if (versions.length === 0 && sameSiblings(stored, change.stored)) return change;
+  const actor = context.safeActor();
+  if (actor === undefined) return undefined;
+  return addOwnWrite({ ...change, stored }, { reason: 'remnants', actor, versions }, context);
+}
+
+const mayLeaveRemnant = ({ version }: Sibling): boolean => !isPlain(version) || hasTouch(version);
+
+/** Deletes the values that lose by their rank (rule ranked-races). They stay hidden while the owner may not write. */
+function deleteRaceLosers(change: KeyChange, context: OwnerContext): KeyChange {
+  if (change.stored.siblings.length < 2) return change;
+  const losers = deleteOfLosers(rankedValuesIn(change.stored.siblings), context.lwwUntil(), context.nowMs());
+  const actor = losers && context.writingActor();
+  if (losers === undefined || actor === undefined) return change;
+  return addOwnWrite(change, { reason: 'race', actor, covered: losers.covered, versions: losers.tombstones }, context);
+}
+
+/** An own write that replaces the siblings `covered` by `versions`. */
+interface PlannedWrite {
+  readonly reason: OwnWrite['reason'];
+  readonly actor: Actor;
+  readonly covered?: readonly Dot[];
+  readonly versions?: readonly Uint8Array[];
+}
+
+export function addOwnWrite(change: KeyChange, write: PlannedWrite, context: OwnerContext): KeyChange {
+  const { reason, actor, covered = NONE, versions = NONE } = write;
+  const counter = Math.max(context.lastOwnCounter(actor), lastCounter(dotSetOf(allDots(change)), actor)) + 1;
+  const added = versions.map((version, i) => ({ dot: { actor, counter: counter + i }, version }));
+  const dots = added.length === 0 ? [{ actor, counter }] : added.map(({ dot }) => dot);
+  // The covered dots are in the clock after this change, so the stored context need not name them.
+  const { siblings } = replaceCovered(change.stored, context.causalClock, dotSetOf(covered), added);
+  const stored = { siblings, context: change.stored.context };
+  return { ...change, stored, ownWrites: [...change.ownWrites, { reason, dots }] };
+}
+
+export function keyChange(stored: Container, added: readonly Dot[], dropsLwwLoser = false): KeyChange {
+  return { stored, added, ownWrites: NONE, dropsLwwLoser };
+}
+
+export function ownDotsOf({ ownWrites }: KeyChange): readonly Dot[] {
+  return ownWrites.length === 0 ? NONE : ownWrites.flatMap(({ dots }) => dots);
+}
+
+/** All dots that the clock gains. */
+export function allDots(change: KeyChange): readonly Dot[] {
+  return change.ownWrites.length === 0 ? change.added : [...change.added, ...ownDotsOf(change)];
+}
+
+const NONE: readonly never[] = [];
