@@ -31,16 +31,16 @@ export interface MachineOptions {
   readonly id: NodeId;
   readonly index: number;
   readonly clock: ClockError;
-  readonly metadataLog: MetadataLogLimits | undefined;
+  readonly metadataLog?: MetadataLogLimits | undefined;
   /** Until its first restart, the others take the node for one of the release before. */
   readonly startsAsPrevious: boolean;
-  readonly exchange: SyncLimits | undefined;
-  readonly fullReplyBytes: number | undefined;
-  readonly dotLogMax: number | undefined;
+  readonly exchange?: SyncLimits | undefined;
+  readonly fullReplyBytes?: number | undefined;
+  readonly dotLogMax?: number | undefined;
   readonly remembersWrites: true | undefined;
-  readonly retirementMs: number | undefined;
-  readonly antiEntropy: boolean | undefined;
-  readonly splicedBytes: number | undefined;
+  readonly retirementMs?: number | undefined;
+  readonly antiEntropy?: boolean | undefined;
+  readonly splicedBytes?: number | undefined;
   readonly observer: MachineObserver;
 }
 
@@ -214,6 +214,21 @@ export class Machine {
 
   resume(): void {
     this.life?.resume();
+  }
+
+  /** As on SIGTERM, except that requests in flight get no response. */
+  stop(): void {
+    const { life, node } = this;
+    if (life === undefined || node === undefined) return this.crash(false, false);
+    this.current = undefined;
+    node.drain();
+    node
+      .settle(this.options.config.timeouts.drainMs)
+      .then(() => node.stop())
+      .then(
+        () => this.crash(false, false),
+        (error: unknown) => this.die(life, error),
+      );
   }
 
   /** `silently`: no peer is told by its system. */

@@ -1,0 +1,178 @@
+import type { Machine } from '../simulator/world/machine.ts';
+import type { TestResponse } from '../support/http-server.ts';
+import { type Cluster, type HttpRequest, PATIENCE_MS } from './cluster.ts';
+import type { History } from './history.ts';
+import { type Expiry, hullOf, Reference } from './reference.ts';
+import { type Address, type Properties, pathOf, propertiesRequest, type WriteRequest } from './requests.ts';
+import {
+  describeResponse,
+  hasFallbacks,
+  isFailure,
+  type ListingJson,
+  outcomeOf,
+  type Shown,
+  shownIn,
+  siblingsOf,
+} from './responses.ts';
+
+export class Bucket {
+  /** The acknowledged properties, and those of later changes that have failed but may still be applied. */
+  possible: readonly Properties[];
+  readonly keys: Key[] = [];
+
+  constructor(
+    readonly name: string,
+    public properties: Properties,
+  ) {
+    this.possible = [properties];
+  }
+}
+
+export class Key {
+  readonly reference = new Reference();
+  /** When the latest write ended. */
+  writtenMs = 0;
+
+  constructor(
+    readonly bucket: Bucket,
+    readonly address: Address,
+  ) {}
+
+  get subject(): string {
+    return `${this.address.bucket}/${this.address.name}`;
+  }
+}
+
+/** A response that one map in memory could not have given. */
+export class WrongResult extends Error {
+  constructor(
+    readonly subject: string,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+/** Sends one request at a time, and compares each response with the reference. Errors of all methods: WrongResult. */
+export class Client {
+  /** `exact`: reads that had only one right result. */
+  readonly counts = { requests: 0, served: 0, reads: 0, exact: 0 };
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly history: History,
+  ) {}
+
+  get nowMs(): number {
+    return this.cluster.nowMs;
+  }
+
+  /** Returns the context, unless the read has failed or may be stale. */
+  async read(node: Machine, key: Key): Promise<string | undefined> {
+    const response = await this.send(node, key.subject, { method: 'GET', target: pathOf(key.address) }, READ_STATUSES);
+    this.counts.reads++;
+    if (response === undefined || isFailure(response) || hasFallbacks(response)) return undefined;
+    if (key.reference.isExact(this.nowMs)) this.counts.exact++;
+    this.checkShown(key, shownIn(siblingsOf(response), key.address.type), false);
+    return response.headers['causal-context'];
+  }
+
+  /** Reads all owners, when no node keeps hints any more. Returns whether they have replied. */
+  async converge(node: Machine, key: Key): Promise<boolean> {
+    const request = { method: 'GET', target: `${pathOf(key.address)}?r=all&sloppy=false` };
+    const response = await this.send(node, key.subject, request, READ_STATUSES);
+    if (response === undefined || isFailure(response)) return false;
+    const shown = shownIn(siblingsOf(response), key.address.type);
+    this.checkShown(key, shown, true);
+    key.reference.converge(shown.items, shown.expiry);
+    return true;
+  }
+
+  /** `headers`: those that differ between the attempts at a write. Returns whether the write was acknowledged. */
+  async write(node: Machine, key: Key, write: WriteRequest, headers: readonly string[]): Promise<boolean> {
+    const { reference, bucket, subject } = key;
+    const { method, body = '', needsKey } = write;
+    const isTooLarge = bucket.possible.map(({ valueBytes = body.length }) => body.length > valueBytes);
+    const unmet = method === 'PATCH' ? 404 : 412;
+    const statuses = [204, ...(needsKey === undefined ? [] : [unmet]), ...(isTooLarge.includes(true) ? [413] : [])];
+    // Timestamps have milliseconds: under `lww`, two writes within one have no order.
+    if (key.writtenMs === this.nowMs) await this.cluster.pass(1);
+    const sentMs = this.cluster.nowMs;
+    const request = { ...write, headers: [...(write.headers ?? []), ...headers] };
+    const response = await this.send(node, subject, request, statuses);
+    const { nowMs } = this.cluster;
+    key.writtenMs = nowMs;
+    const outcome = outcomeOf(response);
+    const isAcknowledged = response?.status === 204;
+    if (response?.status === unmet && reference.isApplied(write))
+      throw new WrongResult(subject, 'a retry has another result than its first attempt');
+    if (response !== undefined && !reference.mayBeApplied(write)) {
+      if (isAcknowledged && !isTooLarge.includes(false)) throw new WrongResult(subject, 'a value exceeds valueBytes');
+      if (needsKey !== undefined && (isAcknowledged || response.status === unmet) && !hasFallbacks(response))
+        reject(key, reference.checkPresence(isAcknowledged === needsKey, nowMs));
+    }
+    if (outcome === 'not applied') return false;
+    const expiry = expiryOf(write, bucket, sentMs, outcome === 'unknown' ? sentMs + PATIENCE_MS : nowMs);
+    reference.apply(write, { outcome, expiry, nowMs });
+    return isAcknowledged;
+  }
+
+  async list(node: Machine, bucket: Bucket, withValues: boolean): Promise<void> {
+    const request = { method: 'GET', target: `/v1/kv/${bucket.name}${withValues ? '?values=true' : ''}` };
+    const response = await this.send(node, bucket.name, request, [200]);
+    if (response?.status !== 200) return;
+    const { items = [], keys = items.map(({ key }) => key), ...end } = response.json() as ListingJson;
+    if (end.degraded || !end.complete || end.cursor !== null) return;
+    const known = bucket.keys.map(({ address }) => address.name).filter((name) => keys.includes(name));
+    if (keys.join() !== known.sort().join()) throw new WrongResult(bucket.name, 'unknown or unsorted keys are listed');
+    for (const key of bucket.keys) {
+      const { name, type } = key.address;
+      reject(key, key.reference.checkPresence(keys.includes(name), this.nowMs));
+      const siblings = items.find((item) => item.key === name)?.siblings;
+      if (siblings !== undefined) this.checkShown(key, shownIn(siblings, type), false);
+    }
+  }
+
+  /** Returns whether the change was acknowledged. */
+  async configure(node: Machine, bucket: Bucket, properties: Properties): Promise<boolean> {
+    const response = await this.send(node, bucket.name, propertiesRequest(bucket.name, properties), [204]);
+    const isAcknowledged = response?.status === 204;
+    bucket.possible = isAcknowledged ? [properties] : [...bucket.possible, properties];
+    bucket.properties = properties;
+    return isAcknowledged;
+  }
+
+  private checkShown(key: Key, { items, expiry, values }: Shown, hasConverged: boolean): void {
+    const maySplit =
+      key.address.type === 'value' && key.bucket.possible.some(({ conflict }) => conflict === 'siblings');
+    if (values > 1 && !maySplit) reject(key, 'the key has siblings');
+    reject(key, key.reference.check(items, expiry, this.nowMs, hasConverged));
+  }
+
+  private async send(node: Machine, subject: string, request: HttpRequest, statuses: readonly number[]) {
+    const { method, target, headers = [], body = '' } = request;
+    const sentMs = this.cluster.world.nowMs;
+    const response: TestResponse | undefined = await this.cluster.send(node, request);
+    const named = headers.filter((line) => !line.startsWith('Content-Type')).map((line) => `[${line.slice(0, 28)}]`);
+    const words = [`${node.id}:`, method, target, body.replace(/ +$/, ' (large)'), ...named].filter(Boolean);
+    this.history.add(subject, `${words.join(' ')} -> ${describeResponse(response)}`, sentMs);
+    this.counts.requests++;
+    if (response === undefined || isFailure(response)) return response;
+    this.counts.served++;
+    if (!statuses.includes(response.status)) throw new WrongResult(subject, `unexpected response: ${response.text}`);
+    return response;
+  }
+}
+
+const READ_STATUSES = [200, 300, 404];
+
+function reject({ subject }: Key, problem: string | undefined): void {
+  if (problem !== undefined) throw new WrongResult(subject, problem);
+}
+
+/** The expiry that the write sets, if it is applied between the two times. */
+function expiryOf({ ttl }: WriteRequest, { possible }: Bucket, fromMs: number, toMs: number): Expiry | undefined {
+  if (ttl === 'keep') return undefined;
+  const defaults = possible.map(({ ttl }) => (ttl ? 1000 * Number.parseInt(ttl, 10) : Number.POSITIVE_INFINITY));
+  return hullOf((ttl === 'default' ? defaults : [ttl]).map((ms) => ({ fromMs: fromMs + ms, toMs: toMs + ms })));
+}

@@ -1,0 +1,104 @@
+import { Duplex } from 'node:stream';
+import { setImmediate as nextTick } from 'node:timers/promises';
+import { Registry } from 'prom-client';
+import { DEFAULT_HTTP_LIMITS } from '../../src/http/http-limits.ts';
+import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
+import type { Node } from '../../src/node/node.ts';
+import type { Hashes } from '../../src/system/hash.ts';
+import { configOf } from '../simulator/planning/cluster-shape.ts';
+import { Machine } from '../simulator/world/machine.ts';
+import { SimulatedNetwork } from '../simulator/world/simulated-network.ts';
+import { World, wallMsOf } from '../simulator/world/world.ts';
+import { parseResponses, requestBytes, type TestResponse } from '../support/http-server.ts';
+
+export interface HttpRequest {
+  readonly method: string;
+  readonly target: string;
+  readonly headers?: readonly string[];
+  readonly body?: string;
+}
+
+/** A client waits a little longer than the default `timeout` of a request. */
+export const PATIENCE_MS = 2500;
+
+const EXACT_CLOCK = { offsetMs: 0, rate: 1 };
+const ignore = (): void => {};
+
+/** Nodes with their HTTP servers, on the simulator's time, network and disks. Time passes only within its methods. */
+export class Cluster {
+  readonly world: World;
+  readonly network: SimulatedNetwork;
+  readonly machines: readonly Machine[];
+  private readonly servers = new WeakMap<Node, HttpServer>();
+
+  /** `log` gets the nodes' log lines. */
+  constructor(seed: number, nodes: number, hashes: Hashes, log: (line: string) => void) {
+    const world = new World(seed);
+    const network = new SimulatedNetwork(world, { message: ignore }, true);
+    const { valueBytes } = DEFAULT_HTTP_LIMITS;
+    const shape = { nodes, zones: nodes, n: 3, partitions: 8, keys: 0, siblings: 32, valueBytes };
+    const config = configOf({ ...shape, durability: 'flush', clocks: [] });
+    this.world = world;
+    this.network = network;
+    this.machines = config.nodes.map(
+      ({ id }, index) =>
+        new Machine({
+          ...{ world, network, config, hashes, id, index, clock: EXACT_CLOCK },
+          ...{ startsAsPrevious: false, remembersWrites: true },
+          observer: {
+            ...{ minted: ignore, stored: ignore, unreadable: ignore, noted: ignore, died: ignore },
+            log: (node, level, message, fields) => log(`${node} ${level}: ${message} ${JSON.stringify(fields)}`),
+            serving: (_, keys) => keys,
+          },
+        }),
+    );
+  }
+
+  /** The time on the client's clock, and on those of all nodes. */
+  get nowMs(): number {
+    return Math.floor(wallMsOf(this.world, EXACT_CLOCK));
+  }
+
+  /** Lets time pass, for `ms` or until `isOver`. Fails if a node has ended by itself. */
+  async pass(ms: number, isOver?: () => boolean): Promise<void> {
+    await this.world.run(this.world.nowMs + ms, isOver);
+    for (const { id, diedOf } of this.machines) if (diedOf !== undefined) throw new Error(`${id}: ${diedOf.stack}`);
+  }
+
+  /** Sends the request on a connection of its own. Undefined if that breaks, or if no response comes in time. */
+  async send(machine: Machine, { method, target, headers, body }: HttpRequest): Promise<TestResponse | undefined> {
+    const { node } = machine;
+    if (node === undefined || machine.isPaused) return undefined;
+    const chunks: Buffer[] = [];
+    const socket = new Duplex({
+      read: ignore,
+      write(chunk: Buffer, _, done) {
+        chunks.push(chunk);
+        done();
+      },
+    });
+    // The server uses only the methods that a socket shares with other streams.
+    (await this.serverOf(machine, node)).take(socket as Parameters<HttpServer['take']>[0]);
+    socket.push(requestBytes(method, target, headers, body));
+    // The server begins a request in the tick after it has read it. No virtual time may pass meanwhile.
+    await nextTick();
+    await nextTick();
+    await this.pass(PATIENCE_MS, () => socket.writableEnded || machine.node !== node);
+    const [response] = socket.writableEnded ? parseResponses(Buffer.concat(chunks)) : [];
+    socket.destroy();
+    return response;
+  }
+
+  private async serverOf(machine: Machine, node: Node): Promise<HttpServer> {
+    const server =
+      this.servers.get(node) ??
+      (await machine.ask(async ({ api, ports }) =>
+        createHttpServer({
+          ...{ ...ports, api, node: machine.id },
+          ...{ limits: DEFAULT_HTTP_LIMITS, version: 'simulated', metrics: new Registry() },
+        }),
+      ));
+    this.servers.set(node, server);
+    return server;
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * What one key may hold, for a client that waits for each response. It is written from the manual, and knows only what
+ * responses have said.
+ *
+ * A key is a list of items: values, increments, members of sets, fields of maps. While every write is acknowledged
+ * without fallbacks, the list is exact, as in a map in memory. Any other write leaves items in doubt, which a read may
+ * show or not, until the replicas have converged.
+ */
+
+/** Numbers of one field add up. Each string is an element of its own. */
+export interface Item {
+  readonly field: string;
+  readonly value: string | number;
+}
+
+/** The range in which an expiry lies, in ms since 1970. Infinity: never. */
+export interface Expiry {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+/** A write, as a map in memory would apply it. All attempts at one write share this object. */
+export interface Write {
+  readonly removes: (item: Item) => boolean;
+  readonly adds: readonly Item[];
+}
+
+/** One request for a write that may have been applied. */
+export interface Attempt {
+  /** `exact`: acknowledged without fallbacks. */
+  readonly outcome: 'exact' | 'owner and fallbacks' | 'only fallbacks' | 'unknown';
+  /** The new expiry of the whole key. Undefined: it stays. */
+  readonly expiry: Expiry | undefined;
+  readonly nowMs: number;
+}
+
+/** Nothing is judged this close to an expiry. */
+export const MARGIN_MS = 1000;
+export const NEVER: Expiry = { fromMs: Number.POSITIVE_INFINITY, toMs: Number.POSITIVE_INFINITY };
+
+/** How far an item is known to have spread, ascending. */
+const STORED = { perhaps: 0, somewhere: 1, majority: 2, allOwners: 3 } as const;
+
+interface Entry extends Item {
+  readonly write: Write | undefined;
+  stored: number;
+  /** `eventually`: once the replicas have converged. */
+  removed: 'no' | 'perhaps' | 'eventually';
+  expiry: Expiry;
+}
+
+export class Reference {
+  private entries: Entry[] = [];
+  /** Writes that have taken effect for good: their retries change nothing. */
+  private readonly applied = new Set<Write>();
+  /** The other writes that may have been applied, and whether they were acknowledged. */
+  private readonly inDoubt = new Map<Write, boolean>();
+  /** Attempts with an unknown outcome, which may take effect after later writes. */
+  private pending: (readonly [Write, Attempt])[] = [];
+
+  apply(write: Write, attempt: Attempt): void {
+    const { outcome, expiry, nowMs } = attempt;
+    if (this.applied.has(write) && outcome === 'exact') return;
+    const isRetry = this.mayBeApplied(write);
+    this.entries = this.entries.filter((entry) => !isExpired(entry, nowMs));
+    const own = this.entries.filter((entry) => entry.write === write && !this.applied.has(write));
+    this.change(write, isRetry ? { ...attempt, outcome: 'unknown' } : attempt);
+    const isAcknowledged = outcome !== 'unknown' && !this.applied.has(write);
+    const acknowledged = outcome === 'exact' ? STORED.majority : STORED.somewhere;
+    const stored = isAcknowledged ? acknowledged : STORED.perhaps;
+    for (const entry of own) entry.stored = Math.max(entry.stored, stored);
+    if (own.length === 0) {
+      // The items of an earlier attempt may have expired already.
+      const added = {
+        write,
+        stored: isRetry ? STORED.perhaps : stored,
+        removed: 'no',
+        expiry: expiry ?? NEVER,
+      } as const;
+      this.entries.push(...write.adds.map((item) => ({ ...item, ...added })));
+    }
+    for (const [late, its] of this.pending) if (late !== write) this.change(late, { ...its, nowMs });
+    if (outcome === 'unknown') this.pending.push([write, attempt]);
+    if (outcome === 'exact') this.applied.add(write);
+    else this.inDoubt.set(write, isAcknowledged || this.inDoubt.get(write) === true);
+  }
+
+  mayBeApplied(write: Write): boolean {
+    return this.applied.has(write) || this.inDoubt.has(write);
+  }
+
+  isApplied(write: Write): boolean {
+    return this.applied.has(write);
+  }
+
+  /** Whether a read has only one right result. */
+  isExact(nowMs: number): boolean {
+    const { certain, possible } = this.visible(nowMs, false);
+    return certain.length === possible.length;
+  }
+
+  /** Why the key cannot exist now, or cannot be missing. Undefined if it can. */
+  checkPresence(exists: boolean, nowMs: number): string | undefined {
+    const { certain, possible } = this.visible(nowMs, false);
+    if (exists) return possible.length === 0 ? 'the key exists, but should not' : undefined;
+    return certain.length > 0 ? `the key is missing, but should have ${describe(certain)}` : undefined;
+  }
+
+  /** Why a read cannot show these items, and this expiry if it shows one. Undefined if it can. */
+  check(shown: readonly Item[], expiry: Expiry | undefined, nowMs: number, hasConverged = false): string | undefined {
+    const { certain, possible } = this.visible(nowMs, hasConverged);
+    const lost = certain.filter((entry) => !shown.some((item) => isPartOf(entry, item)));
+    if (lost.length > 0) return `lost: ${describe(lost)}`;
+    for (const item of shown) {
+      const parts = possible.filter((entry) => isPartOf(entry, item));
+      if (parts.length === 0) return `should be gone: ${describe([item])}`;
+      if (typeof item.value === 'number' && !sumsOf(parts, certain).has(item.value))
+        return `wrong sum: ${describe([item])}, of ${describe(parts)}`;
+      const { fromMs, toMs } = hullOf(parts.map((entry) => entry.expiry));
+      if (expiry !== undefined && (expiry.toMs < fromMs - MARGIN_MS || expiry.fromMs > toMs + MARGIN_MS))
+        return `wrong expiry: in ${expiry.fromMs - nowMs} ms, but should be in ${fromMs - nowMs} to ${toMs - nowMs} ms`;
+    }
+    return undefined;
+  }
+
+  /** Ends all doubt: the replicas have converged on these items, which {@link check} has allowed. */
+  converge(shown: readonly Item[], expiry: Expiry | undefined): void {
+    const hasSiblings = new Set(shown.filter(({ field }) => field === VALUE).map(({ value }) => value)).size > 1;
+    this.entries = shown.map((item) => ({
+      ...item,
+      write: undefined,
+      stored: STORED.allOwners,
+      // Last write wins drops all siblings but one, if the bucket changes to it.
+      removed: hasSiblings && item.field === VALUE ? 'perhaps' : 'no',
+      expiry: expiry ?? hullOf(this.entries.filter((entry) => isPartOf(entry, item)).map((entry) => entry.expiry)),
+    }));
+    for (const [write, isAcknowledged] of this.inDoubt) if (isAcknowledged) this.applied.add(write);
+    this.inDoubt.clear();
+    this.pending = [];
+  }
+
+  /** Applies a write to the earlier items. Only an exact write is sure to have seen those that a majority has. */
+  private change({ removes }: Write, { outcome, expiry, nowMs }: Attempt): void {
+    const hasSeen = (entry: Entry): boolean => outcome === 'exact' && entry.stored >= STORED.majority;
+    this.entries = this.entries.filter((entry) => !(removes(entry) && hasSeen(entry)));
+    for (const entry of this.entries) {
+      const isReplaced = removes(entry) && outcome === 'owner and fallbacks' && entry.stored === STORED.allOwners;
+      const mayBeGone = removes(entry) || (expiry !== undefined && mayBeExpired(entry, nowMs));
+      if (isReplaced) entry.removed = 'eventually';
+      else if (mayBeGone && entry.removed === 'no') entry.removed = 'perhaps';
+      if (expiry !== undefined) entry.expiry = hasSeen(entry) ? expiry : hullOf([entry.expiry, expiry]);
+    }
+  }
+
+  /** The items that a read without fallbacks must show, and those that it may. */
+  private visible(nowMs: number, hasConverged: boolean) {
+    const needed = hasConverged ? STORED.somewhere : STORED.majority;
+    const possible = this.entries.filter(
+      (entry) => !isExpired(entry, nowMs) && !(hasConverged && entry.removed === 'eventually'),
+    );
+    const certain = possible.filter(
+      (entry) => entry.stored >= needed && entry.removed === 'no' && !mayBeExpired(entry, nowMs),
+    );
+    return { certain, possible };
+  }
+}
+
+/** The field of plain values. */
+export const VALUE = 'value';
+
+const isExpired = ({ expiry }: Entry, nowMs: number): boolean => nowMs > expiry.toMs + MARGIN_MS;
+const mayBeExpired = ({ expiry }: Entry, nowMs: number): boolean => nowMs >= expiry.fromMs - MARGIN_MS;
+
+const isPartOf = (entry: Item, item: Item): boolean =>
+  entry.field === item.field && (typeof item.value === 'number' || entry.value === item.value);
+
+export const hullOf = (expiries: readonly Expiry[]): Expiry => ({
+  fromMs: Math.min(...expiries.map(({ fromMs }) => fromMs)),
+  toMs: Math.max(...expiries.map(({ toMs }) => toMs)),
+});
+
+/** The sums of all certain increments with any of the others. */
+function sumsOf(increments: readonly Entry[], certain: readonly Entry[]): ReadonlySet<number> {
+  let sums = new Set([0]);
+  for (const entry of increments) {
+    const added = [...sums].map((sum) => sum + Number(entry.value));
+    sums = new Set(certain.includes(entry) ? added : [...sums, ...added]);
+  }
+  return sums;
+}
+
+const describe = (items: readonly Item[]): string =>
+  items
+    .slice(-12)
+    .map(({ field, value }) => `${field}=${value}`)
+    .join(' ');
