@@ -7,6 +7,7 @@ import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/cau
 import { applyOperation, type OperationContext } from '../../src/core/crdt/apply-operation.ts';
 import { withoutExpiredEntries } from '../../src/core/crdt/crdt-kind.ts';
 import { decodeEntries, receiptsVersion } from '../../src/core/crdt/entries.ts';
+import { isExpiryEntry } from '../../src/core/crdt/expiry-entry.ts';
 import { foldDuplicates } from '../../src/core/crdt/fold-duplicates.ts';
 import { mergedValues } from '../../src/core/crdt/merged-value.ts';
 import type { Operation, Step } from '../../src/core/crdt/operation.ts';
@@ -25,6 +26,8 @@ export const assign = (field: string, value: unknown): Step => ({ kind: 'assign'
 export interface OperationOptions extends Partial<OperationContext> {
   /** Stores the receipts as release 0.5.0 did. */
   readonly hasLegacyReceipts?: boolean;
+  /** Gives the expiry of an addition no entry of its own, as release 0.7.0 did. */
+  readonly hasLegacyExpiry?: boolean;
 }
 
 /** A page of 0.5.0 has no format byte, and only the first 36 of a receipt's 44 bytes. */
@@ -80,7 +83,7 @@ export class TypedCopy {
   }
 
   /** Applies the operation, and returns what the other owners are sent. */
-  operate(operation: Operation, { hasLegacyReceipts, ...more }: OperationOptions = {}): Sent {
+  operate(operation: Operation, { hasLegacyReceipts, hasLegacyExpiry, ...more }: OperationOptions = {}): Sent {
     const { copy, actor, nowMs } = this;
     const dot = this.nextDot();
     const stored = copy.stored();
@@ -96,7 +99,8 @@ export class TypedCopy {
       continues: (earlier) => mayContinue(copy.causalClock, { actor, counter: dot.counter }, earlier),
       ...more,
     });
-    const added = hasLegacyReceipts ? current.map(withLegacyReceipts) : current;
+    const written = hasLegacyExpiry ? current.filter((one) => !isExpiryEntry(one)) : current;
+    const added = hasLegacyReceipts ? written.map(withLegacyReceipts) : written;
     const dots = added.length === 0 ? [dot] : added.map((one) => one.dot);
     this.keep(replaceCovered(stored, copy.causalClock, covered, added), dots);
     return { change: { siblings: added, context: addDots(covered, dots) }, whole: copy.filled(), dots };

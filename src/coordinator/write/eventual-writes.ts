@@ -2,9 +2,10 @@
 
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
-import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
+import { lwwUntil, UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import { NO_FACTS } from '../../core/contexts/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/contexts/context-token.ts';
+import { onlyRemoves } from '../../core/crdt/operation.ts';
 import { type ObjectKey, objectKey } from '../../core/ids.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { EncodedReceipt } from '../../core/versions/receipt.ts';
@@ -31,6 +32,7 @@ export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly versions: Pick<NewVersions, 'digest'>;
   readonly writeChannels: WriteChannels;
   readonly unique: () => string;
+  readonly isUpgraded: () => boolean;
   readonly counts: WriteCounts;
   readonly touchedBuckets: TouchedBuckets;
 }
@@ -115,7 +117,8 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
     returnValue,
     context: opened?.context,
     change,
-    ttlMs: ttlMsOf(view, request),
+    ttlMs:
+      change.kind === 'operate' && onlyRemoves(change.operation) ? ttlOfRemoval(deps, request) : ttlMsOf(view, request),
     idempotencyKey: request.idempotencyKey,
     receipts: opened?.receipts,
     sums: opened?.sums,
@@ -130,6 +133,13 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
   const isFirstAttempt = request.ageMs === 0;
   return { write, view, zone, isBatched, batchSize, isLww, isFirstAttempt, readAt: opened?.timestamp, timeoutMs };
 }
+
+/**
+ * The bucket's `ttl` does not apply to a removal (rule removals-keep-expiry). So "never" differs from no `ttl` here,
+ * which release 0.7.0 cannot be told.
+ */
+const ttlOfRemoval = ({ isUpgraded }: EventualDeps, { ttlMs }: WriteRequest): number | undefined =>
+  ttlMs === UNLIMITED && !isUpgraded() ? undefined : ttlMs;
 
 function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, token: string): OpenedContext {
   const opened = openContext(key, token, deps.tokenMac(view));

@@ -11,7 +11,6 @@ import {
   decodeEntries,
   encodeEntry,
   entryName,
-  expiryOf,
   isValueEntry,
   isValueExpired,
   latestOf,
@@ -19,7 +18,8 @@ import {
   receiptsVersion,
   valuesOf,
 } from './entries.ts';
-import type { Operation, Step } from './operation.ts';
+import { type Expiry, expiryChange } from './expiry-entry.ts';
+import { type Operation, onlyRemoves, type Step } from './operation.ts';
 import { fieldHash, type OperationReceipt, ReceiptList } from './receipt-list.ts';
 import { LatestStates, type SumState } from './sum-states.ts';
 import { incrementedSum, type RemovalContext, removedSums, statesRemoved, sumOf } from './sums.ts';
@@ -29,6 +29,7 @@ export interface OperationContext extends RemovalContext {
   readonly dot: Dot;
   readonly timestamp: Timestamp;
   readonly nowMs: number;
+  /** Infinite: never. Undefined: the same, except that a removal keeps the value's expiry. */
   readonly expiresMs: number | undefined;
   /** Undefined if the client does not retry the operation. */
   readonly receipt: NewReceipt | undefined;
@@ -64,14 +65,15 @@ export class OperationRejection extends Error {
 /** Applies an operation to a replica's siblings of the key. Errors: OperationRejection, DecodeError. */
 export function applyOperation(
   siblings: readonly Sibling[],
-  { type, steps }: Operation,
+  operation: Operation,
   ctx: OperationContext,
 ): OperationDelta {
+  const { type, steps } = operation;
   const { entries, receipts } = decodeEntries(siblings);
   const ofValue = entries.filter((one) => one.type === type && isValueEntry(one));
   const change = new DeltaBuilder(type, { entries: ofValue, receipts }, ctx);
   for (const step of steps) change.applyStep(step);
-  change.noteExpiry(steps.every(({ kind }) => kind === 'remove'));
+  change.noteExpiry(onlyRemoves(operation));
   change.noteReceipts();
   change.noteRemovedSums(entries);
   const sums = new LatestStates([...ctx.sums, ...change.counted]).all;
@@ -90,7 +92,9 @@ class DeltaBuilder {
   private readonly removedStates = new Map<string, SumState[]>();
   /** The entries that the key has and that have not expired, by field. */
   private readonly fields = new Map<string, FieldEntries>();
-  private readonly expiries: DecodedEntry[] = [];
+  /** The same entries, with those for the expiry. */
+  private readonly current: readonly DecodedEntry[];
+  /** That of the new entries. */
   private readonly expiresMs: number | undefined;
   /** When the current value began. Undefined if none of its entries expires: then it does not matter. */
   private readonly sinceMs: number | undefined;
@@ -105,15 +109,13 @@ class DeltaBuilder {
     const { nowMs } = ctx;
     const all = valuesOf(before.entries);
     const current = all.filter((value) => !isValueExpired(value, nowMs)).flat();
-    for (const one of current) {
-      if (one.entry.kind === 'expiry') this.expiries.push(one);
-      else this.field(one.entry.field).entries.push(one);
-    }
+    this.current = current;
+    for (const one of current) if (one.entry.kind !== 'expiry') this.field(one.entry.field).entries.push(one);
     // The last of these entries stays, to expire entries that only other owners have.
     const expired = beyondLimit(all.filter((value) => isValueExpired(value, nowMs - EXPIRY_GRACE_MS)));
     const last = latestOf(expired)?.sibling;
     for (const { sibling } of expired) if (sibling !== last) this.covered.push(sibling.dot);
-    this.expiresMs = expiryOf(current);
+    this.expiresMs = Number.isFinite(ctx.expiresMs) ? ctx.expiresMs : undefined;
     this.sinceMs = current.some(({ expiresMs }) => expiresMs !== undefined) ? current[0]?.sinceMs : undefined;
   }
 
@@ -136,22 +138,21 @@ class DeltaBuilder {
     }
   }
 
-  /**
-   * Call it after all steps. A value expires when its latest entry says so. If a removal has covered that entry, or
-   * sets another time, an entry of its own must say when. That holds also if only other owners have the entries yet.
-   */
+  /** Call it after all steps. */
   noteExpiry(isRemoval: boolean): void {
-    const isChanged = this.covered.length + this.added.length > 0;
-    if (!isChanged && this.ctx.expiresMs === undefined) return;
-    for (const { sibling } of this.expiries) this.covered.push(sibling.dot);
-    if (!isRemoval) return;
-    const { timestamp, expiresMs = this.expiresMs } = this.ctx;
-    const left = valuesOf([...this.fields.values()].flatMap((field) => field.left));
-    const isWaiting = this.added.length > 0;
-    if (left.length === 0 ? isWaiting && expiresMs !== undefined : left.some((value) => expiryOf(value) !== expiresMs))
-      this.addVersion(
-        encodeEntry(this.type, { kind: 'expiry', field: '' }, { timestamp, expiresMs, sinceMs: this.sinceMs }),
-      );
+    const { timestamp, expiresMs } = this.ctx;
+    const keepsExpiry = isRemoval && expiresMs === undefined;
+    if (this.type === 'counter' || (keepsExpiry && this.covered.length + this.added.length === 0)) return;
+    // A removal adds an entry only if it waits for others, which this owner has yet to get.
+    const isEmptied = this.added.length === 0 && [...this.fields.values()].every(({ isEmpty }) => isEmpty);
+    const change = expiryChange(
+      this.current,
+      keepsExpiry ? undefined : { timestamp, expiresMs: this.expiresMs },
+      isEmptied,
+    );
+    if (change === 'keep') return;
+    for (const { entry, sibling } of this.current) if (entry.kind === 'expiry') this.covered.push(sibling.dot);
+    if (change !== 'drop') this.add({ kind: 'expiry', field: '' }, change);
   }
 
   /** Call it after all entries are added. An operation rewrites one page of receipts; each page expires as a whole. */
@@ -252,8 +253,8 @@ class DeltaBuilder {
     this.covered.push(one.sibling.dot);
   }
 
-  private add(entry: CrdtEntry): Sibling {
-    const { timestamp, expiresMs } = this.ctx;
+  private add(entry: CrdtEntry, expiry?: Expiry): Sibling {
+    const { timestamp, expiresMs } = expiry ?? { timestamp: this.ctx.timestamp, expiresMs: this.expiresMs };
     return this.addVersion(encodeEntry(this.type, entry, { timestamp, expiresMs, sinceMs: this.sinceMs }));
   }
 
@@ -308,6 +309,10 @@ class FieldEntries {
   /** The entries that the operation has not covered. */
   get left(): readonly DecodedEntry[] {
     return this.entries.filter((one) => !this.gone.has(one));
+  }
+
+  get isEmpty(): boolean {
+    return this.gone.size === this.entries.length;
   }
 
   /** The kind of the latest entry that is left. Call it after all removals. */

@@ -57,7 +57,7 @@ it('gives a value the same dots, and so the same ETag, before and after an expir
   }
   const dots = () => mergedValues(visibleEntries(copy.siblings, copy.nowMs)).flatMap((value) => value.dots);
   const before = dots();
-  expect(copy.siblings).toHaveLength(3);
+  expect(copy.siblings).toHaveLength(4);
   copy.dropExpired();
   expect(copy.siblings).toHaveLength(2);
   expect(dots()).toEqual(before);

@@ -21,6 +21,7 @@ import {
   removalsFrom,
   valuesOf,
 } from './entries.ts';
+import { orphanedExpiries } from './expiry-entry.ts';
 
 /** LWW does not apply to CRDTs: each entry is only a part of the value, so the latest cannot replace the others. */
 export const crdtKind: SiblingKind = {
@@ -48,7 +49,8 @@ function withoutRemoved(siblings: Siblings): Siblings {
   for (const one of entries.filter(isValueEntry)) {
     const { entry, sibling } = one;
     const isMember = entry.kind === 'member' && isRemoved(entryName(entry.field, entry.member), sibling);
-    if (isMember || isRemovedSum(one) || isRemoved(entryName(entry.field, undefined), sibling)) gone.add(sibling);
+    const isField = entry.kind !== 'expiry' && isRemoved(entryName(entry.field, undefined), sibling);
+    if (isMember || isField || isRemovedSum(one)) gone.add(sibling);
     else left.add(sibling);
   }
   for (const sibling of left) gone.delete(sibling);
@@ -57,7 +59,7 @@ function withoutRemoved(siblings: Siblings): Siblings {
 
 /** The visible entries, with the receipts and removed states that sums need. Empty if no value is left. */
 export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
-  if (statsOf(siblings).collectable.length === 0) return siblings;
+  if (statsOf(siblings).collectable.length === 0) return orphanedExpiries(siblings).length === 0 ? siblings : [];
   const { entries, receipts } = decodeEntries(withoutRemoved(siblings));
   const current = valuesOf(entries).flatMap((value) =>
     isValueExpired(value, nowMs) || !hasContent(value) ? [] : value,
@@ -68,7 +70,6 @@ export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
 
 /** The time from which {@link visibleEntries} is empty: 0 if it always is, infinity if it never is. */
 export function visibleUntilMs(siblings: Siblings): number {
-  if (statsOf(siblings).collectable.length === 0) return Number.POSITIVE_INFINITY;
   // Most values never expire. Any of their entries shows that, and there may be thousands.
   const first = onlyReceiptsExpire(siblings) ? siblings.find((one) => !outlivesValue(one)) : undefined;
   if (first !== undefined && hasContent(decodeEntries([first]).entries)) return Number.POSITIVE_INFINITY;

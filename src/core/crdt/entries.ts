@@ -30,7 +30,7 @@ export type CrdtEntry =
   | SumEntry
   | { readonly kind: 'member'; readonly field: string; readonly member: string }
   | { readonly kind: 'register'; readonly field: string; readonly json: string }
-  /** Says when the value expires, after a write that has only removed something. */
+  /** Says when a set or map expires ({@link ./expiry-entry.ts}). */
   | { readonly kind: 'expiry'; readonly field: '' }
   | Removal
   | RemovedSums;

@@ -24,7 +24,7 @@ import {
   latestOf,
   outlivesValue,
 } from './entries.ts';
-import type { Operation } from './operation.ts';
+import { type Operation, onlyRemoves } from './operation.ts';
 
 export interface AffectedEntries {
   readonly siblings: Siblings;
@@ -37,7 +37,7 @@ const indexes = new WeakMap<Siblings, EntryIndex>();
 
 /**
  * Undefined if all siblings may matter: there are few, or they are more than one value, or the operation is about a
- * whole set in a map, or changes the entry that says when the value expires. Errors: DecodeError.
+ * whole set in a map, or may remove the last entry of a value with an expiry. Errors: DecodeError.
  */
 export function affectedBy(
   siblings: Siblings,
@@ -105,7 +105,7 @@ class EntryIndex {
       const name = member === undefined ? rest : entryName(step.field, member);
       for (const one of this.byName.get(name) ?? NO_SIBLINGS) found.add(one);
     }
-    const isRemoval = steps.every(({ kind }) => kind === 'remove');
+    const isRemoval = onlyRemoves({ steps });
     if (this.expiring > 0) {
       // The value expires when its latest entry says so, whatever is removed.
       const latest = this.latestOf(siblings);

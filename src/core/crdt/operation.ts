@@ -19,6 +19,9 @@ export type Step =
   | { readonly kind: 'add'; readonly field: string; readonly member: string }
   | { readonly kind: 'assign'; readonly field: string; readonly json: string };
 
+export const onlyRemoves = ({ steps }: Pick<Operation, 'steps'>): boolean =>
+  steps.every(({ kind }) => kind === 'remove');
+
 /** The index of a kind is its number in an encoded step. */
 const KINDS = ['remove member', 'remove', 'increment', 'add', 'assign'] as const;
 

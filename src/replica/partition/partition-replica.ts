@@ -6,6 +6,7 @@ import { type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
 import { areSame, difference, type Sibling } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import { moveIndex } from '../../core/crdt/entry-index.ts';
+import { orphanedExpiries } from '../../core/crdt/expiry-entry.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { hasLosers } from '../../core/races/rank.ts';
 import {
@@ -331,7 +332,7 @@ export class PartitionReplica implements ReplicaKeys {
   private noteUndecided(key: ObjectKey, { siblings }: Container): void {
     const until = siblings.length < 2 ? NO_TIMESTAMP : this.deps.lwwUntil(key);
     const isReduced = until === NO_TIMESTAMP || reduce(siblings, until) === siblings;
-    this.undecided.update(key, !isReduced || hasLosers(siblings));
+    this.undecided.update(key, !isReduced || hasLosers(siblings) || orphanedExpiries(siblings).length > 0);
     if (!isReduced) this.deps.lwwProof.request('normal');
   }
 }

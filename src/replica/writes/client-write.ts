@@ -19,7 +19,10 @@ export interface ForwardedWrite extends KeyAddress {
   /** Undefined for a blind write. */
   readonly context: DotSet | undefined;
   readonly change: KeyChange;
-  /** The TTL from the time when the coordinator accepts the value, or an absolute expiry time: see `expiryTimeMs`. */
+  /**
+   * The TTL from the time when the coordinator accepts the value, or an absolute expiry time: see `expiryTimeMs`.
+   * Undefined for none, except that a removal from a set or map then keeps the expiry, and needs `UNLIMITED` to remove it.
+   */
   readonly ttlMs?: number | undefined;
   readonly idempotencyKey?: string | undefined;
   /** Receipts of earlier writes, from the client's context. */

@@ -44,8 +44,8 @@ it('a large set that expires refuses another type, and goes on', () => {
   const members = Array.from({ length: 100 }, (_, i) => add(`member ${i}`));
   const brief = (type: 'set' | 'counter', steps: readonly Step[]) => ({ ...change(type, steps), ttlMs: 1e6 });
   const large = apply(brief('set', members), here, 1).stored;
-  expect(() => apply(brief('counter', [increment(1)]), here, 101, large)).toThrow(/holds a set, not a counter/);
-  expect(apply(brief('set', [add('one more')]), here, 101, large).stored.siblings).toHaveLength(101);
+  expect(() => apply(brief('counter', [increment(1)]), here, 102, large)).toThrow(/holds a set, not a counter/);
+  expect(apply(brief('set', [add('one more')]), here, 102, large).stored.siblings).toHaveLength(102);
 });
 
 it('a full set can be made smaller also by a removal that has to wait', () => {

@@ -26,15 +26,17 @@ interface Read {
  * 1. A value is shown only before its expiry, which one of the writes that may be the last has set.
  * 2. It is shown until the earliest of those expiries, unless the session was ended.
  * 3. No touch brings back a value that was deleted or replaced.
- * 4. A set has all its members as long as each expiry was put off in time.
+ * 4. A set has all members that were not removed, as long as each expiry was put off in time. Removals change no
+ *    expiry (rule removals-keep-expiry).
  */
 export class SessionHistory {
   private readonly sent: Write[] = [];
+  private readonly removals: Write[] = [];
 
   constructor(private readonly clocks: ClockBounds) {}
 
   add(write: Write): void {
-    this.sent.push(write);
+    (write.kind === 'remove' ? this.removals : this.sent).push(write);
   }
 
   /** Call it when the read returns. */
@@ -84,10 +86,16 @@ export class SessionHistory {
 
   private hasAllMembers(read: Read): Verdict {
     const seen = this.writes.filter((write) => isSeenBy(read, write));
-    const isPutOff = (write: Write): boolean =>
-      seen.some((next) => this.clocks.areInOrder(write.call, next.call) && this.outlives(write, next.call));
+    const removals = this.removals.filter(({ call }) => !call.isRejected);
+    const removalsOf = ({ text }: Write) => removals.filter((removal) => removal.text === text);
+    // A removal that knows of no other member ends the set, with its expiry.
+    const isPutOffBy = (write: Write, next: Write): boolean =>
+      this.clocks.areInOrder(write.call, next.call) &&
+      this.outlives(write, next.call) &&
+      removals.every((removal) => isSeenBy(removal, write) || removalsOf(write).length > 0);
+    const isPutOff = (write: Write): boolean => seen.some((next) => isPutOffBy(write, next));
     if (!this.writes.every((write) => this.outlives(write, read.call) || isPutOff(write))) return undefined;
-    const lost = seen.filter(({ text }) => !textsIn(read.result).includes(text));
+    const lost = seen.filter((one) => removalsOf(one).length === 0 && !textsIn(read.result).includes(one.text));
     return lost.length === 0 ? 'kept' : { broken: `lacks the members of ${namesOf(lost)}` };
   }
 

@@ -1,3 +1,4 @@
+import { groupedBy } from '../../../../src/core/lists.ts';
 import type { Plan } from '../../planning/plan.ts';
 import { seedOf } from '../../planning/swarm.ts';
 import { Dice } from '../../world/chance.ts';
@@ -21,7 +22,9 @@ export interface SessionOperation {
   readonly bucket: string;
   readonly key: string;
   /** A session is a value with one `put`, or a set that each `add` prolongs. `delete` and `replace` end it. */
-  readonly kind: 'put' | 'touch' | 'add' | 'get' | 'delete' | 'replace';
+  readonly kind: 'put' | 'touch' | 'add' | 'remove' | 'get' | 'delete' | 'replace';
+  /** For `remove`: the `add` whose member it removes. */
+  readonly added?: number;
   readonly quorums: Quorums;
   readonly ttl: number | 'never' | 'bucket';
 }
@@ -32,7 +35,26 @@ export function withSessions(plan: Plan): Plan {
     .flat()
     .filter(({ atMs }) => atMs < plan.healMs)
     .map((operation, id) => ({ ...operation, id }));
-  return { ...plan, shape: oftenSynchronised(plan), sessionOperations };
+  const removals = drawRemovals(dice, plan, sessionOperations);
+  return { ...plan, shape: oftenSynchronised(plan), sessionOperations: [...sessionOperations, ...removals] };
+}
+
+/** In half of the sets, all members but the first are removed at about the same time, at any nodes. */
+function drawRemovals(dice: Dice, plan: Plan, operations: readonly SessionOperation[]): readonly SessionOperation[] {
+  const additions = operations.filter(({ kind }) => kind === 'add');
+  const sets = [...groupedBy(additions, ({ key }) => key).values()].filter(() => dice.chance(0.5));
+  const removals = sets.flatMap(([, ...later]) => {
+    const atMs = Math.max(0, ...later.map((one) => one.atMs)) + dice.whole(20, 500);
+    return later.map((one) => ({
+      ...one,
+      kind: 'remove' as const,
+      added: one.id,
+      atMs: atMs + dice.skewed(0, 5),
+      node: dice.whole(0, plan.shape.nodes - 1),
+      ttl: 'bucket' as const,
+    }));
+  });
+  return removals.filter(({ atMs }) => atMs < plan.healMs).map((one, i) => ({ ...one, id: operations.length + i }));
 }
 
 /** Adds sessions that begin before a node's absence, and expire or are prolonged during it. */

@@ -4,6 +4,7 @@ import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../../../src/core
 import { TOUCH } from '../../../../src/core/key-change.ts';
 import { isLinearizable, isTombstone } from '../../../../src/core/versions/encoded-version.ts';
 import { SKEW_MS_MAX } from '../../../../src/membership/failure-detection/peer-clocks.ts';
+import { remove } from '../../../support/crdts.ts';
 import { changeTo, put } from '../../../support/requests.ts';
 import { ownedContainers } from '../../checkers/stored-data.ts';
 import type { Simulation } from '../../simulation.ts';
@@ -40,7 +41,7 @@ export class Sessions extends BucketWorkload<SessionOperation> {
     const { simulation } = this;
     if (!this.isPrepared(bucket, node)) return;
     if (kind === 'get') return void this.read(objectKey(bucket, key), node, quorums);
-    const text = `v${id}`;
+    const text = `v${operation.added ?? id}`;
     const ttlMs = ttl === 'bucket' || kind === 'delete' ? undefined : ttl === 'never' ? UNLIMITED : ttl;
     const request = put(key, text, { bucket, change: changeOf(kind, text), ttlMs, ...QUORUMS[quorums] });
     const call = send(
@@ -97,5 +98,6 @@ export class Sessions extends BucketWorkload<SessionOperation> {
 
 function changeOf(kind: SessionOperation['kind'], text: string): WriteRequest['change'] {
   if (kind === 'touch') return TOUCH;
+  if (kind === 'remove') return { kind: 'operate', operation: { type: 'set', steps: [remove(text)] } };
   return kind === 'add' ? addition(text) : changeTo(kind === 'delete' ? undefined : text);
 }
