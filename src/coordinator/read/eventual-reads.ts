@@ -25,14 +25,31 @@ export function readEventual(deps: ReadDeps, request: GetRequest): Promise<GetRe
   return new Promise((resolve, reject) => drive(deps, new ClientRead(deps, request, resolve, reject)));
 }
 
+/** A strict read for this node's own use. Returns the merge of the owners' replies. Errors: those of reads. */
+export function readMerged(deps: ReadDeps, target: ReadTarget, timeoutMs: number): Promise<Container> {
+  return new Promise((resolve, failed) => {
+    const machine = new ReadMachine(planRead(deps, target, false));
+    const done = ({ container }: ReadOutcome): void => resolve(container);
+    drive(deps, { machine, channels: deps.readChannels, timeoutMs, done, failed });
+  });
+}
+
+type ReadTarget = Pick<PlannedRead, 'view' | 'key' | 'quorum' | 'zone'>;
+
 /** Errors: not-ready, bad-parameter. */
-function planRead(deps: ReadDeps, request: GetRequest): PlannedRead {
+function targetOf(deps: ReadDeps, { bucket, key, r, pr }: GetRequest): ReadTarget {
   const view = requireClientView(deps);
-  const key = objectKey(request.bucket, request.key);
+  return {
+    view,
+    key: objectKey(bucket, key),
+    quorum: requireQuorum(view, 'r', bucket, r, pr),
+    zone: localZone(deps, view),
+  };
+}
+
+function planRead(deps: ReadDeps, { view, key, quorum, zone }: ReadTarget, isSloppy: boolean): PlannedRead {
   const partition = deps.partitionOf(key);
-  const quorum = requireQuorum(view, 'r', request.bucket, request.r, request.pr);
-  const plan = deps.plans.plan(view, partition, request.sloppy ?? true);
-  const zone = localZone(deps, view);
+  const plan = deps.plans.plan(view, partition, isSloppy);
   const requirements = plan.requirementsOf(quorum, zone);
   return { epoch: view.epoch, partition, key, self: deps.self, zone, view, plan, quorum, requirements };
 }
@@ -50,7 +67,7 @@ class ClientRead implements DrivenRequest<ReadMessage, ReadReply, ReadOutcome, R
     private readonly resolve: (result: GetResult) => void,
     readonly failed: (error: unknown) => void,
   ) {
-    this.read = planRead(deps, request);
+    this.read = planRead(deps, targetOf(deps, request), request.sloppy ?? true);
     this.machine = new ReadMachine(this.read);
     this.channels = deps.readChannels;
     this.timeoutMs = request.timeoutMs;

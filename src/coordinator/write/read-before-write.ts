@@ -32,6 +32,16 @@ export function needsRead({ change, context, idempotencyKey }: WriteToStore, isL
 }
 
 /**
+ * Whether the write may be the retry of an operation on a set or map. Applied again, it would restore what was removed
+ * since, so it reads for its receipt. Duplicate increments of a counter are subtracted instead.
+ */
+export function mayRestore({ write, isFirstAttempt }: Pick<WriteTask, 'write' | 'isFirstAttempt'>): boolean {
+  const { change, idempotencyKey } = write;
+  if (change.kind !== 'operate' || idempotencyKey === undefined || isFirstAttempt) return false;
+  return change.operation.steps.some(({ kind }) => kind === 'add' || kind === 'assign');
+}
+
+/**
  * Whether the write would have no effect if its read reached no owner. It removes only what was read, except that a
  * delete under LWW also wins by its timestamp.
  */

@@ -40,6 +40,8 @@ export interface StoreDeps extends CoordinatorDeps {
   readonly summaries: KeySummaries;
 }
 
+export type StoreReply = Extract<WriteReply, { kind: 'stored' | 'summary' }>;
+
 /**
  * An LWW tombstone is dropped once no older write can arrive, so none may be stored this long after its timestamp.
  * `repair/anti-entropy/causal-stability.ts` relies on that: it waits for this time, plus the skew of two clocks.
@@ -52,7 +54,7 @@ const LWW_AGE_MS_MAX = 1000;
  *
  * If its disk is overloaded, this node fails the write instead of delegating it: it would get it back as replication.
  */
-export function storeHere(deps: StoreDeps, message: StoreMessage): Extract<WriteReply, { kind: 'stored' | 'summary' }> {
+export function storeHere(deps: StoreDeps, message: StoreMessage): StoreReply {
   const { view, write, mode } = message;
   const plan = planWrite(deps, view, write);
   const { local } = plan;

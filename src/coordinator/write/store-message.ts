@@ -5,6 +5,7 @@ import { EMPTY_CONTAINER, readContainer, writeContainer } from '../../core/causa
 import { readDot, writeDot } from '../../core/causality/dot.ts';
 import { readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
+import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import { NO_FACTS, readFacts, writeFacts } from '../../core/contexts/context-facts.ts';
 import { type KeySummary, readSummary, writeSummary } from '../../core/contexts/key-summary.ts';
 import { decodeOperation, encodeOperation } from '../../core/crdt/operation.ts';
@@ -20,8 +21,9 @@ import { defineMethod } from '../../rpc/method.ts';
 import { drive } from '../driver/driver.ts';
 import { coordinatorHandler, FAILED, readForwardedError, readTimings, writeTimings } from '../forwarded-messages.ts';
 import { requireKnownQuorum } from '../routing/request-plan.ts';
+import { type RefreshDeps, storeWhenCurrent } from './key-refresh.ts';
 import { ReplicationMachine } from './replication-machine.ts';
-import { type StoreDeps, storeHere } from './store-here.ts';
+import type { StoreReply } from './store-here.ts';
 import {
   type AppliedWrite,
   STORE_MODES,
@@ -33,7 +35,7 @@ import {
 export const STORE = defineMethod('store', 38, { batchId: 39, hasEpoch: true, hasDeadline: true });
 
 /** Coordinates writes that other nodes have forwarded. They are never forwarded again. */
-export function storeHandler(deps: StoreDeps, channels: WriteChannels): RequestHandler {
+export function storeHandler(deps: RefreshDeps, channels: WriteChannels): RequestHandler {
   return coordinatorHandler<AppliedWrite | KeySummary>(deps, (body, view, from) => {
     const { write, mode } = readStoreRequest(body);
     const isFallback = write.sloppy && !view.owns(deps.self, write.partition);
@@ -43,10 +45,14 @@ export function storeHandler(deps: StoreDeps, channels: WriteChannels): RequestH
     const message: StoreMessage = { kind: 'store', write, mode, view, zone, isBatched: false };
     return {
       begin(timeoutMs, { done, failed }) {
+        const endMs = deps.clock.monotonicMs() + timeoutMs;
+        const replicate = (reply: StoreReply): void => {
+          if (reply.kind === 'summary') return done(reply.summary);
+          const machine = new ReplicationMachine(message, reply, 0);
+          drive(deps, { machine, channels, timeoutMs: Math.max(0, endMs - deps.clock.monotonicMs()), done, failed });
+        };
         try {
-          const reply = storeHere(deps, message);
-          if (reply.kind === 'summary') done(reply.summary);
-          else drive(deps, { machine: new ReplicationMachine(message, reply, 0), channels, timeoutMs, done, failed });
+          storeWhenCurrent(deps, channels, message, timeoutMs, { done: replicate, failed });
         } catch (error) {
           failed(error);
         }
@@ -122,6 +128,8 @@ const HAS_IDEMPOTENCY_KEY = 32;
 /** With a value, the write is a CRDT operation. Without one, it is a touch. */
 const HAS_TYPE = 64;
 const HAS_FACTS = 128;
+/** Stands for an unlimited TTL. No date is that late. */
+const NEVER = Number.MAX_SAFE_INTEGER;
 
 export function writeForwardedWrite(out: ByteWriter, request: ForwardedWrite): void {
   const { context, change, ttlMs, idempotencyKey } = request;
@@ -141,7 +149,7 @@ export function writeForwardedWrite(out: ByteWriter, request: ForwardedWrite): v
       (hasFacts ? HAS_FACTS : 0),
   );
   if (context !== undefined) writeDotSet(out, context);
-  if (ttlMs !== undefined) out.varint(ttlMs);
+  if (ttlMs !== undefined) out.varint(ttlMs === UNLIMITED ? NEVER : ttlMs);
   if (idempotencyKey !== undefined) out.string(idempotencyKey);
   if (change.kind === 'operate') out.u8(CRDT_TYPES.indexOf(change.operation.type));
   if (hasFacts) writeFacts(out, { receipts, sums });
@@ -173,7 +181,7 @@ export function readForwardedWrite(source: ByteReader): ForwardedWrite {
   const pw = readLevel(source);
   const flags = source.u8();
   const context = (flags & HAS_CONTEXT) === 0 ? undefined : readDotSet(source);
-  const ttlMs = (flags & HAS_TTL) === 0 ? undefined : source.varint();
+  const ttlMs = (flags & HAS_TTL) === 0 ? undefined : readTtl(source);
   const idempotencyKey = (flags & HAS_IDEMPOTENCY_KEY) === 0 ? undefined : source.string();
   const isTouch = (flags & (HAS_TYPE | HAS_VALUE)) === HAS_TYPE;
   const type = (flags & HAS_TYPE) === 0 || isTouch ? undefined : CRDT_TYPES[source.u8()];
@@ -183,6 +191,11 @@ export function readForwardedWrite(source: ByteReader): ForwardedWrite {
   const change = (flags & HAS_TYPE) === 0 ? (put ?? DELETE) : isTouch ? TOUCH : operationIn(put, type);
   const [sloppy, returnValue] = [(flags & SLOPPY) !== 0, (flags & RETURNS_VALUE) !== 0];
   return { epoch, partition, key, w, pw, sloppy, returnValue, context, change, ttlMs, idempotencyKey, ...facts };
+}
+
+function readTtl(source: ByteReader): number {
+  const ttlMs = source.varint();
+  return ttlMs === NEVER ? UNLIMITED : ttlMs;
 }
 
 function operationIn(put: Put | undefined, type: CrdtType | undefined): Operate {

@@ -3,14 +3,20 @@ import type { Member } from '../../core/cluster/cluster-state.ts';
 import { type KeySummary, mergeSummaries } from '../../core/contexts/key-summary.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
-import { type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
-import { NO_EFFECTS } from '../driver/machine.ts';
+import { type Quorum, type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
+import { type Effect, NO_EFFECTS } from '../driver/machine.ts';
 import { type Contact, isOwner, type RequestPlan } from '../routing/request-plan.ts';
 import { asSeenBy, isRetryDestructive, mayBeRetry, needsOwner, purposeOf } from './read-before-write.ts';
-import type { SummaryMessage, WriteEffects, WriteTask } from './write-messages.ts';
+import type { SummaryMessage, WriteMessage, WriteTask } from './write-messages.ts';
+
+export type SummaryTask = Pick<WriteTask, 'write' | 'zone' | 'isLww'>;
+
+type Effects = readonly Effect<WriteMessage, never>[];
 
 const MAJORITY = { total: 'quorum', owners: 0 } as const;
 const LOCAL_MAJORITY = { total: 'local_quorum', owners: 0 } as const;
+
+export const majorityFor = ({ w }: WriteTask['write']): Quorum => (w === 'local_quorum' ? LOCAL_MAJORITY : MAJORITY);
 
 /** `minority`: no majority is in reach, but the owners that are up have replied, and the write can meet its quorum. */
 type SummaryOutcome = 'pending' | 'majority' | 'minority' | 'failed';
@@ -37,12 +43,12 @@ export class SummaryRead {
   private hedges = 0;
 
   constructor(
-    private readonly task: WriteTask,
+    private readonly task: SummaryTask,
     private plan: RequestPlan,
   ) {
     const { write, zone } = task;
     const { epoch, partition, key, change, idempotencyKey: name } = write;
-    const [majority] = plan.requirementsOf(write.w === 'local_quorum' ? LOCAL_MAJORITY : MAJORITY, zone);
+    const [majority] = plan.requirementsOf(majorityFor(write), zone);
     invariant(majority !== undefined, 'a majority is one requirement');
     this.majority = majority;
     this.quorum = plan.requirementsOf({ total: write.w, owners: write.pw }, zone);
@@ -65,7 +71,7 @@ export class SummaryRead {
   }
 
   /** Returns the nodes to query now, which count as pending from here on. */
-  next(): WriteEffects {
+  next(): Effects {
     const { of, total } = this.majority;
     const wantsMajority = this.wantsMajority();
     const majorityOnly = wantsMajority && !this.exceedsMajority;
@@ -84,7 +90,7 @@ export class SummaryRead {
   }
 
   /** Sets the timer for the next hedge. */
-  get timer(): WriteEffects[number] {
+  get timer(): Effects[number] {
     return { kind: 'hedge', message: this.message, earlier: this.hedges, needsNoPermit: this.isMajorityOptional };
   }
 

@@ -8,9 +8,9 @@ import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
 import { writeHintRequest } from '../../replica/hints/hint-messages.ts';
 import { writeSummaryRequest } from '../../replica/messages/key-summaries.ts';
 import { readLackingWrites, writeReplicateRequest } from '../../replica/messages/replicate.ts';
-import { Rejection } from '../../rpc/transport/rejection.ts';
 import type { Channel, LocalChannel } from '../driver/channel.ts';
-import { type StoreDeps, storeHere } from './store-here.ts';
+import { checkInTime, type RefreshDeps, storeWhenCurrent } from './key-refresh.ts';
+import type { StoreDeps } from './store-here.ts';
 import { readStoreReply, writeStoreRequest } from './store-message.ts';
 import type { WriteChannels, WriteMessage, WriteReply } from './write-messages.ts';
 
@@ -22,17 +22,18 @@ const BEHIND: WriteReply = { kind: 'behind' };
 /** Batches and values above this size take longer, so they have a hedge delay of their own. */
 const BULK_BYTES = 64 * 1024;
 
-export function writeChannels(deps: StoreDeps): WriteChannels {
+export function writeChannels(deps: RefreshDeps): WriteChannels {
+  const channelOf: WriteChannels = (message) => (isBulk(message) ? bulk : channels[message.kind]);
   const channels = {
     summary: summaryChannel(deps),
-    store: storeChannel(deps),
+    store: storeChannel(deps, channelOf),
     replicate: replicateChannel(deps),
     hint: hintChannel(deps),
     flush: flushChannel(deps),
     keep: keepChannel(deps),
   };
-  const bulk = storeChannel(deps);
-  return (message) => (isBulk(message) ? bulk : channels[message.kind]);
+  const bulk = storeChannel(deps, channelOf);
+  return channelOf;
 }
 
 function isBulk(message: WriteMessage): boolean {
@@ -49,13 +50,11 @@ const summaryChannel = ({ summaries, batched }: StoreDeps): ChannelOf<'summary'>
   decode: (body) => ({ kind: 'summary', summary: readSummary(body) }),
 });
 
-const storeChannel = (deps: StoreDeps): ChannelOf<'store'> => ({
+const storeChannel = (deps: RefreshDeps, channels: WriteChannels): ChannelOf<'store'> => ({
   hedge: new HedgeDelay(WRITES),
   local(message, timeoutMs, listener) {
-    // After a pause of the process, a reply may lead here before the deadline's timer has run (rule no-late-writes).
-    if (timeoutMs < 1) throw new Rejection('not-ready', 'the write timed out before it began');
-    if (deps.calls.isStopped) throw new Rejection('not-ready', 'this node is stopping');
-    listener.done(storeHere(deps, message));
+    checkInTime(deps, timeoutMs);
+    storeWhenCurrent(deps, channels, message, timeoutMs, listener);
   },
   encode: writeStoreRequest,
   call: (to, body, timeoutMs, done, { isBatched }) =>

@@ -1,6 +1,7 @@
 import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
+import { onlyRemoves } from '../../core/crdt/operation.ts';
 import { forwardedName } from '../../core/idempotency/receipts.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
@@ -10,7 +11,7 @@ import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
-import { mayBeRetry, mayLackReceipts, needsRead, withFields, withSummary } from './read-before-write.ts';
+import { mayBeRetry, mayLackReceipts, mayRestore, needsRead, withFields, withSummary } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { StoreAttempts } from './store-attempts.ts';
 import { SummaryRead } from './summary-read.ts';
@@ -85,7 +86,9 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     if (state.name === 'replicating') return state.replication.step(event);
     switch (event.kind) {
       case 'start':
-        return needsRead(this.write, this.task.isLww) ? this.readSummaries('reading') : this.store('tentative');
+        return needsRead(this.write, this.task.isLww) || mayRestore(this.task)
+          ? this.readSummaries('reading')
+          : this.store('tentative');
       case 'reply':
         return this.onReply(event);
       case 'failure':
@@ -258,8 +261,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private get isRepeatable(): boolean {
     const { change, idempotencyKey } = this.write;
     if (change.kind !== 'operate') return !this.isStampedByOwner;
-    const { type, steps } = change.operation;
-    return idempotencyKey !== undefined && (type === 'counter' || steps.every(({ kind }) => kind === 'remove'));
+    return idempotencyKey !== undefined && (change.operation.type === 'counter' || onlyRemoves(change.operation));
   }
 
   /** A write that needs every owner, or every zone, is as slow at any coordinator. */

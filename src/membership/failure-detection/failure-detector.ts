@@ -226,6 +226,15 @@ export class FailureDetector {
       : peer.hintlessSinceMs;
   }
 
+  /**
+   * Since when the peer's messages have arrived without a gap, and without a long pause of this process. Undefined if
+   * it is not up, or has not reported since `afterMs`.
+   */
+  heardSinceMs(id: NodeId, nowMs: number, afterMs: number): number | undefined {
+    const peer = this.isUp(id, nowMs) ? this.peers.get(id) : undefined;
+    return peer === undefined || peer.sentAfterMs <= afterMs ? undefined : Math.max(peer.steadySinceMs, this.resumedMs);
+  }
+
   private lost(peer: Peer, nowMs: number): void {
     this.losses++;
     peer.lostMs.push(nowMs);

@@ -34,11 +34,11 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
   const { fallback, versions, summaries, ingest } = replica;
   const readRepairs = new ReadRepairs({ self, calls, clock, ingest });
   const { deps, distances } = createSharedDeps(base, replica, calls);
-  const storing = { ...deps, fallback, summaries };
+  const storing = { ...deps, fallback, summaries, readChannels: readChannels(deps, readRepairs) };
   const eventual: EventualDeps = {
     ...storing,
-    readChannels: readChannels(deps, readRepairs),
     versions,
+    isUpgraded: base.common.isUpgraded,
     writeChannels: writeChannels(storing),
     unique: idempotencyKeyGenerator(() => random.bytes(6)),
     touchedBuckets: new TouchedBuckets(base.membership),

@@ -1,6 +1,8 @@
 import type { Mutation } from './mutation.ts';
 
 const WITHOUT_MAJORITY = 'test/integration/writes/without-majority.test.ts';
+const STALE_COORDINATOR = 'test/integration/writes/stale-coordinator.test.ts';
+const EXPIRY_ENTRY = 'src/core/crdt/expiry-entry.test.ts';
 
 /** Writes while owners are down, or have just returned. */
 export const OUTAGE_MUTATIONS: readonly Mutation[] = [
@@ -35,5 +37,61 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     find: 'request.ageMs === 0',
     replace: '!request.ageMs',
     test: WITHOUT_MAJORITY,
+  },
+  {
+    name: 'an owner that may be behind applies an operation at once',
+    rule: 'current-key-first',
+    file: 'coordinator/write/key-refresh.js',
+    find: ' && mayBeBehind(deps, message)',
+    replace: ' && false',
+    test: STALE_COORDINATOR,
+  },
+  {
+    name: 'an owner counts as current as soon as it hears the others again',
+    rule: 'current-key-first',
+    file: 'coordinator/write/key-refresh.js',
+    find: ' || !hasSynced || completedSync.startedMs < heardSinceMs',
+    replace: '',
+    test: STALE_COORDINATOR,
+  },
+  {
+    name: 'an owner rejects a write for a type whose delete it has missed',
+    rule: 'current-key-first',
+    file: 'coordinator/write/key-refresh.js',
+    find: "error.code === 'wrong-type'",
+    replace: 'false',
+    test: STALE_COORDINATOR,
+  },
+  {
+    name: 'the retry of an addition does not read for its receipt',
+    rule: 'idempotent-retries',
+    file: 'coordinator/write/write-machine.js',
+    find: ' || mayRestore(this.task)',
+    replace: '',
+    test: STALE_COORDINATOR,
+  },
+  {
+    name: 'an addition gives the expiry no entry of its own',
+    rule: 'removals-keep-expiry',
+    file: 'core/crdt/expiry-entry.js',
+    find: 'return requested;',
+    replace: "return 'drop';",
+    test: EXPIRY_ENTRY,
+  },
+  {
+    name: 'a removal writes the expiry that it knows with a new timestamp',
+    rule: 'removals-keep-expiry',
+    file: 'core/crdt/apply-operation.js',
+    find: "field: '' }, change)",
+    replace: "field: '' }, { ...change, timestamp })",
+    test: EXPIRY_ENTRY,
+  },
+  {
+    name: "a removal applies its bucket's ttl",
+    rule: 'removals-keep-expiry',
+    file: 'coordinator/write/eventual-writes.js',
+    find: 'onlyRemoves(change.operation)',
+    replace: 'false',
+    test: STALE_COORDINATOR,
   },
 ];

@@ -1,0 +1,136 @@
+/**
+ * Brings a key up to date at the owner that is about to decide a write by it (rule current-key-first).
+ *
+ * A CRDT operation continues the value that its coordinator holds. If that owner has missed a change of the expiry, the
+ * operation would revive an expired value, and no merge could tell. So an owner that may be behind first reads the
+ * summaries of a majority, and then the key itself if they show writes that it lacks. Any owner does the same before it
+ * rejects a write for the key's type.
+ */
+
+import { StoreError } from '../../contracts/errors.ts';
+import { fill } from '../../core/causality/container.ts';
+import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
+import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
+import { LWW_FOREVER } from '../../core/versions/kind.ts';
+import { SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
+import { Rejection } from '../../rpc/transport/rejection.ts';
+import type { OutcomeListener } from '../api.ts';
+import { drive } from '../driver/driver.ts';
+import { type ReadDeps, readMerged } from '../read/eventual-reads.ts';
+import { withFields } from './read-before-write.ts';
+import { type StoreDeps, type StoreReply, storeHere } from './store-here.ts';
+import { SummaryMachine } from './summary-machine.ts';
+import { majorityFor } from './summary-read.ts';
+import type { StoreMessage, WriteChannels } from './write-messages.ts';
+
+export interface RefreshDeps extends StoreDeps, ReadDeps {}
+
+/** The share of a write's time that the refresh may take. Another owner, or the error, gets the rest. */
+const REFRESH_SHARE = 3 / 4;
+
+/** {@link storeHere}, after a refresh of the key if that is needed. Without one, it is synchronous, and may throw. */
+export function storeWhenCurrent(
+  deps: RefreshDeps,
+  channels: WriteChannels,
+  message: StoreMessage,
+  timeoutMs: number,
+  listener: OutcomeListener<StoreReply>,
+): void {
+  const reply =
+    message.write.change.kind === 'operate' && mayBeBehind(deps, message) ? undefined : tryStoring(deps, message);
+  if (reply !== undefined) return listener.done(reply);
+  const endMs = deps.clock.monotonicMs() + timeoutMs;
+  const kept = withOwnValue(message);
+  const store = (): void => {
+    let stored: StoreReply;
+    try {
+      checkInTime(deps, endMs - deps.clock.monotonicMs());
+      stored = storeHere(deps, kept);
+    } catch (error) {
+      return listener.failed(error);
+    }
+    listener.done(stored);
+  };
+  const failed = (error: unknown): void => listener.failed(error instanceof StoreError ? notRefreshed(error) : error);
+  void refresh(deps, channels, kept, timeoutMs * REFRESH_SHARE).then(store, failed);
+}
+
+/** After a pause of the process, a write may get here before its timer has run (rule no-late-writes). Errors: Rejection. */
+export function checkInTime({ calls }: Pick<StoreDeps, 'calls'>, leftMs: number): void {
+  if (leftMs < 1) throw new Rejection('not-ready', 'the write timed out before it began');
+  if (calls.isStopped) throw new Rejection('not-ready', 'this node is stopping');
+}
+
+/** Undefined if this owner holds another type. It may have missed the delete of that value. */
+function tryStoring(deps: RefreshDeps, message: StoreMessage): StoreReply | undefined {
+  try {
+    return storeHere(deps, message);
+  } catch (error) {
+    if (error instanceof StoreError && error.code === 'wrong-type' && isOwner(deps, message)) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Whether this node is an owner that may lack a write from over a second ago. It lacks none if, for each other owner,
+ * it has completed a sync, and has since heard from it without a gap: heartbeats and writes share a connection.
+ */
+function mayBeBehind(deps: RefreshDeps, message: StoreMessage): boolean {
+  const { self, clock, detector, replicas } = deps;
+  const { view, write, mode } = message;
+  if (mode === 'repeat' || !isOwner(deps, message)) return false;
+  const nowMs = clock.monotonicMs();
+  const { sync } = replicas.of(write.partition);
+  return view.servingOwnersOf(write.partition).some(({ id }) => {
+    if (id === self) return false;
+    const heardSinceMs = detector.heardSinceMs(id, nowMs, nowMs - SUSPECT_AFTER_MS);
+    const { latestSync, completedSync } = sync.peer(id);
+    const hasSynced = completedSync !== undefined && completedSync === latestSync;
+    return heardSinceMs === undefined || !hasSynced || completedSync.startedMs < heardSinceMs;
+  });
+}
+
+/** A fallback has no replica to refresh, and a node that may not write rejects the write anyway. */
+const isOwner = ({ self, servingState }: RefreshDeps, { view, write: { partition } }: StoreMessage): boolean =>
+  view.owns(self, partition) && servingState.actorOf(partition) !== undefined;
+
+/** Without a majority in reach, the key stays as it is, and the write's own quorum decides. */
+async function refresh(
+  deps: RefreshDeps,
+  channels: WriteChannels,
+  message: StoreMessage,
+  timeoutMs: number,
+): Promise<void> {
+  const { clock, replicas, plans } = deps;
+  const { view, write, zone } = message;
+  const { partition, key } = write;
+  const endMs = clock.monotonicMs() + timeoutMs;
+  const task = { write, zone, isLww: lwwUntil(view.state, key) === LWW_FOREVER };
+  const machine = new SummaryMachine(task, () => plans.plan(view, partition, write.sloppy));
+  const known = await new Promise<DotSet | undefined>((done, failed) =>
+    drive(deps, { machine, channels, timeoutMs, done, failed }),
+  );
+  const replica = replicas.of(partition);
+  if (known === undefined || isSubset(known, fill(replica.container(key), replica.causalClock).context)) return;
+  const container = await readMerged(
+    deps,
+    { view, key, zone, quorum: majorityFor(write) },
+    Math.max(1, endMs - clock.monotonicMs()),
+  );
+  // The read has repaired this replica, unless hedges have completed it without this node.
+  replicas.ownership.check({ epoch: view.epoch, partition });
+  replicas.merge({ epoch: view.epoch, partition, key, container, dots: [], writeBack: true });
+}
+
+const notRefreshed = (cause: StoreError): Rejection =>
+  new Rejection('not-ready', `this node may have missed writes, and cannot read them: ${cause.message}`, {}, { cause });
+
+/** The value of a forwarded put is a view into its message, which is valid during the call only. */
+function withOwnValue(message: StoreMessage): StoreMessage {
+  const { write } = message;
+  if (write.change.kind !== 'put') return message;
+  return {
+    ...message,
+    write: withFields(write, { change: { ...write.change, value: Uint8Array.from(write.change.value) } }),
+  };
+}

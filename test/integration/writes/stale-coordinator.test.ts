@@ -1,0 +1,198 @@
+import { describe, expect, it } from 'vitest';
+import type { WriteRequest } from '../../../src/coordinator/api.ts';
+import type { Step } from '../../../src/core/crdt/operation.ts';
+import { partition } from '../../../src/core/ids.ts';
+import type { CrdtType } from '../../../src/core/versions/version.ts';
+import { add, increment, remove as removal } from '../../support/crdts.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
+
+const HOUR_MS = 3_600_000;
+const REPAIRS: readonly unknown[] = [METHOD.sync, METHOD.unchanged, METHOD.missing, METHOD.compare];
+
+const operation = (type: CrdtType, step: Step, more: Partial<WriteRequest> = {}): WriteRequest =>
+  put('k', '', { change: { kind: 'operate', operation: { type, steps: [step] } }, ttlMs: HOUR_MS, ...more });
+
+/** A cluster whose owners have synced. `stale` is the owner that other nodes forward to. */
+async function startCluster(nodes: number) {
+  const cluster = new InProcessCluster({ nodes, partitions: 1, zones: nodes });
+  await cluster.start();
+  await cluster.pass(1000);
+  const [stale = '', other = '', third = '', outsider = ''] = cluster.node('n1').api.ringOf('b', 'k').preferenceList;
+  const write = (node: string, request: WriteRequest) => cluster.settle(cluster.node(node).api.keys.write(request));
+  const read = async () => valuesOf(await cluster.settle(cluster.node(third).api.keys.get(get('k', { r: 'all' }))));
+  /** From now on the stale owner gets no write of others: it has a long backlog. */
+  const withholdWrites = () => {
+    cluster.loses = (from, to, message) =>
+      (from === stale && REPAIRS.includes(requestMethod(message))) ||
+      (to === stale && requestMethod(message) === METHOD.replicate);
+  };
+  return { cluster, stale, other, third, outsider, write, read, withholdWrites };
+}
+
+type Started = Awaited<ReturnType<typeof startCluster>>;
+
+/** Each takes the stale owner away, and returns the function that brings it back. */
+const ABSENCES = {
+  restart: async ({ cluster, stale }: Started) => {
+    await cluster.stop(stale);
+    return () => cluster.start([stale]);
+  },
+  pause: async ({ cluster, stale }: Started) => {
+    cluster.pause(stale);
+    return async () => cluster.resume(stale);
+  },
+  'cut link': async ({ cluster, stale, other }: Started) => {
+    cluster.cut(stale, other);
+    return async () => {};
+  },
+};
+
+describe.each(Object.entries(ABSENCES))(
+  'an owner that has missed an expiry by a %s (current-key-first)',
+  (_, leave) => {
+    it.each([
+      ['set', add('a'), add('b'), add('c'), '["c"]'],
+      ['counter', increment(1), increment(10), increment(100), '100'],
+      ['map', increment(1, 'a'), increment(10, 'b'), increment(100, 'a'), '{"a":100}'],
+    ] as const)('does not revive a %s', async (type, first, second, third, expected) => {
+      const started = await startCluster(3);
+      const { cluster, stale, other, write, read } = started;
+      await write(stale, operation(type, first, { w: 'all' }));
+      started.withholdWrites();
+      const comeBack = await leave(started);
+      await write(other, operation(type, second, { ttlMs: 200 }));
+      await cluster.pass(1300);
+      await comeBack();
+      await write(stale, operation(type, third));
+      cluster.loses = () => false;
+      cluster.mend(stale, other);
+      await cluster.pass(500);
+      expect(await read()).toEqual([expected]);
+    });
+  },
+);
+
+describe('an owner that may be behind (current-key-first)', () => {
+  it('does not revive a set with an operation that is forwarded to it', async () => {
+    const started = await startCluster(5);
+    const { cluster, stale, other, third, outsider, write, read } = started;
+    await write(stale, operation('set', add('a'), { w: 'all' }));
+    started.withholdWrites();
+    cluster.cut(stale, other);
+    await write(other, operation('set', add('b'), { ttlMs: 200, sloppy: false }));
+    await cluster.pass(1300);
+    for (const owner of [other, third]) cluster.cut(outsider, owner);
+    await write(outsider, operation('set', add('c')));
+    expect(await read()).toEqual(['["c"]']);
+  });
+
+  it('does not restore a member with the retry of an addition that it has missed', async () => {
+    const started = await startCluster(3);
+    const { cluster, stale, other, write, read } = started;
+    started.withholdWrites();
+    await write(other, operation('set', add('a'), { idempotencyKey: 'once' }));
+    await write(other, operation('set', removal('a')));
+    await write(stale, operation('set', add('a'), { idempotencyKey: 'once' }));
+    cluster.loses = () => false;
+    expect(await read()).toEqual([]);
+  });
+
+  it.each([
+    ['put', operation('set', add('a')), put('k', 'v'), 'v'],
+    ['counter', put('k', 'v'), operation('counter', increment(1)), '1'],
+  ])('does not reject a %s for a type that was deleted', async (_, first, last, expected) => {
+    const { stale, other, write, read, withholdWrites } = await startCluster(3);
+    await write(stale, { ...first, w: 'all' });
+    withholdWrites();
+    await write(other, remove('k'));
+    await write(stale, last);
+    expect(await read()).toEqual([expected]);
+  });
+
+  it('still rejects the wrong type', async () => {
+    const { stale, write } = await startCluster(3);
+    await write(stale, put('k', 'v'));
+    const { code, details } = await errorOf(write(stale, operation('set', add('a'))));
+    expect([code, details.outcome]).toEqual(['wrong-type', 'not_applied']);
+  });
+
+  it('serves w=1 while no other owner replies', async () => {
+    const { cluster, stale, other, third, write } = await startCluster(3);
+    for (const owner of [other, third]) cluster.pause(owner);
+    await cluster.pass(900);
+    expect((await write(stale, operation('counter', increment(1), { w: 1, timeoutMs: 80 }))).quorum.owners).toBe(1);
+  });
+});
+
+describe('an increment', () => {
+  async function requestsOfIncrement({ cluster, stale, write }: Started): Promise<readonly unknown[]> {
+    const methods: unknown[] = [];
+    cluster.loses = (from, _, message) => {
+      const method = requestMethod(message);
+      if (from === stale && method !== undefined && !REPAIRS.includes(method)) methods.push(method);
+      return false;
+    };
+    await write(stale, operation('counter', increment(1)));
+    return methods;
+  }
+
+  it('takes one round trip in a healthy cluster, also after an outage', async () => {
+    const started = await startCluster(3);
+    const { cluster, third } = started;
+    expect(await requestsOfIncrement(started)).toEqual([METHOD.replicate, METHOD.replicate]);
+    await cluster.crash(third);
+    await cluster.start([third]);
+    await cluster.pass(3500);
+    expect(await requestsOfIncrement(started)).toEqual([METHOD.replicate, METHOD.replicate]);
+  });
+
+  it('reads no value while an owner is down, unless its coordinator lacks a write', async () => {
+    const started = await startCluster(3);
+    await started.cluster.crash(started.third);
+    await started.write(started.other, operation('counter', increment(1)));
+    expect(await requestsOfIncrement(started)).toEqual([METHOD.summary, METHOD.replicate]);
+  });
+});
+
+describe('a removal (removals-keep-expiry)', () => {
+  async function expiryAfter(ttlMs: number | undefined) {
+    const { cluster, stale, outsider, write } = await startCluster(5);
+    await cluster.settle(cluster.node(outsider).api.putBucket('b', { ttl: '10s' }, 2000));
+    for (const member of ['a', 'b']) await write(stale, operation('set', add(member), { w: 'all' }));
+    const expiry = async () =>
+      (await cluster.settle(cluster.node(stale).api.keys.get(get('k')))).siblings[0]?.expiresMs;
+    const before = await expiry();
+    await write(outsider, operation('set', removal('b'), { ttlMs }));
+    return { before, after: await expiry() };
+  }
+
+  it('keeps the expiry in a bucket with a ttl', async () => {
+    const { before, after } = await expiryAfter(undefined);
+    expect(before).toBeDefined();
+    expect(after).toBe(before);
+  });
+
+  it('removes the expiry with ttl=never', async () => {
+    const { before, after } = await expiryAfter(Number.POSITIVE_INFINITY);
+    expect([typeof before, after]).toEqual(['number', undefined]);
+  });
+
+  it.each([HOUR_MS, undefined])(
+    'leaves nothing of a set with the ttl %s, even if it races the last one',
+    async (ttlMs) => {
+      const { cluster, stale, other, write } = await startCluster(3);
+      for (const member of ['a', 'b']) await write(stale, operation('set', add(member), { w: 'all' }));
+      await write(stale, operation('set', add('c'), { w: 'all', ttlMs }));
+      await write(stale, operation('set', removal('c'), { w: 'all', ttlMs: undefined }));
+      const remover = (node: string, member: string) =>
+        cluster.node(node).api.keys.write(operation('set', removal(member), { ttlMs: undefined }));
+      await cluster.settle(Promise.all([remover(stale, 'a'), remover(other, 'b')]));
+      const isGone = (node: string) => cluster.store(node).scan(partition(0), undefined, 1).length === 0;
+      await cluster.until(() => cluster.ids.every(isGone), 'the key to go');
+      expect(cluster.ids.map(isGone)).toEqual([true, true, true]);
+    },
+  );
+});
