@@ -104,8 +104,6 @@ export class Heartbeats {
     const has = (name: (typeof FLAGS)[number]): boolean => (flags & (1 << FLAGS.indexOf(name))) !== 0;
     body.varint();
     const wallMs = body.varint();
-    // A node that has left the cluster may still run.
-    if (peers().includes(from)) peerClocks.heard(from, wallMs);
     const nowMs = pauseDetector.check();
     const sentMs = body.varint();
     calls.times.heard(from, sentMs, nowMs);
@@ -126,6 +124,8 @@ export class Heartbeats {
     });
     const roundTripMs = vitals?.read(body, from, sentMs, nowMs);
     if (roundTripMs !== undefined) detector.sentAfter(from, nowMs - roundTripMs);
+    // A node that has left the cluster may still run.
+    if (peers().includes(from)) peerClocks.heard(from, wallMs, roundTripMs);
     if (from === leader() && this.timer !== undefined) this.follow(nowMs);
   }
 

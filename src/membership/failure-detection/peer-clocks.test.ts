@@ -94,3 +94,16 @@ it('a jump during a pause does not turn the time back, though the heartbeats aft
     expect(own.nowMs()).toBe(1_005_000);
   }
 });
+
+it('heartbeats that are delayed for long do not set the time back, but a clock that differs by more does', () => {
+  const { own, time } = clocks();
+  const hearForAMinute = (behindMs: number, roundTripMs: number) => {
+    for (let i = 0; i < 200; i++) {
+      time.wall += 300;
+      time.monotonic += 300;
+      for (const peer of [n2, n3]) own.heard(peer, time.wall - behindMs, roundTripMs);
+    }
+    return time.wall - own.nowMs();
+  };
+  expect([hearForAMinute(0, 0), hearForAMinute(2500, 5000), hearForAMinute(62_500, 5000)]).toEqual([0, 0, 57_500]);
+});

@@ -45,7 +45,8 @@ export class PeerClocks {
     this.steadySinceMs = clock.monotonicMs();
   }
 
-  heard(peer: NodeId, theirWallMs: number): void {
+  /** The heartbeat was in flight for at most `roundTripMs`. Default: that is not known, and it counts as prompt. */
+  heard(peer: NodeId, theirWallMs: number, roundTripMs = 0): void {
     const wallMs = this.clock.wallMs();
     const aheadMs = wallMs - this.clock.monotonicMs();
     const jumpMs = aheadMs - this.wallAheadMs;
@@ -53,7 +54,10 @@ export class PeerClocks {
     const hasJumped = Math.abs(jumpMs) > JUMP_MS;
     if (hasJumped) this.jumped(jumpMs);
     const known = this.skews.get(peer);
-    const skews = this.samplesWith(peer, theirWallMs - wallMs);
+    // As far as the delay explains a change, the skew stays. Otherwise slow links would set this node's time back.
+    const leastMs = theirWallMs - wallMs;
+    const explainedMs = Math.min(known === undefined ? 0 : Math.max(...known), leastMs + roundTripMs);
+    const skews = this.samplesWith(peer, Math.max(leastMs, explainedMs));
     this.skews.set(peer, skews);
     const isSettled = known !== undefined && !hasJumped && this.areOnOneSide(Math.max(...known), Math.max(...skews));
     if (!isSettled) this.compare();
