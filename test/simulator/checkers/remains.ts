@@ -11,6 +11,7 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../../../src/core/ids.ts';
+import { isPageKey } from '../../../src/core/pages/page-keys.ts';
 import { visible } from '../../../src/core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../../src/core/versions/encoded-version.ts';
 import { headOf } from '../../../src/core/versions/version.ts';
@@ -148,6 +149,7 @@ export function livingKeys(simulation: Simulation, nowMs: number): ReadonlyMap<s
     const [owner] = storesOf(simulation, partition).owners;
     for (const { key, object } of owner?.store.scan(partition, undefined, ALL) ?? []) {
       if (object === undefined || visible(decodeContainer(object).siblings, NO_TIMESTAMP, nowMs).length === 0) continue;
+      if (isPageKey(key)) continue;
       const ofBucket = keys.get(bucketOf(key)) ?? new Set();
       keys.set(bucketOf(key), ofBucket.add(keyOf(key)));
     }

@@ -146,19 +146,29 @@ export class RestoredData {
     for (const sibling of this.shown(key, stored.siblings)) {
       const name = formatDot(sibling.dot);
       // Ranks do not count: a put loses by its rank only if it meets the winner, which may have been replaced before.
-      const later = applied.find((write) => replaces(write, sibling, (both) => reduce(both, this.winsUntil(write))));
+      const later = applied.find((write) =>
+        replaces(write, sibling, (both) => reduce(both, this.winsUntil(write, applied))),
+      );
       if (later !== undefined) this.report(key, `${name} is back, although ${formatDot(later.dot)} has replaced it`);
       if (!inClock.some(({ added }) => added.some(({ dot }) => sameDot(dot, sibling.dot))))
         this.report(key, `${name} was not written to the current bucket of that name`, this.warningOf(key));
     }
   }
 
-  /** A value that expires may have gone before its bucket got LWW. Then it has beaten nothing. */
-  private winsUntil({ key, epoch, added }: JournalEntry): Timestamp {
-    const until = this.lwwUntil(key);
-    if (added.every(({ version }) => headOf(version).expiresMs === undefined)) return until;
-    const state = this.restore.original.stateAt(epoch as Epoch);
-    return state === undefined ? NO_TIMESTAMP : (Math.min(until, lwwUntil(state, key)) as Timestamp);
+  /** A value may have expired, or have been replaced, before its bucket got LWW. Then it has beaten nothing. */
+  private winsUntil(write: JournalEntry, applied: readonly JournalEntry[]): Timestamp {
+    const { key, added } = write;
+    const mayExpire = added.some(({ version }) => headOf(version).expiresMs !== undefined);
+    const successors = applied.filter(({ replaced }) => replaced.some((dot) => sameDot(dot, write.dot)));
+    const untilAt = ({ epoch }: JournalEntry): Timestamp => {
+      const state = this.restore.original.stateAt(epoch as Epoch);
+      return state === undefined ? NO_TIMESTAMP : lwwUntil(state, key);
+    };
+    return Math.min(
+      this.lwwUntil(key),
+      ...(mayExpire ? [write] : []).map(untilAt),
+      ...successors.map(untilAt),
+    ) as Timestamp;
   }
 
   /** The warning covers only the keys that have a record or a hint in the backup that it names. */
