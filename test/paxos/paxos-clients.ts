@@ -1,7 +1,7 @@
 import type { OutcomeListener } from '../../src/coordinator/api.ts';
 import { type Dot, sameDot } from '../../src/core/causality/dot.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
-import { type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { DELETE, type Delete, type Put } from '../../src/core/key-change.ts';
 import { TIMEOUT_MS_MAX } from '../../src/core/timeout.ts';
@@ -166,7 +166,8 @@ export class Clients {
       record,
       mayHaveBegun: false,
       open: 0,
-      sent,
+      // Every third client does not tell the age of its retries.
+      sent: isNamed && this.all.length % 3 === 0 ? NO_TIMESTAMP : sent,
       origin: write !== undefined ? sent : undefined,
       endMs,
       isFollowed,

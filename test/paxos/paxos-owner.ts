@@ -25,7 +25,9 @@ import {
 import { KeyHistories } from '../../src/features/linearizable/acceptor/key-histories.ts';
 import { readPromiseReply, writePromiseReply } from '../../src/features/linearizable/acceptor/paxos-messages.ts';
 import { PromiseStore } from '../../src/features/linearizable/acceptor/promise-store.ts';
+import { ReceiptArchive } from '../../src/features/linearizable/archive/receipt-archive.ts';
 import { ballotOf } from '../../src/features/linearizable/paxos/ballot.ts';
+import { type ChunkId, decodeChunk, type ReceiptChunk } from '../../src/features/linearizable/paxos/receipt-chunk.ts';
 import { OwnVersions } from '../../src/features/linearizable/proposer/own-versions.ts';
 import type { AcceptorMessage, AcceptorReply } from '../../src/features/linearizable/proposer/phase.ts';
 import { HybridClock } from '../../src/replica/hybrid-clock.ts';
@@ -117,6 +119,7 @@ export class Owner {
   /** The latest versions that it has proposed and a quorum has accepted. */
   ownVersions = new OwnVersions();
   histories = new KeyHistories();
+  archive = this.newArchive();
   /** The clocks of the others since they refuse the ballots that are in doubt. */
   doubtful: { readonly timestamp: Timestamp; readonly stage: number; readonly clocks: Map<number, DotSet> } | undefined;
 
@@ -128,6 +131,21 @@ export class Owner {
   ) {
     this.timestamps = new HybridClock(this.store, wallMs);
     this.promises = new PromiseStore(this.store, this.timestamps);
+  }
+
+  /** It fetches no chunks, so its gaps stay. All names have few hashes, so most lookups search the chunks. */
+  private newArchive(): ReceiptArchive {
+    const recordOf = (key: ObjectKey, id: ChunkId) => `${key} ${JSON.stringify(id)}`;
+    const chunks = {
+      get: (key: ObjectKey, id: ChunkId) => {
+        const bytes = this.store.meta(recordOf(key, id));
+        return bytes && decodeChunk(bytes);
+      },
+      put: (key: ObjectKey, { id, bytes }: ReceiptChunk) =>
+        this.store.applyMeta([{ key: recordOf(key, id), value: bytes }]) > 0,
+    };
+    const peerClocks = { nowMs: () => this.wallMs() };
+    return new ReceiptArchive({ chunks, peerClocks, checksum32: ({ length }) => length, onIncomplete() {} });
   }
 
   get actor(): Actor {
@@ -188,6 +206,7 @@ export class Owner {
   put(key: ObjectKey, container: Container, causalClock?: DotSet): Sequence {
     const [gone] = this.store.container(key).siblings;
     if (gone !== undefined && container.siblings.length === 0) this.promises.beforePurge(PARTITION, key, gone);
+    this.archive.onStored(key, container.siblings[0]);
     return this.store.put(key, container, causalClock);
   }
 
@@ -208,6 +227,7 @@ export class Owner {
     this.covered = new Map();
     this.ownVersions = new OwnVersions();
     this.histories = new KeyHistories();
+    this.archive = this.newArchive();
     this.doubtful = undefined;
   }
 

@@ -519,7 +519,7 @@ export class PaxosWorld {
   }
 
   depsOf(at: Owner): Omit<PaxosRoundDeps, 'proposalStorage'> {
-    const { name: self, timestamps: hlc, acceptors, promises, histories, ownVersions } = at;
+    const { name: self, timestamps: hlc, acceptors, promises, histories, archive, ownVersions } = at;
     const votersOf = (): Voters => {
       const electorate = this.electorateAt(at.stage);
       const others = electorate.owners.filter((one) => one !== self);
@@ -532,6 +532,8 @@ export class PaxosWorld {
       acceptors,
       promises,
       histories,
+      archive,
+      isUpgraded: () => true,
       ownVersions,
       acceptorCalls: { addressOf: ({ partition, key }) => ({ epoch: epoch(at.stage), partition, key }), votersOf },
       clock: { monotonicMs: () => this.nowMs },

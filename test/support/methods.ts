@@ -38,6 +38,7 @@ export const METHOD = {
   stagePages: 41,
   fetchPages: 42,
   holdPages: 43,
+  fetchReceipts: 44,
   counts: 50,
   publish: 60,
   subscribers: 61,

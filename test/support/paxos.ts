@@ -34,6 +34,8 @@ export const request = (write: LinearizableWrite | undefined): ProposedRequest =
 /** A node that has purged nothing, and knows of a key only what its version says. */
 export const knowing = (more: Partial<LocalKnowledge> = {}): LocalKnowledge => ({
   historyOf: (current) => new KeyHistory().advanceTo(current),
+  lookUpArchived: () => 'absent',
+  isUpgraded: () => true,
   floor: () => NO_TIMESTAMP,
   latest: () => NO_TIMESTAMP,
   ...more,

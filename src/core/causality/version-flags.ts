@@ -19,6 +19,8 @@ export const HAS_READ_MAJORITY = 64;
 export const HAS_RANK = 128;
 /** Only in linearizable versions: their `Origins` come last in the head. */
 export const HAS_ORIGINS = 128;
+/** Only in linearizable versions: a chunk of earlier receipts follows their `Origins`. Since folder format 6. */
+export const HAS_RECEIPT_CHUNK = 64;
 
 export const hasAnyFlag = (version: Uint8Array, flags: number): boolean =>
   (version[0] === FORMAT || version[0] === FORMAT_WITH_TOUCH) && ((version[1] ?? 0) & flags) !== 0;

@@ -3,6 +3,7 @@ import {
   EXPIRES,
   FORMAT_1,
   HAS_READ_MAJORITY,
+  HAS_RECEIPT_CHUNK,
   HAS_RECEIPTS,
   HAS_TIMESTAMPS,
   hasAnyFlag,
@@ -45,6 +46,10 @@ export function mayExpire(version: Uint8Array): boolean {
 
 export function isLinearizable(version: Uint8Array): boolean {
   return hasAnyFlag(version, IS_LINEARIZABLE);
+}
+
+export function hasReceiptChunk(version: Uint8Array): boolean {
+  return isLinearizable(version) && hasAnyFlag(version, HAS_RECEIPT_CHUNK);
 }
 
 export function isTombstone(version: Uint8Array): boolean {

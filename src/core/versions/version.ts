@@ -11,6 +11,7 @@ import {
   HAS_ORIGINS,
   HAS_RANK,
   HAS_READ_MAJORITY,
+  HAS_RECEIPT_CHUNK,
   HAS_RECEIPTS,
   HAS_TIMESTAMPS,
   IS_CRDT_ENTRY,
@@ -41,6 +42,8 @@ export interface VersionHead {
   readonly written?: Timestamp | undefined;
   /** In linearizable buckets: encoded `Origins` (`src/features/linearizable/paxos/origins.ts`), as a view into the version. */
   readonly origins?: Uint8Array | undefined;
+  /** In linearizable buckets: an encoded `ReceiptChunk` (`src/features/linearizable/paxos/receipt-chunk.ts`), as a view. */
+  readonly receiptChunk?: Uint8Array | undefined;
   /** Legacy: false in versions of `FORMAT_1`, whose timestamps are wall time and may contradict causality. */
   readonly isOrdered: boolean;
   /** From this time on, in ms since 1970, the version is not visible and may be dropped. Undefined: never. */
@@ -100,7 +103,7 @@ export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'roundSize' | '
 /** Encodes in the newest format. An encoded version is never empty. */
 export function encodeVersion(version: NewVersion): Uint8Array {
   const { timestamp, written, expiresMs, touch, isTombstone, crdtTag, rank = timestamp, majorityZone } = version;
-  const { receipts, roundSize = 1, origins, contentType, meta, value } = version;
+  const { receipts, roundSize = 1, origins, receiptChunk, contentType, meta, value } = version;
   const hasRank = written === undefined && (rank !== timestamp || (majorityZone ?? ALL_ZONES) !== ALL_ZONES);
   const out = scratch.reset().u8(touch === undefined ? FORMAT : FORMAT_WITH_TOUCH);
   out.u8(
@@ -109,6 +112,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
       (receipts.length === 0 ? 0 : HAS_RECEIPTS | HAS_TIMESTAMPS) |
       (crdtTag === undefined ? 0 : IS_CRDT_ENTRY) |
       (origins === undefined ? 0 : HAS_ORIGINS) |
+      (receiptChunk === undefined ? 0 : HAS_RECEIPT_CHUNK) |
       (written === undefined ? 0 : IS_LINEARIZABLE) |
       (majorityZone === undefined ? 0 : HAS_READ_MAJORITY) |
       (hasRank ? HAS_RANK : 0),
@@ -121,6 +125,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   if (crdtTag !== undefined) out.u8(CRDT_TAGS.indexOf(crdtTag));
   if (hasRank) out.varint(rank).string(majorityZone ?? '');
   if (origins !== undefined) out.bytes(origins);
+  if (receiptChunk !== undefined) out.bytes(receiptChunk);
   out.string(contentType).varint(meta.length);
   for (const [name, text] of meta) out.string(name).string(text);
   return out.raw(value).copy();
@@ -146,6 +151,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
     receipts,
     roundSize,
     origins: head.origins,
+    receiptChunk: head.receiptChunk,
     rank,
     majorityZone,
     contentType,
@@ -212,7 +218,8 @@ export function headWithReceipts(version: Uint8Array, receiptsMax = Number.POSIT
 }
 
 /** A plain value or a tombstone, with the fields that decide between siblings. */
-export interface SiblingWithHead extends Omit<HeadWithReceipts, 'written' | 'origins' | 'roundSize' | 'crdtTag'> {
+export interface SiblingWithHead
+  extends Omit<HeadWithReceipts, 'written' | 'origins' | 'receiptChunk' | 'roundSize' | 'crdtTag'> {
   readonly sibling: Sibling;
 }
 
@@ -256,12 +263,14 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
   const hasRank = written === undefined && (flags & HAS_RANK) !== 0;
   const rank = hasRank ? (source.varint() as Timestamp) : timestamp;
   const zone = hasRank ? source.string() : ALL_ZONES;
-  const majorityZone = (flags & HAS_READ_MAJORITY) === 0 ? undefined : zone;
+  const majorityZone = written !== undefined || (flags & HAS_READ_MAJORITY) === 0 ? undefined : zone;
   const origins = written !== undefined && (flags & HAS_ORIGINS) !== 0 ? source.bytes() : undefined;
+  const receiptChunk = written !== undefined && (flags & HAS_RECEIPT_CHUNK) !== 0 ? source.bytes() : undefined;
   return {
     timestamp,
     written,
     origins,
+    receiptChunk,
     isOrdered: true,
     expiresMs,
     touch,
@@ -286,6 +295,7 @@ const UNKNOWN_HEAD: HeadWithReceipts = {
   timestamp: NO_TIMESTAMP,
   written: undefined,
   origins: undefined,
+  receiptChunk: undefined,
   isOrdered: false,
   expiresMs: undefined,
   touch: undefined,

@@ -1,3 +1,4 @@
+import type { Logger } from '../../contracts/ports.ts';
 import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { Partition } from '../../core/ids.ts';
 import { CallBatcher } from '../../rpc/call-batcher.ts';
@@ -5,6 +6,9 @@ import { Acceptors } from './acceptor/acceptors.ts';
 import { KeyHistories } from './acceptor/key-histories.ts';
 import { servePaxos } from './acceptor/paxos-messages.ts';
 import { PromiseStore } from './acceptor/promise-store.ts';
+import { ChunkRepair, FETCH_RECEIPTS, fetchReceiptsHandler } from './archive/chunk-repair.ts';
+import { ChunkStore } from './archive/chunk-store.ts';
+import { ReceiptArchive } from './archive/receipt-archive.ts';
 import { floorAfterLoss } from './paxos/acceptor.ts';
 import { idempotencyKeyGenerator } from './paxos/linearizable-write.ts';
 import { isTouchInput, touchUpdate } from './paxos/touch-update.ts';
@@ -18,7 +22,12 @@ import { AGREE, linearizableHandler } from './requests/forwarded-tasks.ts';
 import { Proposers } from './requests/proposers.ts';
 import type { CollectionValues, LinearizableDeps } from './requests/requests.ts';
 
-interface Deps extends CoordinatorDeps, Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate'> {
+interface Deps
+  extends CoordinatorDeps,
+    Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate' | 'isUpgraded'> {
+  readonly logger: Logger;
+  readonly checksum32: (bytes: Uint8Array) => number;
+  readonly onFatal: (error: Error) => void;
   /** Pages are stored on the same quorums as versions, so collections need to know the acceptors. */
   collectionsOn(acceptorCalls: AcceptorCalls): CollectionValues;
 }
@@ -28,6 +37,9 @@ export function createLinearizable(core: Deps) {
   const { clock, random, store, hlc, calls, peerClocks } = core;
   const promises = new PromiseStore(store, hlc);
   const histories = new KeyHistories();
+  const chunks = new ChunkStore(core);
+  const archive = new ReceiptArchive({ ...core, chunks, onIncomplete: (key) => chunkRepair.add(key) });
+  const chunkRepair: ChunkRepair = new ChunkRepair({ ...core, chunks, archive });
   const acceptors = new Acceptors({ ...core, promises, histories });
   const acceptorCalls = new AcceptorCalls(core);
   const collections = core.collectionsOn(acceptorCalls);
@@ -36,6 +48,7 @@ export function createLinearizable(core: Deps) {
     ...core,
     acceptors,
     histories,
+    archive,
     promises,
     queues: new KeyQueues(clock),
     acceptorCalls,
@@ -50,8 +63,11 @@ export function createLinearizable(core: Deps) {
   };
   servePaxos(calls, acceptors, store);
   calls.serve(AGREE, linearizableHandler(deps));
+  calls.serve(FETCH_RECEIPTS, fetchReceiptsHandler(chunks));
   return {
     deps,
+    chunks,
+    archive,
     promises,
     histories,
     resolver: new PromiseResolver(deps, promises),

@@ -25,6 +25,10 @@ export function createFeatures(
   const collections = createCollections(deps, common.pacer);
   const linearizable = createLinearizable({
     ...deps,
+    isUpgraded: common.isUpgraded,
+    logger: common.logger,
+    checksum32: ports.checksum32,
+    onFatal: ports.onFatal,
     collectionsOn: collections.valuesOn,
     versions,
     valueBytes: config.limits.valueBytes,
@@ -56,6 +60,7 @@ export const replicaObserver = (features: () => Features): ReplicaObserver => ({
   beforeRemoval: (partition, key, first) => features().linearizable.promises.beforePurge(partition, key, first),
   onChanged(partition, key, before, after) {
     features().pageSweeper.backlog.changed(partition, key, before, after);
+    features().linearizable.archive.onStored(key, after.siblings[0]);
     features().feeds.onKeyChanged(key);
   },
   onScanned: (partition, key, stored) => features().pageSweeper.backlog.onScanned(partition, key, stored),

@@ -44,6 +44,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       distances.start();
       expiry.start();
       linearizable.resolver.start();
+      linearizable.chunks.start();
       recovery.start(calls);
       await membership.join(calls);
     },
@@ -72,6 +73,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       pageSweeper.stop();
       quotaPolls.stop();
       linearizable.resolver.stop();
+      linearizable.chunks.stop();
       recovery.stop();
       await calls.stop();
       await syncsDone;

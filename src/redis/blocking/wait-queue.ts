@@ -260,7 +260,7 @@ export class WaitQueue implements Queue {
     for (let unknown: StoreError | undefined; ; ) {
       const ageMs = clock.monotonicMs() - beganMs;
       try {
-        const written = await service.api.keys.write(unknown === undefined ? request : { ...request, ageMs });
+        const written = await service.api.keys.write({ ...request, ageMs: unknown === undefined ? 0 : ageMs });
         const [reply = 0] = repliesOf(written, 1);
         return reply;
       } catch (error) {

@@ -168,7 +168,7 @@ describe('a bucket that refuses conflicts', () => {
     expect(await values('lock')).toEqual(['next']);
   });
 
-  it('does not repeat a write that no owner remembers any more', async () => {
+  it('rejects a retry that is older than what the owners know to be complete', async () => {
     const mine = put('busy', 'mine', { ...inNames, idempotencyKey: 'a' });
     await write(mine);
     for (let i = 0; i < 12; i++) await write(put('busy', `later ${i}`, inNames));
@@ -176,7 +176,7 @@ describe('a bucket that refuses conflicts', () => {
     for (const node of cluster.ids) await cluster.stop(node);
     await cluster.start();
     await cluster.pass(3000);
-    const late = await failure({ ...mine, ageMs: 60_000 }, 'n2');
+    const late = await failure({ ...mine, idempotencyKey: 'lost', ageMs: 60_000 }, 'n2');
     expect(late).toMatchObject({ code: 'quorum-impossible', details: { outcome: 'not_applied' } });
     expect(await values('busy')).toEqual(['later 11']);
     await write(put('busy', 'new', { ...inNames, idempotencyKey: 'b' }), 'n3');
@@ -191,7 +191,7 @@ describe('a bucket that refuses conflicts', () => {
     // As if the restart had taken no time.
     const tookMs = cluster.clock.monotonicMs() - writtenMs;
     for (const node of cluster.ids) cluster.wallAheadMs.set(node, -tookMs);
-    const named = { ...inNames, idempotencyKey: 'a' };
+    const named = { ...inNames, idempotencyKey: 'a', ageMs: 0 };
     expect(await failure(put('restarted', 'new', named))).toMatchObject({
       ...{ code: 'not-ready', details: { outcome: 'not_applied' } },
     });

@@ -14,6 +14,7 @@ import { PAGE_MUTATIONS } from './page-mutations.ts';
 import { PAXOS_MUTATIONS } from './paxos-mutations.ts';
 import { RACE_MUTATIONS } from './race-mutations.ts';
 import { RAFT_MUTATIONS } from './raft-mutations.ts';
+import { RECEIPT_MUTATIONS } from './receipt-mutations.ts';
 import { REDIS_MUTATIONS } from './redis-mutations.ts';
 import { REPAIR_MUTATIONS } from './repair-mutations.ts';
 import { REQUEST_MUTATIONS } from './request-mutations.ts';
@@ -28,6 +29,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...CAUSALITY_MUTATIONS,
   ...RACE_MUTATIONS,
   ...OUTAGE_MUTATIONS,
+  ...RECEIPT_MUTATIONS,
   ...HINT_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...MEMBERSHIP_MUTATIONS,

@@ -263,7 +263,7 @@ export class LinearizableKeys implements Workload {
         ...{ bucket: BUCKET, key, change: changeTo(kind === 'delete' ? undefined : `v${id}`), condition },
         ttlMs: lifeMsOf(operation, machine.node.membership.peerClocks.nowMs()),
         ...{ idempotencyKey: isUnnamed ? undefined : String(id), context: undefined, ...parametersOfWrite(operation) },
-        ageMs: Math.round(this.simulation.world.nowMs - asked.sentMs) || undefined,
+        ageMs: this.tellsAge(operation) ? Math.round(this.simulation.world.nowMs - asked.sentMs) : undefined,
       },
       timeoutMs,
     )
@@ -288,6 +288,11 @@ export class LinearizableKeys implements Workload {
         },
       )
       .then(repeat);
+  }
+
+  /** Without its age, a retry is recognised only by receipts that were archived, which needs the upgrade. */
+  private tellsAge({ id }: LinearizableOperation): boolean {
+    return id % 4 < 2 || this.simulation.plan.shape.upgraded !== undefined;
   }
 
   /** The version that was stored for a write: that of the last write of its round. */

@@ -17,8 +17,8 @@ interface CachedHistory extends CacheEntry {
 }
 
 /**
- * Caches the receipts of the latest writes to linearizable keys, to recognise retries. It is in memory only: after a
- * restart, versions have some receipts, and the other owners know more.
+ * Caches the receipts of the latest writes to linearizable keys, to recognise hedges and recent retries. It is in
+ * memory only. Those of clients' writes are also on disk: see `../archive/receipt-archive.ts`.
  */
 export class KeyHistories {
   private readonly histories: SecondChanceCache<ObjectKey, CachedHistory>;

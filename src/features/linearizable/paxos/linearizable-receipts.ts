@@ -12,7 +12,7 @@ import { type HeadWithReceipts, headWithReceipts } from '../../../core/versions/
 /** How many earlier writes a version remembers beside those of its own round. */
 export const RECEIPTS_KEPT = 8;
 
-type ReceiptLog = Pick<HeadWithReceipts, 'receipts' | 'roundSize'>;
+type ReceiptLog = Pick<HeadWithReceipts, 'receipts' | 'roundSize' | 'receiptChunk'>;
 
 const EMPTY_LOG: ReceiptLog = { receipts: [], roundSize: 1 };
 

@@ -129,7 +129,7 @@ export const lastWriteOf = (current: Sibling | undefined): Dot | undefined => re
 export const lastWrittenOf = (current: Sibling | undefined): Timestamp =>
   current === undefined ? NO_TIMESTAMP : writtenTimestampOf(current.version);
 
-/** `origin`: that of the write. `origins`: the encoded `Origins` that the version is to store. */
+/** `origin`: that of the write. `origins`, `receiptChunk`: what the version is to store, encoded. */
 export function versionAfterWrite(
   { change, ttlMs, idempotencyKey, tag }: PlainWrite,
   current: Sibling | undefined,
@@ -138,6 +138,7 @@ export function versionAfterWrite(
   nowMs: number,
   origin = NO_TIMESTAMP,
   origins?: Uint8Array,
+  receiptChunk?: Uint8Array,
 ): Uint8Array {
   const isTombstone = change.kind === 'delete';
   const { value, contentType, meta } = isTombstone ? NO_CONTENT : change;
@@ -147,7 +148,18 @@ export function versionAfterWrite(
   const own = EncodedReceipt.of({ idempotencyKey, tag, dot, timestamp: written });
   const expiresMs = lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, lifeMs);
   const receipts = [own, ...inheritedReceipts(receiptLogOf(current))];
-  return encodeVersion({ timestamp, written, isTombstone, expiresMs, receipts, origins, value, contentType, meta });
+  return encodeVersion({
+    timestamp,
+    written,
+    isTombstone,
+    expiresMs,
+    receipts,
+    origins,
+    receiptChunk,
+    value,
+    contentType,
+    meta,
+  });
 }
 
 /**
@@ -163,9 +175,19 @@ export function reproposedVersion(
   if (current !== undefined && !hasExpired(current, nowMs))
     return encodeVersion({ ...decodeVersion(current.version), timestamp, origins });
   const expiresMs = expiryTimeMs(timestamp, nowMs, tombstoneTtlMs(current, nowMs));
-  const receiptLog = receiptLogOf(current);
+  const { receipts, roundSize, receiptChunk } = receiptLogOf(current);
   const written = Math.max(timestamp, lastWrittenOf(current)) as Timestamp;
-  return encodeVersion({ ...receiptLog, ...NO_CONTENT, timestamp, written, isTombstone: true, expiresMs, origins });
+  return encodeVersion({
+    ...NO_CONTENT,
+    receipts,
+    roundSize,
+    receiptChunk,
+    timestamp,
+    written,
+    isTombstone: true,
+    expiresMs,
+    origins,
+  });
 }
 
 /**

@@ -22,7 +22,7 @@
 
 import type { Dot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
-import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { isPaged } from '../../../core/pages/head.ts';
 import { mapWithPages, type Page } from '../../../core/pages/page.ts';
@@ -43,6 +43,7 @@ import {
 } from './linearizable-write.ts';
 import { Origins } from './origins.ts';
 import { hasLeaseEnded } from './page-lease.ts';
+import { nextChunk } from './receipt-chunk.ts';
 import { type PageDrafts, type ProposedReply, Updates } from './updates.ts';
 import { VersionChain } from './version-chain.ts';
 
@@ -93,7 +94,10 @@ interface KnownPast {
 export interface ProposedRequest {
   /** Undefined for a read. */
   readonly write: LinearizableWrite | undefined;
-  /** When the client first sent it, as far as that is known. For the put of a head: when it is due (./page-lease.ts). */
+  /**
+   * When the client first sent it. `NO_TIMESTAMP` if it has an `Idempotency-Key`, and may be a retry of any age. For the
+   * put of a head: when it is due (./page-lease.ts).
+   */
   readonly sent: Timestamp;
   /** Undefined for a read. */
   readonly origin: Timestamp | undefined;
@@ -103,9 +107,16 @@ export interface ProposedRequest {
   readonly needsBallot?: boolean | undefined;
 }
 
+/** `unknown`: this node lacks a part of the key's archive. */
+export type ArchiveLookup = Receipt | 'absent' | 'unknown';
+
 /** What the proposer's own node knows at present. */
 export interface LocalKnowledge {
   historyOf(current: Sibling | undefined): KeyHistory;
+  /** Searches the receipts that have left the version (./receipt-chunk.ts). */
+  lookUpArchived(current: Sibling | undefined, idempotencyKey: string): ArchiveLookup;
+  /** Whether versions may have a chunk of receipts, which the previous release cannot read. */
+  isUpgraded(): boolean;
   paging?(): PageDrafts;
   /**
    * The floor of its acceptor. It has had each tombstone that was purged, since that requires all owners (rule
@@ -206,9 +217,8 @@ export class Proposer<N> {
     const { write, origin } = request;
     if (write === undefined) return { verdict: 'read', current };
     invariant(origin !== undefined, 'every write has an origin');
-    const receipt = chain?.receiptOf(write.idempotencyKey) ?? this.earlierReceiptOf(write, origin);
-    if (receipt === undefined && !this.knowsAllRetries(index, write, request, nowMs))
-      return { verdict: 'unknown', current };
+    const receipt = chain?.receiptOf(write.idempotencyKey) ?? this.earlierReceiptOf(index, write, request, nowMs);
+    if (receipt === 'unknown') return { verdict: 'unknown', current };
     const origins = chain?.origins ?? this.origins;
     const isOutOfRange = this.isBehindHorizon(origin, origins) || this.isTooFarAhead(origin, nowMs);
     if (receipt === undefined && isOutOfRange) return { verdict: 'out-of-range', current };
@@ -239,10 +249,20 @@ export class Proposer<N> {
     return { verdict: updated.change === undefined ? 'unneeded' : verdict, current, reply: updated.reply };
   }
 
-  /** Most writes need no history: no client retries them, and the key was not written since their origin. */
-  private earlierReceiptOf(write: LinearizableWrite, origin: Timestamp): Receipt | undefined {
-    const mayExist = hasClientKey(write) || this.isWrittenSince(origin);
-    return mayExist ? this.history.receiptOf(write.idempotencyKey) : undefined;
+  /** `unknown`: there is none, but a client may have had the write applied before. */
+  private earlierReceiptOf(
+    index: number,
+    write: LinearizableWrite,
+    { origin = NO_TIMESTAMP, sent }: ProposedRequest,
+    nowMs: number,
+  ): Receipt | 'unknown' | undefined {
+    const { idempotencyKey } = write;
+    // Most writes need no history: no client retries them, and the key was not written since their origin.
+    if (!hasClientKey(write)) return this.isWrittenSince(origin) ? this.history.receiptOf(idempotencyKey) : undefined;
+    const found =
+      this.history.receiptOf(idempotencyKey) ?? this.local.lookUpArchived(this.past.current, idempotencyKey);
+    if (typeof found !== 'string') return found;
+    return this.knowsAllRetries(index, sent, nowMs, found === 'absent') ? undefined : 'unknown';
   }
 
   private isWrittenSince(origin: Timestamp): boolean {
@@ -260,13 +280,12 @@ export class Proposer<N> {
     return earliest > timestampAt(nowMs) && earliest > this.local.latest() && earliest > this.latestKnown;
   }
 
-  /** Each retry by a client has an origin of its own, so only its age tells how far back the history must reach. */
-  private knowsAllRetries(index: number, write: LinearizableWrite, request: ProposedRequest, nowMs: number): boolean {
+  /** Each retry by a client has an origin of its own, so only its age tells how far back the receipts must reach. */
+  private knowsAllRetries(index: number, sent: Timestamp, nowMs: number, isArchiveComplete: boolean): boolean {
     const base = this.proposalBases[index];
-    if (!hasClientKey(write)) return true;
     // The history up to that version was checked when the write was first proposed.
     if (base !== undefined) return this.history.isCompleteSince(base.current);
-    return this.history.isCompleteSinceTime(request.sent, nowMs);
+    return sent === NO_TIMESTAMP ? isArchiveComplete : this.history.isCompleteSinceTime(sent, nowMs);
   }
 
   /** The origin of a hedge that changes nothing, unless it is cancelled already. */
@@ -327,7 +346,8 @@ export class Proposer<N> {
     const { current, nowMs } = this.baseState;
     if (this.past.current !== current) this.past = { current, history: undefined, origins: undefined };
     const origins = this.origins.withoutOld(nowMs);
-    const chain = new VersionChain(current, this.ballot, first, nowMs, origins);
+    const receiptChunk = this.local.isUpgraded() ? nextChunk(current, first, nowMs) : undefined;
+    const chain = new VersionChain(current, this.ballot, first, nowMs, origins, receiptChunk);
     const proposalBases = [...this.proposalBases];
     const hasUpdates = this.requests.some(({ write }) => write?.change.kind === 'update');
     const results = this.requests.map(({ write, origin }, index): RequestResult => {

@@ -21,13 +21,14 @@ export class VersionChain {
   private readonly before: Sibling | undefined;
   private hasCancelled = false;
 
-  /** `first`: the dot of the first new version. The others have consecutive counters. */
+  /** `first`: the dot of the first new version. The others have consecutive counters. `receiptChunk`: that of the versions which writes make. */
   constructor(
     public current: Sibling | undefined,
     private readonly ballot: Ballot,
     private readonly first: Dot,
     private readonly nowMs: number,
     public origins: Origins,
+    private readonly receiptChunk?: Uint8Array,
   ) {
     this.before = current;
     if (hasExpired(current, nowMs)) this.repropose();
@@ -53,7 +54,16 @@ export class VersionChain {
   write(write: PlainWrite, origin: Timestamp | undefined): Sibling {
     const { current, ballot, nowMs, next: dot } = this;
     const { idempotencyKey, tag } = write;
-    const version = versionAfterWrite(write, current, ballot, dot, nowMs, origin, this.origins.encode());
+    const version = versionAfterWrite(
+      write,
+      current,
+      ballot,
+      dot,
+      nowMs,
+      origin,
+      this.origins.encode(),
+      this.receiptChunk,
+    );
     this.receipts = [{ idempotencyKey, tag, dot, timestamp: writtenTimestampOf(version) }, ...this.receipts];
     this.current = { dot, version };
     return this.current;

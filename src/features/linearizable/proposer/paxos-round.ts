@@ -13,6 +13,7 @@ import { Rejection } from '../../../rpc/transport/rejection.ts';
 import type { Acceptors } from '../acceptor/acceptors.ts';
 import type { KeyHistories } from '../acceptor/key-histories.ts';
 import type { PromiseStore } from '../acceptor/promise-store.ts';
+import type { ReceiptArchive } from '../archive/receipt-archive.ts';
 import { baselineVersion } from '../paxos/acceptor.ts';
 import { type Ballot, isNack, NO_BALLOT } from '../paxos/ballot.ts';
 import type { AcceptorCalls } from './acceptor-calls.ts';
@@ -41,6 +42,8 @@ export interface PaxosRoundDeps extends Pick<CoordinatorDeps, 'self' | 'hlc' | '
   readonly acceptorCalls: Pick<AcceptorCalls, 'addressOf' | 'votersOf'>;
   readonly promises: PromiseStore;
   readonly histories: KeyHistories;
+  readonly archive: Pick<ReceiptArchive, 'lookUp'>;
+  readonly isUpgraded: () => boolean;
   readonly ownVersions: OwnVersions;
   readonly proposalStorage: ProposalStorage;
 }
@@ -76,6 +79,8 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
     this.ballotSinceMs = deps.clock.monotonicMs();
     this.machine = new RoundMachine(deps.self, tasks, {
       historyOf: (current) => deps.histories.historyOf(task.key, current),
+      lookUpArchived: (current, idempotencyKey) => deps.archive.lookUp(task.key, current, idempotencyKey),
+      isUpgraded: deps.isUpgraded,
       paging: () => this.pages,
       floor: () => deps.promises.floorOf(task.partition),
       latest: () => deps.hlc.last,

@@ -208,7 +208,7 @@ function coordinate(
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
   const ageMs = ('ageMs' in request ? request.ageMs : undefined) ?? 0;
-  const sent = due ?? timestampAt(deps.peerClocks.nowMs() - ageMs);
+  const sent = due ?? (isOfUnknownAge(deps, request) ? NO_TIMESTAMP : timestampAt(deps.peerClocks.nowMs() - ageMs));
   const withValue = !('change' in request) || request.returnValue;
   const task = { epoch: view.epoch, partition, key, write, level, sent, withValue };
   const machine = new RequestMachine({
@@ -236,6 +236,10 @@ function coordinate(
     }),
   );
 }
+
+/** Proposers of the previous release have no archive of receipts, so for them such a write must count as new. */
+const isOfUnknownAge = (deps: LinearizableDeps, request: GetRequest | WriteRequest): boolean =>
+  'change' in request && request.idempotencyKey !== undefined && request.ageMs === undefined && deps.isUpgraded();
 
 const LARGE_UPDATE_BYTES = 2048;
 /** An update of this size, about two members of a sorted set, takes at most as long as one write of a batch. */

@@ -1,0 +1,83 @@
+import type { Clock, Logger, Store } from '../../../contracts/ports.ts';
+import { formatDot } from '../../../core/causality/dot.ts';
+import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
+import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
+import type { ObjectKey } from '../../../core/ids.ts';
+import { rethrowIfBug } from '../../../replica/partition/damaged-records.ts';
+import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
+import { type ChunkId, decodeChunk, type ReceiptChunk } from '../paxos/receipt-chunk.ts';
+
+/** `receipts/TIMESTAMP/DOT/OBJECT-KEY`. In the order of time, so that records are added at one end and go at the other. */
+const PREFIX = 'receipts/';
+/** Of the largest timestamp, in base 36. */
+const TIMESTAMP_DIGITS = 11;
+
+const SWEEP_MS = 10_000;
+const SWEPT_AT_ONCE = 500;
+const SWEEP_PAUSE_MS = 10;
+/** Chunks stay this long after their expiry, for nodes whose clocks are behind. */
+const GRACE_MS = 30_000;
+
+export interface ChunkStoreDeps {
+  readonly clock: Clock;
+  readonly peerClocks: { nowMs(): number };
+  readonly store: Pick<Store, 'meta' | 'metaAfter' | 'applyMeta' | 'hasSpaceFor'>;
+  readonly logger: Logger;
+}
+
+/** The full chunks of receipts on this node's disk, until they expire. They stay if their key moves to other owners. */
+export class ChunkStore {
+  private readonly sweeper: PeriodicTask;
+
+  constructor(private readonly deps: ChunkStoreDeps) {
+    this.sweeper = new PeriodicTask(deps.clock, () => this.sweep());
+  }
+
+  start(): void {
+    this.sweeper.runAfter(SWEEP_MS);
+  }
+
+  stop(): void {
+    this.sweeper.stop();
+  }
+
+  /** A damaged chunk counts as missing, so it is fetched again. */
+  get(key: ObjectKey, id: ChunkId): ReceiptChunk | undefined {
+    try {
+      const bytes = this.deps.store.meta(recordOf(key, id));
+      return bytes && decodeChunk(bytes);
+    } catch (error) {
+      rethrowIfBug(error);
+      this.deps.logger.warn({ reason: error.message }, 'archived receipts cannot be read');
+      return undefined;
+    }
+  }
+
+  /** False if the disk has no space for it. */
+  put(key: ObjectKey, { id, bytes }: ReceiptChunk): boolean {
+    const { store } = this.deps;
+    if (!store.hasSpaceFor(bytes.length, 'replacing')) return false;
+    // A copy, since a view would keep its whole version or message in memory.
+    store.applyMeta([{ key: recordOf(key, id), value: new Uint8Array(bytes) }]);
+    return true;
+  }
+
+  private sweep(): void {
+    const { store, peerClocks, logger } = this.deps;
+    const end = timePrefix(timestampAt(Math.max(0, peerClocks.nowMs() - RECEIPTS_MS - GRACE_MS)));
+    this.sweeper.runAfter(SWEEP_MS);
+    try {
+      const expired = store.metaAfter(PREFIX, PREFIX, SWEPT_AT_ONCE).filter((record) => record < end);
+      if (expired.length > 0) store.applyMeta(expired.map((key) => ({ key, value: undefined })));
+      if (expired.length === SWEPT_AT_ONCE) this.sweeper.runAfter(SWEEP_PAUSE_MS);
+    } catch (error) {
+      rethrowIfBug(error);
+      logger.warn({ reason: error.message }, 'expired receipts cannot be deleted');
+    }
+  }
+}
+
+const timePrefix = (timestamp: Timestamp): string => PREFIX + timestamp.toString(36).padStart(TIMESTAMP_DIGITS, '0');
+
+const recordOf = (key: ObjectKey, { timestamp, dot }: ChunkId): string =>
+  `${timePrefix(timestamp)}/${formatDot(dot)}/${key}`;

@@ -1,0 +1,98 @@
+/**
+ * Keeps the receipts of clients' writes for {@link RECEIPTS_MS}, however many writes follow (rule lasting-receipts).
+ *
+ * A receipt that a version no longer inherits moves to the version's *chunk*. Each owner that stores a version with a
+ * full chunk also archives that chunk (`../archive/`). The next version begins a new chunk, which names the full one as
+ * its predecessor. So the chunks of a key form a linked list, whose head Paxos agrees on:
+ *
+ * 1. The list has the receipts of exactly the writes that led to its version. A chunk of a version that was never chosen
+ *    is not reached from a chosen one.
+ * 2. An id belongs to one content, so a chunk can be copied from any node.
+ * 3. An owner knows that it has all receipts if it can follow the list to a chunk that has expired, or to its end.
+ *
+ * ```
+ * chunk = [id][u8 whether it has a predecessor][its id][receipts, the latest first, if there are any]
+ * id    = [timestamp][dot]
+ * ```
+ */
+import { ByteReader, ByteWriter } from '../../../core/bytes.ts';
+import { type Dot, readDot, sameDot, writeDot } from '../../../core/causality/dot.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import { type Timestamp, timestampMs } from '../../../core/causality/timestamp.ts';
+import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
+import { hasReceiptChunk } from '../../../core/versions/encoded-version.ts';
+import { type EncodedReceipt, NO_RECEIPTS, readReceipts, writeReceipts } from '../../../core/versions/receipt.ts';
+import { headOf } from '../../../core/versions/version.ts';
+import { inheritedReceipts, receiptLogOf } from './linearizable-receipts.ts';
+
+/** Larger chunks need fewer records in the archive, but make each version larger. */
+const FULL_RECEIPTS = 8;
+
+export interface ChunkId {
+  /** That of the latest receipt in the chunk or its predecessors. */
+  readonly timestamp: Timestamp;
+  /** The first dot of the round that has made the chunk. */
+  readonly dot: Dot;
+}
+
+export interface ReceiptChunk {
+  readonly id: ChunkId;
+  readonly previous: ChunkId | undefined;
+  readonly receipts: readonly EncodedReceipt[];
+  /** The encoded chunk. */
+  readonly bytes: Uint8Array;
+}
+
+export const isFull = ({ receipts }: ReceiptChunk): boolean => receipts.length >= FULL_RECEIPTS;
+
+export const isSameChunk = (a: ChunkId | undefined, b: ChunkId | undefined): boolean =>
+  a !== undefined && b !== undefined && sameDot(a.dot, b.dot) && a.timestamp === b.timestamp;
+
+/** Whether a client may still retry the write of this receipt, or a write of this chunk. */
+export const isRetryable = ({ timestamp }: Pick<ChunkId, 'timestamp'>, nowMs: number): boolean =>
+  timestampMs(timestamp) + RECEIPTS_MS > nowMs;
+
+/** The chunk for the version that new writes to `before` make. `first`: the dot of the first of them. */
+export function nextChunk(before: Sibling | undefined, first: Dot, nowMs: number): Uint8Array | undefined {
+  const log = receiptLogOf(before);
+  const added = log.receipts
+    .slice(inheritedReceipts(log).length)
+    .filter((receipt) => !receipt.isGenerated && isRetryable(receipt, nowMs));
+  const stored = chunkIn(before);
+  const chunk = stored !== undefined && isRetryable(stored.id, nowMs) ? stored : undefined;
+  const timestamp = (added[0] ?? chunk?.id)?.timestamp;
+  if (timestamp === undefined) return undefined;
+  const id = { timestamp, dot: first };
+  if (chunk === undefined || isFull(chunk)) return encodeChunk(id, chunk?.id, added);
+  return added.length === 0 ? chunk.bytes : encodeChunk(id, chunk.previous, [...added, ...chunk.receipts]);
+}
+
+export function chunkIn(sibling: Pick<Sibling, 'version'> | undefined): ReceiptChunk | undefined {
+  if (sibling === undefined || !hasReceiptChunk(sibling.version)) return undefined;
+  const { receiptChunk } = headOf(sibling.version);
+  return receiptChunk && decodeChunk(receiptChunk);
+}
+
+/** The receipts are views into `bytes`. Errors: DecodeError. */
+export function decodeChunk(bytes: Uint8Array): ReceiptChunk {
+  const source = new ByteReader(bytes);
+  const id = readId(source);
+  const previous = source.u8() === 0 ? undefined : readId(source);
+  const receipts = source.remaining === 0 ? NO_RECEIPTS : readReceipts(source);
+  source.end();
+  return { id, previous, receipts, bytes };
+}
+
+const out = new ByteWriter();
+
+function encodeChunk(id: ChunkId, previous: ChunkId | undefined, receipts: readonly EncodedReceipt[]): Uint8Array {
+  writeId(out.reset(), id);
+  out.u8(previous === undefined ? 0 : 1);
+  if (previous !== undefined) writeId(out, previous);
+  if (receipts.length > 0) writeReceipts(out, receipts);
+  return out.copy();
+}
+
+const writeId = (writer: ByteWriter, { timestamp, dot }: ChunkId): void => writeDot(writer.varint(timestamp), dot);
+
+const readId = (source: ByteReader): ChunkId => ({ timestamp: source.varint() as Timestamp, dot: readDot(source) });
