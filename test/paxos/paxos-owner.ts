@@ -27,7 +27,7 @@ import { readPromiseReply, writePromiseReply } from '../../src/features/lineariz
 import { PromiseStore } from '../../src/features/linearizable/acceptor/promise-store.ts';
 import { ReceiptArchive } from '../../src/features/linearizable/archive/receipt-archive.ts';
 import { ballotOf } from '../../src/features/linearizable/paxos/ballot.ts';
-import { type ChunkId, decodeChunk, type ReceiptChunk } from '../../src/features/linearizable/paxos/receipt-chunk.ts';
+import { type ChunkId, ReceiptChunk } from '../../src/features/linearizable/paxos/receipt-chunk.ts';
 import { OwnVersions } from '../../src/features/linearizable/proposer/own-versions.ts';
 import type { AcceptorMessage, AcceptorReply } from '../../src/features/linearizable/proposer/phase.ts';
 import { HybridClock } from '../../src/replica/hybrid-clock.ts';
@@ -139,7 +139,7 @@ export class Owner {
     const chunks = {
       get: (key: ObjectKey, id: ChunkId) => {
         const bytes = this.store.meta(recordOf(key, id));
-        return bytes && decodeChunk(bytes);
+        return bytes && new ReceiptChunk(bytes);
       },
       put: (key: ObjectKey, { id, bytes }: ReceiptChunk) =>
         this.store.applyMeta([{ key: recordOf(key, id), value: bytes }]) > 0,
@@ -206,7 +206,7 @@ export class Owner {
   put(key: ObjectKey, container: Container, causalClock?: DotSet): Sequence {
     const [gone] = this.store.container(key).siblings;
     if (gone !== undefined && container.siblings.length === 0) this.promises.beforePurge(PARTITION, key, gone);
-    this.archive.onStored(key, container.siblings[0]);
+    this.archive.onStored(key, container.siblings[0], gone);
     return this.store.put(key, container, causalClock);
   }
 

@@ -19,7 +19,7 @@ export const HAS_READ_MAJORITY = 64;
 export const HAS_RANK = 128;
 /** Only in linearizable versions: their `Origins` come last in the head. */
 export const HAS_ORIGINS = 128;
-/** Only in linearizable versions: a chunk of earlier receipts follows their `Origins`. Since folder format 6. */
+/** Only in linearizable versions: a chunk of earlier receipts precedes their receipts. Since folder format 6. */
 export const HAS_RECEIPT_CHUNK = 64;
 
 export const hasAnyFlag = (version: Uint8Array, flags: number): boolean =>

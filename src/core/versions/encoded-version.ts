@@ -48,7 +48,7 @@ export function isLinearizable(version: Uint8Array): boolean {
   return hasAnyFlag(version, IS_LINEARIZABLE);
 }
 
-export function hasReceiptChunk(version: Uint8Array): boolean {
+function hasReceiptChunk(version: Uint8Array): boolean {
   return isLinearizable(version) && hasAnyFlag(version, HAS_RECEIPT_CHUNK);
 }
 
@@ -87,11 +87,25 @@ export const writtenTimestampOf = (version: Uint8Array): Timestamp =>
 /** Of a linearizable version, and 0 for any other. For a malformed one, at most its length. */
 export function receiptCountIn(version: Uint8Array): number {
   if (!isLinearizable(version) || !hasAnyFlag(version, HAS_RECEIPTS)) return 0;
-  let at = afterVarint(version, afterVarint(version, TIMESTAMP_AT));
-  if (mayExpire(version)) at = afterVarint(version, at);
+  let at = afterTimes(version);
+  if (hasReceiptChunk(version)) at = afterVarint(version, at) + varintAt(version, at);
   // Skips the size of the round, which legacy versions lack.
   if (hasAnyFlag(version, HAS_TIMESTAMPS)) at = afterVarint(version, at);
   return Math.min(varintAt(version, at), version.length);
+}
+
+/** The encoded chunk of earlier receipts in a linearizable version, as a view. */
+export function receiptChunkIn(version: Uint8Array): Uint8Array | undefined {
+  if (!hasReceiptChunk(version)) return undefined;
+  const at = afterTimes(version);
+  const start = afterVarint(version, at);
+  return version.subarray(start, start + varintAt(version, at));
+}
+
+/** The offset after the timestamps and the expiry time of a linearizable version. */
+function afterTimes(version: Uint8Array): number {
+  const at = afterVarint(version, afterVarint(version, TIMESTAMP_AT));
+  return mayExpire(version) ? afterVarint(version, at) : at;
 }
 
 export function varintAt(version: Uint8Array, first: number): number {

@@ -121,11 +121,11 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   if (written !== undefined) out.varint(written);
   if (expiresMs !== undefined) out.varint(expiresMs);
   if (touch !== undefined) writeTouch(out, touch);
+  if (receiptChunk !== undefined) out.bytes(receiptChunk);
   if (receipts.length > 0) writeReceipts(written === undefined ? out : out.varint(roundSize), receipts);
   if (crdtTag !== undefined) out.u8(CRDT_TAGS.indexOf(crdtTag));
   if (hasRank) out.varint(rank).string(majorityZone ?? '');
   if (origins !== undefined) out.bytes(origins);
-  if (receiptChunk !== undefined) out.bytes(receiptChunk);
   out.string(contentType).varint(meta.length);
   for (const [name, text] of meta) out.string(name).string(text);
   return out.raw(value).copy();
@@ -251,6 +251,7 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
   const written = (flags & IS_LINEARIZABLE) === 0 ? undefined : (source.varint() as Timestamp);
   const expiresMs = (flags & EXPIRES) === 0 ? undefined : source.varint();
   const touch = format === FORMAT ? undefined : readTouch(source);
+  const receiptChunk = written !== undefined && (flags & HAS_RECEIPT_CHUNK) !== 0 ? source.bytes() : undefined;
   const hasReceipts = (flags & HAS_RECEIPTS) !== 0;
   const areTimestamped = (flags & HAS_TIMESTAMPS) !== 0;
   const isLegacy = written !== undefined && hasReceipts && !areTimestamped && receiptsMax > 0;
@@ -265,7 +266,6 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
   const zone = hasRank ? source.string() : ALL_ZONES;
   const majorityZone = written !== undefined || (flags & HAS_READ_MAJORITY) === 0 ? undefined : zone;
   const origins = written !== undefined && (flags & HAS_ORIGINS) !== 0 ? source.bytes() : undefined;
-  const receiptChunk = written !== undefined && (flags & HAS_RECEIPT_CHUNK) !== 0 ? source.bytes() : undefined;
   return {
     timestamp,
     written,

@@ -60,7 +60,7 @@ export const replicaObserver = (features: () => Features): ReplicaObserver => ({
   beforeRemoval: (partition, key, first) => features().linearizable.promises.beforePurge(partition, key, first),
   onChanged(partition, key, before, after) {
     features().pageSweeper.backlog.changed(partition, key, before, after);
-    features().linearizable.archive.onStored(key, after.siblings[0]);
+    features().linearizable.archive.onStored(key, after.siblings[0], before.siblings[0]);
     features().feeds.onKeyChanged(key);
   },
   onScanned: (partition, key, stored) => features().pageSweeper.backlog.onScanned(partition, key, stored),

@@ -9,7 +9,7 @@ import { decodedObjectKey, type NodeId, type ObjectKey } from '../../../core/ids
 import { unpackAs } from '../../../membership/raft-group/command-codec.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { defineMethod } from '../../../rpc/method.ts';
-import { type ChunkId, decodeChunk } from '../paxos/receipt-chunk.ts';
+import { type ChunkId, ReceiptChunk } from '../paxos/receipt-chunk.ts';
 import type { ChunkStore } from './chunk-store.ts';
 import type { ReceiptArchive } from './receipt-archive.ts';
 
@@ -81,7 +81,7 @@ export class ChunkRepair {
       const outcome = await calls.request(node, FETCH_RECEIPTS, pack({ key, id }), FETCH_MS);
       if (calls.isStopped) return false;
       if (outcome.kind !== 'reply') continue;
-      const fetched = tryDecode(() => unpackAs(REPLY, outcome.body)?.map(decodeChunk)) ?? [];
+      const fetched = tryDecode(() => unpackAs(REPLY, outcome.body)?.map((bytes) => new ReceiptChunk(bytes))) ?? [];
       for (const chunk of fetched) if (!chunks.put(key, chunk)) return false;
       if (chunks.get(key, id) !== undefined) return true;
     }

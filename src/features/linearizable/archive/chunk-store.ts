@@ -5,7 +5,7 @@ import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
 import { rethrowIfBug } from '../../../replica/partition/damaged-records.ts';
 import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
-import { type ChunkId, decodeChunk, type ReceiptChunk } from '../paxos/receipt-chunk.ts';
+import { type ChunkId, ReceiptChunk } from '../paxos/receipt-chunk.ts';
 
 /** `receipts/TIMESTAMP/DOT/OBJECT-KEY`. In the order of time, so that records are added at one end and go at the other. */
 const PREFIX = 'receipts/';
@@ -45,7 +45,7 @@ export class ChunkStore {
   get(key: ObjectKey, id: ChunkId): ReceiptChunk | undefined {
     try {
       const bytes = this.deps.store.meta(recordOf(key, id));
-      return bytes && decodeChunk(bytes);
+      return bytes && new ReceiptChunk(bytes);
     } catch (error) {
       rethrowIfBug(error);
       this.deps.logger.warn({ reason: error.message }, 'archived receipts cannot be read');

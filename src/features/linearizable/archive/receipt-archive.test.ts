@@ -39,7 +39,7 @@ function anOwner(hash: typeof checksum32, hashesMax?: number) {
           undefined,
         );
       owner.current = chain.toProposal();
-      if (!isMissed) archive.onStored(KEY, owner.current);
+      if (!isMissed) archive.onStored(KEY, owner.current, undefined);
     },
     lookUp(idempotencyKey: string): string {
       const found = receiptOf(owner.current, { idempotencyKey }) ?? archive.lookUp(KEY, owner.current, idempotencyKey);

@@ -3,7 +3,7 @@ import type { ObjectKey } from '../../../core/ids.ts';
 import { type CacheEntry, SecondChanceCache } from '../../../core/second-chance-cache.ts';
 import type { EncodedReceipt } from '../../../core/versions/receipt.ts';
 import type { ArchiveLookup } from '../paxos/proposer.ts';
-import { type ChunkId, chunkIn, isFull, isRetryable, isSameChunk, type ReceiptChunk } from '../paxos/receipt-chunk.ts';
+import { type ChunkId, chunkIn, isRetryable, isSameChunk, type ReceiptChunk } from '../paxos/receipt-chunk.ts';
 import { ChunkIndex, type Segment } from './chunk-index.ts';
 import type { ChunkStore } from './chunk-store.ts';
 
@@ -41,13 +41,13 @@ export class ReceiptArchive {
   }
 
   /** Call it for each version that this node stores, whether from a proposer or a repair. */
-  onStored(key: ObjectKey, version: Sibling | undefined): void {
+  onStored(key: ObjectKey, version: Sibling | undefined, replaced: Sibling | undefined): void {
     const { chunks, peerClocks } = this.deps;
     const chunk = chunkIn(version);
     if (chunk === undefined) return;
-    if (isFull(chunk) && isRetryable(chunk.id, peerClocks.nowMs())) chunks.put(key, chunk);
+    if (chunk.isFull && isRetryable(chunk.id, peerClocks.nowMs())) chunks.put(key, chunk);
     // Finds gaps now, while the nodes that have the chunks are still there.
-    this.indexBefore(key, chunk);
+    if (!isSameChunk(chunk.previous, chunkIn(replaced)?.previous)) this.indexBefore(key, chunk);
   }
 
   /** Searches the version's chunk and its predecessors. */

@@ -37,6 +37,7 @@ import {
   isPlainWrite,
   type LinearizableWrite,
   lastWrittenOf,
+  receiptOf,
   type Verdict,
   verdictOn,
   withReceipt,
@@ -259,8 +260,11 @@ export class Proposer<N> {
     const { idempotencyKey } = write;
     // Most writes need no history: no client retries them, and the key was not written since their origin.
     if (!hasClientKey(write)) return this.isWrittenSince(origin) ? this.history.receiptOf(idempotencyKey) : undefined;
-    const found =
-      this.history.receiptOf(idempotencyKey) ?? this.local.lookUpArchived(this.past.current, idempotencyKey);
+    const { current } = this.past;
+    // The history adds to the archive only if it must prove an age, or if another attempt may have been applied.
+    const needsHistory = sent !== NO_TIMESTAMP || this.isWrittenSince(origin);
+    const recent = needsHistory ? this.history.receiptOf(idempotencyKey) : receiptOf(current, write);
+    const found = recent ?? this.local.lookUpArchived(current, idempotencyKey);
     if (typeof found !== 'string') return found;
     return this.knowsAllRetries(index, sent, nowMs, found === 'absent') ? undefined : 'unknown';
   }

@@ -15,14 +15,13 @@
  * id    = [timestamp][dot]
  * ```
  */
-import { ByteReader, ByteWriter } from '../../../core/bytes.ts';
+import { ByteReader, ByteWriter, tryDecode } from '../../../core/bytes.ts';
 import { type Dot, readDot, sameDot, writeDot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../../../core/causality/timestamp.ts';
 import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
-import { hasReceiptChunk } from '../../../core/versions/encoded-version.ts';
+import { receiptChunkIn } from '../../../core/versions/encoded-version.ts';
 import { type EncodedReceipt, NO_RECEIPTS, readReceipts, writeReceipts } from '../../../core/versions/receipt.ts';
-import { headOf } from '../../../core/versions/version.ts';
 import { inheritedReceipts, receiptLogOf } from './linearizable-receipts.ts';
 
 /** Larger chunks need fewer records in the archive, but make each version larger. */
@@ -35,15 +34,29 @@ export interface ChunkId {
   readonly dot: Dot;
 }
 
-export interface ReceiptChunk {
+/** A view of an encoded chunk. Each write handles it several times, but rarely needs its receipts. */
+export class ReceiptChunk {
   readonly id: ChunkId;
   readonly previous: ChunkId | undefined;
-  readonly receipts: readonly EncodedReceipt[];
-  /** The encoded chunk. */
-  readonly bytes: Uint8Array;
-}
+  readonly isFull: boolean;
+  private readonly receiptsAt: number;
 
-export const isFull = ({ receipts }: ReceiptChunk): boolean => receipts.length >= FULL_RECEIPTS;
+  /** Errors: DecodeError. */
+  constructor(readonly bytes: Uint8Array) {
+    const source = new ByteReader(bytes);
+    this.id = readId(source);
+    this.previous = source.u8() === 0 ? undefined : readId(source);
+    this.receiptsAt = source.position;
+    this.isFull = source.remaining > 0 && source.varint() >= FULL_RECEIPTS;
+  }
+
+  /** The latest first. Errors: DecodeError. */
+  get receipts(): readonly EncodedReceipt[] {
+    const source = new ByteReader(this.bytes);
+    source.position = this.receiptsAt;
+    return source.remaining === 0 ? NO_RECEIPTS : readReceipts(source);
+  }
+}
 
 export const isSameChunk = (a: ChunkId | undefined, b: ChunkId | undefined): boolean =>
   a !== undefined && b !== undefined && sameDot(a.dot, b.dot) && a.timestamp === b.timestamp;
@@ -63,24 +76,14 @@ export function nextChunk(before: Sibling | undefined, first: Dot, nowMs: number
   const timestamp = (added[0] ?? chunk?.id)?.timestamp;
   if (timestamp === undefined) return undefined;
   const id = { timestamp, dot: first };
-  if (chunk === undefined || isFull(chunk)) return encodeChunk(id, chunk?.id, added);
+  if (chunk === undefined || chunk.isFull) return encodeChunk(id, chunk?.id, added);
   return added.length === 0 ? chunk.bytes : encodeChunk(id, chunk.previous, [...added, ...chunk.receipts]);
 }
 
+/** Never fails, like `headOf`. */
 export function chunkIn(sibling: Pick<Sibling, 'version'> | undefined): ReceiptChunk | undefined {
-  if (sibling === undefined || !hasReceiptChunk(sibling.version)) return undefined;
-  const { receiptChunk } = headOf(sibling.version);
-  return receiptChunk && decodeChunk(receiptChunk);
-}
-
-/** The receipts are views into `bytes`. Errors: DecodeError. */
-export function decodeChunk(bytes: Uint8Array): ReceiptChunk {
-  const source = new ByteReader(bytes);
-  const id = readId(source);
-  const previous = source.u8() === 0 ? undefined : readId(source);
-  const receipts = source.remaining === 0 ? NO_RECEIPTS : readReceipts(source);
-  source.end();
-  return { id, previous, receipts, bytes };
+  const bytes = sibling && receiptChunkIn(sibling.version);
+  return bytes && tryDecode(() => new ReceiptChunk(bytes));
 }
 
 const out = new ByteWriter();
