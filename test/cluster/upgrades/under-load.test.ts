@@ -1,0 +1,138 @@
+/** A rolling upgrade from the previous release while clients work, with one node downgraded midway. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import { releasedProgram } from '../../support/releases.ts';
+import { eventually, send } from '../support/http-request.ts';
+import { RealCluster } from '../support/real-cluster.ts';
+
+const released = await releasedProgram();
+const HOUR_MS = 3_600_000;
+const IDS = ['n1', 'n2', 'n3'] as const;
+/** Each restarts one node. Without a program, it gets this release. */
+const STEPS = [['n1'], ['n2'], ['n1', released], ['n1'], ['n3']] as const;
+
+let cluster: RealCluster;
+let client: QuorateClient;
+beforeAll(async () => {
+  cluster = await RealCluster.create({ timeouts: { drainNotice: '0ms' } });
+  await cluster.start(IDS, released);
+  client = new QuorateClient(
+    IDS.map((id) => cluster.url(id)),
+    { retryWrites: true },
+  );
+  await client.bucket('locks').configure({ conflict: 'linearizable' });
+});
+afterAll(() => cluster.remove());
+
+const at = (id: string) => new QuorateClient([cluster.url(id)]);
+/** In whole seconds, like the header `Expires`. */
+const inHours = (hours: number) => new Date(Math.floor(Date.now() / 1000) * 1000 + hours * HOUR_MS);
+const [SOON, LATE] = [inHours(1), inHours(9)];
+
+/** The members and the expiry of a set, as each node has them. */
+async function setAtEachNode(key: string): Promise<readonly unknown[]> {
+  const answers = await Promise.all(IDS.map((id) => send(cluster.httpPort(id), `/v1/kv/sets/${key}?r=all`)));
+  return answers.map(({ body, headers }) => [key, JSON.parse(String(body)), headers.expires]);
+}
+
+const lateSet = (key: string, members: readonly string[]) =>
+  IDS.map(() => [key, members.toSorted(), LATE.toUTCString()]);
+
+/** Its first member has an earlier expiry, to which the set must not fall back. */
+async function createSet(id: string, key: string, members: readonly string[]): Promise<void> {
+  await at(id).set('sets', key).add('first', { expires: SOON, w: 'all' });
+  await at(id).set('sets', key).add(members, { expires: LATE, w: 'all' });
+}
+
+async function textOf(bucket: string, key: string): Promise<string> {
+  const found = await client.get(bucket, key);
+  return found.kind === 'value' ? found.text() : found.kind;
+}
+
+/** Clients that wait for each response, and check it. None may get an error. */
+const CLIENTS: readonly ((turn: number) => Promise<void>)[] = [
+  async (turn) => {
+    await client.put('plain', 'k', `${turn}`);
+    expect(await textOf('plain', 'k')).toBe(`${turn}`);
+    await client.delete('plain', 'k');
+    expect(await textOf('plain', 'k')).toBe('missing');
+  },
+  async (turn) => {
+    await client.put('locks', 'k', `${turn}`, { idempotencyKey: `${turn}` });
+    await client.put('locks', 'k', `${turn}`, { idempotencyKey: `${turn}` });
+    expect(await textOf('locks', 'k')).toBe(`${turn}`);
+  },
+  () =>
+    client
+      .counter('plain', 'turns')
+      .increment()
+      .then(() => {}),
+  async (turn) => {
+    const set = client.set('sets', 'busy');
+    await set.add(`${turn}`, { expires: LATE });
+    await set.remove(`${turn}`);
+    expect([...(await set.get())]).toEqual(['first']);
+  },
+];
+
+it('loses no write, fails no request, and sets keep their expiry', { timeout: 400_000 }, async () => {
+  await at('n1').set('sets', 'busy').add('first', { expires: SOON });
+  const turns = CLIENTS.map(() => 0);
+  let isOver = false;
+  const load = Promise.all(
+    CLIENTS.map(async (work, index) => {
+      for (let turn = 1; !isOver; turns[index] = turn++) await work(turn);
+    }),
+  );
+  load.catch(() => {});
+  const awaitTurns = (): Promise<unknown> => {
+    const before = [...turns];
+    return Promise.race([
+      load,
+      eventually(async () => isOver || turns.every((turn, i) => turn > (before[i] ?? 0) + 10)),
+    ]);
+  };
+
+  /** The members of the later addition that each set still has. */
+  const sets = new Map<string, string[]>();
+  /** Each node creates two sets, and removes a member from every set of the first kind. */
+  const changeSets = async (stage: number): Promise<void> => {
+    for (const id of IDS) {
+      const members = Array.from({ length: 2 + IDS.length * (STEPS.length + 1 - stage) }, (_, i) => `m${i}`);
+      await createSet(id, `shrinking-${stage}-${id}`, members);
+      await createSet(id, `untouched-${stage}-${id}`, ['m0', 'm1']);
+      sets.set(`shrinking-${stage}-${id}`, members).set(`untouched-${stage}-${id}`, ['m0', 'm1']);
+    }
+    for (const [key, members] of sets) {
+      if (key.startsWith('shrinking')) for (const id of IDS) await at(id).set('sets', key).remove(members.splice(-1));
+      expect(await setAtEachNode(key)).toEqual(lateSet(key, ['first', ...members]));
+    }
+  };
+
+  try {
+    await awaitTurns();
+    await changeSets(0);
+    for (const [step, [id, program]] of STEPS.entries()) {
+      await cluster.kill([id], 'SIGTERM');
+      await awaitTurns();
+      await cluster.start([id], program);
+      await awaitTurns();
+      await changeSets(step + 1);
+    }
+  } finally {
+    isOver = true;
+  }
+  await load;
+
+  // Racing removals take the last members of the later addition.
+  for (const key of sets.keys()) {
+    await Promise.all([at('n1').set('sets', key).remove('m0'), at('n2').set('sets', key).remove('m1')]);
+    expect(await setAtEachNode(key)).toEqual(lateSet(key, ['first']));
+  }
+  expect(await setAtEachNode('busy')).toEqual(lateSet('busy', ['first']));
+  expect(await client.counter('plain', 'turns').get({ r: 'all' })).toBe(turns[2]);
+
+  await cluster.kill(['n1'], 'SIGTERM');
+  const { stderr } = await cluster.end(cluster.launch('n1', cluster.file, released));
+  expect(stderr).toContain('has format 6');
+});
