@@ -7,15 +7,14 @@
  * | message                              | omits                                  |
  * |--------------------------------------|----------------------------------------|
  * | a chunk of a full comparison         | versions that the receiver has seen    |
- * | a dots-only reply to a read          | all versions                           |
+ * | a dots-only reply to a read          | all versions, if it may omit each      |
  *
  * Law, with `t` a container, `p` made of it by omitting versions, and `m` the receiver's, filled with its clock:
  * `m ⊔ restoreVersions(p) = m ⊔ t`, or {@link MissingVersions} names the versions that must be sent. It holds whichever
  * versions are omitted, so a sender may go by an outdated clock of the receiver.
  *
- * The law relies on a dot naming one value, for ever. So a version with a touch is never omitted (rule
- * latest-touch-wins), nor a tombstone in a full comparison: it may be what is left of the receiver's value. A repair of
- * damage cannot rely on dots, and must request all versions (rule compare-content).
+ * The law relies on a dot naming one value, so some versions are never omitted ({@link mayOmit}). A repair of damage
+ * cannot rely on dots, and must request all versions (rule compare-content).
  *
  * A CRDT operation sends a delta: a container with its new siblings and, as context, their dots and those that it has
  * replaced. That is enough for an owner that has applied all of the replaced writes ({@link checkReplaced}). Otherwise
@@ -27,9 +26,16 @@ import type { Dot } from './dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, subtract } from './dot-set.ts';
 import type { Sibling } from './sibling-list.ts';
 import { dotsOfSiblings } from './sibling-list.ts';
+import { mayBeLaterCopy } from './touch.ts';
 
 /** Placeholder for an omitted version. No encoded version is empty. */
 export const NO_VERSION = new Uint8Array(0);
+
+/**
+ * Whether the sibling's dot can stand for its version. A touch changes a version under the same dot, and so does the
+ * tombstone that an expired value leaves: the receiver may have an earlier copy (rule latest-touch-wins).
+ */
+export const mayOmit = ({ version }: Sibling): boolean => !mayBeLaterCopy(version);
 
 const hasVersion = ({ version }: Sibling): boolean => version.length > 0;
 

@@ -3,9 +3,8 @@ import { type ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { type Container, decodeContainer, readContainer } from '../../core/causality/container.ts';
 import { compareDots, readDot, writeDot } from '../../core/causality/dot.ts';
 import { EMPTY_DOTS, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
-import { NO_VERSION } from '../../core/causality/partial-container.ts';
+import { mayOmit, NO_VERSION } from '../../core/causality/partial-container.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
-import { hasTouch } from '../../core/causality/touch.ts';
 import type { Partition } from '../../core/ids.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import type { IncomingRequest, RequestHandler } from '../../rpc/incoming.ts';
@@ -74,8 +73,7 @@ export function readHandler(deps: ReadHandlerDeps): RequestHandler {
         mode === 'dots only' && stored !== undefined && stored.length > fullReplyBytes
           ? decodeContainer(stored)
           : undefined;
-      // A touch changes a version without changing its dot, so the dot alone could hide a difference.
-      if (large?.siblings.every(({ version }) => !hasTouch(version))) writeDotsOnlyReply(out.reset(), snapshot, large);
+      if (large?.siblings.every(mayOmit)) writeDotsOnlyReply(out.reset(), snapshot, large);
       else writeReadReply(out.reset(), snapshot, stored);
       request.reply(out.view());
     }

@@ -6,9 +6,8 @@ import { type ByteReader, ByteWriter, DecodeError, readList } from '../../../cor
 import { encodeContainer, isEmptyContainer } from '../../../core/causality/container.ts';
 import { type Dot, readDot } from '../../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot, readDotSet, writeDotSet } from '../../../core/causality/dot-set.ts';
-import { NO_VERSION } from '../../../core/causality/partial-container.ts';
+import { mayOmit, NO_VERSION } from '../../../core/causality/partial-container.ts';
 import { inOrder, type Sibling } from '../../../core/causality/sibling-list.ts';
-import { mayBeLaterCopy } from '../../../core/causality/touch.ts';
 import {
   decodedObjectKey,
   type Epoch,
@@ -102,7 +101,7 @@ function keysAfter(
 export function withoutSeen(partition: Partition, { key, object }: StoredObject, seen: DotSet): ComparedKey {
   if (object === undefined || seen.length === 0) return { key, object, omitted: [] };
   const { siblings, context } = decodeStored(partition, object);
-  const isKnown = ({ dot, version }: Sibling): boolean => hasDot(seen, dot) && !mayBeLaterCopy(version);
+  const isKnown = (sibling: Sibling): boolean => hasDot(seen, sibling.dot) && mayOmit(sibling);
   const omitted = siblings.filter(isKnown).map(({ dot }) => dot);
   if (omitted.length === 0) return { key, object, omitted };
   const rest = { siblings: siblings.filter((one) => !isKnown(one)), context };
