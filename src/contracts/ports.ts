@@ -6,6 +6,7 @@ import type { Dot } from '../core/causality/dot.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import type { ClusterIdentity } from '../core/cluster/cluster-identity.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
+import type { Fingerprint } from '../core/key-fingerprint.ts';
 import type { KeyOrder } from '../core/key-order.ts';
 import type { Counts } from '../core/reduction/weight.ts';
 
@@ -180,7 +181,10 @@ export type SpaceClaim = 'moving' | 'growing' | 'catchUp' | 'replacing' | 'copyi
  * 5. Damaged data is an error (`storage-failed`), and never reported as absent.
  */
 export interface Store {
-  /** The object's stored bytes, or undefined. The caller may keep them, but must not modify them. */
+  /**
+   * The object's stored bytes, or undefined. The caller may keep them, but must not modify them. Errors: storage-failed,
+   * also if the disk has lost the object.
+   */
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined;
   /**
    * The sequence of the last change that affects the key, or 0 if that is already on disk. It may be a change of the
@@ -199,11 +203,12 @@ export interface Store {
   /** Replaces the partition's clock by that of the writes which its objects actually contain. */
   replaceClock(partition: Partition, causalClock: DotSet): Sequence;
   /**
-   * Partitions whose objects on disk were found to differ from those written, when the store was opened: some have
+   * Partitions whose objects on disk were found to differ from those written, when the store was opened: several have
    * vanished, but their dots are still in the clock. A partition remains in this list until its clock is replaced, even
    * by a later process.
    */
   readonly vanished: readonly Partition[];
+  readonly lostKeys: LostKeys;
   /**
    * Up to `limit` objects of the partition after the key `after`, in byte order of their keys, as {@link Store.read}
    * returns them. There are fewer if they would exceed `bytesMax` together with their keys, but at least one: only an
@@ -262,6 +267,24 @@ export interface Store {
   readonly compaction?: Compaction | undefined;
   /** Resolves once all changes are on disk and all files are closed. */
   close(): Promise<void>;
+}
+
+/**
+ * Objects that were written, and that the disk no longer has under their keys (rule loss-is-noticed). A read of one
+ * fails until it is written again. A scan omits it, so whoever takes that for a delete must verify the partition.
+ */
+export interface LostKeys {
+  /** Those found so far. The store does not know their keys. No set is empty. */
+  readonly byPartition: ReadonlyMap<Partition, ReadonlySet<Fingerprint>>;
+  /** How often a partition was found to lack objects, since the store began to open. */
+  readonly detected: number;
+  /**
+   * Looks for lost objects, unless the partition has more keys than `keysMax`. That reads all its keys in one step.
+   * Errors: storage-failed, if the partition has any.
+   */
+  verify(partition: Partition, keysMax?: number): void;
+  /** From now on, the object counts as absent. */
+  forget(partition: Partition, fingerprint: Fingerprint): void;
 }
 
 /** The keys and bytes of each bucket in each partition, including the latest change. Reading them scans no objects. */

@@ -205,6 +205,11 @@ function recoveryMetrics({ gauge, total }: Metrics, { replicas, recovery }: Node
     () => replicas.damaged.count,
   );
   gauge('incomplete_keys', 'Always 0. Kept for existing dashboards: see quorate_damaged_keys.', () => 0);
+  total(
+    'record_losses',
+    'Times that a partition on this disk was found to lack records',
+    () => replicas.damaged.lostKeys.detected,
+  );
   total('mended_keys', 'Damaged records restored from the other owners', () => recovery.restored);
   gauge(
     'residues',

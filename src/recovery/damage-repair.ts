@@ -30,7 +30,7 @@ const NOTHING_DAMAGED: readonly DamagedKey[] = [];
 const TIME_SLICE_MS = 1000;
 const CALL_MS = 5000;
 /** Writes that no node has returned for this long are lost. Even a flaky disk has been read by then. */
-const UNREADABLE_MS = 60_000;
+export const UNREADABLE_MS = 60_000;
 
 /**
  * Restores damaged records from the other replicas. Until every other owner has replied, the key cannot be served here
@@ -131,9 +131,8 @@ export class DamageRepair {
     );
   }
 
-  /** Whether the member was declared lost: for good, or only so that damaged records stop waiting for it. */
-  private isDeclaredLost({ number, state }: Member): boolean {
-    return state === 'down' || this.deps.replicas.damaged.excepted.has(number);
+  private isDeclaredLost(member: Member): boolean {
+    return this.deps.replicas.damaged.isDeclaredLost(member);
   }
 
   private async queryOwner(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {

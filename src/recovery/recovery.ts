@@ -3,6 +3,7 @@ import type { Partition } from '../core/ids.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { DamageRepair, type DamageRepairDeps } from './damage-repair.ts';
 import { examineFolder, type FolderDeps } from './examine-folder.ts';
+import { LostKeySearch } from './lost-key-search.ts';
 import { PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
 import {
   RETIREMENT,
@@ -28,6 +29,7 @@ export class Recovery {
   private readonly memberDeps: RetirementHandlerDeps;
   private readonly retiredHints: RetiredHints;
   private retirements: Retirements | undefined;
+  private lostKeys: LostKeySearch | undefined;
   private damage: DamageRepair | undefined;
   /** Entries of previous incarnations that were removed from this node's clocks, since the start. */
   pruned = 0;
@@ -65,6 +67,7 @@ export class Recovery {
   }
 
   start(calls: Calls): void {
+    this.lostKeys = new LostKeySearch({ ...this.deps, calls });
     this.damage = new DamageRepair({ ...this.deps, calls });
     this.retirements = new Retirements({ ...this.deps, ...this.memberDeps, calls });
     this.retirements.start();
@@ -84,8 +87,9 @@ export class Recovery {
     this.retiredHints.discard(view.state.retirements);
   }
 
-  /** Restores damaged records, for about a second. Errors: storage-failed. */
+  /** Restores damaged and lost records, for a few seconds. Errors: storage-failed. */
   async restoreDamaged(): Promise<void> {
+    await this.lostKeys?.run();
     await this.damage?.run();
   }
 

@@ -79,13 +79,14 @@ export class Replicas {
   readonly capacity: CapacityGuard;
   readonly quotas: Quotas;
   readonly expiryIndex: ExpiryIndex;
-  readonly damaged = new DamageTotals();
+  readonly damaged: DamageTotals;
   private readonly partitionDeps: PartitionReplicaDeps & SharedParts;
   private readonly byPartition = new PartitionMap<PartitionReplica>();
 
   constructor(private readonly deps: ReplicasDeps) {
     const { store, currentView } = deps;
     this.ownership = new Ownership(deps.self, currentView, deps.clock);
+    this.damaged = new DamageTotals(store.lostKeys);
     this.quotas = new Quotas(deps);
     this.capacity = new CapacityGuard(store, deps.limits, currentView, deps.nowMs, this.quotas);
     this.expiryIndex = new ExpiryIndex(store);

@@ -17,6 +17,7 @@ import { ByteWriter } from '../core/bytes.ts';
 import { encodeContainer } from '../core/causality/container.ts';
 import { EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { bucketOf, type ObjectKey, objectKey, type Partition } from '../core/ids.ts';
+import { fingerprintOf } from '../core/key-fingerprint.ts';
 import { pageKeyOf } from '../core/pages/page-keys.ts';
 import { type Counts, NO_COUNTS, NO_WEIGHT, reweighed, weightOf } from '../core/reduction/weight.ts';
 import type { Version } from '../core/versions/version.ts';
@@ -148,7 +149,14 @@ const LOSSES: Record<string, () => Promise<unknown>> = {
       for (const key of [STALE_COUNTS_KEY, bucketRowKey(p1, 'a'), bucketRowKey(p1, 'b')])
         test.state.spoil(key, undefined);
     }),
-  'an object has vanished': () => reopen(() => test.state.spoil(objectStateKey(p1, A), undefined)),
+  'objects have vanished': () =>
+    reopen(() => {
+      for (const key of [A, B]) test.state.spoil(objectStateKey(p1, key), undefined);
+    }),
+  'a lost object was forgotten': async () => {
+    await reopen(() => test.state.spoil(objectStateKey(p1, A), undefined));
+    test.store.lostKeys.forget(p1, fingerprintOf(A));
+  },
   'a damaged object was replaced': async () => {
     test.state.spoil(objectStateKey(p1, B), Buffer.from('spoilt'));
     put(B, objectOf(5));

@@ -12,6 +12,7 @@ import {
   clockKey,
   clockValue,
   metaStateKey,
+  objectMark,
   objectStateKey,
   STORE_KEY,
   storeRecord,
@@ -27,7 +28,7 @@ import type { StoreLimits, StoreSettings } from './store-options.ts';
  * one. A crash between two of them leaves objects that are newer than the clocks beside them. That is harmless: the
  * table still names the earlier completed sequence, so the next start reads every change after it from the log again,
  * in order, and the first of each object carries it whole. Therefore the log must be on disk before the first
- * transaction begins, and stay there until the last one has ended. Each transaction has the numbers of objects and the
+ * transaction begins, and stay there until the last one has ended. Each transaction has the digests of the keys and the
  * counts of buckets, so that they are true whenever the process ends.
  */
 export class Checkpointer {
@@ -70,7 +71,7 @@ export class Checkpointer {
     // Changes from here on belong to the next checkpoint.
     const partitions = new Set([...frozen.objects.keys(), ...frozen.clocks.keys()]);
     const clocks = Array.from(partitions, (partition) => [partition, contents.causalClock(partition)] as const);
-    const vanished = new Set(contents.counts.vanished);
+    const vanished = new Set(contents.written.vanished);
     await flushed();
     const pace = new CheckpointPace(clock, limits, contents, frozen);
     let chunks: StateWrite[][] = [];
@@ -84,7 +85,7 @@ export class Checkpointer {
       }
       if (pace.shouldYield()) await pace.yieldDuring(sleep(clock, 0));
       if (batch.length + contents.buckets.pending < limits.batchEntries && batchBytes < limits.batchBytes) continue;
-      chunks.push([...batch, ...contents.counts.writes([], vanished), ...contents.buckets.writes()]);
+      chunks.push([...batch, ...contents.written.writes([], vanished), ...contents.buckets.writes()]);
       chunksBytes += batchBytes;
       batch = [];
       batchBytes = 0;
@@ -94,7 +95,7 @@ export class Checkpointer {
       chunksBytes = 0;
       if (mayRest()) await pace.rest();
     }
-    const last = [...contents.counts.writes(partitions, vanished), ...this.lastWrites(clocks, through)];
+    const last = [...contents.written.writes(partitions, vanished), ...this.lastWrites(clocks, through)];
     await this.commit([...chunks, [...batch, ...contents.buckets.lastWrites(), ...last]], mayRest);
     contents.release();
     this.moved = 0;
@@ -108,19 +109,20 @@ export class Checkpointer {
    * arrival, nearly every transaction would touch nearly every page of a partition: with 100,000 keys that wrote 1.4x
    * as many bytes for each change.
    *
-   * The writes of one change must be in one transaction: each has the numbers of objects. An object that was created
+   * The writes of one change must be in one transaction: each has the digests of the keys. An object that was created
    * and removed since the last checkpoint needs none.
    */
   private *writes(frozen: Memtable): Generator<readonly StateWrite[]> {
-    const { outlines, buckets } = this.contents;
+    const { outlines, buckets, written } = this.contents;
     for (const partition of frozen.objects.keys()) {
       for (const { key, entry } of frozen.objectsAfter(partition, undefined)) {
         const { oldRegion, region, value } = entry;
-        this.contents.counts.replace(partition, oldRegion, region);
         buckets.advance(partition, key, entry.oldWeight, entry.weight);
-        const left = oldRegion === region ? 'nowhere' : oldRegion;
-        const writes = region === 'nowhere' ? [] : [this.table.entry(stateKeyAt(region, partition, key), value)];
-        if (left !== 'nowhere') writes.unshift(this.table.entry(stateKeyAt(left, partition, key), undefined));
+        const after = stateKeyAt(region, partition, key);
+        const before = oldRegion === region ? after : stateKeyAt(oldRegion, partition, key);
+        written.replace(partition, before && objectMark(before), after && objectMark(after));
+        const writes = after === undefined ? [] : [this.table.entry(after, value)];
+        if (before !== undefined && oldRegion !== region) writes.unshift(this.table.entry(before, undefined));
         writes.push(...outlines.writes(partition, key, region === 'values' ? outlines.of(value) : undefined));
         yield writes;
       }
@@ -170,8 +172,10 @@ export class Checkpointer {
   }
 }
 
-const stateKeyAt = (region: Exclude<Region, 'nowhere'>, partition: Partition, key: ObjectKey): Buffer =>
-  region === 'tombstones' ? tombstoneStateKey(partition, key) : objectStateKey(partition, key);
+function stateKeyAt(region: Region, partition: Partition, key: ObjectKey): Buffer | undefined {
+  if (region === 'nowhere') return undefined;
+  return region === 'tombstones' ? tombstoneStateKey(partition, key) : objectStateKey(partition, key);
+}
 
 function bytesOf({ key, value }: StateWrite): number {
   return key.length + (value?.length ?? 0);

@@ -5,6 +5,7 @@ import {
   bytes,
   CHECKPOINT_DELAY_MS,
   checkpointed,
+  checksum32,
   dot,
   key,
   openTestStore,
@@ -14,12 +15,14 @@ import {
   type TestStore,
   turn,
 } from '../../test/support/storage.ts';
+import { ByteWriter } from '../core/bytes.ts';
 import { encodeContainer } from '../core/causality/container.ts';
 import { dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import type { ObjectKey } from '../core/ids.ts';
+import { fingerprintOf } from '../core/key-fingerprint.ts';
 import { DESCENDING } from '../core/key-order.ts';
 import type { StateEntry } from './devices.ts';
-import { countKey, objectStateKey } from './state/state-format.ts';
+import { CheckedTable, countKey, countValue, objectStateKey, STORE_KEY } from './state/state-format.ts';
 
 /** Counts the entries that are read from it, and its open cursors. */
 class CountedTable extends MemoryStateTable {
@@ -104,10 +107,10 @@ describe('a step of a scan', () => {
   });
 });
 
-describe('objects that vanish from the disk', () => {
+describe('several objects that vanish from the disk', () => {
   it('are noticed when the store is opened, by their partition', async () => {
     const world = await filled();
-    vanish(world, key('a3'));
+    vanish(world, key('a3'), key('a7'));
     expect((await reopened(world)).store.vanished).toEqual([p1]);
   });
 
@@ -124,7 +127,7 @@ describe('objects that vanish from the disk', () => {
 
   it('stay known, also after further changes and starts, until the clock was replaced', async () => {
     const world = await filled();
-    vanish(world, key('a3'));
+    vanish(world, key('a3'), key('a7'));
     const second = await reopened(world);
     second.store.apply(p1, key('a3'), bytes('again'), [dot(30)]);
     await checkpointed(second.store, second.clock);
@@ -134,7 +137,7 @@ describe('objects that vanish from the disk', () => {
     expect(third.store.vanished).toEqual([]);
     const fourth = await reopened(third);
     expect([fourth.store.vanished, fourth.store.causalClock(p1)]).toEqual([[], dotSetOf([dot(30)])]);
-    vanish(fourth, key('a4'));
+    vanish(fourth, key('a4'), key('a8'));
     expect((await reopened(fourth)).store.vanished).toEqual([p1]);
   });
 
@@ -142,7 +145,7 @@ describe('objects that vanish from the disk', () => {
     const world = await filled();
     await world.state.write([{ key: countKey(p1), value: undefined }]);
     const counted = await reopened(world);
-    vanish(counted, key('a3'));
+    vanish(counted, key('a3'), key('a7'));
     expect((await reopened(counted)).store.vanished).toEqual([p1]);
   });
 
@@ -161,7 +164,7 @@ describe('objects that vanish from the disk', () => {
     }
     const third = await reopened(second);
     expect([third.store.vanished, third.store.stats().objects]).toEqual([[], 13]);
-    vanish(second, key('a3'));
+    vanish(second, key('a3'), key('a7'));
     expect((await reopened(second)).store.vanished).toEqual([p1]);
   });
 
@@ -173,6 +176,61 @@ describe('objects that vanish from the disk', () => {
     await checkpointed(world.store, world.clock);
     world.state.spoil(a3, value);
     expect((await reopened(world)).store.vanished).toEqual([p1]);
+  });
+});
+
+describe('an object that the disk loses (loss-is-noticed)', () => {
+  const A3 = key('a3');
+  const LOST = new Map([[p1, new Set([fingerprintOf(A3)])]]);
+
+  it('cannot be read until it is written again, while other keys are absent as before', async () => {
+    const world = await filled();
+    const { store } = world;
+    store.apply(p1, key('a1'), undefined, []);
+    await checkpointed(store, world.clock);
+    vanish(world, A3);
+    expect(() => store.read(p1, A3)).toThrow('lost a record');
+    expect([store.read(p1, key('a1')), store.read(p1, key('never'))]).toEqual([undefined, undefined]);
+    expect([store.lostKeys.byPartition, store.lostKeys.detected]).toEqual([LOST, 1]);
+    await store.durable(store.apply(p1, A3, bytes('again'), []), 'flush');
+    expect([store.lostKeys.byPartition.size, store.stats().objects]).toEqual([0, 10]);
+    expect((await reopened(world)).store.lostKeys.byPartition.size).toBe(0);
+  });
+
+  it('is found without a read of it, unless its partition is too large for that', async () => {
+    const world = await filled();
+    vanish(world, A3);
+    world.store.lostKeys.verify(p1, 9);
+    world.store.lostKeys.verify(p2);
+    expect(() => world.store.lostKeys.verify(p1)).toThrow('lost a record');
+    expect(world.store.lostKeys.byPartition).toEqual(LOST);
+  });
+
+  it('is known after each start, until it is forgotten', async () => {
+    const world = await filled();
+    vanish(world, A3);
+    const second = await reopened(world);
+    second.store.apply(p1, key('new'), bytes('1'), []);
+    await checkpointed(second.store, second.clock);
+    const third = await reopened(second);
+    expect([third.store.lostKeys.byPartition, third.store.vanished]).toEqual([LOST, []]);
+    third.store.lostKeys.forget(p1, fingerprintOf(A3));
+    expect(third.store.read(p1, A3)).toBeUndefined();
+    third.store.apply(p2, key('new'), bytes('1'), []);
+    await checkpointed(third.store, third.clock);
+    expect((await reopened(third)).store.lostKeys.detected).toBe(0);
+  });
+
+  it('is not suspected where release 0.7.0 has changed keys without their digests', async () => {
+    const world = await filled();
+    const table = new CheckedTable(world.state, checksum32);
+    const record = new ByteWriter().u8(1).varint(world.store.lastSequence).varint(0).copy();
+    vanish(world, A3);
+    await world.state.write([table.entry(countKey(p1), countValue(9)), table.entry(STORE_KEY, record)]);
+    const upgraded = await reopened(world);
+    expect(upgraded.store.lostKeys.detected).toBe(0);
+    vanish(upgraded, key('a4'));
+    expect((await reopened(upgraded)).store.lostKeys.detected).toBe(1);
   });
 });
 
@@ -192,8 +250,8 @@ async function filled(): Promise<TestStore> {
   return world;
 }
 
-function vanish({ state }: TestStore, which: ObjectKey): void {
-  state.spoil(objectStateKey(p1, which), undefined);
+function vanish({ state }: TestStore, ...keys: readonly ObjectKey[]): void {
+  for (const one of keys) state.spoil(objectStateKey(p1, one), undefined);
 }
 
 /** Opens the store again after a power cut. */

@@ -3,35 +3,32 @@ import type { OutlineScan, Sequence, StoredObject } from '../contracts/ports.ts'
 import { addDots, type DotSet, EMPTY_DOTS, union } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
+import { fingerprintOf } from '../core/key-fingerprint.ts';
 import { ASCENDING } from '../core/key-order.ts';
-import { sum } from '../core/lists.ts';
 import { PartitionMap } from '../core/partition-map.ts';
 import { NO_WEIGHT, weightOf } from '../core/reduction/weight.ts';
 import { isTombstoneRecord } from '../core/versions/tombstone.ts';
 import { StoredCounts } from './bucket-counts.ts';
-import type { StateWrite } from './devices.ts';
+import { markOf } from './keys/key-set.ts';
+import { LostKeyFinder } from './keys/lost-keys.ts';
+import { type FoundKeys, WrittenKeys } from './keys/written-keys.ts';
 import type { LogRecord, ObjectRecord } from './log/log-format.ts';
 import { type Footprint, type KeyedEntry, Memtable, type MemtableEntry, mergeSorted, type Region } from './memtable.ts';
 import { spliced, splicesBetween } from './splices.ts';
 import { Outlines, storedObjects } from './state/outlines.ts';
 import {
   ALL_CLOCKS,
-  ALL_COUNTS,
   type Bounds,
   boundsAfter,
   type CheckedTable,
-  countKey,
-  countValue,
   damaged,
   keyAfter,
   keyPartition,
   metaBounds,
   metaKeyText,
   metaStateKey,
-  objectBounds,
   objectStateKey,
   readClock,
-  readCount,
   tombstoneBounds,
   tombstoneStateKey,
   valueBounds,
@@ -58,7 +55,8 @@ interface TableRead {
  * at the active one first, then at the frozen one, then at the state table.
  */
 export class Contents {
-  readonly counts: ObjectCounts;
+  readonly written: WrittenKeys;
+  readonly lost: LostKeyFinder;
   readonly buckets: StoredCounts;
   readonly outlines: Outlines;
   objects: number;
@@ -75,6 +73,7 @@ export class Contents {
     private readonly table: CheckedTable,
     { splicedBytes, outlinedBytes }: Pick<StoreLimits, 'splicedBytes' | 'outlinedBytes'>,
     generation: number,
+    found: FoundKeys,
   ) {
     this.outlines = new Outlines(table, generation, outlinedBytes);
     this.splicedBytes = splicedBytes;
@@ -83,11 +82,21 @@ export class Contents {
       if (value === undefined) throw damaged(`the clock of partition ${partition}`);
       this.clocks.set(partition, readClock(value));
     }
-    this.counts = new ObjectCounts(table, this.clocks.keys());
-    this.buckets = new StoredCounts(table, generation, this.counts.partitions);
-    for (const partition of this.counts.vanished) this.buckets.invalidate(partition);
-    this.objects = this.counts.total;
-    this.areTombstonesApart = this.counts.hasTombstones;
+    this.written = new WrittenKeys(table, found, this.clocks.keys());
+    this.buckets = new StoredCounts(table, generation, this.written.partitions);
+    for (const partition of this.written.vanished) this.buckets.invalidate(partition);
+    this.lost = new LostKeyFinder({
+      table,
+      written: this.written,
+      recentKeys: (partition) =>
+        [this.active, this.frozen].flatMap((one) => [...(one?.objects.get(partition)?.keys() ?? [])]),
+      onForgotten: (partition) => {
+        this.objects--;
+        this.buckets.loseTrack(partition);
+      },
+    });
+    this.objects = this.written.total;
+    this.areTombstonesApart = this.written.hasTombstones;
   }
 
   keepTombstonesApart(): void {
@@ -104,6 +113,7 @@ export class Contents {
         this.objects += Number(after.region !== 'nowhere') - Number(before.region !== 'nowhere');
         this.buckets.change(partition, key, before.weight, after.weight);
         this.last = undefined;
+        this.lost.onChanged(partition, key);
         const added = logged[0]?.kind === 'splice' ? insertedBytes(logged) : (object?.length ?? 0);
         this.active.putObject(partition, key, object, sequence, before, after, added);
         if (dots.length > 0) this.clocks.set(partition, addDots(this.causalClock(partition), dots));
@@ -125,7 +135,7 @@ export class Contents {
       case 'new-clock':
         this.active.clocks.set(record.partition, sequence);
         this.clocks.set(record.partition, record.causalClock);
-        this.counts.vanished.delete(record.partition);
+        this.written.vanished.delete(record.partition);
         return;
     }
   }
@@ -157,11 +167,13 @@ export class Contents {
   private readStored(partition: Partition, key: ObjectKey): TableRead {
     const where = `an object of partition ${partition}`;
     let region: Region = 'values';
-    let value = this.table.get(objectStateKey(partition, key), where);
-    if (value === undefined && this.counts.hasTombstonesIn(partition)) {
+    const stateKey = objectStateKey(partition, key);
+    let value = this.table.get(stateKey, where);
+    if (value === undefined && this.written.hasTombstonesIn(partition)) {
       region = 'tombstones';
       value = this.table.get(tombstoneStateKey(partition, key), where);
     }
+    if (value === undefined) this.lost.confirmAbsent(partition, stateKey);
     this.last = { partition, key, region: value === undefined ? 'nowhere' : region, value };
     return this.last;
   }
@@ -201,12 +213,13 @@ export class Contents {
       ? this.outlines.scan(partition, after, order)
       : storedIn(valueBounds(partition), 'values');
     const stored =
-      withTombstones && this.counts.hasTombstonesIn(partition)
+      withTombstones && this.written.hasTombstonesIn(partition)
         ? mergeSorted(values, storedIn(tombstoneBounds(partition), 'tombstones'), order)
         : values;
     for (const { key, entry } of mergeSorted(recent, mergeSorted(older, stored, order), order)) {
       if (entry.isRemoved || (entry.region === 'tombstones' && !withTombstones)) continue;
       const { value: object, isOutline = false } = entry;
+      if (object === undefined) this.lost.confirmKey(partition, key);
       // A large object counts in full even if its outline is returned: it took the time to read it.
       bytes += key.length + (object?.length ?? 0);
       if (found.length > 0 && bytes > bytesMax) break;
@@ -319,7 +332,7 @@ export class Contents {
     return this.active.objects.get(partition)?.get(key) ?? this.frozen?.objects.get(partition)?.get(key);
   }
 
-  /** The footprint of a key that is in no memtable and is about to be replaced. Its object may be damaged. */
+  /** The footprint of a key that is in no memtable and is about to be replaced. Its object may be damaged or lost. */
   private storedFootprint(partition: Partition, key: ObjectKey): Footprint {
     const { last } = this;
     try {
@@ -328,17 +341,16 @@ export class Contents {
       return { region, weight: weightOf(key, value) };
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      const region = this.storedRegion(partition, key);
+      const region = this.writtenRegion(partition, key);
       this.buckets.loseTrack(partition);
       return { region, weight: NO_WEIGHT };
     }
   }
 
-  private storedRegion(partition: Partition, key: ObjectKey): Region {
-    const has = (stateKey: Buffer): boolean =>
-      this.table.count([stateKey, keyAfter(stateKey)], `partition ${partition}`) > 0;
-    if (has(objectStateKey(partition, key))) return 'values';
-    return this.counts.hasTombstonesIn(partition) && has(tombstoneStateKey(partition, key)) ? 'tombstones' : 'nowhere';
+  private writtenRegion(partition: Partition, key: ObjectKey): Region {
+    const fingerprint = fingerprintOf(key);
+    if (this.written.has(partition, markOf(fingerprint, false))) return 'values';
+    return this.written.has(partition, markOf(fingerprint, true)) ? 'tombstones' : 'nowhere';
   }
 
   private footprintOf(key: ObjectKey, object: Uint8Array | undefined): Footprint {
@@ -352,83 +364,3 @@ export class Contents {
 
 const insertedBytes = (records: readonly LogRecord[]): number =>
   records.reduce((bytes, record) => bytes + (record.kind === 'splice' ? record.inserted.length : 0), 0);
-
-/**
- * The number of objects that the state table has of each partition. The table holds these numbers too, and every commit
- * keeps them true. So a start detects objects that have vanished from the disk. They leave no bad checksum: without the
- * number they would look deleted, and the other owners would delete them too (rule loss-is-noticed).
- */
-class ObjectCounts {
-  /** Partitions with more or fewer objects on disk than were written there. */
-  readonly vanished = new Set<Partition>();
-  private readonly counts = new Map<Partition, number>();
-  /** How many of them are tombstones that are stored apart. */
-  private readonly tombstones = new PartitionMap<number>();
-  private changed = new Set<Partition>();
-
-  /** `partitions` are those with a clock. Legacy: early folders have no counts; goes when those need not open. */
-  constructor(
-    private readonly table: CheckedTable,
-    partitions: Iterable<Partition>,
-  ) {
-    const written = new Map<Partition, number | undefined>();
-    for (const { key, value } of table.range(ALL_COUNTS, 'object counts'))
-      written.set(keyPartition(key), value === undefined ? undefined : readCount(value));
-    for (const partition of new Set([...partitions, ...written.keys()])) {
-      const count = table.count(objectBounds(partition), `partition ${partition}`);
-      this.counts.set(partition, count);
-      this.tombstones.set(partition, table.count(tombstoneBounds(partition), `partition ${partition}`));
-      if (written.get(partition) === count) continue;
-      if (written.has(partition)) this.vanished.add(partition);
-      this.changed.add(partition);
-    }
-  }
-
-  get partitions(): Iterable<Partition> {
-    return this.counts.keys();
-  }
-
-  get total(): number {
-    return sum([...this.counts.values()]);
-  }
-
-  get hasTombstones(): boolean {
-    return [...this.tombstones.values()].some((count) => count > 0);
-  }
-
-  hasTombstonesIn(partition: Partition): boolean {
-    return (this.tombstones.get(partition) ?? 0) > 0;
-  }
-
-  /** Divides the bytes among the partitions by their numbers of objects. */
-  portions(bytes: number): ReadonlyMap<Partition, number> {
-    const { total } = this;
-    return new Map(
-      Array.from(this.counts, ([partition, count]) => [partition, Math.round((bytes * count) / (total || 1))]),
-    );
-  }
-
-  /** Counts an object that is about to be written to the table, moved within it, or removed from it. */
-  replace(partition: Partition, oldRegion: Region, region: Region): void {
-    if (oldRegion === region) return;
-    const moved = Number(region === 'tombstones') - Number(oldRegion === 'tombstones');
-    if (moved !== 0) this.tombstones.set(partition, (this.tombstones.get(partition) ?? 0) + moved);
-    const added = Number(region !== 'nowhere') - Number(oldRegion !== 'nowhere');
-    if (added === 0) return;
-    this.counts.set(partition, this.of(partition) + added);
-    this.changed.add(partition);
-  }
-
-  /** The numbers that have changed since the last call, and those of `partitions`. */
-  writes(partitions: Iterable<Partition>, vanished: ReadonlySet<Partition>): readonly StateWrite[] {
-    const changed = new Set([...this.changed, ...partitions]);
-    this.changed = new Set();
-    return Array.from(changed, (partition) =>
-      this.table.entry(countKey(partition), countValue(vanished.has(partition) ? undefined : this.of(partition))),
-    );
-  }
-
-  private of(partition: Partition): number {
-    return this.counts.get(partition) ?? 0;
-  }
-}

@@ -47,14 +47,27 @@ export interface LogSegment {
 export interface StateTable {
   /** Returns a copy of the value. Throws if the table is unreadable. */
   get(key: Uint8Array): Uint8Array | undefined;
-  /** The entries with `start <= key < end`, in byte order or its reverse. Lazy: consume them within one tick. */
+  /**
+   * The entries with `start <= key < end`, in byte order or its reverse. Lazy: consume them within one tick, or before
+   * the next write.
+   */
   range(start: Uint8Array, end: Uint8Array, isReverse?: boolean): Iterable<StateEntry>;
+  /** The keys of {@link StateTable.range}, without reading their values. */
+  keys(start: Uint8Array, end: Uint8Array): Iterable<Uint8Array>;
   /** Counts the entries with `start <= key < end`, by scanning all of them. */
   count(start: Uint8Array, end: Uint8Array): number;
   /** Keys and values must not change before this resolves. */
   write(batch: readonly StateWrite[]): Promise<void>;
   space(): StateSpace;
   close(): Promise<void>;
+}
+
+export interface RebuildableTable extends StateTable {
+  /**
+   * Atomically replaces a table whose keys are out of order by a sorted one, with the entries that `keeps` accepts. A key
+   * that is there twice gets an empty value, since either may be outdated. Writes wait meanwhile.
+   */
+  rebuild(keeps: (entry: StateEntry) => boolean): Promise<void>;
 }
 
 export interface CountedTable extends StateTable {

@@ -309,15 +309,13 @@ describe('failures', () => {
     });
   }
 
-  it('of a read refuse the change that needed it, and nothing else', async () => {
+  it('of a read fail that read, but not the change that replaces the object', async () => {
     const { store, state } = await openTestStore();
-    const { count, get } = state;
     const fail = (): never => {
       throw new Error('EIO');
     };
-    Object.assign(state, { count: fail, get: fail });
-    expect(() => store.apply(p1, key('a'), bytes('1'), [])).toThrow(StoreError);
-    Object.assign(state, { count, get });
+    Object.assign(state, { get: fail });
+    expect(() => store.read(p1, key('a'))).toThrow(StoreError);
     await store.durable(store.apply(p1, key('a'), bytes('1'), []), 'flush');
     expect(store.stats().objects).toBe(1);
   });

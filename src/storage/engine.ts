@@ -5,6 +5,7 @@ import {
   type Durability,
   endsWithin,
   type LoggedWrite,
+  type LostKeys,
   type MetaChange,
   type OutlineScan,
   type Recount,
@@ -22,6 +23,7 @@ import { invariant } from '../core/invariant.ts';
 import type { Checkpointer } from './checkpoint.ts';
 import type { Contents, ScanMode } from './contents.ts';
 import { isNoSpace } from './disk.ts';
+import type { TableRepair } from './keys/table-repair.ts';
 import type { LogRecord } from './log/log-format.ts';
 import type { WriteAheadLog } from './log/write-ahead-log.ts';
 import type { LogSpace, SpaceMonitor, WatchedStore } from './space-monitor.ts';
@@ -47,8 +49,15 @@ export class StorageEngine implements Store, WatchedStore {
     private readonly log: WriteAheadLog,
     private readonly checkpointer: Checkpointer,
     private readonly spaceMonitor: SpaceMonitor,
+    private readonly repair: TableRepair,
     private logged: readonly LoggedWrite[],
-  ) {}
+  ) {
+    contents.lost.listen((partition) => {
+      settings.logger.error({ partition }, RECORDS_LOST);
+      this.repairSoon();
+    });
+    for (const partition of contents.lost.byPartition.keys()) settings.logger.error({ partition }, RECORDS_LOST);
+  }
 
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined {
     return this.contents.read(partition, key);
@@ -72,7 +81,11 @@ export class StorageEngine implements Store, WatchedStore {
   }
 
   get vanished(): readonly Partition[] {
-    return [...this.contents.counts.vanished];
+    return [...this.contents.written.vanished];
+  }
+
+  get lostKeys(): LostKeys {
+    return this.contents.lost;
   }
 
   scan(
@@ -257,7 +270,7 @@ export class StorageEngine implements Store, WatchedStore {
 
   partitionBytes(): ReadonlyMap<Partition, number> {
     const { bytes, reusable } = this.settings.state.space();
-    return this.contents.counts.portions(Math.max(0, bytes - reusable));
+    return this.contents.written.portions(Math.max(0, bytes - reusable));
   }
 
   /** Fails the store after an error of a device: nothing further becomes durable. */
@@ -312,20 +325,29 @@ export class StorageEngine implements Store, WatchedStore {
     else this.timer ??= clock.after(limits.checkpointDelayMs, () => this.startCheckpoint());
   }
 
+  /** The next checkpoint begins with the repair. It cannot begin within the read that has found the fault. */
+  private repairSoon(): void {
+    if (this.checkpointing !== undefined || this.failure !== undefined || this.closing !== undefined) return;
+    this.timer?.cancel();
+    this.timer = this.settings.clock.after(0, () => this.startCheckpoint());
+  }
+
   private startCheckpoint(): void {
     this.timer?.cancel();
     this.timer = undefined;
     this.checkpointing = this.checkpoint().finally(() => {
       this.checkpointing = undefined;
-      const done = this.checkpointer.completed === this.log.lastSequence && !this.contents.hasUnlogged;
+      const { hasUnlogged, lost } = this.contents;
+      const done = this.checkpointer.completed === this.log.lastSequence && !hasUnlogged && !lost.needsRepair;
       if (!done && this.failure === undefined && this.closing === undefined) this.checkpointLater();
     });
   }
 
   private async checkpoint(): Promise<void> {
-    const { checkpointer, log, spaceMonitor } = this;
-    const through = log.lastSequence;
+    const { checkpointer, contents, log, spaceMonitor } = this;
     try {
+      if (contents.lost.needsRepair) await this.repair.whileRunning(contents.written, contents.lost);
+      const through = log.lastSequence;
       const flushed = (): Promise<void> => log.durable(through, 'flush');
       if (await checkpointer.run(through, flushed, () => this.closing === undefined)) await log.recycle(through);
       void spaceMonitor.poll();
@@ -334,6 +356,8 @@ export class StorageEngine implements Store, WatchedStore {
     }
   }
 }
+
+export const RECORDS_LOST = 'the disk has lost or renamed records: they are restored from the other owners';
 
 const CLOSE_AFTER_FAILURE_MS = 2000;
 /** At `writeRate`, the free part of the memtable lasts this long. Other nodes replicate into it at the same time. */

@@ -109,7 +109,7 @@ describe('a store whose disk is full', () => {
     const sizes: number[] = [];
     state.write = async (batch) => {
       sizes.push(batch.length);
-      if (batch.length > 6) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+      if (batch.length > 7) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
       await write(batch);
     };
     const { store, log, clock, failures } = await openTestStore({
@@ -119,7 +119,7 @@ describe('a store whose disk is full', () => {
     // The memtable fills again while the first checkpoint has only begun.
     for (let i = 0; i < 40; i++) store.apply(p1, key(`${i}`), bytes('x'), [dot(i + 1)]);
     await checkpointed(store, clock);
-    expect([Math.max(...sizes) > 6, store.stats().objects, failures]).toEqual([true, 40, []]);
+    expect([Math.max(...sizes) > 7, store.stats().objects, failures]).toEqual([true, 40, []]);
     await store.close();
     const next = await openTestStore({ log, state });
     expect([next.store.stats().objects, next.store.vanished]).toEqual([40, []]);

@@ -5,11 +5,12 @@ import { Checkpointer } from './checkpoint.ts';
 import { Contents } from './contents.ts';
 import type { Checksum32, LogSegment } from './devices.ts';
 import { StorageEngine } from './engine.ts';
+import { TableRepair } from './keys/table-repair.ts';
 import { GROUP_MAGIC, groupAt, groupStartsAt, type LogGroup, type LogRecord, recordsOf } from './log/log-format.ts';
 import { SegmentRing } from './log/segment-ring.ts';
 import { WriteAheadLog } from './log/write-ahead-log.ts';
 import { SpaceMonitor } from './space-monitor.ts';
-import { CheckedTable, completedOf, generationOf, STORE_KEY, storeRecord } from './state/state-format.ts';
+import { CheckedTable, ownRecordOf, STORE_KEY, storeRecord } from './state/state-format.ts';
 import { type StoreOptions, type StoreSettings, settingsOf } from './store-options.ts';
 
 /**
@@ -26,10 +27,12 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   const { state, checksum32, limits } = settings;
   const segments = await Promise.all((await settings.log.list()).map((number) => settings.log.open(number)));
   const table = new CheckedTable(state, checksum32);
-  const { completed, generation } = ownRecord(table);
+  const repair = new TableRepair(settings, table);
+  const found = await repair.atStart();
+  const { completed, generation } = ownRecordOf(table);
   if (completed !== undefined && segments.length === 0) throw new FatalError(LOG_MISSING);
-  const contents = new Contents(table, limits, generation);
-  const counts = contents.counts.writes([], contents.counts.vanished);
+  const contents = new Contents(table, limits, generation, found);
+  const counts = contents.written.writes([], contents.written.vanished);
   if (counts.length > 0) await state.write(counts);
 
   const checkpointer = new Checkpointer(completed ?? 0, settings, contents, table, () => segmentRing.dropSpares());
@@ -53,7 +56,7 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   const segmentRing = await SegmentRing.adopt(settings, spaceMonitor, segments, full);
   if (completed === undefined) await state.write([table.entry(STORE_KEY, storeRecord(0, generation))]);
   const log = new WriteAheadLog(settings, segmentRing, last, (error) => engine.fail(error));
-  const engine = new StorageEngine(settings, contents, log, checkpointer, spaceMonitor, logged.latest);
+  const engine = new StorageEngine(settings, contents, log, checkpointer, spaceMonitor, repair, logged.latest);
   if (isDeferred) engine.checkpointLater();
   await spaceMonitor.start(engine);
   return engine;
@@ -70,15 +73,6 @@ const LOG_MISSING =
 
 /** Checkpoints during the replay need not wait for a flush of the log: their changes were read from the disk. */
 const onDisk = (): Promise<void> => Promise.resolve();
-
-/** `completed` is undefined in a new store. */
-function ownRecord(table: CheckedTable): { readonly completed: Sequence | undefined; readonly generation: number } {
-  const value = table.get(STORE_KEY, "the store's own record");
-  if (value === undefined) return { completed: undefined, generation: 0 };
-  const completed = completedOf(value);
-  if (completed === undefined) throw new FatalError('The data folder was written by another version of Quorate.');
-  return { completed, generation: generationOf(value) };
-}
 
 interface Replay {
   /** The sequence of the last change. */

@@ -41,10 +41,13 @@ export async function openStoreFolder(options: StoreFolderOptions): Promise<Stor
         { folder },
         'the data folder is on btrfs without nodatacow (chattr +C): if others fill the disk, deletes may have to wait for room, too',
       );
+    const compacting = withCompaction(state, stateFolder, { ...limits, ...options.limits }, options);
+    // The start may rebuild the table, which closes the original.
+    opened.state = compacting.state;
     return await openStore({
       ...options,
       log,
-      ...withCompaction(state, stateFolder, { ...limits, ...options.limits }, options),
+      ...compacting,
       limits: { ...limits, ...options.limits },
       disk: {
         name: folder,

@@ -1,11 +1,11 @@
 import type { StoreError } from '../contracts/errors.ts';
 import type { Clock, Compaction, Logger } from '../contracts/ports.ts';
-import type { Checksum32, LogDevice, StateTable } from './devices.ts';
+import type { Checksum32, LogDevice, RebuildableTable } from './devices.ts';
 import type { DiskSpace } from './disk.ts';
 
 export interface StoreOptions {
   readonly log: LogDevice;
-  readonly state: StateTable;
+  readonly state: RebuildableTable;
   /** Default: the state table is never compacted. */
   readonly compaction?: Compaction | undefined;
   readonly clock: Clock;

@@ -235,6 +235,8 @@ export const REQUIRED_STATES: readonly string[] = [
   'log: storage failed',
   'a stored object was damaged',
   'a key of a workload was damaged',
+  'a bit flipped in a stored key',
+  'a running node lost an object',
   'log: a damaged record was restored from the other owners',
   'an object vanished from a disk',
   `log: ${OBJECTS_VANISHED}`,

@@ -5,9 +5,9 @@
 import type {
   LogDevice,
   LogSegment,
+  RebuildableTable,
   StateEntry,
   StateSpace,
-  StateTable,
   StateWrite,
 } from '../../src/storage/devices.ts';
 
@@ -192,7 +192,7 @@ class MemorySegment implements LogSegment {
 }
 
 /** The state table in memory: only committed data survives a power cut. */
-export class MemoryStateTable implements StateTable {
+export class MemoryStateTable implements RebuildableTable {
   constructor(
     private readonly settle: Settle = () => Promise.resolve(),
     /** Keys as Latin-1 strings, which compare like bytes. */
@@ -211,7 +211,38 @@ export class MemoryStateTable implements StateTable {
     for (const entry of this.records) if (entry[0] >= from && entry[0] < to) found.push(entry);
     found.sort(([a], [b]) => (a < b ? -1 : 1));
     if (isReverse) found.reverse();
-    for (const [key, value] of found) yield { key: Buffer.from(key, 'latin1'), value: Buffer.from(value) };
+    for (const [key, value] of found) yield { key: nameOf(key), value: Buffer.from(value) };
+  }
+
+  keys(start: Uint8Array, end: Uint8Array): Iterable<Uint8Array> {
+    const [from, to] = [textOf(start), textOf(end)];
+    return [...this.records.keys()]
+      .filter((key) => key >= from && key < to)
+      .sort()
+      .map(nameOf);
+  }
+
+  async rebuild(keeps: (entry: StateEntry) => boolean): Promise<void> {
+    await this.settle('commit', 0);
+    for (const [place, value] of [...this.records]) {
+      const key = nameOf(place);
+      const isKept = keeps({ key, value });
+      if (isKept && !place.includes(MISNAMED)) continue;
+      this.set(place, undefined);
+      if (isKept) this.set(textOf(key), this.records.has(textOf(key)) ? new Uint8Array(0) : value);
+    }
+  }
+
+  /** Changes a record's key where it lies, as in a B+tree: scans show it there, and no lookup finds it. */
+  misname(key: Uint8Array, name: Uint8Array): void {
+    const value = this.records.get(textOf(key));
+    this.set(textOf(key), undefined);
+    this.set(textOf(key) + MISNAMED + textOf(name), value);
+  }
+
+  hasMisnamed(start: Uint8Array, end: Uint8Array): boolean {
+    const [from, to] = [textOf(start), textOf(end)];
+    return [...this.records.keys()].some((key) => key >= from && key < to && key.includes(MISNAMED));
   }
 
   count(start: Uint8Array, end: Uint8Array): number {
@@ -254,6 +285,11 @@ export class MemoryStateTable implements StateTable {
     return new MemoryStateTable(settle, new Map(this.records), this.bytes);
   }
 }
+
+/** Separates the place of a record from the key that it has by damage. */
+const MISNAMED = '\0\u0100';
+
+const nameOf = (place: string): Buffer => Buffer.from(place.split(MISNAMED).at(-1) ?? place, 'latin1');
 
 function textOf(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');

@@ -189,6 +189,8 @@ export class BackupSource {
           for (const { key, object } of found) records.push(objectRecord(partitionId, key, object));
           passed = found.at(-1)?.key ?? passed;
           isPassed = found.length === 0;
+          // After a restore, a key that the scan has missed would count as deleted (rule loss-is-noticed).
+          if (isPassed) store.lostKeys.verify(partitionId);
         }
         for (const { key, object } of records) audit.onCopied(key, object);
         // The audit ends only if it outpaces the writes, so it reads twice what they made this step copy.

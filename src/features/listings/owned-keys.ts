@@ -155,7 +155,7 @@ export function readableClock(
 ): DotSet | undefined {
   admit('list', { epoch, partition });
   const { causalClock, damaged } = replicas.of(partition);
-  return servingState.isReadable(partition) && damaged.size === 0 ? causalClock : undefined;
+  return servingState.isReadable(partition) && damaged.isIntact ? causalClock : undefined;
 }
 
 function keysOf(scans: readonly PartitionScan[], keys: readonly ScannedKey[]): readonly ScannedKey[] {

@@ -135,7 +135,7 @@ export class ContentRepair {
   private async requestPage(after: ObjectKey | undefined): Promise<CompareReply | undefined> {
     // The peer would omit the versions whose dots are in this node's clock, and the lost ones are among those.
     const out = new ByteWriter();
-    writeCompareRequest(out, { epoch: this.view.epoch, partition: this.partition, after, withAllVersions: true });
+    writeCompareRequest(out, { epoch: this.view.epoch, partition: this.partition, after, mode: 'all versions' });
     const outcome = await this.deps.calls.request(this.peer, COMPARE, out.view(), PULL_CALL_MS);
     return outcome.kind === 'reply' ? tryDecode(() => readCompareReply(outcome.body)) : undefined;
   }

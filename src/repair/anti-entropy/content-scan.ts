@@ -84,7 +84,7 @@ export class ContentScan {
     const retry = this.retries.get(partition);
     if (retry === undefined) return replica.scan.hasAllData && store.needsRecount(partition);
     // Damaged keys are restored first, which makes the scan due.
-    return replica.damaged.size === 0 && clock.monotonicMs() >= retry.atMs;
+    return replica.damaged.isIntact && clock.monotonicMs() >= retry.atMs;
   }
 
   private dueAgain(partitions: readonly Partition[]): Partition | undefined {
@@ -158,6 +158,7 @@ export class ContentScan {
     }
     const replica = replicas.of(partition);
     replica.scan.end();
+    store.lostKeys.verify(partition);
     if (pass.isIntact && pass.recount?.end() === 'corrected') this.deps.logger.warn({ partition }, COUNTS_CORRECTED);
     if (!pass.isIntact) replica.content.abortScan();
     else if (!replica.content.endScan()) {

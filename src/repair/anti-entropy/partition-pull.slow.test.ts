@@ -143,7 +143,7 @@ const unknownKeys: RequestHandler = (_body, request) => {
 };
 
 const nextPiece: RequestHandler = (body, request) => {
-  const { withAllVersions } = readCompareRequest(body);
+  const withAllVersions = readCompareRequest(body).mode === 'all versions';
   wanted.push(withAllVersions);
   const page = pieces.shift();
   if (page === undefined) throw new Error('nothing more was to be asked');

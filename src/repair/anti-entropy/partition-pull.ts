@@ -14,7 +14,14 @@ import type { FullComparison, Pull } from '../../replica/partition/replica-sync.
 import type { Method } from '../../rpc/method.ts';
 import type { PacedJob } from '../../scheduling/pacer.ts';
 import type { RepairDeps } from '../repair-deps.ts';
-import { COMPARE, type CompareReply, readCompareReply, SCAN_BYTES, writeCompareRequest } from './messages/compare.ts';
+import {
+  COMPARE,
+  type CompareMode,
+  type CompareReply,
+  readCompareReply,
+  SCAN_BYTES,
+  writeCompareRequest,
+} from './messages/compare.ts';
 import { type MissingReply, readMissingReply, SEND_MISSING, writeMissingRequest } from './messages/missing.ts';
 import type { ReceivedKey } from './messages/sent-keys.ts';
 
@@ -149,7 +156,10 @@ export class PartitionPull implements Pull {
       await this.pause(progress === 'partial' ? [] : page.keys);
       if (this.deps.calls.isStopped || this.waitsForSpace) return false;
       if (progress !== 'partial')
-        page = await this.requestCompare(comparison.lastKey, { withAllVersions: progress === 'incomplete' });
+        page = await this.requestCompare(
+          comparison.lastKey,
+          progress === 'incomplete' ? 'all versions' : 'unseen versions',
+        );
     }
     return false;
   }
@@ -205,9 +215,9 @@ export class PartitionPull implements Pull {
     return this.deps.store.scan(this.partition, key, 1).length === 0;
   }
 
-  private requestCompare(after: ObjectKey | undefined, { withAllVersions = false } = {}) {
+  private requestCompare(after: ObjectKey | undefined, mode: CompareMode = 'unseen versions') {
     const out = new ByteWriter();
-    writeCompareRequest(out, { epoch: this.view.epoch, partition: this.partition, after, withAllVersions });
+    writeCompareRequest(out, { epoch: this.view.epoch, partition: this.partition, after, mode });
     return this.call(COMPARE, out, readCompareReply);
   }
 

@@ -123,7 +123,14 @@ const queryMissing = async (theirs: DotSet, queried?: Queried): Promise<MissingR
 
 const queryCompare = async (after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply> =>
   readCompareReply(
-    await query(COMPARE, (out) => writeCompareRequest(out, { epoch: epoch(1), partition: p0, after, withAllVersions })),
+    await query(COMPARE, (out) =>
+      writeCompareRequest(out, {
+        epoch: epoch(1),
+        partition: p0,
+        after,
+        mode: withAllVersions ? 'all versions' : 'unseen versions',
+      }),
+    ),
   );
 
 const bytesOf = ({ keys }: CompareReply): number => keys.reduce((sum, one) => sum + one.bytes, 0);

@@ -5,7 +5,7 @@ import { DamagedKeys, DamageTotals } from './damaged-records.ts';
 const key = objectKey('b', 'k');
 
 it('a key that was written anew, and found damaged again, is another finding: what was asked for the first comes too late', () => {
-  const totals = new DamageTotals();
+  const totals = new DamageTotals({ byPartition: new Map(), detected: 0 });
   const damaged = new DamagedKeys(partition(3), totals);
   damaged.note(key);
   damaged.note(key);

@@ -1,7 +1,10 @@
 import { StoreError } from '../../contracts/errors.ts';
+import type { LostKeys } from '../../contracts/ports.ts';
 import { DecodeError } from '../../core/bytes.ts';
 import { type Container, decodeContainer } from '../../core/causality/container.ts';
+import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
+import { sum } from '../../core/lists.ts';
 
 /**
  * Damage is an error, never an absence (rule loss-is-noticed). `bytes`: undefined if unreadable. Errors:
@@ -54,9 +57,26 @@ const KEYS_MAX = 10_000;
 
 /** The damage in all partitions of a node. */
 export class DamageTotals {
-  count = 0;
+  findings = 0;
   /** Owners that an operator has declared lost, so repair does not wait for them. Reset once nothing is damaged. */
   readonly excepted = new Set<MemberNumber>();
+
+  constructor(readonly lostKeys: Pick<LostKeys, 'byPartition' | 'detected'>) {}
+
+  /** The number of damaged or lost records, at least: a lost one is also a finding once its key is known. */
+  get count(): number {
+    return Math.max(this.findings, sum(Array.from(this.lostKeys.byPartition.values(), ({ size }) => size)));
+  }
+
+  /** Whether the member was declared lost: for good, or only so that damaged records stop waiting for it. */
+  isDeclaredLost({ number, state }: Member): boolean {
+    return state === 'down' || this.excepted.has(number);
+  }
+
+  /** Call it after each repair. */
+  onRepaired(): void {
+    if (this.count === 0) this.excepted.clear();
+  }
 }
 
 /** Keys of a partition with unreadable records. Every use fails until they are restored from the other owners. */
@@ -75,6 +95,11 @@ export class DamagedKeys {
     return this.findings?.size ?? 0;
   }
 
+  /** Whether no record is known to be damaged or lost. */
+  get isIntact(): boolean {
+    return this.size === 0 && !this.totals.lostKeys.byPartition.has(this.partition);
+  }
+
   /** Runs a read of the key, and notes the key as damaged if that fails. */
   track<T>(key: ObjectKey, read: () => T): T {
     try {
@@ -87,10 +112,10 @@ export class DamagedKeys {
 
   note(key: ObjectKey): void {
     this.failedReads++;
-    if (this.has(key) || this.totals.count >= KEYS_MAX) return;
+    if (this.has(key) || this.totals.findings >= KEYS_MAX) return;
     this.findings ??= new Map();
     this.findings.set(key, { partition: this.partition, key, triedMs: 0, incompleteSinceMs: undefined });
-    this.totals.count++;
+    this.totals.findings++;
   }
 
   has(key: ObjectKey): boolean {
@@ -104,7 +129,8 @@ export class DamagedKeys {
   /** Whether it was damaged. */
   markRepaired(key: ObjectKey): boolean {
     if (this.findings?.delete(key) !== true) return false;
-    if (--this.totals.count === 0) this.totals.excepted.clear();
+    this.totals.findings--;
+    this.totals.onRepaired();
     return true;
   }
 

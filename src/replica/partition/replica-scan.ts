@@ -23,7 +23,7 @@ export class ReplicaScan {
 
   /** Whether every record is known to be readable. */
   get hasAllData(): boolean {
-    return this.isDone && this.replica.damaged.size === 0;
+    return this.isDone && this.replica.damaged.isIntact;
   }
 
   begin(): void {
@@ -33,6 +33,12 @@ export class ReplicaScan {
   /** A scan that has become due again meanwhile stays due: the replica was dropped, or a record was restored. */
   end(): void {
     if (this.state === 'begun') this.state = 'done';
+  }
+
+  /** Call it when a record is gone whose siblings are not known, but are in the hash. */
+  restart(): void {
+    this.replica.content.invalidate();
+    this.state = 'due';
   }
 
   /** After the last repair, the partition is scanned again, because its hash lacks the keys that could not be read. */

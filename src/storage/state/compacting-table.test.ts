@@ -45,6 +45,7 @@ describe('a crash at any step of a compaction', () => {
       const held = new HeldOperations();
       const { files, table } = await filled(() => held.settle('commit'));
       const compacted = table.compact({ ...UNPACED, rest: () => held.settle('write') });
+      await turn();
       let written = FIRST;
       let writing: typeof written | undefined;
       const check = (): void => {

@@ -1,6 +1,7 @@
 import { FatalError } from '../../contracts/errors.ts';
-import type { CountedTable, StateCopy, StateEntry, StateSpace, StateTable, StateWrite } from '../devices.ts';
+import type { CountedTable, RebuildableTable, StateCopy, StateEntry, StateSpace, StateWrite } from '../devices.ts';
 import type { StoreLimits } from '../store-options.ts';
+import { copySorted } from './sorted-copy.ts';
 import { EVERYTHING, keyAfter } from './state-format.ts';
 
 /**
@@ -15,9 +16,10 @@ import { EVERYTHING, keyAfter } from './state-format.ts';
  *    as a crash may leave either.
  * 3. Entries are copied with their checksums, unchecked: a damaged value stays damaged, and is repaired as usual.
  */
-export class CompactingTable implements StateTable {
+export class CompactingTable implements RebuildableTable {
   private mirror: Mirror | undefined;
   private lastWrite: Promise<unknown> = Promise.resolve();
+  private lastMove: Promise<unknown> = Promise.resolve();
   private failure: FatalError | undefined;
   /** The disk space that the replaced file still takes. */
   private replacedBytes = 0;
@@ -34,6 +36,10 @@ export class CompactingTable implements StateTable {
 
   range(start: Uint8Array, end: Uint8Array, isReverse?: boolean): Iterable<StateEntry> {
     return this.table.range(start, end, isReverse);
+  }
+
+  keys(start: Uint8Array, end: Uint8Array): Iterable<Uint8Array> {
+    return this.table.keys(start, end);
   }
 
   count(start: Uint8Array, end: Uint8Array): number {
@@ -70,8 +76,38 @@ export class CompactingTable implements StateTable {
    * Errors: FatalError, if it is unknown which file a start would find; all later writes fail too. After any other
    * error the table still works.
    */
-  async compact(pace: CompactionPace): Promise<void> {
-    const copy = await this.createCopy();
+  compact(pace: CompactionPace): Promise<void> {
+    return this.moveTo((copy) => this.fillMirror(copy, pace), pace);
+  }
+
+  /** Ends a compaction, which cannot copy such a table. Errors: as {@link CompactingTable.compact}. */
+  rebuild(keeps: (entry: StateEntry) => boolean): Promise<void> {
+    void this.mirror?.fail(new Error('the state file is being rebuilt'));
+    const fill = (copy: StateCopy): Promise<void> =>
+      this.afterWrites(async () => {
+        await copySorted(this.table, copy.table, keeps, this.limits);
+        await this.switchTo(copy);
+      });
+    return this.moveTo(fill);
+  }
+
+  /** `fill` ends by switching to the copy. Moves share the name of their copy, so each waits for the one before. */
+  private moveTo(fill: (copy: StateCopy) => Promise<void>, pace?: CompactionPace): Promise<void> {
+    const done = this.lastMove.then(async () => {
+      const copy = await this.createCopy();
+      try {
+        await fill(copy);
+      } catch (error) {
+        if (this.failure === undefined) await copy.discard();
+        throw error;
+      }
+      await this.freeReplaced(copy, pace);
+    });
+    this.lastMove = done.catch(() => {});
+    return done;
+  }
+
+  private async fillMirror(copy: StateCopy, pace: CompactionPace): Promise<void> {
     const mirror = new Mirror(this.table, copy.table, this.limits);
     this.mirror = mirror;
     try {
@@ -80,25 +116,18 @@ export class CompactingTable implements StateTable {
         await pace.rest();
         await pace.check(copy.table.space().bytes);
       }
-      await this.afterWrites(() => this.switchTo(copy, mirror));
+      await this.afterWrites(async () => {
+        await mirror.finish();
+        await this.switchTo(copy);
+      });
     } catch (error) {
       this.mirror = undefined;
       await mirror.fail(error);
-      if (this.failure === undefined) await copy.discard();
       throw error;
-    }
-    try {
-      for await (const left of copy.freeReplaced()) {
-        this.replacedBytes = left;
-        await pace.rest();
-      }
-    } finally {
-      this.replacedBytes = 0;
     }
   }
 
-  private async switchTo(copy: StateCopy, mirror: Mirror): Promise<void> {
-    await mirror.finish();
+  private async switchTo(copy: StateCopy): Promise<void> {
     const { bytes } = this.table.space();
     try {
       await copy.replaceOriginal();
@@ -109,6 +138,17 @@ export class CompactingTable implements StateTable {
     this.table = copy.table;
     this.mirror = undefined;
     this.replacedBytes = bytes;
+  }
+
+  private async freeReplaced(copy: StateCopy, pace: CompactionPace | undefined): Promise<void> {
+    try {
+      for await (const left of copy.freeReplaced()) {
+        this.replacedBytes = left;
+        await pace?.rest();
+      }
+    } finally {
+      this.replacedBytes = 0;
+    }
   }
 
   private afterWrites(write: () => Promise<void>): Promise<void> {

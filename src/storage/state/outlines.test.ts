@@ -123,8 +123,8 @@ it('a key whose value is damaged is still listed, and reading it is an error', (
 it('an object whose key is damaged is reported as damaged, and its outline is not used', () => {
   test.state.spoil(objectStateKey(p1, key('bb')), test.state.get(objectStateKey(p1, key('b'))));
   test.state.spoil(objectStateKey(p1, key('b')), undefined);
-  expect(names()).toEqual(['a', 'bb', 'c']);
-  expect(scanned()[1]?.object).toBeUndefined();
+  expect(names).toThrow('lost a record');
+  expect(() => test.store.readOutline(p1, key('b'))).toThrow('lost a record');
 });
 
 it('outlines from before a run of release 0.5.0 are not used, and a scan replaces them', async () => {

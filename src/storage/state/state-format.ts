@@ -3,6 +3,7 @@
  *
  *     1                                  -> version u8 | completed varint (every change up to it is in the table)
  *                                           | generation of the outlines, varint (not written by 0.5.0)
+ *                                           | 1: the digests are valid (not written by 0.7.0)
  *     2 | partition                      -> the partition's clock, a dot set
  *     3 | meta key                       -> a meta record
  *     4 | partition | object key         -> a stored object
@@ -11,18 +12,21 @@
  *     6 | generation | partition | key   -> the outline of a large object, see `Outlines`
  *     7 | partition | bucket             -> keys | expiring keys | bytes, varints, see `StoredCounts`
  *     8                                  -> generation | the partitions whose counts are stale, varints
+ *     9 | partition                      -> the digest of its objects' keys: two varints, see `KeyDigest`
  *
  * A partition is a big-endian u16, a generation a u48. Keys are UTF-8, which has no byte 0xff, so tombstones follow
  * all other objects. A checksum follows each value, see `CheckedTable`.
  */
 
-import { StoreError } from '../../contracts/errors.ts';
+import { FatalError, StoreError } from '../../contracts/errors.ts';
 import type { Sequence } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter, bufferOf, utf8Length, writeUtf8 } from '../../core/bytes.ts';
 import { type DotSet, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import { decodedObjectKey, type ObjectKey, type Partition, partition as partitionOf } from '../../core/ids.ts';
+import { type Fingerprint, fingerprintAt } from '../../core/key-fingerprint.ts';
 import { ASCENDING, type KeyOrder } from '../../core/key-order.ts';
-import type { Checksum32, StateTable, StateWrite } from '../devices.ts';
+import type { Checksum32, StateEntry, StateTable, StateWrite } from '../devices.ts';
+import { type KeyDigest, type KeyMark, markOf } from '../keys/key-set.ts';
 
 export const STORE_KEY = Buffer.of(1);
 const CLOCKS = 2;
@@ -32,18 +36,30 @@ const COUNTS = 5;
 const OUTLINES = 6;
 const BUCKET_ROWS = 7;
 export const STALE_COUNTS_KEY = Buffer.of(8);
+const DIGESTS = 9;
 const STATE_VERSION = 1;
+const HAS_DIGESTS = 1;
 
 export type Bounds = readonly [start: Buffer, end: Buffer];
 
 export const EVERYTHING: Bounds = [Buffer.alloc(0), Buffer.of(0xff)];
 export const ALL_CLOCKS: Bounds = startingWith(Buffer.of(CLOCKS));
 export const ALL_COUNTS: Bounds = startingWith(Buffer.of(COUNTS));
+export const ALL_DIGESTS: Bounds = startingWith(Buffer.of(DIGESTS));
 
 const partitionKey = (kind: number, partition: Partition): Buffer => Buffer.of(kind, partition >>> 8, partition & 0xff);
 
 export const clockKey = (partition: Partition): Buffer => partitionKey(CLOCKS, partition);
 export const countKey = (partition: Partition): Buffer => partitionKey(COUNTS, partition);
+export const digestKey = (partition: Partition): Buffer => partitionKey(DIGESTS, partition);
+
+/** Whether the key has only a kind and a partition. */
+export const isPartitionKey = (key: Uint8Array): boolean => key.length === KEY_AT;
+export const isObjectKey = (key: Uint8Array): boolean => key[0] === OBJECTS && key.length > KEY_AT;
+
+/** Whether nothing would show that the record is missing. */
+export const isEssentialKey = (key: Uint8Array): boolean =>
+  key.length <= KEY_AT || key[0] === META || key[0] === BUCKET_ROWS;
 
 export type StateKey =
   | { readonly kind: 'clock'; readonly partition: Partition }
@@ -60,7 +76,7 @@ export function parseStateKey(key: Uint8Array): StateKey {
 }
 
 export function keyPartition(key: Uint8Array): Partition {
-  return partitionOf(bufferOf(key).readUInt16BE(1));
+  return partitionOf(((key[1] ?? 0) << 8) | (key[2] ?? 0));
 }
 
 export function metaStateKey(key: string): Buffer {
@@ -93,9 +109,19 @@ function prefixed(prefix: Buffer, key: ObjectKey): Buffer {
 }
 
 export function objectKeyText(key: Uint8Array): ObjectKey {
-  const start = key[KEY_AT] === TOMBSTONE ? KEY_AT + 1 : KEY_AT;
-  return decodedObjectKey(bufferOf(key).toString('utf8', start));
+  return decodedObjectKey(bufferOf(key).toString('utf8', textStart(key)));
 }
+
+export const objectFingerprint = (key: Uint8Array): Fingerprint => fingerprintAt(key, textStart(key));
+export const objectMark = (key: Uint8Array): KeyMark => markOf(objectFingerprint(key), key[KEY_AT] === TOMBSTONE);
+
+/** Whether two keys of one partition name the same object, as a value or as a tombstone. */
+export const isSameObject = (a: Uint8Array, b: Uint8Array): boolean =>
+  a.length - textStart(a) === b.length - textStart(b) &&
+  a.at(-1) === b.at(-1) &&
+  Buffer.compare(a.subarray(textStart(a)), b.subarray(textStart(b))) === 0;
+
+const textStart = (key: Uint8Array): number => (key[KEY_AT] === TOMBSTONE ? KEY_AT + 1 : KEY_AT);
 
 /** The offset of the text of an object's key, or of the mark of a tombstone. */
 const KEY_AT = 3;
@@ -165,6 +191,14 @@ export function bucketRowBounds(partition: Partition, after: string | undefined)
   return [after === undefined ? start : keyAfter(bucketRowKey(partition, after)), end];
 }
 
+/** The order of the table. For short keys, a loop is faster than the call of `Buffer.compare`. */
+export function isBefore(a: Uint8Array, b: Uint8Array): boolean {
+  const length = Math.min(a.length, b.length);
+  let at = 0;
+  while (at < length && a[at] === b[at]) at++;
+  return at === length ? a.length < b.length : (a[at] ?? 0) < (b[at] ?? 0);
+}
+
 /** The immediate successor in byte order. */
 export function keyAfter(key: Uint8Array): Buffer {
   return Buffer.concat([key, Buffer.of(0)]);
@@ -206,8 +240,19 @@ export function readCount(value: Uint8Array): number | undefined {
   return code === 0 ? undefined : code - 1;
 }
 
+export function digestValue({ sum, check }: KeyDigest): Uint8Array {
+  return scratch.reset().varint(sum).varint(check).copy();
+}
+
+export function readDigest(value: Uint8Array): readonly [sum: number, check: number] {
+  const source = new ByteReader(value);
+  const digest = [source.varint(), source.varint()] as const;
+  source.end();
+  return digest;
+}
+
 export function storeRecord(completed: Sequence, generation: number): Uint8Array {
-  return new ByteWriter().u8(STATE_VERSION).varint(completed).varint(generation).copy();
+  return new ByteWriter().u8(STATE_VERSION).varint(completed).varint(generation).u8(HAS_DIGESTS).copy();
 }
 
 /** The completed sequence. Undefined if another version of the software wrote the table. */
@@ -216,11 +261,25 @@ export function completedOf(record: Uint8Array): Sequence | undefined {
   return source.u8() === STATE_VERSION ? source.varint() : undefined;
 }
 
-/** The generation of the outlines. If the record names none, a new one begins: sequences never decrease. */
-export function generationOf(record: Uint8Array): number {
+interface OwnRecord {
+  /** Undefined in a new store. */
+  readonly completed: Sequence | undefined;
+  /** The generation of the outlines. If the record names none, a new one begins: sequences never decrease. */
+  readonly generation: number;
+  /** Release 0.7.0 changes keys without their digests. It also rewrites this record at its start, without the flag. */
+  readonly hasDigests: boolean;
+}
+
+/** Errors: storage-failed, FatalError. */
+export function ownRecordOf(table: CheckedTable): OwnRecord {
+  const record = table.get(STORE_KEY, "the store's own record");
+  if (record === undefined) return { completed: undefined, generation: 0, hasDigests: false };
+  if (completedOf(record) === undefined)
+    throw new FatalError('The data folder was written by another version of Quorate.');
   const source = new ByteReader(record.subarray(1));
   const completed = source.varint();
-  return source.remaining === 0 ? completed : source.varint();
+  const generation = source.remaining === 0 ? completed : source.varint();
+  return { completed, generation, hasDigests: source.remaining > 0 && source.u8() === HAS_DIGESTS };
 }
 
 /**
@@ -260,6 +319,19 @@ export class CheckedTable {
     }
   }
 
+  /** The keys of all entries, including damaged ones. */
+  *keys([start, end]: Bounds, where: string): Generator<Uint8Array, void> {
+    try {
+      yield* this.table.keys(start, end);
+    } catch (error) {
+      throw unreadable(where, error);
+    }
+  }
+
+  isIntact({ key, value }: StateEntry): boolean {
+    return this.verified(key, value) !== undefined;
+  }
+
   /** The number of entries, including damaged ones. */
   count([start, end]: Bounds, where: string): number {
     try {
@@ -292,7 +364,7 @@ export class CheckedTable {
   }
 }
 
-const CHECKSUM_BYTES = 4;
+export const CHECKSUM_BYTES = 4;
 const scratch = new ByteWriter();
 
 export function damaged(where: string): StoreError {

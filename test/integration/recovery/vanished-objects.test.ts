@@ -34,7 +34,7 @@ describe('an object that has vanished from an owner’s disk', () => {
     expect(await read(cluster, 'n3', 'k1', 1)).toEqual(['newer']);
   });
 
-  it('is all that a cluster of one node loses', async () => {
+  it('leaves the other keys of a cluster of one node as they are', async () => {
     const cluster = await filled(1);
     await startWithout(cluster, 'n1', 'k5');
     expect(await read(cluster, 'n1', 'k5', 1)).toEqual([]);
@@ -84,9 +84,10 @@ async function startWithout(cluster: InProcessCluster, id: string, key: string):
   await cluster.start([id]);
 }
 
+/** Another object goes too: a single one would be identified, and restored like a damaged record. */
 async function vanish(cluster: InProcessCluster, id: string, key: string): Promise<void> {
   await cluster.stop(id);
-  await cluster.disk(id).state.write([{ key: objectStateKey(only, objectKey('b', key)), value: undefined }]);
+  for (const one of [key, 'k7']) cluster.disk(id).state.spoil(objectStateKey(only, objectKey('b', one)), undefined);
 }
 
 async function startAgain(cluster: InProcessCluster, id: string): Promise<void> {

@@ -48,8 +48,8 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
     name: 'a remembered delete stays beside the value that follows it',
     rule: 'no-resurrection',
     file: 'storage/checkpoint.js',
-    find: "const left = oldRegion === region ? 'nowhere' : oldRegion;",
-    replace: "const left = region === 'nowhere' ? oldRegion : 'nowhere';",
+    find: 'before !== undefined && oldRegion !== region',
+    replace: "before !== undefined && region === 'nowhere'",
     // A node that starts again finds more objects than it had.
     checkers: ['remains', 'lost folders'],
     seedsMax: 1,

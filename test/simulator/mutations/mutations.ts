@@ -6,6 +6,7 @@ import { CONTENT_MUTATIONS } from './content-mutations.ts';
 import { DATA_TYPE_MUTATIONS } from './data-type-mutations.ts';
 import { FEED_MUTATIONS } from './feed-mutations.ts';
 import { HINT_MUTATIONS } from './hint-mutations.ts';
+import { LOST_RECORD_MUTATIONS } from './lost-record-mutations.ts';
 import { MEMBERSHIP_MUTATIONS } from './membership-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { OUTAGE_MUTATIONS } from './outage-mutations.ts';
@@ -42,6 +43,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...FEED_MUTATIONS,
   ...REPAIR_MUTATIONS,
   ...CONTENT_MUTATIONS,
+  ...LOST_RECORD_MUTATIONS,
   ...RETIREMENT_MUTATIONS,
   ...VERSION_MUTATIONS,
   ...DATA_TYPE_MUTATIONS,

@@ -145,7 +145,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     name: 'a full comparison leaves out versions that the other owner lacks',
     rule: 'compare-every-key',
     file: 'repair/anti-entropy/messages/compare.js',
-    find: 'const seen = isWhole ? undefined : copy.sync.peer(request.from).theirs;',
+    find: "const seen = mode === 'all versions' ? undefined : replica.sync.peer(request.from).theirs;",
     replace: 'const seen = causalClock;',
     checkers: ['contents', 'convergence', 'clocks'],
     seedsMax: 1,

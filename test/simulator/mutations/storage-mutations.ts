@@ -199,8 +199,8 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'objects that have vanished from the disk are taken for deleted',
     rule: 'loss-is-noticed',
-    file: 'storage/contents.js',
-    find: 'if (written.has(partition))',
+    file: 'storage/keys/written-keys.js',
+    find: 'if (hasVanished)',
     replace: 'if (false)',
     checkers: ['acknowledged writes', 'strict quorum', 'clocks', 'contents', 'contexts', 'convergence', 'lost folders'],
     seedsMax: 1,

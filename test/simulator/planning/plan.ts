@@ -243,8 +243,10 @@ export type Fault =
       readonly place: number;
       /** It strikes a key of a workload. Left out: one of the default bucket, or a page. */
       readonly isOfWorkload?: true;
+      /** A bit of the object's key flips, or the object is gone. Left out: a byte of its value changes. */
+      readonly loss?: 'key' | 'record';
     }
-  /** The process ends, the disk loses an object, chosen like one that rots, and the process is started again. */
+  /** The process ends, the disk loses two objects of a partition, and the process is started again. */
   | { readonly kind: 'vanish'; readonly atMs: number; readonly node: number; readonly place: number }
   /**
    * The process ends, and the next one is given a data folder of another cluster of the same name, until it has ended

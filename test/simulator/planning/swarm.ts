@@ -39,6 +39,7 @@ const FAULTS = {
   'old-folder': 0.4,
   rot: 0.2,
   'workload-rot': 0.15,
+  'silent-loss': 0.2,
   vanish: 0.15,
   'hanging-disk': 0.2,
   'slow-disks': 0.6,

@@ -108,6 +108,21 @@ function vanishing(): Plan {
   return plan(27, 14_000, [...writes, ...reads], losses);
 }
 
+/** The same, but the nodes keep running, and each loses a key or a record again and again. */
+function losingSilently(): Plan {
+  const losses = Array.from(
+    { length: 6 },
+    (_, i): Fault => ({
+      kind: 'rot',
+      atMs: 4000 + 1200 * i,
+      node: i % 3,
+      place: i / 6,
+      loss: i < 3 ? 'key' : 'record',
+    }),
+  );
+  return { ...vanishing(), faults: losses };
+}
+
 function apart(atMs: number, forMs: number, one: number, others: readonly number[]): Fault {
   const links = others.flatMap((other) => [[one, other] as const, [other, one] as const]);
   return { kind: 'cut', atMs, forMs, flapMs: 0, links };
@@ -118,6 +133,7 @@ export const REPAIR_SCENARIOS: Scenarios = [
   ['a disk loses an object, in a node that comes back without it', damaged(false)],
   ['a disk alters an object, in a node that comes back with it', damaged(true)],
   ['objects vanish from one disk after another while everybody reads', vanishing()],
+  ['running nodes lose objects while everybody reads', losingSilently()],
   [
     'objects of an owner are damaged, of which it can ask only who has not seen them',
     // For longer than the minute after which what nobody can tell counts as lost.

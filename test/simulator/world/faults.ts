@@ -2,6 +2,7 @@ import { StoreError } from '../../../src/contracts/errors.ts';
 import { decodeContainer, encodeContainer } from '../../../src/core/causality/container.ts';
 import { mayOwn } from '../../../src/core/cluster/staged-changes.ts';
 import { partition as partitionAt } from '../../../src/core/ids.ts';
+import { keyPartition } from '../../../src/storage/state/state-format.ts';
 import type { MemoryStateTable } from '../../support/memory-devices.ts';
 import { Ledger } from '../ledger.ts';
 import type { Fault } from '../planning/plan.ts';
@@ -252,17 +253,21 @@ export class Faults {
     machine.start();
   }
 
-  /** What the others do not have may be the object in question: it has to be as if the folder were lost. */
+  /** The node cannot tell which objects are gone, and resyncs their partition: it is as if the folder were lost. */
   private vanish(machine: Machine, place: number, retries = LOSS_RETRIES): void {
     const objects = machine.disk.objects();
-    const chosen = objects[Math.floor(place * objects.length)];
+    const pairs = objects.flatMap((one, i) => {
+      const next = objects[i + 1];
+      return next !== undefined && keyPartition(next.key) === keyPartition(one.key) ? [[one, next]] : [];
+    });
+    const chosen = pairs[Math.floor(place * pairs.length)];
     if (chosen === undefined || !machine.isRunning || machine.isLost || !this.ledger.canLose(machine)) {
       if (retries === 0) return this.simulation.tally.note('a loss was left out');
       return this.later(LOSS_RETRY_MS, () => this.vanish(machine, place, retries - 1));
     }
     this.ledger.loses(machine);
     machine.crash(false, false);
-    machine.disk.vanish(chosen);
+    for (const one of chosen) machine.disk.vanish(one);
     this.simulation.tally.note('an object vanished from a disk');
     machine.loseFolder();
     machine.start();

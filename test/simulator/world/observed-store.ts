@@ -171,6 +171,10 @@ export class ObservedStore implements Store {
     return this.inner.replaceClock(partition, causalClock);
   }
 
+  get lostKeys(): Store['lostKeys'] {
+    return this.inner.lostKeys;
+  }
+
   get vanished(): readonly Partition[] {
     return this.inner.vanished;
   }

@@ -12,12 +12,12 @@ interface Rotten {
   readonly machine: Machine;
   readonly partition: Partition;
   readonly key: ObjectKey;
-  /** As the disk has it since. */
-  readonly record: StateEntry;
+  /** As the disk has it since. Undefined if nothing is left under its key. */
+  readonly record: StateEntry | undefined;
 }
 
 /**
- * Objects that change where they lie, and which of them are not mended yet. Of a key at most one owner's record is
+ * Objects that change or vanish where they lie, and which of them are not mended yet. Of a key at most one owner's record is
  * damaged at a time, and only when the other owners, and those that keep hints for some of them, can restore it: else
  * what it held is lost, and nothing that follows proves anything.
  */
@@ -27,18 +27,28 @@ export class Rotting {
   constructor(private readonly simulation: Simulation) {}
 
   /** Damages one of the machine's objects that may be, chosen by `place`. False when there is none at present. */
-  strike({ node, place, isOfWorkload }: Extract<Fault, { kind: 'rot' }>): boolean {
+  strike({ node, place, isOfWorkload, loss }: Extract<Fault, { kind: 'rot' }>): boolean {
     const machine = this.simulation.machine(node);
+    // A start identifies one lost object of a partition. With more damage there it resyncs, as after `vanish`.
+    const crowded = this.left((one) => one.machine === machine && (loss !== undefined || one.record === undefined));
     const candidates = machine.disk.objects().flatMap((entry) => {
       const [partition, key] = addressOf(entry);
+      if (crowded.some((one) => one.partition === partition)) return [];
       const isDefault = this.simulation.workloadOf(key) === undefined || isPageKey(key);
       return isDefault === !isOfWorkload && this.mayRot(machine, partition, key) ? [{ partition, key, entry }] : [];
     });
     const chosen = candidates[Math.floor(place * candidates.length)];
     if (chosen === undefined) return false;
     const { partition, key, entry } = chosen;
-    this.rotten.push({ machine, partition, key, record: machine.disk.rot(entry) });
-    this.simulation.say(machine.id, `its object of ${key} is damaged`);
+    if (loss === 'key') machine.disk.flipKey(entry);
+    else if (loss === 'record') machine.disk.vanish(entry);
+    this.rotten.push({ machine, partition, key, record: loss === undefined ? machine.disk.rot(entry) : undefined });
+    this.simulation.say(
+      machine.id,
+      `its object of ${key} is damaged${loss === undefined ? '' : `: its ${loss} is lost`}`,
+    );
+    if (loss !== undefined)
+      this.simulation.tally.note(loss === 'key' ? 'a bit flipped in a stored key' : 'a running node lost an object');
     this.simulation.tally.note(isPageKey(key) ? 'a stored page was damaged' : 'a stored object was damaged');
     if (isOfWorkload) this.simulation.tally.note('a key of a workload was damaged');
     return true;
@@ -49,17 +59,17 @@ export class Rotting {
     const { store } = machine;
     if (store === undefined || !hasDot(store.causalClock(partition), dot) || store.unflushed(partition, key) !== 0)
       return false;
-    return !this.left().some((one) => one.machine === machine && one.partition === partition && one.key === key);
+    return this.left((one) => one.machine === machine && one.partition === partition && one.key === key).length === 0;
   }
 
   /** The process on that machine has something damaged under it. */
   isUnder(machine: Machine): boolean {
-    return this.left().some((one) => one.machine === machine);
+    return this.left((one) => one.machine === machine).length > 0;
   }
 
   /** Whether an owner's record of the key is damaged. */
   isDamaged(key: ObjectKey): boolean {
-    return this.left().some((one) => one.key === key);
+    return this.left((one) => one.key === key).length > 0;
   }
 
   /** What is damaged still, for a person; undefined when nothing is. */
@@ -72,8 +82,13 @@ export class Rotting {
    * Those whose place has not been written to since, but for machines that have left. An older folder may bring one
    * back.
    */
-  private left(): readonly Rotten[] {
-    return this.rotten.filter(({ machine, record }) => !machine.hasLeft && machine.disk.holds(record));
+  private left(among: (one: Rotten) => boolean = () => true): readonly Rotten[] {
+    return this.rotten
+      .filter(among)
+      .filter(
+        ({ machine: { hasLeft, disk }, partition, record }) =>
+          !hasLeft && (record === undefined ? disk.hasLoss(partition) : disk.holds(record)),
+      );
   }
 
   /**
@@ -88,7 +103,7 @@ export class Rotting {
     if (workload !== undefined && workload.events === undefined) return false;
     if (causalClock === undefined || machine.isLost || plan.shape.durability === 'os') return false;
     const isOwner = ({ id }: Machine): boolean => this.simulation.owns(id, partition);
-    if (!isOwner(machine) || this.left().some((one) => one.partition === partition && one.key === key)) return false;
+    if (!isOwner(machine) || this.isDamaged(key)) return false;
     const rest = machines.filter((other) => other !== machine && !other.isLost);
     const others = rest.filter(isOwner);
     const hinting = rest.filter((other) => !isOwner(other) && !other.disk.isDirty);

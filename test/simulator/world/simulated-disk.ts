@@ -1,7 +1,17 @@
 import type { Sequence } from '../../../src/contracts/ports.ts';
-import type { StateEntry, StateSpace, StateTable, StateWrite } from '../../../src/storage/devices.ts';
+import type { Partition } from '../../../src/core/ids.ts';
+import type { RebuildableTable, StateEntry, StateSpace, StateWrite } from '../../../src/storage/devices.ts';
 import type { DiskSpace } from '../../../src/storage/disk.ts';
-import { completedOf, EVERYTHING, parseStateKey, STORE_KEY } from '../../../src/storage/state/state-format.ts';
+import {
+  CHECKSUM_BYTES,
+  completedOf,
+  countKey,
+  EVERYTHING,
+  isObjectKey,
+  objectBounds,
+  readCount,
+  STORE_KEY,
+} from '../../../src/storage/state/state-format.ts';
 import { DiskCapacity } from '../../support/disk-capacity.ts';
 import { type DeviceOperation, MemoryLogDevice, MemoryStateTable, type Settle } from '../../support/memory-devices.ts';
 import { roll } from './chance.ts';
@@ -84,7 +94,7 @@ export class SimulatedDisk {
   }
 
   /** The devices as the next process finds them. */
-  devices(life: NodeLife): { readonly log: MemoryLogDevice; readonly state: StateTable } {
+  devices(life: NodeLife): { readonly log: MemoryLogDevice; readonly state: RebuildableTable } {
     const settle = this.settle(life);
     this.flushedWrites = this.writes;
     this.log =
@@ -145,7 +155,7 @@ export class SimulatedDisk {
 
   /** The objects of the state table as they lie there, each under its key of the table. */
   objects(): readonly StateEntry[] {
-    return [...(this.state?.range(...EVERYTHING) ?? [])].filter(({ key }) => parseStateKey(key).kind === 'object');
+    return [...(this.state?.range(...EVERYTHING) ?? [])].filter((one) => isObjectKey(one.key) && this.holds(one));
   }
 
   /** A byte of the record is another one from now on. Returns the record as it is then. */
@@ -161,6 +171,21 @@ export class SimulatedDisk {
   /** The record is gone from now on. */
   vanish({ key }: StateEntry): void {
     this.state?.spoil(key, undefined);
+  }
+
+  /** A bit of the record's key is another one from now on. */
+  flipKey({ key }: StateEntry): void {
+    const bit = Math.floor(8 * key.length * roll(this.world.seed, this.machine, this.operations++, 8));
+    this.state?.misname(key, Uint8Array.from(key).with(bit >> 3, (key[bit >> 3] ?? 0) ^ (1 << (bit & 7))));
+  }
+
+  /** Whether the table has lost an object of the partition, or has one under a wrong key. */
+  hasLoss(partition: Partition): boolean {
+    const { state } = this;
+    const record = state?.get(countKey(partition));
+    if (state === undefined || record === undefined) return false;
+    const bounds = objectBounds(partition);
+    return state.hasMisnamed(...bounds) || readCount(record.subarray(0, -CHECKSUM_BYTES)) !== state.count(...bounds);
   }
 
   /** Whether the table holds exactly that. */
@@ -222,9 +247,9 @@ function grows(operation: DeviceOperation): boolean {
   return operation === 'create' || operation === 'commit';
 }
 
-class FaultyReads implements StateTable {
+class FaultyReads implements RebuildableTable {
   constructor(
-    private readonly inner: StateTable,
+    private readonly inner: RebuildableTable,
     private readonly fails: () => boolean,
   ) {}
 
@@ -235,6 +260,14 @@ class FaultyReads implements StateTable {
 
   range(start: Uint8Array, end: Uint8Array, isReverse?: boolean): Iterable<StateEntry> {
     return this.inner.range(start, end, isReverse);
+  }
+
+  keys(start: Uint8Array, end: Uint8Array): Iterable<Uint8Array> {
+    return this.inner.keys(start, end);
+  }
+
+  rebuild(keeps: (entry: StateEntry) => boolean): Promise<void> {
+    return this.inner.rebuild(keeps);
   }
 
   count(start: Uint8Array, end: Uint8Array): number {

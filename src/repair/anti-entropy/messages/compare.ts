@@ -27,12 +27,24 @@ export const COMPARE = defineMethod('compare', 22, { hasEpoch: true });
 
 /** Stored bytes that one step of a full comparison reads: most of them need not be sent. */
 export const SCAN_BYTES = 256 * 1024;
+/** A partition with more keys is verified only for its first and last page: this many take a millisecond. */
+const VERIFIED_KEYS_MAX = 4096;
+
+/**
+ * What a page has of each key. The index of a mode is its byte in a request.
+ *
+ * `keys only` is for an owner that looks for keys which it has lost. It infers nothing from a missing key, so a damaged
+ * owner replies too: otherwise two of them would wait for each other. Release 0.7.0 takes it for `unseen versions`.
+ */
+export const COMPARE_MODES = ['unseen versions', 'all versions', 'keys only'] as const;
+
+export type CompareMode = (typeof COMPARE_MODES)[number];
 
 export interface CompareRequest {
   readonly epoch: Epoch;
   readonly partition: Partition;
   readonly after: ObjectKey | undefined;
-  readonly withAllVersions: boolean;
+  readonly mode: CompareMode;
 }
 
 /** A key of a full comparison: a partial container, as the siblings with versions and the dots of the others. */
@@ -57,16 +69,24 @@ export interface CompareReply<Key = ReceivedKey> {
 export function compareHandler(deps: SyncHandlerDeps): RequestHandler {
   const { replicas, store, runId, limits, contents, admit } = deps;
   return async (body, request) => {
-    const { epoch, partition, after, withAllVersions } = readCompareRequest(body);
+    const { epoch, partition, after, mode } = readCompareRequest(body);
     admit('compare', { epoch, partition });
     const replica = replicas.of(partition);
     const shrunkContexts = replica.contexts.pin();
     const { causalClock } = replica;
     const content = contents.hashOf(partition);
-    const seen = withAllVersions ? undefined : replica.sync.peer(request.from).theirs;
-    const keys = keysAfter(deps, partition, after, seen ?? EMPTY_DOTS);
+    const seen = mode === 'all versions' ? undefined : replica.sync.peer(request.from).theirs;
+    const keys: readonly ComparedKey[] =
+      mode === 'keys only'
+        ? store
+            .scan(partition, after, limits.keys, SCAN_BYTES)
+            .map(({ key }) => ({ key, object: undefined, omitted: [] }))
+        : keysAfter(deps, partition, after, seen ?? EMPTY_DOTS);
     const last = keys.at(-1)?.key;
     const isLast = last === undefined || (keys.length < limits.keys && store.scan(partition, last, 1).length === 0);
+    // The requester deletes the keys that a page lacks (rule loss-is-noticed).
+    if (mode !== 'keys only')
+      store.lostKeys.verify(partition, after === undefined || isLast ? undefined : VERIFIED_KEYS_MAX);
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
     writeCompareReply(out, { runId: (runId + shrunkContexts) >>> 0, causalClock, content, keys, isLast });
@@ -117,16 +137,17 @@ function checkIntact(replicas: Replicas, partition: Partition, found: readonly S
 
 export function writeCompareRequest(out: ByteWriter, request: CompareRequest): void {
   out.varint(request.epoch).varint(request.partition);
-  out.string(request.after ?? '').u8(request.withAllVersions ? 1 : 0);
+  out.string(request.after ?? '').u8(COMPARE_MODES.indexOf(request.mode));
 }
 
 export function readCompareRequest(source: ByteReader): CompareRequest {
   const at = epoch(source.varint());
   const partition = partitionOf(source.varint());
   const text = source.string();
-  const withAllVersions = source.u8() === 1;
+  const mode = COMPARE_MODES[source.u8()];
+  if (mode === undefined) throw new DecodeError('an unknown mode of comparison');
   source.end();
-  return { epoch: at, partition, after: text === '' ? undefined : decodedObjectKey(text), withAllVersions };
+  return { epoch: at, partition, after: text === '' ? undefined : decodedObjectKey(text), mode };
 }
 
 const IS_LAST = 1;

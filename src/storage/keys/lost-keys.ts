@@ -1,0 +1,156 @@
+import { StoreError } from '../../contracts/errors.ts';
+import type { LostKeys } from '../../contracts/ports.ts';
+import type { ObjectKey, Partition } from '../../core/ids.ts';
+import { type Fingerprint, fingerprintOf } from '../../core/key-fingerprint.ts';
+import {
+  type CheckedTable,
+  isBefore,
+  isSameObject,
+  objectBounds,
+  objectFingerprint,
+  objectMark,
+} from '../state/state-format.ts';
+import { fingerprintIn, KeyDigest, type KeyMark, KeySet, markOf } from './key-set.ts';
+import type { WrittenKeys } from './written-keys.ts';
+
+export interface LostKeysDeps {
+  readonly table: CheckedTable;
+  readonly written: WrittenKeys;
+  /** The keys in the memtables. The table's objects of these no longer matter, or are just being written. */
+  readonly recentKeys: (partition: Partition) => Iterable<ObjectKey>;
+  readonly onForgotten: (partition: Partition) => void;
+}
+
+/** Finds the objects that the state table has lost, by comparing it with the {@link WrittenKeys}. */
+export class LostKeyFinder implements LostKeys {
+  readonly byPartition = new Map<Partition, Set<Fingerprint>>();
+  detected: number;
+  /** Whether the table has shown a fault since it was last repaired. */
+  needsRepair = false;
+  /** Whether a lookup has missed a key that is in the table. */
+  hasHiddenKeys = false;
+  private listener: ((partition: Partition) => void) | undefined;
+
+  constructor(private readonly deps: LostKeysDeps) {
+    const { missingAtStart, vanished } = deps.written;
+    for (const [partition, mark] of missingAtStart) this.byPartition.set(partition, new Set([fingerprintIn(mark)]));
+    this.detected = new Set([...missingAtStart.keys(), ...vanished]).size;
+  }
+
+  /** Sets the one listener, which hears of each new fault. */
+  listen(listener: (partition: Partition) => void): void {
+    this.listener = listener;
+  }
+
+  /**
+   * Call it if the table has no object under `stateKey`, nor a tombstone of that key. It reads the table only if the key
+   * has a mark, so the usual miss costs a hash. Errors: storage-failed, if the object is lost.
+   */
+  confirmAbsent(partition: Partition, stateKey: Uint8Array): void {
+    const fingerprint = objectFingerprint(stateKey);
+    if (!this.hasMark(partition, fingerprint)) return;
+    // The mark may be that of another key with the same fingerprint.
+    if (!this.isLost(partition, fingerprint)) this.compare(partition, stateKey);
+    if (this.isLost(partition, fingerprint)) throw lostRecord(partition);
+  }
+
+  /** Call it if a scan meets a bad checksum. Errors: storage-failed, if the damage is in the key. */
+  confirmKey(partition: Partition, key: ObjectKey): void {
+    if (this.hasMark(partition, fingerprintOf(key))) return;
+    this.compare(partition);
+    throw lostRecord(partition);
+  }
+
+  verify(partition: Partition, keysMax = Number.POSITIVE_INFINITY): void {
+    const isOrdered = this.deps.written.countIn(partition) > keysMax || this.compare(partition);
+    if (!isOrdered || this.byPartition.has(partition)) throw lostRecord(partition);
+  }
+
+  forget(partition: Partition, fingerprint: Fingerprint): void {
+    if (!this.remove(partition, fingerprint)) return;
+    const { written, onForgotten } = this.deps;
+    const isApart = written.has(partition, markOf(fingerprint, true));
+    written.replace(partition, markOf(fingerprint, isApart), undefined);
+    onForgotten(partition);
+  }
+
+  /** A key that is written or removed is no longer lost. */
+  onChanged(partition: Partition, key: ObjectKey): void {
+    if (this.byPartition.size > 0) this.remove(partition, fingerprintOf(key));
+  }
+
+  /** Call it after a repair of the table, which may have made hidden keys visible. Errors: storage-failed. */
+  onRepaired(): void {
+    this.needsRepair = false;
+    this.hasHiddenKeys = false;
+    for (const partition of [...this.byPartition.keys()]) this.compare(partition);
+  }
+
+  isLost(partition: Partition, fingerprint: Fingerprint): boolean {
+    return this.byPartition.get(partition)?.has(fingerprint) === true;
+  }
+
+  private hasMark(partition: Partition, fingerprint: Fingerprint): boolean {
+    const { written } = this.deps;
+    return written.has(partition, markOf(fingerprint, false)) || written.has(partition, markOf(fingerprint, true));
+  }
+
+  private remove(partition: Partition, fingerprint: Fingerprint): boolean {
+    const lost = this.byPartition.get(partition);
+    if (lost?.delete(fingerprint) !== true) return false;
+    if (lost.size === 0) this.byPartition.delete(partition);
+    return true;
+  }
+
+  /**
+   * Reads all keys of the partition, and updates its lost ones. `missed` is the state key of a lookup that has failed.
+   * Returns whether the keys are in order.
+   */
+  private compare(partition: Partition, missed?: Uint8Array): boolean {
+    const { marks, isOrdered } = this.readMarks(partition, missed);
+    const { lost, hasStrays } = this.difference(partition, marks);
+    const isNew = [...lost].some((fingerprint) => !this.isLost(partition, fingerprint));
+    if (lost.size > 0) this.byPartition.set(partition, lost);
+    else this.byPartition.delete(partition);
+    if (isNew) this.detected++;
+    if (isNew || (!this.needsRepair && (hasStrays || !isOrdered))) {
+      this.needsRepair = true;
+      this.listener?.(partition);
+    }
+    return isOrdered;
+  }
+
+  private readMarks(partition: Partition, missed: Uint8Array | undefined) {
+    const marks: KeyMark[] = [];
+    let isOrdered = true;
+    let last: Uint8Array | undefined;
+    for (const key of this.deps.table.keys(objectBounds(partition), `partition ${partition}`)) {
+      isOrdered &&= last === undefined || isBefore(last, key);
+      last = key;
+      if (missed !== undefined && isSameObject(key, missed)) this.hasHiddenKeys = true;
+      else marks.push(objectMark(key));
+    }
+    return { marks, isOrdered };
+  }
+
+  private difference(partition: Partition, marks: readonly KeyMark[]) {
+    const written = this.deps.written.of(partition);
+    const lost = new Set<Fingerprint>();
+    const digest = new KeyDigest();
+    for (const mark of marks) digest.add(mark);
+    if (digest.equals(written.digest)) return { lost, hasStrays: false };
+    const recent = new Set(Array.from(this.deps.recentKeys(partition), fingerprintOf));
+    const found = new KeySet();
+    for (const mark of marks) if (!recent.has(fingerprintIn(mark))) found.add(mark);
+    for (const mark of written.values())
+      if (!found.delete(mark) && !recent.has(fingerprintIn(mark))) lost.add(fingerprintIn(mark));
+    return { lost, hasStrays: found.size > 0 };
+  }
+}
+
+function lostRecord(partition: Partition): StoreError {
+  return new StoreError(
+    'storage-failed',
+    `Stored data is damaged: the disk has lost a record (partition ${partition}).`,
+  );
+}

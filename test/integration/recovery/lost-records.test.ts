@@ -1,0 +1,157 @@
+/** Whole nodes in this process, one of whose disks silently loses a record (rule loss-is-noticed). */
+import { describe, expect, it } from 'vitest';
+import { tryStore } from '../../../src/contracts/errors.ts';
+import { objectKey, partition } from '../../../src/core/ids.ts';
+import { LOST_FOR_GOOD } from '../../../src/recovery/lost-key-search.ts';
+import { metaStateKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
+import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
+import { get, put, remove, valuesOf } from '../../support/requests.ts';
+
+const only = partition(0);
+const KEYS = Array.from({ length: 6 }, (_, i) => `k${i}`);
+
+describe.each(['key', 'record'] as const)('an owner that loses the %s of a value', (loss) => {
+  it.each([1, 2])('does not hide it from a read with r=%i, and gets it back', async (r) => {
+    const cluster = await filled();
+    lose(cluster, 'n1', 'k3', loss);
+    expect(await read(cluster, 'n1', 'k3', r)).toEqual(['k3']);
+    await expectRestored(cluster, 'n1', 'k3');
+  });
+
+  it('while it is stopped gets it back, although nobody reads it', async () => {
+    const cluster = await filled();
+    await cluster.stop('n1');
+    lose(cluster, 'n1', 'k3', loss);
+    await cluster.start(['n1']);
+    await expectRestored(cluster, 'n1', 'k3');
+  });
+
+  it('does not pass that on to an owner that compares all keys with it', async () => {
+    const cluster = await filled();
+    await cluster.stop('n3');
+    await cluster.settle(cluster.node('n1').api.keys.write(put('missed', 'missed')));
+    for (const id of ['n1', 'n2']) await restartForgetting(cluster, id);
+    await cluster.pass(3000);
+    await cluster.stop('n2');
+    lose(cluster, 'n1', 'k3', loss);
+    await cluster.start(['n3']);
+    await cluster.until(() => cluster.store('n1').lostKeys.detected > 0 || !has(cluster, 'n3', 'k3'), 'a comparison');
+    expect(has(cluster, 'n3', 'k3')).toBe(true);
+    await cluster.start(['n2']);
+    await expectRestored(cluster, 'n1', 'k3');
+  });
+});
+
+it('owners that have each lost another value all get theirs back', async () => {
+  const cluster = await filled();
+  for (const [i, id] of cluster.ids.entries()) {
+    await cluster.stop(id);
+    lose(cluster, id, `k${i}`, 'record');
+  }
+  await cluster.start();
+  for (const [i, id] of cluster.ids.entries()) await expectRestored(cluster, id, `k${i}`);
+});
+
+it('a write at the owner that has lost a value keeps that value as its sibling', async () => {
+  const cluster = await filled();
+  const { keys } = cluster.node('n1').api;
+  const { context } = await cluster.settle(keys.get(get('new')));
+  await cluster.settle(keys.write(put('new', 'first', { w: 3 })));
+  await restartForgetting(cluster, 'n1');
+  lose(cluster, 'n1', 'new', 'record');
+  await cluster.settle(cluster.node('n1').api.keys.write(put('new', 'second', { context })));
+  await expectRestored(cluster, 'n1', 'new');
+  expect((await read(cluster, 'n1', 'new', 3)).toSorted()).toEqual(['first', 'second']);
+});
+
+it('with two of five nodes down, the value is never absent, and is restored once they are back', async () => {
+  const cluster = await filled({ nodes: 5 });
+  const [damaged = '', intact = '', down = ''] = cluster.ids.filter((id) => has(cluster, id, 'k3'));
+  const away = [down, cluster.ids.find((id) => !has(cluster, id, 'k3')) ?? ''];
+  for (const id of away) await cluster.stop(id);
+  lose(cluster, damaged, 'k3', 'key');
+  for (const id of [damaged, intact]) expect(await read(cluster, id, 'k3', 1)).toEqual(['k3']);
+  await cluster.pass(3000);
+  expect(await read(cluster, damaged, 'k3', 1)).toEqual(['k3']);
+  await cluster.start(away);
+  await expectRestored(cluster, damaged, 'k3');
+});
+
+it.each([false, true])(
+  'a delete that only one owner has left does not return; with a flipped bit there: %s',
+  async (flips) => {
+    const cluster = await filled();
+    await cluster.stop('n3');
+    await cluster.settle(cluster.node('n1').api.keys.write(remove('k1')));
+    await cluster.crash('n2');
+    cluster.wipe('n2');
+    await cluster.stop('n1');
+    forgetDotLog(cluster, 'n1');
+    if (flips) lose(cluster, 'n1', 'k3', 'key');
+    await cluster.start();
+    await cluster.until(
+      () => cluster.ids.every((id) => has(cluster, id, 'k3') && !has(cluster, id, 'k1')),
+      'equal keys',
+    );
+    await cluster.pass(5000);
+    expect(cluster.log.some((line) => line.includes('comparing a partition in full'))).toBe(true);
+    for (const id of cluster.ids)
+      expect([has(cluster, id, 'k1'), await read(cluster, id, 'k1', 1)]).toEqual([false, []]);
+  },
+);
+
+it('a value that no other node has is reported as lost, and its key can be written again', async () => {
+  const cluster = await filled({ nodes: 1 });
+  lose(cluster, 'n1', 'k3', 'key');
+  await expect(read(cluster, 'n1', 'k3', 1)).rejects.toThrow();
+  await cluster.until(() => cluster.node('n1').replicas.damaged.count === 0, 'the loss to be accepted');
+  expect(cluster.log.filter((line) => line.includes(LOST_FOR_GOOD))).toHaveLength(1);
+  await cluster.settle(cluster.node('n1').api.keys.write(put('k3', 'again')));
+  expect(await read(cluster, 'n1', 'k3', 1)).toEqual(['again']);
+});
+
+/** Some keys in one partition, in the state table of every owner. */
+async function filled(options: InProcessOptions = {}): Promise<InProcessCluster> {
+  const cluster = new InProcessCluster({ partitions: 1, ...options });
+  await cluster.start();
+  const w = Math.min(3, cluster.ids.length);
+  for (const key of KEYS) await cluster.settle(cluster.node('n1').api.keys.write(put(key, key, { w })));
+  for (const id of cluster.ids) await cluster.stop(id);
+  await cluster.start();
+  await cluster.pass(3000);
+  return cluster;
+}
+
+function lose(cluster: InProcessCluster, id: string, key: string, loss: 'key' | 'record'): void {
+  const stateKey = objectStateKey(only, objectKey('b', key));
+  const { state } = cluster.disk(id);
+  if (loss === 'key') state.misname(stateKey, objectStateKey(only, objectKey('c', key)));
+  else state.spoil(stateKey, undefined);
+}
+
+/** Leaves the stopped node as an overflow of its dot log would: others must compare all keys with it. */
+function forgetDotLog(cluster: InProcessCluster, id: string): void {
+  cluster.disk(id).state.spoil(metaStateKey(`dot-log/${only}`), undefined);
+}
+
+async function restartForgetting(cluster: InProcessCluster, id: string): Promise<void> {
+  await cluster.stop(id);
+  forgetDotLog(cluster, id);
+  await cluster.start([id]);
+}
+
+async function read(cluster: InProcessCluster, at: string, key: string, r: number): Promise<readonly string[]> {
+  return valuesOf(await cluster.settle(cluster.node(at).api.keys.get(get(key, { r }))));
+}
+
+function has(cluster: InProcessCluster, id: string, key: string): boolean {
+  return tryStore(() => cluster.store(id).read(only, objectKey('b', key))) !== undefined;
+}
+
+async function expectRestored(cluster: InProcessCluster, id: string, key: string): Promise<void> {
+  const { recovery, replicas } = cluster.node(id);
+  await cluster.until(() => recovery.restored > 0 && replicas.damaged.count === 0, 'the record to be restored');
+  await cluster.pass(3000);
+  expect([recovery.restored, cluster.store(id).lostKeys.detected]).toEqual([1, 1]);
+  expect(cluster.ids.filter((one) => has(cluster, one, key))).toHaveLength(3);
+}
