@@ -8,6 +8,7 @@ import type { FailureDetector } from '../membership/failure-detection/failure-de
 import type { PeerClocks } from '../membership/failure-detection/peer-clocks.ts';
 import type { UpgradeObstacle } from '../membership/joining/skipped-release.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
+import type { PropertySync } from '../membership/property-sync.ts';
 import type { ServingState } from '../membership/serving-state.ts';
 import type { Admit } from '../replica/admission.ts';
 import type { HintStore } from '../replica/hints/hint-store.ts';
@@ -34,6 +35,7 @@ export interface ClusterDeps {
   readonly tokenMac: (view: MembershipView) => TokenMac;
   /** What this node may coordinate and read. */
   readonly servingState: ServingState;
+  readonly properties: Pick<PropertySync, 'isInformed' | 'whenCurrent'>;
   readonly detector: FailureDetector;
   readonly peerClocks: PeerClocks;
   readonly plans: RequestPlans;

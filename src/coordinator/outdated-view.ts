@@ -1,4 +1,4 @@
-/** Keeps a node that has just started from serving clients under old bucket properties (rule current-view-first). */
+/** Keeps a node from serving clients under old bucket properties (rule current-view-first). */
 
 import { StoreError } from '../contracts/errors.ts';
 import type { Container } from '../core/causality/container.ts';
@@ -9,11 +9,41 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import { NO_INCARNATION } from '../membership/serving-state.ts';
 import { type ClusterDeps, requireView } from './coordinator-deps.ts';
 
-/** The view under which a client's request begins. Errors: not-ready while this node is starting. */
+/** The view under which a client's request begins. Errors: not-ready while {@link isUninformed}. */
 export function requireClientView(cluster: ClusterDeps): MembershipView {
   const view = requireView(cluster);
-  if (!cluster.servingState.isStarting) return view;
+  if (!isUninformed(cluster)) return view;
   throw new StoreError('not-ready', cluster.upgradeObstacle()?.problem ?? NO_INCARNATION, { retryAfterS: 1 });
+}
+
+/** Whether this node is starting, and has no properties yet but those of its data folder. */
+export const isUninformed = ({ servingState, properties, upgradeObstacle }: ClusterDeps): boolean =>
+  servingState.isStarting && (!properties.isInformed || upgradeObstacle() !== undefined);
+
+/**
+ * Waits for the result of `whenCurrent`, and returns the request with the rest of its timeout. Errors: not-ready if
+ * no time is left, or if the bucket has another `valueBytes` than the front end has checked.
+ */
+export async function afterWait<T extends { readonly bucket: string; readonly timeoutMs: number }>(
+  { clock, currentView }: ClusterDeps,
+  current: Promise<void>,
+  request: T,
+): Promise<T> {
+  const valueBytes = () => currentView()?.state.buckets.get(request.bucket)?.valueBytes ?? Number.POSITIVE_INFINITY;
+  const [endMs, checkedBytes] = [clock.monotonicMs() + request.timeoutMs, valueBytes()];
+  await new Promise<void>((resolve) => {
+    const timer = clock.after(request.timeoutMs, resolve);
+    void current.then(() => {
+      timer.cancel();
+      resolve();
+    });
+  });
+  const timeoutMs = Math.ceil(endMs - clock.monotonicMs());
+  const details = { outcome: 'not_applied', retryable: true } as const;
+  if (timeoutMs < 1) throw new StoreError('not-ready', 'no peer has confirmed the bucket properties in time', details);
+  if ('change' in request && valueBytes() < checkedBytes)
+    throw new StoreError('not-ready', `valueBytes of ${request.bucket} has just been lowered`, details);
+  return { ...request, timeoutMs };
 }
 
 /** A node that has found no leader may have a data folder from before the bucket became linearizable. */

@@ -30,6 +30,7 @@ import { leaderAdvice } from './joining/lost-folders.ts';
 import type { UpgradeObstacle } from './joining/skipped-release.ts';
 import { MembershipView } from './membership-view.ts';
 import { Peers, withConfigAddresses } from './peers.ts';
+import { PropertySync } from './property-sync.ts';
 import { GroupMembership, type MembershipOptions } from './raft-group/group-membership.ts';
 import type { MetadataGroup } from './raft-group/metadata-group.ts';
 import { RAFT } from './raft-group/metadata-group.ts';
@@ -71,6 +72,7 @@ export class Membership {
   readonly peerClocks: PeerClocks;
   readonly pauseDetector: PauseDetector;
   readonly vitals: Vitals;
+  readonly properties: PropertySync;
   private readonly groupMembership: GroupMembership;
   private readonly peers: Peers;
   private readonly compactionTurns: CompactionTurns;
@@ -78,7 +80,6 @@ export class Membership {
   /** The session of this node's proposals: its latest start that got an incarnation. */
   private start: string | undefined;
   private proposals = 0;
-  private latestPeerEpoch = 0;
   private isStopped = false;
   private hasSeenQuorums = false;
   private isReporting = false;
@@ -104,6 +105,17 @@ export class Membership {
       detector: this.detector,
       members: () => this.current?.state.members ?? [],
       flushMs: () => options.store.stats().flushMs,
+    });
+    this.properties = new PropertySync({
+      ...options,
+      detector: this.detector,
+      pauseDetector: this.pauseDetector,
+      state: () => this.current?.state,
+      leader: () => this.leader,
+      voters: () => this.metadata?.voters ?? [],
+      isStarting: () => this.start === undefined && !this.properties.isInformed,
+      waitForEpoch: (epoch, withinMs) => this.waitForEpoch(epoch, withinMs),
+      onFetched: () => this.current && this.setView(this.current.state),
     });
     this.compactionTurns = new CompactionTurns({ ...options, detector: this.detector, peers: () => this.peers.ids });
     this.groupMembership = new GroupMembership({
@@ -180,6 +192,7 @@ export class Membership {
 
   serve(calls: Calls): void {
     this.groupMembership.serve(calls);
+    this.properties.serve(calls);
     calls.listen(RAFT, (from, body) => this.metadata?.received(from, body));
     calls.listen(HEARTBEAT, (from, body) => {
       this.heartbeats?.received(from, body);
@@ -280,11 +293,13 @@ export class Membership {
       pauseDetector: this.pauseDetector,
       peerClocks: this.peerClocks,
       vitals: this.vitals,
+      properties: this.properties,
       peers: () => this.peers.ids,
       condition: () => (this.current === undefined ? undefined : this.condition),
       leader: () => this.leader,
       onBeat: () => {
         this.metadata?.time.beat();
+        this.properties.onHeartbeat(this.options.self, this.properties.epoch);
         this.checkQuorums();
       },
     });
@@ -302,10 +317,12 @@ export class Membership {
     return this.metadata?.refresh(timeoutMs) ?? Promise.resolve(false);
   }
 
-  /** `stage`: set if the bucket is to become linearizable. */
+  /** `stage`: set if the bucket is to become linearizable. Errors: as putSettings. */
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number, stage?: ConversionStage): Promise<void> {
     const change = { bucket, properties, stamp: this.effectiveAt(), ...(stage && { stage }) };
-    return this.propose((origin) => ({ kind: 'bucket', origin, ...change }), timeoutMs);
+    const command = (origin: Origin): Command => ({ kind: 'bucket', origin, ...change });
+    // A conversion asks every member after this stage anyway.
+    return stage === 'closed' ? this.propose(command, timeoutMs) : this.changeProperties(command, timeoutMs);
   }
 
   /** Errors: as putSettings; conflict at the limit of buckets. */
@@ -331,8 +348,9 @@ export class Membership {
     return this.propose((origin) => ({ kind: 'purged', origin, bucket, since }), STEP_MS);
   }
 
+  /** Errors: no-leader; deadline-exceeded if the change is committed, but not yet confirmed by the members. */
   putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void> {
-    return this.propose((origin) => ({ kind: 'settings', origin, settings }), timeoutMs);
+    return this.changeProperties((origin) => ({ kind: 'settings', origin, settings }), timeoutMs);
   }
 
   /** Errors: as putSettings; conflict if this change of access is impossible. */
@@ -377,17 +395,14 @@ export class Membership {
     return this.propose((origin) => ({ kind: 'step', origin, partitions, hasLeft }), STEP_MS);
   }
 
-  onLaterEpoch(epoch: Epoch): void {
-    this.latestPeerEpoch = Math.max(this.latestPeerEpoch, epoch);
-  }
-
   /** Whether a message of another node has had a later epoch. If not, the view may still be outdated. */
   get isViewOutdated(): boolean {
-    return this.latestPeerEpoch > (this.current?.epoch ?? 0);
+    return this.properties.latestPeerEpoch > (this.current?.epoch ?? 0);
   }
 
   /** Resolves when this node has the view of that epoch, or a later one, or after `withinMs`. */
   waitForEpoch(epoch: Epoch, withinMs: number): Promise<void> {
+    if (epoch <= (this.current?.epoch ?? 0)) return Promise.resolve();
     return new Promise((resolve) => {
       const timer = this.options.clock.after(withinMs, () => waiting());
       const waiting = (): void => {
@@ -460,6 +475,13 @@ export class Membership {
     this.groupMembership.stop();
   }
 
+  private async changeProperties(command: (origin: Origin) => Command, timeoutMs: number): Promise<void> {
+    const { clock } = this.options;
+    const endMs = clock.monotonicMs() + timeoutMs;
+    await this.propose(command, timeoutMs);
+    await this.properties.confirmChange(endMs - clock.monotonicMs());
+  }
+
   /** `invalid`: the error code if the command makes no sense in the current state. */
   private async propose(
     command: (origin: Origin) => Command,
@@ -504,15 +526,19 @@ export class Membership {
       if (isCurrent) this.peerClocks.keepOnly(state.members);
     }
     const isFirst = this.current === undefined;
-    this.current = new MembershipView(state);
     this.options.security?.setSecured(state.access.isClosed);
     const zone = state.members.find(({ id }) => id === this.options.self)?.zone;
     const others = state.members.filter(({ id }) => id !== this.options.self);
     this.detector.peerLateness.setPeers(others.map((member) => ({ id: member.id, isDistant: member.zone !== zone })));
+    this.setView(state);
     for (const [waiting, epoch] of this.epochWaiters) if (epoch <= state.epoch) waiting();
-    this.options.onView?.();
     void this.report();
     if (isFirst) this.heartbeats?.beat();
+  }
+
+  private setView(state: ClusterState): void {
+    this.current = new MembershipView(this.properties.overlay(state));
+    this.options.onView?.();
   }
 
   private readProvisionally(): void {

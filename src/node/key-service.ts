@@ -11,12 +11,13 @@ import type {
   WriteRequest,
   WriteResult,
 } from '../coordinator/api.ts';
-import { requireClientView } from '../coordinator/outdated-view.ts';
+import { afterWait, isUninformed, requireClientView } from '../coordinator/outdated-view.ts';
 import { readEventual } from '../coordinator/read/eventual-reads.ts';
 import { touchEventual } from '../coordinator/write/eventual-touches.ts';
 import { type EventualDeps, writeEventual } from '../coordinator/write/eventual-writes.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { objectKey } from '../core/ids.ts';
+import { invariant } from '../core/invariant.ts';
 import { countKeys, listBuckets, usageOf } from '../features/buckets/bucket-usage.ts';
 import {
   type LinearizableDeps,
@@ -35,13 +36,60 @@ export class KeyService implements KeyApi {
   ) {}
 
   get(request: GetRequest): Promise<GetResult> {
+    const current = this.eventual.properties.whenCurrent();
+    if (current === undefined) return this.getNow(request);
+    return afterWait(this.eventual, current, request).then((rest) => this.getNow(rest));
+  }
+
+  write(request: WriteRequest): Promise<WriteResult> {
+    const current = this.eventual.properties.whenCurrent();
+    if (current === undefined) return this.writeNow(request, 0);
+    return afterWait(this.eventual, current, request).then((rest) => this.writeNow(rest, 0));
+  }
+
+  /** Each write has its own outcome, but all of them share messages between nodes, flushes and acknowledgements. */
+  writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
+    const current = this.eventual.properties.whenCurrent();
+    if (current === undefined) return this.writeAllNow(requests);
+    const waits = requests.map((request) => afterWait(this.eventual, current, request));
+    const begun = Promise.allSettled(waits).then((all) => {
+      const rests = all.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+      const results = this.writeAllNow(rests);
+      return new Map(rests.map((rest, at) => [rest, results[at]]));
+    });
+    return waits.map(async (wait) => {
+      const rest = await wait;
+      const result = (await begun).get(rest);
+      invariant(result !== undefined, 'every write that has time left is begun');
+      return result;
+    });
+  }
+
+  async list(request: ListKeysRequest): Promise<ListKeysResult> {
+    const current = this.eventual.properties.whenCurrent();
+    return listKeys(this.listing, this, current ? await afterWait(this.eventual, current, request) : request);
+  }
+
+  listBuckets(after: string, timeoutMs: number): Promise<BucketPage> {
+    return listBuckets(this.listing, after, timeoutMs);
+  }
+
+  usageOf(bucket: string, timeoutMs: number): Promise<UsageOfBucket> {
+    return usageOf(this.listing, bucket, timeoutMs);
+  }
+
+  countKeys(bucket: string, timeoutMs: number): Promise<KeyCount> {
+    return countKeys(this.listing, bucket, timeoutMs);
+  }
+
+  private getNow(request: GetRequest): Promise<GetResult> {
     return this.isLinearizable(request.bucket)
       ? readLinearizable(this.linearizable, request)
       : readEventual(this.eventual, request);
   }
 
   /** `batchSize`: how many writes share messages with it, itself included. 0 if it is in no batch. */
-  write(request: WriteRequest, batchSize = 0): Promise<WriteResult> {
+  private writeNow(request: WriteRequest, batchSize: number): Promise<WriteResult> {
     // Without an incarnation this node would still forward the write, and its coordinator would store it.
     const obstacle = this.eventual.upgradeObstacle();
     if (obstacle !== undefined)
@@ -56,28 +104,11 @@ export class KeyService implements KeyApi {
     return writeEventual(this.eventual, request, batchSize);
   }
 
-  /** Each write has its own outcome, but all of them share messages between nodes, flushes and acknowledgements. */
-  writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
-    const results = requests.map((request) => this.write(request, requests.length));
+  private writeAllNow(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
+    const results = requests.map((request) => this.writeNow(request, requests.length));
     this.eventual.batched.store.sendAll();
     this.linearizable.forwards.sendAll();
     return results;
-  }
-
-  list(request: ListKeysRequest): Promise<ListKeysResult> {
-    return listKeys(this.listing, this, request);
-  }
-
-  listBuckets(after: string, timeoutMs: number): Promise<BucketPage> {
-    return listBuckets(this.listing, after, timeoutMs);
-  }
-
-  usageOf(bucket: string, timeoutMs: number): Promise<UsageOfBucket> {
-    return usageOf(this.listing, bucket, timeoutMs);
-  }
-
-  countKeys(bucket: string, timeoutMs: number): Promise<KeyCount> {
-    return countKeys(this.listing, bucket, timeoutMs);
   }
 
   private async touch(request: WriteRequest): Promise<WriteResult> {
@@ -101,7 +132,7 @@ export class KeyService implements KeyApi {
     isLinearizable: boolean,
   ): boolean {
     const view = this.eventual.currentView();
-    if (view === undefined || this.eventual.servingState.isStarting) return false;
+    if (view === undefined || isUninformed(this.eventual)) return false;
     if (!isLinearizable && (condition !== undefined || staged !== undefined)) return true;
     return readIn !== undefined && mayBeDeleted(view, { epoch: readIn, key: objectKey(bucket, key) });
   }

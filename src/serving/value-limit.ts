@@ -18,16 +18,16 @@ export function valueBytesMax({ api, options }: Limited, bucket: string): number
  * {@link valueBytesMax}.
  */
 export async function valueBytesMaxOfKey(service: Limited, bucket: string, key: string): Promise<number> {
-  const limit = valueBytesMax(service, bucket);
   try {
     const { siblings } = await service.api.keys.get({
       bucket,
       key,
       timeoutMs: service.options.limits.requestTimeoutMs,
     });
-    return Math.max(limit, ...siblings.map(({ value }) => value.length));
+    // The read may have brought later properties.
+    return Math.max(valueBytesMax(service, bucket), ...siblings.map(({ value }) => value.length));
   } catch (error) {
-    if (error instanceof StoreError) return limit;
+    if (error instanceof StoreError) return valueBytesMax(service, bucket);
     throw error;
   }
 }

@@ -20,6 +20,7 @@ export const EXCUSES = {
   'the time was set back': 'requests for linearizable keys can fail until the time has caught up',
   'wrong clocks hid the age of a retry': '`Idempotency-Age` prevents that while the clocks agree',
   'the metadata group was recovered': 'loses the changes of settings that the surviving folder lacks',
+  'the node reached no peer with later properties': 'applies the bucket properties that it last knew',
   'losers may have filled the key': 'a context from it can replace siblings in a bucket that has left `lww`',
   'members changed during an upgrade': 'a change of members can put two owners on one machine',
   'the request cannot be hedged': 'still wait for a slow node',

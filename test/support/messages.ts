@@ -62,6 +62,7 @@ export const isHeartbeat = (message: Uint8Array): boolean => noticeMethod(messag
 export const isChanged = (message: Uint8Array): boolean => noticeMethod(message) === METHOD.changed;
 
 /** A notice of the metadata group. */
+export const isPropertyFetch = (message: Uint8Array): boolean => requestMethod(message) === METHOD.fetchProperties;
 export const isRaft = (message: Uint8Array): boolean => noticeMethod(message) === METHOD.raft;
 
 /** What a node asks the leader of the metadata group to put into the log. */

@@ -40,6 +40,8 @@ export const METHOD = {
   holdPages: 43,
   fetchReceipts: 44,
   counts: 50,
+  confirmEpoch: 52,
+  fetchProperties: 53,
   publish: 60,
   subscribers: 61,
   fetchScript: 62,

@@ -17,6 +17,8 @@ export interface HeartbeatDeps {
   readonly peerClocks: PeerClocks;
   /** Default: heartbeats carry no reports. */
   readonly vitals?: Vitals;
+  /** The epoch of this node's bucket properties, and who is told those of its peers. Default: none. */
+  readonly properties?: { readonly epoch: number; onHeartbeat(from: NodeId, epoch: number): void };
   readonly peers: () => readonly NodeId[];
   /** Undefined until this node knows the cluster state. It sends no heartbeats until then. */
   readonly condition: () => Condition | undefined;
@@ -44,9 +46,9 @@ const FLAGS = [
  * Sends every peer a heartbeat with this node's {@link Condition}, every {@link HEARTBEAT_MS}.
  *
  * ```
- * [u8 flags 0-7][u32 further flags][0][wall clock in ms][monotonic clock in ms][slowWritesMs][loopDelayMs][vitals]
+ * [u8 flags 0-7][u32 further flags][epoch][wall clock in ms][monotonic clock in ms][slowWritesMs][loopDelayMs][vitals]
  * ```
- * Legacy: the zero is unused, but release 0.7.0 expects it, and `loopDelayMs`, which {@link Vitals} replace.
+ * Legacy: release 0.7.0 sends 0 for the epoch, and expects `loopDelayMs`, which {@link Vitals} replace.
  *
  * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not
  * once for each, and its reply to the leader's Raft message goes into the same packet.
@@ -74,7 +76,7 @@ export class Heartbeats {
 
   /** Sends a heartbeat immediately. Call it when the node's condition has changed, too. */
   beat(): void {
-    const { calls, clock, pauseDetector, peers, condition, vitals } = this.deps;
+    const { calls, clock, pauseDetector, peers, condition, vitals, properties } = this.deps;
     const nowMs = pauseDetector.check();
     this.lastBeatMs = nowMs;
     const current = condition();
@@ -84,7 +86,7 @@ export class Heartbeats {
       .reset()
       .u8(flags & 0xff)
       .u32(flags >>> 8)
-      .varint(0)
+      .varint(properties?.epoch ?? 0)
       .varint(Math.max(0, Math.floor(clock.wallMs())))
       .varint(Math.floor(nowMs))
       .varint(Math.floor(current.slowWritesMs ?? 0))
@@ -99,10 +101,10 @@ export class Heartbeats {
   }
 
   received(from: NodeId, body: ByteReader): void {
-    const { calls, detector, peerClocks, peers, pauseDetector, leader, vitals } = this.deps;
+    const { calls, detector, peerClocks, peers, pauseDetector, leader, vitals, properties } = this.deps;
     const flags = body.u8() | (body.u32() << 8);
     const has = (name: (typeof FLAGS)[number]): boolean => (flags & (1 << FLAGS.indexOf(name))) !== 0;
-    body.varint();
+    const epoch = body.varint();
     const wallMs = body.varint();
     const nowMs = pauseDetector.check();
     const sentMs = body.varint();
@@ -126,6 +128,7 @@ export class Heartbeats {
     if (roundTripMs !== undefined) detector.sentAfter(from, nowMs - roundTripMs);
     // A node that has left the cluster may still run.
     if (peers().includes(from)) peerClocks.heard(from, wallMs, roundTripMs);
+    properties?.onHeartbeat(from, epoch);
     if (from === leader() && this.timer !== undefined) this.follow(nowMs);
   }
 

@@ -44,6 +44,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
     confirmView,
     isUpgraded,
     servingState,
+    properties: membership.properties,
     detector,
     catchUp,
   };

@@ -16,7 +16,7 @@ export function createCalls(
     folder: membership.folder,
     views: {
       currentEpoch: () => membership.view?.epoch ?? NO_EPOCH,
-      onLaterEpoch: (epoch) => membership.onLaterEpoch(epoch),
+      onLaterEpoch: (epoch) => membership.properties.onPeerEpoch(epoch),
       waitForEpoch: (epoch, withinMs) => membership.waitForEpoch(epoch, withinMs),
     },
     onConnected(peer) {

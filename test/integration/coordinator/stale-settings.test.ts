@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
-import { isRaft } from '../../support/messages.ts';
+import { isPropertyFetch, isRaft } from '../../support/messages.ts';
 import { put, remove, valuesOf } from '../../support/requests.ts';
 import { startWithBucket, touch } from '../../support/touches.ts';
 
@@ -15,9 +15,10 @@ async function start(properties: BucketProperties, role: 'leader' | 'follower' =
     ...world,
     stale,
     other,
-    /** The stale node gets heartbeats and data, but nothing of the metadata group. */
+    /** The stale node gets heartbeats and data, but nothing of the metadata group, not even from its peers. */
     withholdMetadata(): void {
-      cluster.loses = (_, to, message) => to === stale && isRaft(message);
+      cluster.loses = (from, to, message) =>
+        (to === stale && isRaft(message)) || (from === stale && isPropertyFetch(message));
     },
     async change(conflict: 'lww' | 'siblings'): Promise<void> {
       await cluster.settle(api(other).putBucket('b', { conflict }, 10_000));

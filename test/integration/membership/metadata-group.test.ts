@@ -179,10 +179,10 @@ describe('what a node is told when it asks for the latest state', () => {
     await cluster.settle(putBucket(leader(), 'overtaken'));
     const caughtUp = group(first)?.refresh(5000) ?? Promise.resolve(false);
     await cluster.pass(150);
-    expect(bucketsAt(first).has('overtaken')).toBe(false);
+    expect(group(first)?.currentState?.buckets.has('overtaken')).toBe(false);
     cluster.loses = () => false;
     expect(await cluster.settle(caughtUp)).toBe(true);
-    expect(bucketsAt(first).has('overtaken')).toBe(true);
+    expect(group(first)?.currentState?.buckets.has('overtaken')).toBe(true);
   });
 
   it('is nothing without a leader, in time, and nothing from a leader that was cut off', async () => {

@@ -1,20 +1,26 @@
 import { describe, expect, it } from 'vitest';
 import { connectRedis } from '../../support/cluster-redis.ts';
-import { isRaft } from '../../support/messages.ts';
+import type { Loses } from '../../support/faulty-ports.ts';
+import { isPropertyFetch, isRaft } from '../../support/messages.ts';
 import { put, valuesOf } from '../../support/requests.ts';
 import { startWithBucket } from '../../support/touches.ts';
 
 const NOT_READY = { code: 'not-ready' };
 
+const raftLog: Loses = (_from, to, message) => to === 'n3' && isRaft(message);
+/** As beside peers of 0.7.0, which do not pass on bucket properties. */
+const allMetadata: Loses = (from, to, message) =>
+  raftLog(from, to, message) || (from === 'n3' && isPropertyFetch(message));
+
 /** Starts n3 from a copy of its folder that predates the bucket `redis`, and keeps the metadata log from it. */
-async function startFromOlderFolder(waitMs: number) {
+async function startFromOlderFolder(waitMs: number, loses = allMetadata) {
   const { cluster, api, read } = await startWithBucket({});
   const older = cluster.disk('n3').copy();
   await cluster.settle(connectRedis(cluster, 'n1')('SET', 'k', 'v'));
   await cluster.stop('n3');
   await cluster.pass(3000);
   cluster.restore('n3', older);
-  cluster.loses = (_from, to, message) => to === 'n3' && isRaft(message);
+  cluster.loses = loses;
   await cluster.launch('n3');
   await cluster.pass(waitMs);
   return { cluster, read, api: api('n3') };
@@ -29,7 +35,7 @@ describe('a node that starts with an outdated view (current-view-first)', () => 
     await cluster.stop('n3');
     await cluster.pass(3000);
     await cluster.settle(api('n1').putBucket('b', after, 9000));
-    cluster.loses = (_from, to, message) => to === 'n3' && isRaft(message);
+    cluster.loses = allMetadata;
     await cluster.launch('n3');
     await cluster.pass(200);
     await expect(write(put('k', 'early'), 'n3')).rejects.toMatchObject(NOT_READY);
@@ -57,6 +63,16 @@ describe('a node that starts with an outdated view (current-view-first)', () => 
     await expect(read('k', 'n3', { bucket: 'redis' })).rejects.toMatchObject(NOT_READY);
     const listing = api.keys.list({ bucket: 'redis', limit: 10, values: true, timeoutMs: 2000 });
     await expect(cluster.settle(listing)).rejects.toMatchObject(NOT_READY);
+  });
+
+  it('serves a later linearizable bucket with the properties of a peer', async () => {
+    const { cluster, api, read } = await startFromOlderFolder(200, raftLog);
+    expect(valuesOf(await read('k', 'n3', { bucket: 'redis' }))).toEqual(['v']);
+    const listing = await cluster.settle(api.keys.list({ bucket: 'redis', limit: 10, values: false, timeoutMs: 2000 }));
+    expect(listing.entries).toEqual([{ key: 'k' }]);
+    const redis = connectRedis(cluster, 'n3');
+    expect(await cluster.settle(redis('SET', 'k', 'w', 'NX'))).toBe('$-1\r\n');
+    expect(await cluster.settle(redis('DBSIZE'))).toBe(':1\r\n');
   });
 
   it('begins no feed', async () => {

@@ -36,8 +36,8 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     name: 'a node writes under the grant of an earlier start until it has its own',
     rule: 'loss-is-noticed',
     file: 'membership/membership.js',
-    find: 'this.current = new MembershipView(state);',
-    replace: `this.current = new MembershipView(state);
+    find: 'this.setView(state);',
+    replace: `this.setView(state);
         const { number = 0, grant = 0 } = state.members.find(({ id }) => id === this.options.self) ?? {};
         if (this.held > 0 && grant > this.held) this.servingState.ownActor = number * 2 ** 32 + this.held;
         this.held = grant;`,

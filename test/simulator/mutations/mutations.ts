@@ -13,6 +13,7 @@ import { OUTAGE_MUTATIONS } from './outage-mutations.ts';
 import { OWNERSHIP_MUTATIONS } from './ownership-mutations.ts';
 import { PAGE_MUTATIONS } from './page-mutations.ts';
 import { PAXOS_MUTATIONS } from './paxos-mutations.ts';
+import { PROPERTY_MUTATIONS } from './property-mutations.ts';
 import { RACE_MUTATIONS } from './race-mutations.ts';
 import { RAFT_MUTATIONS } from './raft-mutations.ts';
 import { RECEIPT_MUTATIONS } from './receipt-mutations.ts';
@@ -31,6 +32,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...RACE_MUTATIONS,
   ...OUTAGE_MUTATIONS,
   ...RECEIPT_MUTATIONS,
+  ...PROPERTY_MUTATIONS,
   ...HINT_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...MEMBERSHIP_MUTATIONS,

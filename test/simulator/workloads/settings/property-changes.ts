@@ -1,9 +1,9 @@
-import type { EffectiveProperties } from '../../../../src/admin/api.ts';
 import type { GetResult, QuorumReport } from '../../../../src/coordinator/api.ts';
 import { bucketOf, keyOf } from '../../../../src/core/ids.ts';
 import type { QuorumLevel } from '../../../../src/core/quorum/quorum-spec.ts';
 import { changeTo, put } from '../../../support/requests.ts';
 import type { Simulation } from '../../simulation.ts';
+import type { Machine } from '../../world/machine.ts';
 import { BucketWorkload, type Verdict } from './bucket-workload.ts';
 import { type Call, QUORUMS, type Quorums, readKey, send, TIMEOUT_MS, textsIn } from './call.ts';
 import { watchHintReports } from './hint-reports.ts';
@@ -13,8 +13,8 @@ import type { PropertyOperation, Update, Writer } from './property-plan.ts';
 /** Long enough for a change to outlast a fault of its node, and to be committed late. */
 const CHANGE_TIMEOUT_MS = 8000;
 
-/** With the bucket's properties as its node showed them. */
-type Read = GetResult & { readonly properties: EffectiveProperties };
+/** `wasLww`: its node showed the bucket as `lww`, before or after it. */
+type Read = GetResult & { readonly wasLww: boolean };
 
 /** Operators who change the properties of buckets, and clients who write to those concurrently. */
 export class PropertyChanges extends BucketWorkload<PropertyOperation> {
@@ -39,7 +39,7 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
       ({ api }, leftOf) => api.putBucket(bucket, properties, leftOf(CHANGE_TIMEOUT_MS)),
       () => this.simulation.tally.note(`a bucket in use was set to ${properties.conflict}`),
     );
-    this.historyOf(bucket).changed({ isLww: properties.conflict === 'lww', call });
+    this.historyOf(bucket).changed({ properties, call });
   }
 
   protected conclude(): Promise<void> {
@@ -59,16 +59,21 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
   }
 
   private read(node: number, bucket: string, key: string, quorums: Quorums, onDone: (read: Read) => void): Call {
+    let wasCutOff = false;
     return send<Read>(
       this.simulation,
       node,
       `get ${bucket} ${key} (${quorums})`,
-      async (serving) => ({
-        properties: serving.api.bucket(bucket),
-        ...(await readKey(serving, bucket, key, quorums)),
-      }),
-      (read, { name }) => {
-        if (quorums === 'bucket') this.judge(name, this.hasLevel(read.quorum, read.properties.r));
+      async (serving) => {
+        const isLww = (): boolean => serving.api.bucket(bucket).conflict === 'lww';
+        const wasLww = isLww();
+        wasCutOff = this.isCutOff(node);
+        return { ...(await readKey(serving, bucket, key, quorums)), wasLww: wasLww || isLww() };
+      },
+      (read, call) => {
+        const request = { call, isCutOff: () => wasCutOff || this.isCutOff(node) };
+        const verdict = this.historyOf(bucket).verdictOn(request, ({ r }) => this.hasLevel(read.quorum, r));
+        if (quorums === 'bucket') this.judge(call.name, verdict);
         onDone(read);
       },
     );
@@ -78,18 +83,21 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
     const text = kind === 'delete' ? undefined : name;
     const idempotencyKey = kind === 'keyed put' ? name : undefined;
     const request = put(key, '', { bucket, change: changeTo(text), context: read.context, idempotencyKey, ttlMs });
-    const properties: Partial<EffectiveProperties> = {};
+    let wasCutOff = false;
+    const isCutOff = (): boolean => wasCutOff;
     const seen = textsIn(read);
     const call = send(
       this.simulation,
       node,
       `${kind} ${bucket} ${key} ${name} over [${seen}] (${quorums}, ttl ${ttlMs})`,
-      ({ api, keys }, leftOf) => {
-        Object.assign(properties, api.bucket(bucket));
+      ({ keys }, leftOf) => {
+        wasCutOff = this.isCutOff(node);
         return keys.write({ ...request, ...QUORUMS[quorums], timeoutMs: leftOf(TIMEOUT_MS) });
       },
       ({ quorum }, done) => {
-        if (quorums === 'bucket') this.judge(done.name, this.hasLevel(quorum, properties.w));
+        wasCutOff ||= this.isCutOff(node);
+        const verdict = this.historyOf(bucket).verdictOn({ call: done, isCutOff }, ({ w }) => this.hasLevel(quorum, w));
+        if (quorums === 'bucket') this.judge(done.name, verdict);
       },
     );
     this.historyOf(bucket).wrote({
@@ -97,10 +105,26 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
       text,
       seen,
       ttlMs,
-      wasReadAsLww: read.properties.conflict === 'lww',
-      properties,
+      wasReadAsLww: read.wasLww,
+      isCutOff,
       call,
     });
+  }
+
+  /** Whether there are later properties than the node's, but no voter that it reaches has the latest. */
+  private isCutOff(node: number): boolean {
+    const { simulation } = this;
+    const own = simulation.machine(node);
+    const epochOf = (machine: Machine): number => machine.node?.membership.properties.epoch ?? 0;
+    const latest = simulation.clusterState?.epoch ?? 0;
+    const voters = own.node?.membership.metadata?.voters ?? [];
+    const isReached = (peer: Machine): boolean =>
+      own.sees(peer) &&
+      !peer.isPaused &&
+      !simulation.network.isCut(own.id, peer.id) &&
+      !simulation.network.isCut(peer.id, own.id);
+    const informed = simulation.members.filter((peer) => voters.includes(peer.id) && epochOf(peer) >= latest);
+    return epochOf(own) < latest && !informed.some(isReached);
   }
 
   /** While `n` changes, it differs between partitions. */

@@ -8,11 +8,18 @@ import type { ClockBounds } from './clock-bounds.ts';
 const CHANGE_BACK_MS = 1000;
 
 interface Change {
-  readonly isLww: boolean;
+  readonly properties: BucketProperties;
   readonly call: Call;
 }
 
-interface Write {
+/** A request that depends on the bucket's properties. */
+export interface Dependent {
+  readonly call: Call;
+  /** Whether its node could reach no peer that had later properties, although there were some. */
+  readonly isCutOff: () => boolean;
+}
+
+interface Write extends Dependent {
   readonly key: string;
   /** Undefined for a delete. */
   readonly text: string | undefined;
@@ -20,9 +27,6 @@ interface Write {
   readonly seen: readonly string[];
   readonly ttlMs: number | undefined;
   readonly wasReadAsLww: boolean;
-  /** As its node showed them when it got the write. */
-  readonly properties: BucketProperties;
-  readonly call: Call;
 }
 
 /**
@@ -32,7 +36,7 @@ interface Write {
  * 1. An acknowledged value is there, unless it has expired, a writer had read it, or a write may have beaten it before
  *    the bucket left `lww` for the last time.
  * 2. It is gone if an acknowledged write had read it, or has certainly beaten it under `lww`.
- * 3. It has its own `ttl`, or the one that the bucket had at its write.
+ * 3. It has its own `ttl`, or that of the last acknowledged change before it, or of a concurrent change.
  */
 export class PropertyHistory {
   private readonly changes: Change[] = [];
@@ -51,12 +55,22 @@ export class PropertyHistory {
     this.writes.push(write);
   }
 
+  /** Judges a request by each of the properties that may apply to it (rule current-view-first). */
+  verdictOn({ call, isCutOff }: Dependent, judge: (properties: BucketProperties) => Verdict): Verdict {
+    const isBroken = (verdict: Verdict): boolean => typeof verdict === 'object' && 'broken' in verdict;
+    const verdicts = this.propertiesFor(call, false).map(judge);
+    if (!verdicts.every(isBroken)) return verdicts.find((verdict) => !isBroken(verdict));
+    const isExcused = isCutOff() && !this.propertiesFor(call, true).map(judge).every(isBroken);
+    return isExcused ? { excused: 'the node reached no peer with later properties' } : verdicts[0];
+  }
+
   /** `result` is from all owners, and has been returned at `nowMs`. */
   verdictsOn(key: string, result: GetResult, nowMs: number): readonly Verdict[] {
     const writes = this.writes.filter((write) => write.key === key && !write.call.isRejected);
     const shown = textsIn(result);
     const mayEnd = (write: Write): boolean =>
-      write.text === undefined || this.clocks.earliest(write.call) + ttlMsOf(write) <= this.clocks.latest(nowMs);
+      write.text === undefined ||
+      this.clocks.earliest(write.call) + Math.min(...this.ttlsOf(write)) <= this.clocks.latest(nowMs);
     const missing = writes.filter((write) => isDone(write.call) && !mayEnd(write) && !shown.includes(write.text ?? ''));
     if (missing.length > 0 && shown.length === 0 && !writes.some(mayEnd)) return [{ broken: 'no write has won' }];
     return [
@@ -73,9 +87,24 @@ export class PropertyHistory {
     const beats = (other: Write): boolean => clocks.areInOrder(write.call, other.call) && this.isUnderLww(other);
     const successor = writes.find((other) => isDone(other.call) && (other.seen.includes(text) || beats(other)));
     if (successor !== undefined) return { broken: `shows ${text} after ${successor.call.name}` };
-    const ttlMs = ttlMsOf(write);
-    const hasTtl = clocks.earliest(write.call) + ttlMs <= expiresMs && expiresMs <= clocks.latest(nowMs) + ttlMs;
-    return hasTtl ? 'kept' : { broken: `${text} expires at ${expiresMs}, with a ttl of ${ttlMs} ms` };
+    return this.verdictOn(write, (properties) => {
+      const ttlMs = ttlMsOf(write, properties);
+      const hasTtl = clocks.earliest(write.call) + ttlMs <= expiresMs && expiresMs <= clocks.latest(nowMs) + ttlMs;
+      return hasTtl ? 'kept' : { broken: `${text} expires at ${expiresMs}, with a ttl of ${ttlMs} ms` };
+    });
+  }
+
+  private ttlsOf(write: Write): readonly number[] {
+    return this.propertiesFor(write.call, write.isCutOff()).map((properties) => ttlMsOf(write, properties));
+  }
+
+  /** The properties that may apply to a request. `withOutdated`: also those that an acknowledged change has replaced. */
+  private propertiesFor(call: Call, withOutdated: boolean): readonly BucketProperties[] {
+    const acknowledged = withOutdated ? [] : this.changes.filter((change) => precedes(change.call, call));
+    const current = this.changes.filter(
+      (one) => one.call.calledMs <= call.doneMs && !acknowledged.some((later) => precedes(one.call, later.call)),
+    );
+    return [...current.map(({ properties }) => properties), ...(acknowledged.length === 0 ? [{}] : [])];
   }
 
   private mayGo(write: Write, writes: readonly Write[]): Verdict {
@@ -97,21 +126,21 @@ export class PropertyHistory {
   private get lwwUntilMs(): number {
     const endOf = ({ call }: Change): number =>
       Math.min(
-        ...this.changes.filter((next) => !next.isLww && precedes(call, next.call)).map((next) => next.call.doneMs),
+        ...this.changes.filter((next) => !isLww(next) && precedes(call, next.call)).map((next) => next.call.doneMs),
       );
-    return this.clocks.latest(Math.max(...this.changes.filter(({ isLww }) => isLww).map(endOf))) + CHANGE_BACK_MS;
+    return this.clocks.latest(Math.max(...this.changes.filter(isLww).map(endOf))) + CHANGE_BACK_MS;
   }
 
-  /** Whether its node knew of `lww`, and no change back can have come before its timestamp. */
-  private isUnderLww({ properties, call }: Write): boolean {
+  /** Whether its node had to know of `lww`, and no change back can have come before its timestamp. */
+  private isUnderLww({ isCutOff, call }: Write): boolean {
     const lasts = (change: Change): boolean =>
       this.changes.every(
-        (other) => other.isLww || precedes(other.call, change.call) || this.clocks.areInOrder(call, other.call),
+        (other) => isLww(other) || precedes(other.call, change.call) || this.clocks.areInOrder(call, other.call),
       );
-    return (
-      properties.conflict === 'lww' && this.changes.some((one) => one.isLww && precedes(one.call, call) && lasts(one))
-    );
+    return !isCutOff() && this.changes.some((one) => isLww(one) && precedes(one.call, call) && lasts(one));
   }
 }
 
-const ttlMsOf = ({ ttlMs, properties }: Write): number => ttlMs ?? parseTtl(properties.ttl ?? '') ?? UNLIMITED;
+const isLww = ({ properties }: Change): boolean => properties.conflict === 'lww';
+
+const ttlMsOf = ({ ttlMs }: Write, { ttl = '' }: BucketProperties): number => ttlMs ?? parseTtl(ttl) ?? UNLIMITED;

@@ -1,0 +1,248 @@
+/**
+ * Once a change of bucket properties or default quorums is acknowledged, it applies to all later requests (rule
+ * current-view-first). Raft alone does not ensure that: followers learn of a commit late, or not at all.
+ *
+ * 1. Before a change is acknowledged, the leader waits until each member has applied it, for up to {@link CONFIRM_MS}.
+ * 2. So a node's properties are current if it has heard the leader within less than that time, and no peer has named
+ *    a later epoch. Healthy requests cost only this check.
+ * 3. Otherwise a request first asks the peers, and the node takes later properties from any of them: they are
+ *    committed. If no peer has any, it serves with its own.
+ */
+
+import { pack } from 'msgpackr';
+import { z } from 'zod';
+import { StoreError } from '../contracts/errors.ts';
+import { type Clock, sleep } from '../contracts/ports.ts';
+import { type ByteReader, ByteWriter } from '../core/bytes.ts';
+import type { BucketRecord } from '../core/cluster/bucket-properties.ts';
+import type { ClusterSettings, ClusterState } from '../core/cluster/cluster-state.ts';
+import { type Epoch, epoch as epochOf, type NodeId } from '../core/ids.ts';
+import type { Calls } from '../rpc/calls.ts';
+import { defineMethod } from '../rpc/method.ts';
+import type { FailureDetector } from './failure-detection/failure-detector.ts';
+import type { PauseDetector } from './failure-detection/heartbeats.ts';
+import { unpackAs } from './raft-group/command-codec.ts';
+
+/** `[epoch][u8 ofAll]`. The reply is empty, and comes once the receiver, or with `ofAll` each member, has the epoch. */
+const CONFIRM_EPOCH = defineMethod('confirmEpoch', 52);
+/** `[epoch]`. The reply is MessagePack: {@link propertiesReply}. */
+const FETCH_PROPERTIES = defineMethod('fetchProperties', 53);
+
+const CONFIRM_MS = 1000;
+/** Two heartbeats. The rest of {@link CONFIRM_MS} is for the time that a heartbeat is in flight. */
+const TRUST_MS = 700;
+/** A member that Raft has not reached by then replies anyway: it now knows that its properties are outdated. */
+const APPLY_MS = CONFIRM_MS / 2;
+const FETCH_MS = 1000;
+/** How often a round checks whether the peers that it waits for are still up. */
+const POLL_MS = 50;
+
+/** The part of the cluster state that requests depend on, as of an epoch. */
+interface Properties extends Pick<ClusterState, 'epoch' | 'buckets'>, Pick<ClusterSettings, 'r' | 'w'> {}
+
+/** `later` is trusted like a Raft snapshot. It is absent unless the peer has a later epoch. */
+const propertiesReply = z.object({
+  isStarting: z.boolean(),
+  later: z
+    .object({
+      epoch: z.int().min(1).transform(epochOf),
+      buckets: z.array(z.tuple([z.string(), z.custom<BucketRecord>()])).transform((all) => new Map(all)),
+      r: z.custom<Properties['r']>(),
+      w: z.custom<Properties['w']>(),
+    })
+    .optional(),
+});
+
+export interface PropertySyncDeps {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly detector: FailureDetector;
+  readonly pauseDetector: PauseDetector;
+  /** The state of the node's view, which includes {@link PropertySync.overlay}. */
+  readonly state: () => ClusterState | undefined;
+  readonly leader: () => NodeId | undefined;
+  readonly voters: () => readonly NodeId[];
+  /** Whether this node may have forgotten changes that it had applied before its start. */
+  readonly isStarting: () => boolean;
+  readonly waitForEpoch: (epoch: Epoch, withinMs: number) => Promise<void>;
+  /** Called when the result of {@link PropertySync.overlay} has changed. */
+  readonly onFetched: () => void;
+}
+
+export class PropertySync {
+  private calls: Calls | undefined;
+  private fetched: Properties | undefined;
+  /** The latest epoch that a peer has named. */
+  private peerEpoch = 0;
+  private trustedUntilMs = Number.NEGATIVE_INFINITY;
+  private distrustedUntilMs = Number.NEGATIVE_INFINITY;
+  /** Whether a heartbeat has caused a fetch that is still in flight. */
+  private isFetching = false;
+  private round: Promise<void> | undefined;
+  /** The round for the requests that have come since {@link round} began, whose replies may be older than they. */
+  private nextRound: Promise<void> | undefined;
+  /** Whether this process has had the properties of a peer that was not starting itself. */
+  isInformed = false;
+
+  constructor(private readonly deps: PropertySyncDeps) {
+    // Heartbeats that have waited in a socket look new (rule no-leases).
+    deps.pauseDetector.onEnd((_, endedMs) => {
+      this.distrustedUntilMs = endedMs + CONFIRM_MS;
+    });
+  }
+
+  /** The epoch of this node's properties. 0 if it has none. */
+  get epoch(): number {
+    return Math.max(this.deps.state()?.epoch ?? 0, this.fetched?.epoch ?? 0);
+  }
+
+  get latestPeerEpoch(): number {
+    return this.peerEpoch;
+  }
+
+  /** The state with the fetched properties, if those are later. It keeps its epoch, members and owners. */
+  overlay(state: ClusterState): ClusterState {
+    if (this.fetched !== undefined && this.fetched.epoch <= state.epoch) this.fetched = undefined;
+    if (this.fetched === undefined) return state;
+    const { buckets, r, w } = this.fetched;
+    return { ...state, buckets, settings: { ...state.settings, r, w } };
+  }
+
+  serve(calls: Calls): void {
+    this.calls = calls;
+    calls.serve(FETCH_PROPERTIES, (body, request) => request.reply(this.replyTo(body)));
+    calls.serve(CONFIRM_EPOCH, async (body, request) => {
+      const [epoch, ofAll] = [epochOf(body.varint()), body.u8() === 1];
+      this.onPeerEpoch(epoch);
+      await Promise.all([this.deps.waitForEpoch(epoch, APPLY_MS), ofAll && this.confirmAtMembers(calls, epoch)]);
+      request.reply(new Uint8Array(0));
+    });
+  }
+
+  onPeerEpoch(epoch: number): void {
+    this.peerEpoch = Math.max(this.peerEpoch, epoch);
+  }
+
+  /** Call it with each heartbeat, also with this node's own. Legacy: nodes of 0.7.0 send the epoch 0. */
+  onHeartbeat(from: NodeId, epoch: number): void {
+    const { self, clock, leader, detector } = this.deps;
+    if (from === leader()) this.trustedUntilMs = clock.monotonicMs() + TRUST_MS;
+    if (from === self || epoch === 0 || this.epoch === 0) return;
+    this.onPeerEpoch(epoch);
+    if (epoch <= this.epoch) this.isInformed ||= detector.conditionOf(from).awaitsIncarnation !== true;
+    else if (!this.isFetching) {
+      this.isFetching = true;
+      void this.fetch(from).then(() => {
+        this.isFetching = false;
+      });
+    }
+  }
+
+  /** Undefined if a request may begin now. Otherwise resolves when it may, in the order of the calls. */
+  whenCurrent(): Promise<void> | undefined {
+    if (this.isCurrent) return this.nextRound ?? this.round;
+    if (this.epoch === 0) return undefined;
+    if (this.round === undefined) return this.beginRound();
+    this.nextRound ??= this.round.then(() => {
+      this.nextRound = undefined;
+      return this.beginRound();
+    });
+    return this.nextRound;
+  }
+
+  /** Resolves when a change that this node has applied may be acknowledged. Errors: deadline-exceeded. */
+  async confirmChange(withinMs: number): Promise<void> {
+    const { clock } = this.deps;
+    const isConfirmed = await new Promise<boolean>((resolve) => {
+      const timer = clock.after(withinMs, () => resolve(false));
+      void this.confirmAtLeader().then(() => {
+        timer.cancel();
+        resolve(true);
+      });
+    });
+    if (isConfirmed) return;
+    const detail =
+      'the change is committed, but a member has not confirmed it in time: repeat it, with a longer timeout';
+    throw new StoreError('deadline-exceeded', detail, { retryable: true });
+  }
+
+  private get isCurrent(): boolean {
+    const nowMs = this.deps.pauseDetector.check();
+    return nowMs < this.trustedUntilMs && nowMs >= this.distrustedUntilMs && this.peerEpoch <= this.epoch;
+  }
+
+  /** Nodes trust the leader, so it must be the one that finds them unreachable. Without it, their trust has to end. */
+  private async confirmAtLeader(): Promise<void> {
+    const { self, clock, state } = this.deps;
+    const [calls, leader, epoch] = [this.calls, this.deps.leader(), state()?.epoch];
+    if (calls === undefined || epoch === undefined) return;
+    if (leader === self) return this.confirmAtMembers(calls, epoch);
+    const endMs = clock.monotonicMs() + CONFIRM_MS;
+    const outcome = leader && (await calls.request(leader, CONFIRM_EPOCH, confirmation(epoch, true), 1.2 * CONFIRM_MS));
+    // Legacy: a leader of 0.7.0 refuses the request.
+    if (!outcome || outcome.kind === 'failed') await sleep(clock, Math.max(0, endMs - clock.monotonicMs()));
+  }
+
+  private async confirmAtMembers(calls: Calls, epoch: Epoch): Promise<void> {
+    const others = this.deps.state()?.members.filter(({ id }) => id !== this.deps.self) ?? [];
+    await Promise.all(others.map(({ id }) => calls.request(id, CONFIRM_EPOCH, confirmation(epoch, false), CONFIRM_MS)));
+  }
+
+  private beginRound(): Promise<void> {
+    const round = this.askVoters().then(() => {
+      if (this.round === round) this.round = undefined;
+    });
+    this.round = round;
+    return round;
+  }
+
+  /**
+   * A majority of the voters includes one that has applied every acknowledged change, so a slow one delays no request.
+   * Without a majority, this waits for those that are up.
+   */
+  private askVoters(): Promise<void> {
+    const { self, clock, detector, isStarting } = this.deps;
+    const voters = this.deps.voters();
+    const pending = new Set(voters.filter((id) => id !== self));
+    let informed = Number(voters.includes(self) && !isStarting());
+    return new Promise((resolve) => {
+      const isDone = (): boolean =>
+        this.isCurrent ||
+        (informed > voters.length / 2 && this.peerEpoch <= this.epoch) ||
+        ![...pending].some((id) => detector.isUp(id, clock.monotonicMs()));
+      const poll = (): void => void (isDone() ? resolve() : clock.after(POLL_MS, poll));
+      for (const id of pending)
+        void this.fetch(id).then((isInformed) => {
+          pending.delete(id);
+          informed += Number(isInformed);
+          if (isDone()) resolve();
+        });
+      poll();
+    });
+  }
+
+  /** Takes the peer's properties if they are later. Returns whether it has replied, and is not starting. */
+  private async fetch(peer: NodeId): Promise<boolean> {
+    const body = new ByteWriter().varint(this.epoch).view();
+    const outcome = await this.calls?.request(peer, FETCH_PROPERTIES, body, FETCH_MS);
+    const reply = outcome?.kind === 'reply' ? unpackAs(propertiesReply, outcome.body) : undefined;
+    if (reply === undefined) return false;
+    if (reply.later !== undefined && reply.later.epoch > this.epoch) {
+      this.fetched = reply.later;
+      this.deps.onFetched();
+    }
+    this.isInformed ||= !reply.isStarting;
+    return !reply.isStarting;
+  }
+
+  private replyTo(body: ByteReader): Uint8Array {
+    const { epoch } = this;
+    const [state, isStarting] = [this.deps.state(), this.deps.isStarting()];
+    if (state === undefined || body.varint() >= epoch) return pack({ isStarting });
+    const { r, w } = state.settings;
+    return pack({ isStarting, later: { epoch, buckets: [...state.buckets], r, w } });
+  }
+}
+
+const confirmation = (epoch: Epoch, ofAll: boolean): Uint8Array =>
+  new ByteWriter().varint(epoch).u8(Number(ofAll)).view();
