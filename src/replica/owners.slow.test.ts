@@ -64,6 +64,7 @@ class Owner {
         nowMs: () => nowMs,
         lwwUntil: () => until,
         receiptMs: 600_000,
+        objectBytes: 1 << 24,
       },
       ...hashes,
     };

@@ -25,7 +25,7 @@ export function plainVersions(
   };
   return {
     versions: new NewVersions({
-      ...{ hlc, nowMs, lwwUntil, receiptMs: 600_000 },
+      ...{ hlc, nowMs, lwwUntil, receiptMs: 600_000, objectBytes: 1 << 24 },
       ...{ checksum32: () => 0, hash64: () => 0n },
     }),
     lwwUntil,

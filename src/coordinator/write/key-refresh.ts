@@ -13,6 +13,7 @@ import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
+import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { Rejection } from '../../rpc/transport/rejection.ts';
 import type { OutcomeListener } from '../api.ts';
 import { drive } from '../driver/driver.ts';
@@ -36,8 +37,7 @@ export function storeWhenCurrent(
   timeoutMs: number,
   listener: OutcomeListener<StoreReply>,
 ): void {
-  const reply =
-    message.write.change.kind === 'operate' && mayBeBehind(deps, message) ? undefined : tryStoring(deps, message);
+  const reply = concernsCrdt(message.write) && mayBeBehind(deps, message) ? undefined : tryStoring(deps, message);
   if (reply !== undefined) return listener.done(reply);
   const endMs = deps.clock.monotonicMs() + timeoutMs;
   const kept = withOwnValue(message);
@@ -60,6 +60,10 @@ export function checkInTime({ calls }: Pick<StoreDeps, 'calls'>, leftMs: number)
   if (leftMs < 1) throw new Rejection('not-ready', 'the write timed out before it began');
   if (calls.isStopped) throw new Rejection('not-ready', 'this node is stopping');
 }
+
+/** A delete has sums if it removes counters. Its owner must know of their duplicates (`fold-duplicates.ts`). */
+const concernsCrdt = ({ change, sums, isBlind }: WriteToStore): boolean =>
+  change.kind === 'operate' || (!isBlind && sums !== undefined && sums.length > 0);
 
 /** Undefined if this owner holds another type. It may have missed the delete of that value. */
 function tryStoring(deps: RefreshDeps, message: StoreMessage): StoreReply | undefined {

@@ -8,15 +8,17 @@
  * 1. A fold leaves the value of every counter as it is.
  * 2. Folds are cumulative, and all owners pick the same attempts as duplicates. So concurrent folds subtract each once.
  * 3. A removal whose client has seen the last folded duplicate supersedes the fold, and is exact. One whose client read
- *    earlier would take nothing from that sum, so it is rejected ({@link predatesFold}).
+ *    earlier would take nothing from that sum, so it is rejected ({@link predatesFold}). Owners begin to reject it when
+ *    the pages expire, and the fold waits until that time is stable. So the two cannot race.
  */
 
+import { versionBytes } from '../causality/container.ts';
 import { compareDots, type Dot } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
-import type { Timestamp } from '../causality/timestamp.ts';
+import { type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import { statsOf } from '../versions/sibling-stats.ts';
 import { type Duplicate, duplicateIncrements, isInSum, totalOf } from './duplicate-increments.ts';
-import { type DecodedEntry, decodeEntries, encodeEntry, type ReceiptPage } from './entries.ts';
+import { type DecodedEntry, decodeEntries, encodeEntry, type ReceiptPage, receiptPagesIn } from './entries.ts';
 import { LatestStates, type SumState } from './sum-states.ts';
 import { removedSums } from './sums.ts';
 
@@ -50,9 +52,23 @@ export function foldDuplicates(
   return { covered: [...replaced, ...Array.from(pages, ({ dot }) => dot)], version };
 }
 
+/** The share of `limits.objectBytes` from which pages are folded. A few stay, so that very old contexts still work. */
+const FOLDED_SHARE = 1 / 64;
+
+export const areWorthFolding = (pages: readonly ReceiptPage[], objectBytes: number): boolean =>
+  versionBytes(pages.map(({ sibling }) => sibling)) > FOLDED_SHARE * objectBytes;
+
+/** The fold that is due once all pages that have expired by `nowMs` are final. Another owner may be writing it now. */
+export function pendingFold(siblings: Siblings, nowMs: number, objectBytes: number): Fold | undefined {
+  const isExpired = ({ expiresMs = Number.POSITIVE_INFINITY }: ReceiptPage): boolean => expiresMs <= nowMs;
+  const expired = receiptPagesIn(statsOf(siblings).bookkeeping).filter(isExpired);
+  return areWorthFolding(expired, objectBytes) ? foldDuplicates(siblings, isExpired, timestampAt(nowMs)) : undefined;
+}
+
 /** Whether a client saw a sum before a folded duplicate. How many duplicates it had then is not known any more. */
-export function predatesFold(siblings: Siblings, seen: readonly SumState[]): boolean {
-  const { entries } = decodeEntries(statsOf(siblings).bookkeeping);
+export function predatesFold(siblings: Siblings, pending: Fold | undefined, seen: readonly SumState[]): boolean {
+  const unwritten = pending?.covered.slice(0, 1).map((dot) => ({ dot, version: pending.version })) ?? [];
+  const { entries } = decodeEntries([...statsOf(siblings).bookkeeping, ...unwritten]);
   const folds = new LatestStates(
     entries.flatMap(({ entry, sinceMs }) =>
       entry.kind === 'removed sums' && sinceMs === FOLD_MARK ? entry.states : [],

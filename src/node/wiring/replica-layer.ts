@@ -87,6 +87,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     hash64: ports.hash64,
     lwwUntil: lwwUntilOf,
     receiptMs: config.timeouts.idempotencyMs,
+    objectBytes: config.limits.objectBytes,
     withoutSpent,
   });
   const replicas = new Replicas({

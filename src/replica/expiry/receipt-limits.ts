@@ -1,11 +1,10 @@
 import type { Clock, Logger } from '../../contracts/ports.ts';
-import { versionBytes } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
 import { visibleEntries } from '../../core/crdt/crdt-kind.ts';
 import { duplicateIncrements } from '../../core/crdt/duplicate-increments.ts';
 import { decodeEntries, type ReceiptPage, receiptPagesIn } from '../../core/crdt/entries.ts';
-import { foldDuplicates } from '../../core/crdt/fold-duplicates.ts';
+import { areWorthFolding, foldDuplicates } from '../../core/crdt/fold-duplicates.ts';
 import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import type { IsStable } from '../../core/versions/kind.ts';
 import { crdtEntriesIn, statsOf } from '../../core/versions/sibling-stats.ts';
@@ -24,8 +23,7 @@ export interface ReceiptLimitsDeps {
   readonly objectBytes: number;
 }
 
-/** Shares of `objectBytes`: for the receipts of duplicates, and for a whole key whose receipts wait for a node. */
-const DUPLICATES_SHARE = 1 / 64;
+/** The share of `objectBytes` for a whole key whose receipts wait for a node. */
 const OUTAGE_SHARE = 1 / 4;
 /** Above this share, a key keeps only the receipts from the beginning of the outage. */
 const NEARLY_FULL_SHARE = 3 / 4;
@@ -55,8 +53,7 @@ export class ReceiptLimits {
     const expired = pages.filter((page) => expiryOf(page) <= nowMs).sort((a, b) => a.timestamp - b.timestamp);
     const isFinal = (page: ReceiptPage): boolean => expiryOf(page) <= nowMs && isStable(timestampAt(expiryOf(page)));
     const final = expired.filter(isFinal);
-    const areMany = (some: readonly ReceiptPage[]): boolean =>
-      versionBytes(some.map(({ sibling }) => sibling)) > DUPLICATES_SHARE * objectBytes;
+    const areMany = (some: readonly ReceiptPage[]): boolean => areWorthFolding(some, objectBytes);
     if (areMany(final)) this.fold(replica, key, nowMs, isFinal);
     const waiting = expired.filter((page) => !final.includes(page));
     this.evict(replica, key, waiting);

@@ -23,7 +23,7 @@ import {
   type ValueType,
 } from '../../core/crdt/entries.ts';
 import { affectedBy } from '../../core/crdt/entry-index.ts';
-import { predatesFold } from '../../core/crdt/fold-duplicates.ts';
+import { pendingFold, predatesFold } from '../../core/crdt/fold-duplicates.ts';
 import type { Operation } from '../../core/crdt/operation.ts';
 import { fieldHash } from '../../core/crdt/receipt-list.ts';
 import { LatestStates, NO_STATES, type SumState } from '../../core/crdt/sum-states.ts';
@@ -44,6 +44,8 @@ export interface CrdtOperationsDeps {
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   /** How long an operation is recognised by its `Idempotency-Key`. */
   readonly receiptMs: number;
+  /** The size limit of a key. */
+  readonly objectBytes: number;
 }
 
 interface KeyBefore {
@@ -71,7 +73,7 @@ export class CrdtOperations {
     const { type } = operation;
     const { hlc, receiptMs } = this.deps;
     const nowMs = Math.floor(this.deps.nowMs());
-    if (seen.length > 0) checkRemovable(write, container, removedBy(operation, seen));
+    if (seen.length > 0) this.checkRemovable(write, container, removedBy(operation, seen));
     const affected = affectedBy(container.siblings, operation, nowMs, ttlMs !== undefined);
     if (affected === undefined) this.checkType(key, container, type);
     const latest = affected?.lastTimestamp ?? lastTimestamp(container.siblings);
@@ -112,7 +114,7 @@ export class CrdtOperations {
   /** Adds to a delete the counter sums that it removes: they may have grown at owners that have not seen it yet. */
   withRemovedSums(deleted: NewWrite, write: ClientWrite, before: KeyBefore): NewWrite {
     const { context, sums = NO_STATES } = write;
-    checkRemovable(write, before.container, sums);
+    this.checkRemovable(write, before.container, sums);
     if (sums.length === 0 && !hasCrdtEntries(before.container.siblings)) return deleted;
     const { hlc } = this.deps;
     const [dot] = deleted.dots;
@@ -152,6 +154,15 @@ export class CrdtOperations {
     return undefined;
   }
 
+  /** Errors: bad-context. */
+  private checkRemovable({ isBlind }: ClientWrite, { siblings }: Container, seen: readonly SumState[]): void {
+    const { nowMs, objectBytes } = this.deps;
+    if (isBlind || seen.length === 0 || !predatesFold(siblings, pendingFold(siblings, nowMs(), objectBytes), seen))
+      return;
+    const detail = 'Causal-Context: expected a newer one, since duplicate increments were subtracted after its read';
+    throw new StoreError('bad-context', detail, { field: 'Causal-Context', retryable: false });
+  }
+
   /** Errors: wrong-type. */
   private checkType(key: ObjectKey, container: Container, type: CrdtType): void {
     if (hasPermanentEntry(container.siblings, type)) return;
@@ -173,13 +184,6 @@ function removedBy({ steps }: Operation, seen: readonly SumState[]): readonly Su
   const removals = steps.filter((step) => step.kind === 'remove' && step.member === undefined);
   const fields = new Set(removals.map(({ field }) => fieldHash(field)));
   return seen.filter(({ field }) => fields.has(field));
-}
-
-/** Errors: bad-context. */
-function checkRemovable({ isBlind }: ClientWrite, { siblings }: Container, seen: readonly SumState[]): void {
-  if (isBlind || seen.length === 0 || !predatesFold(siblings, seen)) return;
-  const detail = 'Causal-Context: expected a newer one, since duplicate increments were subtracted after its read';
-  throw new StoreError('bad-context', detail, { field: 'Causal-Context', retryable: false });
 }
 
 function withoutStates(states: readonly SumState[], others: readonly SumState[]): readonly SumState[] {

@@ -94,6 +94,25 @@ describe('receipts of increments (drop-on-proof)', () => {
     expect(cluster.log.join('\n')).toContain('could count twice');
   });
 
+  it('of duplicates that are due to go make every owner reject a removal that would race their subtraction', async () => {
+    const world = await start({ nodes: 4, idempotencyMs: 1000, objectBytes: 1 << 17 });
+    const { cluster, api, write, read, value, wait, outsider } = world;
+    const { owners } = api(outsider).ringOf('b', 'k');
+    for (const id of owners) await write(operate(plusOneIn(16)), id);
+    const { context } = await read({ r: 'all' });
+    // Nothing is stable without this node, so no owner subtracts the duplicates yet.
+    await cluster.stop(outsider);
+    for (let count = 0; count < 5; count++) {
+      const request = operate(plusOneIn(16), { idempotencyKey: `${count}` });
+      await cluster.settle(Promise.all(owners.map((id) => api(id).keys.write(request))));
+    }
+    await wait(15_000);
+    for (const id of owners)
+      await expect(write(remove('k', { context }), id)).rejects.toMatchObject({ code: 'bad-context' });
+    await write(remove('k', { context: (await read()).context }));
+    expect(await value()).toBeNull();
+  });
+
   it('of duplicates go once all owners agree, and a read from before that still removes what it saw', async () => {
     const world = await start({ idempotencyMs: 1000, objectBytes: 1 << 15 });
     const { cluster, api, write, read, value, wait, bytesOf } = world;
