@@ -1,4 +1,4 @@
-import { FatalError, StoreError } from '../contracts/errors.ts';
+import { StoreError } from '../contracts/errors.ts';
 import type { Sequence, Store, StoredObject } from '../contracts/ports.ts';
 import { encodeContainer, fill } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
@@ -50,8 +50,8 @@ export async function examineFolder(deps: FolderDeps, state: ClusterState): Prom
 
 function* examine(deps: FolderDeps, view: MembershipView): Steps {
   if (deps.catchUp.isUnexamined) {
-    yield* dropDeletedBuckets(deps, view.state);
     yield* dropFormerPartitions(deps, view);
+    yield* dropDeletedBuckets(deps, view.state);
     yield* dropStrayWrites(deps, view);
   }
   yield* forgetVanished(deps, view);
@@ -74,19 +74,12 @@ function* dropFormerPartitions(deps: FolderDeps, view: MembershipView): Steps {
 /**
  * Drops what a backup has of buckets that were deleted since (rule bucket-stays-deleted).
  * Catching up is not enough: it removes only the writes that another owner has seen.
- *
- * Errors: FatalError (2), if it cannot tell which keys these are. Dropping all of them could lose the last copy of a
- * write, so the operator must decide.
  */
 function* dropDeletedBuckets({ store, hints, catchUp, logger }: FolderDeps, state: ClusterState): Steps {
   const { copiedIn } = catchUp;
   if (copiedIn === undefined) return;
-  if (mayHideDeletedKeys(state, copiedIn)) {
-    const problem = 'the restored backup may bring back keys of deleted buckets';
-    const advice = 'start with an empty data folder or another backup, or restore it again with --allow-deleted-keys';
-    if (!catchUp.allowsDeletedKeys) throw new FatalError(`${problem}: ${advice}`, 2);
-    logger.warn({}, problem);
-  }
+  if (mayHideDeletedKeys(state, copiedIn))
+    logger.warn({}, 'the restored backup may bring back keys of deleted buckets');
   for (const [index, since] of copiedIn.partitions.entries())
     for (const prefix of [...bucketsDeletedSince(state, since)].flatMap(keyPrefixesOf))
       yield* dropKeys(store, partitionAt(index), prefix);

@@ -61,7 +61,7 @@ export class Recovery {
     calls.serve(RETIREMENT, retirementHandler(this.memberDeps));
   }
 
-  /** Prepares a restored or damaged folder before the incarnation takes effect. Errors: storage-failed, FatalError. */
+  /** Prepares a restored or damaged folder before the incarnation takes effect. Errors: storage-failed. */
   examine(state: ClusterState): Promise<void> {
     return examineFolder(this.deps, state);
   }

@@ -3,11 +3,7 @@
 import { BackupTable } from '../../src/features/backups/backup-table.ts';
 import { foundBackup, receiveBackup, restoreBackup, type Step } from '../../src/features/backups/backup-transfer.ts';
 import { mergeBackups } from '../../src/features/backups/merged-backups.ts';
-import {
-  type FoundBackup,
-  type RestoredClusterOptions,
-  restoredCluster,
-} from '../../src/features/backups/restored-cluster.ts';
+import { type FoundBackup, restoredCluster } from '../../src/features/backups/restored-cluster.ts';
 import { loadHashes } from '../../src/system/hash.ts';
 import { systemRandom } from '../../src/system/system-random.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
@@ -18,8 +14,6 @@ export const atOnce = () => Promise.resolve();
 export interface TakenBackup extends FoundBackup {
   readonly state: MemoryStateTable;
 }
-
-export type Consent = Pick<RestoredClusterOptions, 'allowDeletedKeys'>;
 
 /** Takes a backup of a node, as `quorate backup` does. `received` is awaited after each frame. */
 export async function backupOf(cluster: InProcessCluster, id: string, received: Step = atOnce): Promise<TakenBackup> {
@@ -33,12 +27,12 @@ export async function backupOf(cluster: InProcessCluster, id: string, received: 
 }
 
 /** Restores the backup of one node, as `quorate restore` does. The node must not be running. */
-export async function restoreTo(cluster: InProcessCluster, backup: TakenBackup, options: Consent = {}): Promise<void> {
+export async function restoreTo(cluster: InProcessCluster, backup: TakenBackup): Promise<void> {
   const { checksum32 } = await loadHashes();
   const { node } = backup.identity;
   cluster.wipe(node);
   const source = new BackupTable(backup.state, checksum32);
-  await restoreBackup(source, backup, cluster.disk(node).state, checksum32, atOnce, options);
+  await restoreBackup(source, backup, cluster.disk(node).state, checksum32, atOnce);
 }
 
 /** Replaces all data folders with those that `quorate restore --new-cluster` makes of the backups. */
@@ -46,12 +40,11 @@ export async function restoreFolders(
   cluster: InProcessCluster,
   backups: readonly TakenBackup[],
   partitions?: number,
-  options: Consent = {},
 ): Promise<void> {
   for (const id of cluster.ids) if (cluster.isRunning(id)) await cluster.crash(id);
   for (const id of cluster.ids) cluster.wipe(id);
   const hashes = await loadHashes();
-  const plan = restoredCluster(backups, systemRandom(), { partitions, ...options });
+  const plan = restoredCluster(backups, systemRandom(), { partitions });
   const restored = backups.map((backup) => {
     const { node } = backup.identity;
     return { ...backup, source: new BackupTable(backup.state, hashes.checksum32), target: cluster.disk(node).state };

@@ -21,7 +21,6 @@ export function addBackup(program: Command, exitWith: ExitWith): void {
     .option('--new-cluster <folder>', 'restore a whole cluster, with the data folders of all nodes in this folder')
     .option('--partitions <count>', 'with --new-cluster: give it more partitions than it had', count)
     .option('--without-tokens', 'with --new-cluster: remove all tokens, including any revoked since the backup')
-    .option('--allow-deleted-keys', 'accept a backup even if it may bring back keys of deleted buckets')
     .action(
       exitWith(async (backups: readonly string[], options: RestoreOptions) =>
         (await import('./restore-command.ts')).restore(backups, options),

@@ -5,11 +5,7 @@ import { nodesNamed } from '../../core/cluster/processes.ts';
 import { BackupTable } from '../../features/backups/backup-table.ts';
 import { foundBackup, restoreBackup } from '../../features/backups/backup-transfer.ts';
 import { mergeBackups, type RestoreHashes } from '../../features/backups/merged-backups.ts';
-import {
-  type FoundBackup,
-  type RestoredClusterOptions,
-  restoredCluster,
-} from '../../features/backups/restored-cluster.ts';
+import { type FoundBackup, restoredCluster } from '../../features/backups/restored-cluster.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
 import { namesIn } from '../../storage/disk.ts';
 import { hasLoggedChanges } from '../../storage/log/file-log-device.ts';
@@ -27,7 +23,6 @@ export interface RestoreOptions {
   readonly newCluster?: string;
   readonly partitions?: number | undefined;
   readonly withoutTokens?: boolean;
-  readonly allowDeletedKeys?: boolean | undefined;
 }
 
 interface OpenBackup extends FoundBackup {
@@ -41,7 +36,7 @@ const DATA_FOLDER = 'the data folder of a node, not a backup';
 /** Creates data folders from backups. Returns the exit code. Errors: FatalError. */
 export async function restore(
   folders: readonly string[],
-  { data, newCluster, partitions, withoutTokens = false, allowDeletedKeys }: RestoreOptions,
+  { data, newCluster, partitions, withoutTokens = false }: RestoreOptions,
 ): Promise<number> {
   if ((data === undefined) === (newCluster === undefined))
     throw new FatalError('expected --data FOLDER, for one node, or --new-cluster FOLDER, for all', EXIT.usage);
@@ -58,8 +53,8 @@ export async function restore(
       for (const inner of await backupsIn(folder)) backups.push(await openBackup(inner, checksum32));
     await interruptible((_, track) =>
       newCluster === undefined
-        ? restoreNode(backups, data ?? '', checksum32, track, { allowDeletedKeys })
-        : restoreCluster(backups, newCluster, hashes, track, { partitions, withoutTokens, allowDeletedKeys }),
+        ? restoreNode(backups, data ?? '', checksum32, track)
+        : restoreCluster(backups, newCluster, hashes, track, { partitions, withoutTokens }),
     );
     return EXIT.ok;
   } finally {
@@ -101,7 +96,6 @@ async function restoreNode(
   data: string,
   checksum32: Checksum32,
   track: TrackProgress,
-  options: Pick<RestoreOptions, 'allowDeletedKeys'>,
 ): Promise<void> {
   const [first] = backups;
   if (first === undefined) return;
@@ -120,7 +114,7 @@ async function restoreNode(
   await makeStateFolders(backups.map(folderOf), async (states) => {
     for (const [index, backup] of backups.entries()) {
       const [state, step] = [states[index], track(`${folderOf(backup)}: objects restored`, backup.metadata.objects)];
-      if (state !== undefined) await restoreBackup(backup.copy, backup, state, checksum32, step, options);
+      if (state !== undefined) await restoreBackup(backup.copy, backup, state, checksum32, step);
     }
   });
   await print(`${backups.map((backup) => describe(backup, folderOf(backup))).join('\n')}
@@ -134,9 +128,9 @@ async function restoreCluster(
   parent: string,
   hashes: RestoreHashes,
   track: TrackProgress,
-  options: RestoredClusterOptions,
+  { partitions, withoutTokens }: Pick<RestoreOptions, 'partitions' | 'withoutTokens'>,
 ): Promise<void> {
-  const plan = restoredCluster(backups, systemRandom(), options);
+  const plan = restoredCluster(backups, systemRandom(), { partitions, withoutTokens });
   const { founder, members, missing, outdated, changes, state } = plan;
   const folders = backups.map(({ identity }) => join(parent, identity.node));
   const total = Math.max(...backups.map(({ metadata }) => metadata.objects));

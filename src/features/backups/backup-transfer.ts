@@ -82,11 +82,10 @@ export async function restoreBackup(
   state: StateTable,
   checksum32: Checksum32,
   step: Step,
-  { allowDeletedKeys = false }: { readonly allowDeletedKeys?: boolean | undefined } = {},
 ): Promise<void> {
   const table = new BackupTable(state, checksum32);
   requireComplete(await readThrough(source, step, (entries) => table.takeEntries(entries)), backup);
-  table.putMeta([{ key: BACKUP, value: RESTORED }, CatchUp.ofBackup(backup.metadata.copiedIn, { allowDeletedKeys })]);
+  table.putMeta([{ key: BACKUP, value: RESTORED }, CatchUp.ofBackup(backup.metadata.copiedIn)]);
   await table.flush();
 }
 

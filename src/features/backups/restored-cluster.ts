@@ -45,13 +45,6 @@ export interface RestoredCluster {
   readonly owns: (node: NodeId, partition: Partition) => boolean;
 }
 
-export interface RestoredClusterOptions {
-  readonly partitions?: number | undefined;
-  readonly withoutTokens?: boolean | undefined;
-  /** Accepts backups that are {@link RestoredCluster.outdated}. */
-  readonly allowDeletedKeys?: boolean | undefined;
-}
-
 const SECRET_BYTES = 32;
 /** The addresses, announced ones too, and the machines in the backups are those of the old cluster, and are dropped. */
 const NOWHERE: Addresses = { host: '', http: 0, rpc: 0 };
@@ -75,13 +68,12 @@ const NOWHERE: Addresses = { host: '', http: 0, rpc: 0 };
  * 7. It has `partitions` partitions; by default, as many as before.
  * 8. Its tokens are those of the latest backup, even if they were removed since, unless `withoutTokens`.
  *
- * Errors: FatalError (2), if the backups are not of one cluster, if the number of partitions is not possible, or if a
- * backup may bring back keys of a deleted bucket (rule bucket-stays-deleted).
+ * Errors: FatalError (2), if the backups are not of one cluster, or if the number of partitions is not possible.
  */
 export function restoredCluster(
   backups: readonly FoundBackup[],
   random: Random,
-  { partitions, withoutTokens, allowDeletedKeys }: RestoredClusterOptions = {},
+  { partitions, withoutTokens }: { partitions?: number | undefined; withoutTokens?: boolean | undefined } = {},
 ): RestoredCluster {
   const latest = latestOf(backups);
   const { node } = latest.identity;
@@ -137,11 +129,6 @@ export function restoredCluster(
   const outdated = backups
     .filter(({ metadata }) => mayHideDeletedKeys(state, metadata.copiedIn))
     .map(({ identity }) => identity.node);
-  if (outdated.length > 0 && !allowDeletedKeys)
-    throw new FatalError(
-      `the backup of ${outdated.join(', ')} may bring back keys of deleted buckets: use another backup, or accept that with --allow-deleted-keys`,
-      2,
-    );
   return { founder: node, members, outdated, state, missing, changes, ...size, splitFactor, owns };
 }
 

@@ -20,8 +20,6 @@ interface CatchUpRecord {
   readonly unexamined?: boolean;
   /** Set if the unexamined folder is a backup. It may have keys of buckets that were deleted since. */
   readonly copiedIn?: CopyEpochs | undefined;
-  /** The operator accepts that the backup may bring back such keys. */
-  readonly allowDeletedKeys?: boolean;
 }
 
 const NOTHING: CatchUpRecord = { all: false, closed: [], lost: [], done: [], excepted: [] };
@@ -49,8 +47,8 @@ export class CatchUp {
     return { key: CATCH_UP, value: pack({ ...NOTHING, all: true, unexamined: isUnexamined }) };
   }
 
-  static ofBackup(copiedIn: CopyEpochs, { allowDeletedKeys = false } = {}): MetaChange {
-    return { key: CATCH_UP, value: pack({ ...NOTHING, all: true, unexamined: true, copiedIn, allowDeletedKeys }) };
+  static ofBackup(copiedIn: CopyEpochs): MetaChange {
+    return { key: CATCH_UP, value: pack({ ...NOTHING, all: true, unexamined: true, copiedIn }) };
   }
 
   /** No catch-up, since no other folder of the cluster has more data. The folder must still be examined. */
@@ -81,10 +79,6 @@ export class CatchUp {
 
   get copiedIn(): CopyEpochs | undefined {
     return this.stored.copiedIn;
-  }
-
-  get allowsDeletedKeys(): boolean {
-    return this.stored.allowDeletedKeys === true;
   }
 
   /** Call it when the cluster knows a later folder of this node than that of {@link CatchUp.ofRestoredCluster}. */

@@ -10,7 +10,7 @@ import { partition } from '../../../src/core/ids.ts';
 import { decodeMetadata, encodeMetadata } from '../../../src/features/backups/backup-stream.ts';
 import { restoredCluster } from '../../../src/features/backups/restored-cluster.ts';
 import { systemRandom } from '../../../src/system/system-random.ts';
-import { backupOf, type Consent, restoreFolders, restoreTo, type TakenBackup } from '../../support/backups.ts';
+import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../support/backups.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
@@ -19,7 +19,6 @@ import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
 
 const PARTITIONS = 4;
 const KEYS = Array.from({ length: 16 }, (_, i) => `k${i}`);
-const ALLOWED: Consent = { allowDeletedKeys: true };
 
 let cluster: InProcessCluster;
 const api = (id = 'n1') => cluster.node(id).api;
@@ -50,11 +49,11 @@ async function backups(...ids: readonly string[]): Promise<readonly TakenBackup[
   return taken;
 }
 
-async function restore(taken: readonly TakenBackup[], partitions?: number, consent?: Consent): Promise<void> {
+async function restore(taken: readonly TakenBackup[], partitions?: number): Promise<void> {
   const nowMs = cluster.clock.monotonicMs();
   cluster = new InProcessCluster({ nodes: cluster.ids.length, partitions: partitions ?? PARTITIONS });
   cluster.clock.advance(nowMs);
-  await restoreFolders(cluster, taken, partitions, consent);
+  await restoreFolders(cluster, taken, partitions);
   await cluster.start();
   await cluster.pass(3000);
 }
@@ -237,7 +236,7 @@ it('a bucket that was emptied and made linearizable between backups has no earli
   expect(cluster.ids.flatMap(storedVersions)).toHaveLength(0);
 });
 
-it('a backup that is older than all remembered deletions is rejected, unless the operator accepts it with all its keys', async () => {
+it('a backup that is older than all remembered deletions is named, and keeps its keys', async () => {
   await start({ nodes: 4 });
   await putAll('kept');
   const early = await backups('n1');
@@ -247,14 +246,13 @@ it('a backup that is older than all remembered deletions is rejected, unless the
     await deleteBucket('brief');
   }
   const late = await backups('n4');
-  expect(() => restoredCluster([...early, ...late], systemRandom())).toThrow('the backup of n1 may bring back keys');
-  expect(restoredCluster([...early, ...others], systemRandom()).outdated).toEqual([]);
-  await restore([...early, ...others, ...late], undefined, ALLOWED);
+  expect(restoredCluster([...early, ...late], systemRandom()).outdated).toEqual(['n1']);
+  await restore([...early, ...others, ...late]);
   expect(await readAll()).toEqual(each('kept'));
 });
 
-describe('a restore needs consent if a bucket was deleted, and a backup cannot tell whether its keys are older', () => {
-  const warnedOf = (...taken: readonly TakenBackup[]) => restoredCluster(taken, systemRandom(), ALLOWED).outdated;
+describe('a restore warns if a bucket was deleted, and a backup cannot tell whether its keys are older', () => {
+  const warnedOf = (...taken: readonly TakenBackup[]) => restoredCluster(taken, systemRandom()).outdated;
 
   it('because its node had not rejoined the cluster', async () => {
     await start();
@@ -272,15 +270,6 @@ describe('a restore needs consent if a bucket was deleted, and a backup cannot t
     expect(warnedOf(early, ...(await backups('n2')))).toEqual(['n1']);
     await cluster.crash('n1');
     await restoreTo(cluster, early);
-    await cluster.launch('n1');
-    await cluster.until(() => cluster.fatal.has('n1'), 'n1 to reject its folder');
-    expect(cluster.fatal.get('n1')).toMatchObject({
-      exitCode: 2,
-      message: expect.stringContaining('--allow-deleted-keys'),
-    });
-    expect(api().notReady()).toBeDefined();
-    await cluster.crash('n1');
-    await restoreTo(cluster, early, ALLOWED);
     await cluster.start(['n1']);
     expect(cluster.log).toContainEqual(expect.stringContaining('n1 warn the restored backup may bring back keys'));
   });

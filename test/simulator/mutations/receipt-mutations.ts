@@ -2,7 +2,7 @@ import type { Mutation } from './mutation.ts';
 
 const LASTING = { rule: 'lasting-receipts', test: 'test/integration/linearizable/lasting-receipts.test.ts' } as const;
 
-/** The archive of linearizable receipts, upgrades, and restores. */
+/** The archive of linearizable receipts, and the upgrade that it needs. */
 export const RECEIPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'receipts that leave a linearizable version stay only in memory',
@@ -32,13 +32,5 @@ export const RECEIPT_MUTATIONS: readonly Mutation[] = [
     find: 'this.folder.onUpgradedPeer();',
     replace: '',
     test: 'test/integration/membership/upgraded-folders.test.ts',
-  },
-  {
-    name: 'a node serves a backup that may have keys of deleted buckets',
-    rule: 'bucket-stays-deleted',
-    file: 'recovery/examine-folder.js',
-    find: '!catchUp.allowsDeletedKeys',
-    replace: 'false',
-    test: 'test/integration/backups/restored-buckets.slow.test.ts',
   },
 ];

@@ -98,9 +98,7 @@ export class Backups implements Workload {
   private async restoreInPlace(machine: Machine, backup: NodeBackup, afterMs: number): Promise<void> {
     const { simulation } = this;
     const folder = new MemoryStateTable();
-    await restoreBackup(backup.source, backup, folder, machine.options.hashes.checksum32, async () => {}, {
-      allowDeletedKeys: true,
-    });
+    await restoreBackup(backup.source, backup, folder, machine.options.hashes.checksum32, async () => {});
     simulation.later(afterMs, () => {
       if (!simulation.healed) simulation.faults.wipe(machine, folder);
     });

@@ -80,10 +80,7 @@ export class RestoreDrill {
     const { restored, backups } = this;
     const { seed, shape } = restored.plan;
     const { hashes } = restored.machine(0).options;
-    const cluster = restoredCluster(backups, seededRandom(seed), {
-      partitions: shape.partitions,
-      allowDeletedKeys: true,
-    });
+    const cluster = restoredCluster(backups, seededRandom(seed), { partitions: shape.partitions });
     const folders = backups.map((backup) => ({ ...backup, target: new MemoryStateTable() }));
     await mergeBackups(folders, cluster, hashes, async () => {});
     checkFolders(restored, folders, hashes.checksum32);
