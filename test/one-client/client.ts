@@ -2,8 +2,8 @@ import type { Machine } from '../simulator/world/machine.ts';
 import type { TestResponse } from '../support/http-server.ts';
 import { type Cluster, type HttpRequest, PATIENCE_MS } from './cluster.ts';
 import type { History } from './history.ts';
-import { type Expiry, hullOf, Reference } from './reference.ts';
-import { type Address, type Properties, pathOf, propertiesRequest, type WriteRequest } from './requests.ts';
+import { type Expiry, hullOf, type Period, Reference } from './reference.ts';
+import { type Address, isLarge, type Properties, pathOf, propertiesRequest, type WriteRequest } from './requests.ts';
 import {
   describeResponse,
   hasFallbacks,
@@ -57,6 +57,8 @@ export class WrongResult extends Error {
 export class Client {
   /** `exact`: reads that had only one right result. */
   readonly counts = { requests: 0, served: 0, reads: 0, exact: 0 };
+  /** Of the latest request. */
+  private period: Period = { sentMs: 0, doneMs: 0 };
 
   constructor(
     private readonly cluster: Cluster,
@@ -72,7 +74,7 @@ export class Client {
     const response = await this.send(node, key.subject, { method: 'GET', target: pathOf(key.address) }, READ_STATUSES);
     this.counts.reads++;
     if (response === undefined || isFailure(response) || hasFallbacks(response)) return undefined;
-    if (key.reference.isExact(this.nowMs)) this.counts.exact++;
+    if (key.reference.isExact(this.period)) this.counts.exact++;
     this.checkShown(key, shownIn(siblingsOf(response), key.address.type), false);
     return response.headers['causal-context'];
   }
@@ -97,23 +99,25 @@ export class Client {
     const statuses = [204, ...(needsKey === undefined ? [] : [unmet]), ...(isTooLarge.includes(true) ? [413] : [])];
     // Timestamps have milliseconds: under `lww`, two writes within one have no order.
     if (key.writtenMs === this.nowMs) await this.cluster.pass(1);
-    const sentMs = this.cluster.nowMs;
     const request = { ...write, headers: [...(write.headers ?? []), ...headers] };
     const response = await this.send(node, subject, request, statuses);
-    const { nowMs } = this.cluster;
-    key.writtenMs = nowMs;
+    const { period } = this;
+    const { sentMs, doneMs } = period;
+    key.writtenMs = doneMs;
     const outcome = outcomeOf(response);
     const isAcknowledged = response?.status === 204;
     if (response?.status === unmet && reference.isApplied(write))
       throw new WrongResult(subject, 'a retry has another result than its first attempt');
     if (response !== undefined && !reference.mayBeApplied(write)) {
-      if (isAcknowledged && !isTooLarge.includes(false)) throw new WrongResult(subject, 'a value exceeds valueBytes');
+      // A write that adds no data is accepted at any limit (docs/configuration.md).
+      const mayFit = isTooLarge.includes(false) || reference.mayHold(isLarge, period);
+      if (isAcknowledged && !mayFit) throw new WrongResult(subject, 'a value exceeds valueBytes');
       if (needsKey !== undefined && (isAcknowledged || response.status === unmet) && !hasFallbacks(response))
-        reject(key, reference.checkPresence(isAcknowledged === needsKey, nowMs));
+        reject(key, reference.checkPresence(isAcknowledged === needsKey, period));
     }
     if (outcome === 'not applied') return false;
-    const expiry = expiryOf(write, bucket, sentMs, outcome === 'unknown' ? sentMs + PATIENCE_MS : nowMs);
-    reference.apply(write, { outcome, expiry, nowMs });
+    const expiry = expiryOf(write, bucket, sentMs, outcome === 'unknown' ? sentMs + PATIENCE_MS : doneMs);
+    reference.apply(write, { outcome, expiry, period });
     return isAcknowledged;
   }
 
@@ -127,7 +131,7 @@ export class Client {
     if (keys.join() !== known.sort().join()) throw new WrongResult(bucket.name, 'unknown or unsorted keys are listed');
     for (const key of bucket.keys) {
       const { name, type } = key.address;
-      reject(key, key.reference.checkPresence(keys.includes(name), this.nowMs));
+      reject(key, key.reference.checkPresence(keys.includes(name), this.period));
       const siblings = items.find((item) => item.key === name)?.siblings;
       if (siblings !== undefined) this.checkShown(key, shownIn(siblings, type), false);
     }
@@ -146,16 +150,17 @@ export class Client {
     const maySplit =
       key.address.type === 'value' && key.bucket.possible.some(({ conflict }) => conflict === 'siblings');
     if (values > 1 && !maySplit) reject(key, 'the key has siblings');
-    reject(key, key.reference.check(items, expiry, this.nowMs, hasConverged));
+    reject(key, key.reference.check(items, expiry, this.period, hasConverged));
   }
 
   private async send(node: Machine, subject: string, request: HttpRequest, statuses: readonly number[]) {
     const { method, target, headers = [], body = '' } = request;
-    const sentMs = this.cluster.world.nowMs;
+    const [sentMs, atMs] = [this.nowMs, this.cluster.world.nowMs];
     const response: TestResponse | undefined = await this.cluster.send(node, request);
     const named = headers.filter((line) => !line.startsWith('Content-Type')).map((line) => `[${line.slice(0, 28)}]`);
-    const words = [`${node.id}:`, method, target, body.replace(/ +$/, ' (large)'), ...named].filter(Boolean);
-    this.history.add(subject, `${words.join(' ')} -> ${describeResponse(response)}`, sentMs);
+    const words = [`${node.id}:`, method, target, body.trimEnd(), ...named].filter(Boolean);
+    this.history.add(subject, `${words.join(' ')} -> ${describeResponse(response)}`, atMs);
+    this.period = { sentMs, doneMs: this.nowMs };
     this.counts.requests++;
     if (response === undefined || isFailure(response)) return response;
     this.counts.served++;

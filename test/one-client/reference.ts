@@ -19,6 +19,12 @@ export interface Expiry {
   readonly toMs: number;
 }
 
+/** When a request was sent, and when it ended. */
+export interface Period {
+  readonly sentMs: number;
+  readonly doneMs: number;
+}
+
 /** A write, as a map in memory would apply it. All attempts at one write share this object. */
 export interface Write {
   readonly removes: (item: Item) => boolean;
@@ -31,7 +37,7 @@ export interface Attempt {
   readonly outcome: 'exact' | 'owner and fallbacks' | 'only fallbacks' | 'unknown';
   /** The new expiry of the whole key. Undefined: it stays. */
   readonly expiry: Expiry | undefined;
-  readonly nowMs: number;
+  readonly period: Period;
 }
 
 /** Nothing is judged this close to an expiry. */
@@ -59,10 +65,11 @@ export class Reference {
   private pending: (readonly [Write, Attempt])[] = [];
 
   apply(write: Write, attempt: Attempt): void {
-    const { outcome, expiry, nowMs } = attempt;
+    const { outcome, expiry, period } = attempt;
     if (this.applied.has(write) && outcome === 'exact') return;
     const isRetry = this.mayBeApplied(write);
-    this.entries = this.entries.filter((entry) => !isExpired(entry, nowMs));
+    // An item that no majority has may arrive after this write, and then shares its expiry.
+    this.entries = this.entries.filter((entry) => entry.stored < STORED.majority || !isExpired(entry, period));
     const own = this.entries.filter((entry) => entry.write === write && !this.applied.has(write));
     this.change(write, isRetry ? { ...attempt, outcome: 'unknown' } : attempt);
     const isAcknowledged = outcome !== 'unknown' && !this.applied.has(write);
@@ -79,7 +86,7 @@ export class Reference {
       } as const;
       this.entries.push(...write.adds.map((item) => ({ ...item, ...added })));
     }
-    for (const [late, its] of this.pending) if (late !== write) this.change(late, { ...its, nowMs });
+    for (const [late, its] of this.pending) if (late !== write) this.change(late, { ...its, period });
     if (outcome === 'unknown') this.pending.push([write, attempt]);
     if (outcome === 'exact') this.applied.add(write);
     else this.inDoubt.set(write, isAcknowledged || this.inDoubt.get(write) === true);
@@ -94,21 +101,25 @@ export class Reference {
   }
 
   /** Whether a read has only one right result. */
-  isExact(nowMs: number): boolean {
-    const { certain, possible } = this.visible(nowMs, false);
+  isExact(period: Period): boolean {
+    const { certain, possible } = this.visible(period, false);
     return certain.length === possible.length;
   }
 
+  mayHold(isWanted: (item: Item) => boolean, period: Period): boolean {
+    return this.visible(period, false).possible.some(isWanted);
+  }
+
   /** Why the key cannot exist now, or cannot be missing. Undefined if it can. */
-  checkPresence(exists: boolean, nowMs: number): string | undefined {
-    const { certain, possible } = this.visible(nowMs, false);
+  checkPresence(exists: boolean, period: Period): string | undefined {
+    const { certain, possible } = this.visible(period, false);
     if (exists) return possible.length === 0 ? 'the key exists, but should not' : undefined;
     return certain.length > 0 ? `the key is missing, but should have ${describe(certain)}` : undefined;
   }
 
   /** Why a read cannot show these items, and this expiry if it shows one. Undefined if it can. */
-  check(shown: readonly Item[], expiry: Expiry | undefined, nowMs: number, hasConverged = false): string | undefined {
-    const { certain, possible } = this.visible(nowMs, hasConverged);
+  check(shown: readonly Item[], expiry: Expiry | undefined, period: Period, hasConverged = false): string | undefined {
+    const { certain, possible } = this.visible(period, hasConverged);
     const lost = certain.filter((entry) => !shown.some((item) => isPartOf(entry, item)));
     if (lost.length > 0) return `lost: ${describe(lost)}`;
     for (const item of shown) {
@@ -118,7 +129,7 @@ export class Reference {
         return `wrong sum: ${describe([item])}, of ${describe(parts)}`;
       const { fromMs, toMs } = hullOf(parts.map((entry) => entry.expiry));
       if (expiry !== undefined && (expiry.toMs < fromMs - MARGIN_MS || expiry.fromMs > toMs + MARGIN_MS))
-        return `wrong expiry: in ${expiry.fromMs - nowMs} ms, but should be in ${fromMs - nowMs} to ${toMs - nowMs} ms`;
+        return `wrong expiry: in ${expiry.fromMs - period.doneMs} ms, but should be in ${fromMs - period.doneMs} to ${toMs - period.doneMs} ms`;
     }
     return undefined;
   }
@@ -140,12 +151,12 @@ export class Reference {
   }
 
   /** Applies a write to the earlier items. Only an exact write is sure to have seen those that a majority has. */
-  private change({ removes }: Write, { outcome, expiry, nowMs }: Attempt): void {
+  private change({ removes }: Write, { outcome, expiry, period }: Attempt): void {
     const hasSeen = (entry: Entry): boolean => outcome === 'exact' && entry.stored >= STORED.majority;
     this.entries = this.entries.filter((entry) => !(removes(entry) && hasSeen(entry)));
     for (const entry of this.entries) {
       const isReplaced = removes(entry) && outcome === 'owner and fallbacks' && entry.stored === STORED.allOwners;
-      const mayBeGone = removes(entry) || (expiry !== undefined && mayBeExpired(entry, nowMs));
+      const mayBeGone = removes(entry) || (expiry !== undefined && mayBeExpired(entry, period));
       if (isReplaced) entry.removed = 'eventually';
       else if (mayBeGone && entry.removed === 'no') entry.removed = 'perhaps';
       if (expiry !== undefined) entry.expiry = hasSeen(entry) ? expiry : hullOf([entry.expiry, expiry]);
@@ -153,13 +164,13 @@ export class Reference {
   }
 
   /** The items that a read without fallbacks must show, and those that it may. */
-  private visible(nowMs: number, hasConverged: boolean) {
+  private visible(period: Period, hasConverged: boolean) {
     const needed = hasConverged ? STORED.somewhere : STORED.majority;
     const possible = this.entries.filter(
-      (entry) => !isExpired(entry, nowMs) && !(hasConverged && entry.removed === 'eventually'),
+      (entry) => !isExpired(entry, period) && !(hasConverged && entry.removed === 'eventually'),
     );
     const certain = possible.filter(
-      (entry) => entry.stored >= needed && entry.removed === 'no' && !mayBeExpired(entry, nowMs),
+      (entry) => entry.stored >= needed && entry.removed === 'no' && !mayBeExpired(entry, period),
     );
     return { certain, possible };
   }
@@ -168,8 +179,8 @@ export class Reference {
 /** The field of plain values. */
 export const VALUE = 'value';
 
-const isExpired = ({ expiry }: Entry, nowMs: number): boolean => nowMs > expiry.toMs + MARGIN_MS;
-const mayBeExpired = ({ expiry }: Entry, nowMs: number): boolean => nowMs >= expiry.fromMs - MARGIN_MS;
+const isExpired = ({ expiry }: Entry, { sentMs }: Period): boolean => sentMs > expiry.toMs + MARGIN_MS;
+const mayBeExpired = ({ expiry }: Entry, { doneMs }: Period): boolean => doneMs >= expiry.fromMs - MARGIN_MS;
 
 const isPartOf = (entry: Item, item: Item): boolean =>
   entry.field === item.field && (typeof item.value === 'number' || entry.value === item.value);

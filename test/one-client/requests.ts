@@ -35,9 +35,12 @@ export interface WriteRequest extends HttpRequest, Write {
 export const HAS_VALUE: Item = { field: 'key', value: 'exists' };
 /** Values of this size are not sent by every replica that is read, and exceed the `valueBytes` that buckets get. */
 const LARGE_BYTES = 9000;
+const LARGE = '-large';
 const VALUE_BYTES = 4096;
 const MEMBERS = ['a', 'b', 'c', 'd'];
 const JSON_BODY = 'Content-Type: application/json';
+
+export const isLarge = ({ value }: Item): boolean => String(value).endsWith(LARGE);
 
 export const pathOf = ({ bucket, name, type }: Address): string =>
   type === 'value' ? `/v1/kv/${bucket}/${name}` : `/v1/types/${type}/${bucket}/${name}`;
@@ -71,12 +74,13 @@ export function drawWrite(dice: Dice, mix: Mix, address: Address, isLinearizable
   }
   const { query, ttl } = dice.chance(mix.expiries) ? drawExpiry(dice) : ({ query: '', ttl: 'default' } as const);
   const needsKey = isLinearizable && dice.chance(0.2) ? dice.chance(0.5) : undefined;
+  const value = dice.chance(0.1) ? id + LARGE : id;
   return {
     method: 'PUT',
     target: pathOf(address) + query,
-    body: dice.chance(0.1) ? id.padEnd(LARGE_BYTES) : id,
+    body: value === id ? value : value.padEnd(LARGE_BYTES),
     removes: ({ field }) => field === VALUE,
-    adds: [{ field: VALUE, value: id }, HAS_VALUE],
+    adds: [{ field: VALUE, value }, HAS_VALUE],
     ttl,
     ...(needsKey !== undefined && { needsKey, headers: [needsKey ? 'If-Match: *' : 'If-None-Match: *'] }),
   };

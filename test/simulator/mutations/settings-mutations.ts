@@ -1,5 +1,8 @@
 import type { Mutation } from './mutation.ts';
 
+/** A node soon gets later properties from any peer, so seeds rarely keep it outdated for long. */
+const STALE_SETTINGS = 'test/integration/coordinator/stale-settings.test.ts';
+
 /** Touches, changes of settings, and deletions of buckets. */
 export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
@@ -8,9 +11,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
     file: 'replica/expiry/expiry.js',
     find: 'this.deps.confirmView((isConfirmed) => {',
     replace: '((done) => done(true))((isConfirmed) => {',
-    checkers: ['touches', 'contents'],
-    features: ['touches', 'long-faults'],
-    seedsMax: 120,
+    test: STALE_SETTINGS,
   },
   {
     name: 'an operation removes the members of a set that only seems expired',
@@ -48,9 +49,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
     file: 'replica/partition/key-context.js',
     find: 'this.deps.lwwProof.until(this.key)',
     replace: 'this.deps.lwwUntil(this.key)',
-    checkers: ['properties', 'contents'],
-    features: ['bucket-settings', 'long-faults'],
-    seedsMax: 360,
+    test: STALE_SETTINGS,
   },
   {
     name: 'a context covers the siblings that an outdated lww hides',
@@ -58,9 +57,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
     file: 'replica/replicas.js',
     find: 'hidden.length === 0 ||',
     replace: 'true ||',
-    checkers: ['properties'],
-    features: ['bucket-settings', 'long-faults'],
-    seedsMax: 360,
+    test: STALE_SETTINGS,
   },
   {
     name: 'under an outdated lww, a put takes the receipts of concurrent values',
@@ -68,9 +65,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
     file: 'replica/writes/new-versions.js',
     find: '(isLww && headOf(one.version).isTombstone)',
     replace: 'isLww',
-    checkers: ['properties'],
-    features: ['bucket-settings', 'long-faults'],
-    seedsMax: 360,
+    test: STALE_SETTINGS,
   },
   {
     name: 'an old heartbeat proves that its sender has no hints',
