@@ -18,7 +18,7 @@ export const EXCUSES = {
   'the restore warned of deleted buckets': 'The command or the restored node warns of such a backup',
   'clocks differed': 'Expiry and `lww` are only as exact as the clocks',
   'the time was set back': 'requests for linearizable keys can fail until the time has caught up',
-  'wrong clocks hid the age of a retry': '`Idempotency-Age` prevents that while the clocks agree',
+  'wrong clocks hid the age of a retry': 'if the clocks have jumped since its first attempt',
   'the metadata group was recovered': 'loses the changes of settings that the surviving folder lacks',
   'the node reached no peer with later properties': 'applies the bucket properties that it last knew',
   'losers may have filled the key': 'a context from it can replace siblings in a bucket that has left `lww`',
