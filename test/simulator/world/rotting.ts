@@ -80,14 +80,14 @@ export class Rotting {
 
   /**
    * Those whose place has not been written to since, but for machines that have left. An older folder may bring one
-   * back.
+   * back. A rebuild of the table drops a damaged record, which is a lost one from then on.
    */
   private left(among: (one: Rotten) => boolean = () => true): readonly Rotten[] {
     return this.rotten
       .filter(among)
       .filter(
         ({ machine: { hasLeft, disk }, partition, record }) =>
-          !hasLeft && (record === undefined ? disk.hasLoss(partition) : disk.holds(record)),
+          !hasLeft && ((record !== undefined && disk.holds(record)) || disk.hasLoss(partition)),
       );
   }
 
