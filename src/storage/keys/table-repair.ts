@@ -6,7 +6,7 @@
  * twice. No search may reach the stray itself, so the table is rebuilt without it, before anything else is written.
  */
 
-import { messageOf, StoreError } from '../../contracts/errors.ts';
+import { messageOf, StoreError, tryStore } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import { PartitionMap } from '../../core/partition-map.ts';
 import type { StateEntry } from '../devices.ts';
@@ -59,8 +59,11 @@ export class TableRepair {
   /** Call it between checkpoints. Errors: storage-failed. */
   async whileRunning(written: WrittenKeys, lost: LostKeyFinder): Promise<void> {
     const isWritten = (key: Uint8Array): boolean => written.has(keyPartition(key), objectMark(key));
+    // A damaged value stays, so that its key is still known. But a stray may have the key of an intact record.
+    const isShadowed = (entry: StateEntry): boolean =>
+      !this.table.isIntact(entry) && tryStore(() => this.table.get(entry.key, 'an object')) !== undefined;
     const keeps = (entry: StateEntry): boolean =>
-      this.isWorthKeeping(entry) && (!isObjectKey(entry.key) || isWritten(entry.key));
+      isObjectKey(entry.key) ? isWritten(entry.key) && !isShadowed(entry) : this.isWorthKeeping(entry);
     const strays: Uint8Array[] = [];
     let hasHiddenKeys = false;
     const isOrdered = await this.visitKeys((key) => {

@@ -80,7 +80,7 @@ export class Rotting {
 
   /**
    * Those whose place has not been written to since, but for machines that have left. An older folder may bring one
-   * back. A rebuild of the table drops a damaged record, which is a lost one from then on.
+   * back. A rebuild at a start drops a damaged record, which is a lost one from then on.
    */
   private left(among: (one: Rotten) => boolean = () => true): readonly Rotten[] {
     return this.rotten
