@@ -183,10 +183,16 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     return this.readSummaries('confirming');
   }
 
-  /** The write gets a new timestamp, because the replies may have aged while it waited in vain for a majority. */
+  /**
+   * The write gets a new timestamp, because the replies may have aged while it waited in vain for a majority. A first
+   * attempt ranks by those replies, so that it loses to a retry that has overtaken it, and to what has replaced that.
+   */
   private onMinority({ summary }: SummaryRead): WriteEffects {
     const timestamp = this.queries.summaries.timestampAfter(this.write.key, summary.timestamp);
     this.adopt({ ...summary, timestamp }, undefined);
+    const { isFirstAttempt, isLww, write } = this.task;
+    if (isFirstAttempt && !isLww && write.change.kind === 'put' && write.context === undefined)
+      this.write = withFields(this.write, { rank: summary.timestamp });
     this.isUnchecked = true;
     return this.store('final');
   }

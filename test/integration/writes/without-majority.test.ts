@@ -122,3 +122,16 @@ describe('with one owner left, a put with an Idempotency-Key (idempotent-retries
     expect(await afterOutage()).toEqual(['later']);
   });
 });
+
+it('a marked attempt that has waited in vain for a majority loses to what has replaced its retry', async () => {
+  const [, other = ''] = owners;
+  const attempt = (ageMs: number) => put('k', 'first', { idempotencyKey: 'put', ageMs, w: 1, timeoutMs: 5000 });
+  cluster.loses = (from, to) => from === owner || to === owner;
+  const overtaken = cluster.node(owner).api.keys.write(attempt(0));
+  await cluster.pass(20);
+  const { context } = await write(other, attempt(20));
+  await write(other, put('k', 'later', { context }));
+  await cluster.settle(overtaken);
+  cluster.loses = () => false;
+  expect(await afterOutage()).toEqual(['later']);
+});
