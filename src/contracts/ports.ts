@@ -86,8 +86,6 @@ export interface Transport {
   setPeers(peers: ReadonlyMap<NodeId, readonly PeerAddress[]>): void;
   /** Identifies the node at an address. Undefined if none responds, or one of a cluster with another name. */
   identify(address: PeerAddress): Promise<NodeId | undefined>;
-  /** The protocol version of the connection on which this node sends to the peer. Undefined without one. */
-  protocolOf(peer: NodeId): number | undefined;
   send(to: NodeId, message: Uint8Array): SendOutcome;
   /** Closes all connections after their send queues have been passed to the system. */
   stop(): Promise<void>;

@@ -392,7 +392,6 @@ class TestWire implements Transport {
   setClusterIdentity(): void {}
   setMinVersion(): void {}
   setPeers(): void {}
-  protocolOf(): undefined {}
 
   async identify(): Promise<undefined> {}
 

@@ -24,7 +24,6 @@ async function node(seed: number) {
     },
     ...{ setClusterIdentity() {}, setMinVersion() {}, setPeers() {} },
     ...{ identify: async () => undefined, stop: async () => {} },
-    protocolOf: () => undefined,
     send(_to: NodeId, message: Uint8Array) {
       sent.push(Buffer.from(message));
       return 'sent' as const;

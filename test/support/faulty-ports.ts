@@ -72,10 +72,6 @@ export class FaultyTransport implements Transport {
     return this.inner.identify(address);
   }
 
-  protocolOf(peer: NodeId): number | undefined {
-    return this.inner.protocolOf(peer);
-  }
-
   send(to: NodeId, message: Uint8Array): SendOutcome {
     if (this.life.isOver) return 'disconnected';
     return this.loses(this.self, to, message) ? 'sent' : this.inner.send(to, message);

@@ -12,7 +12,6 @@ import { invariant } from '../../src/core/invariant.ts';
 import {
   checkHello,
   checkReply,
-  commonVersion,
   encodeAcceptance,
   encodeHello,
   encodeRejection,
@@ -144,11 +143,6 @@ export class MemoryTransport implements Transport {
         resolve(target === undefined || this.network.isCut(this, target) ? undefined : target.node);
       });
     });
-  }
-
-  protocolOf(peer: NodeId): number | undefined {
-    const target = this.links.get(peer)?.target;
-    return target && commonVersion(this.identity.versions, target.identity.versions);
   }
 
   send(to: NodeId, message: Uint8Array): SendOutcome {

@@ -92,7 +92,6 @@ describe('this release and the ones before and after it', () => {
       logger.lines.find(({ message }) => message === 'connected')?.fields.version;
     await until(() => usedBy(a) !== undefined && usedBy(b) !== undefined);
     expect([usedBy(a), usedBy(b)]).toEqual([version, version]);
-    expect([a.transport.protocolOf(B), b.transport.protocolOf(A)]).toEqual([version, version]);
     const words = ['one', 'two', 'three'];
     for (const word of words) a.transport.send(B, Buffer.from(word));
     for (const word of words) b.transport.send(A, Buffer.from(word));

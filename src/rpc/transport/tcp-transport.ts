@@ -192,10 +192,6 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     return there === 'silent' ? undefined : there?.from;
   }
 
-  protocolOf(peer: NodeId): number | undefined {
-    return this.outbound.get(peer)?.remote?.version;
-  }
-
   send(to: NodeId, message: Uint8Array): SendOutcome {
     return this.outbound.get(to)?.send(message) ?? 'disconnected';
   }

@@ -10,7 +10,6 @@ import type { NodeId } from '../../../src/core/ids.ts';
 import { KEEP_ALIVE_MS } from '../../../src/rpc/limits.ts';
 import {
   checkDuplicate,
-  commonVersion,
   type Identity,
   NO_CLUSTER,
   OWN_VERSIONS,
@@ -316,11 +315,6 @@ export class SimulatedTransport implements Transport {
         this.life.run(() => resolve(answers ? target.node : undefined));
       });
     });
-  }
-
-  protocolOf(peer: NodeId): number | undefined {
-    const target = this.links.get(peer)?.target;
-    return target && commonVersion(this.identity.versions, target.identity.versions);
   }
 
   send(to: NodeId, message: Uint8Array): SendOutcome {
