@@ -185,7 +185,17 @@ export class PropertySync {
 
   private async confirmAtMembers(calls: Calls, epoch: Epoch): Promise<void> {
     const others = this.deps.state()?.members.filter(({ id }) => id !== this.deps.self) ?? [];
-    await Promise.all(others.map(({ id }) => calls.request(id, CONFIRM_EPOCH, confirmation(epoch, false), CONFIRM_MS)));
+    await Promise.all(others.map(({ id }) => this.confirmAt(calls, id, epoch)));
+  }
+
+  /** A member that cannot be asked trusts this leader for a while after the last heartbeat that it may have got. */
+  private async confirmAt(calls: Calls, member: NodeId, epoch: Epoch): Promise<void> {
+    const { clock, detector } = this.deps;
+    const askedMs = clock.monotonicMs();
+    const outcome = await calls.request(member, CONFIRM_EPOCH, confirmation(epoch, false), CONFIRM_MS);
+    if (outcome.kind !== 'failed') return;
+    const leftMs = Math.min(askedMs, detector.connectedUntilMs(member)) + CONFIRM_MS - clock.monotonicMs();
+    if (leftMs > 0) await sleep(clock, leftMs);
   }
 
   private beginRound(): Promise<void> {

@@ -112,7 +112,10 @@ export class Buckets {
         const isOvertaken = error instanceof StoreError && error.code === 'conflict';
         throw isOvertaken ? conflictError(`${bucket} was changed or deleted meanwhile`, true) : error;
       });
-    await step(before?.isClosed === true ? {} : propertiesIn(before));
+    await step(before?.isClosed === true ? {} : propertiesIn(before)).catch((error: unknown) => {
+      // The bucket is reverted, even if a member has not confirmed that in time.
+      if (!(error instanceof StoreError) || error.code !== 'deadline-exceeded') throw error;
+    });
     throw found;
   }
 

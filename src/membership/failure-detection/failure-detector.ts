@@ -180,6 +180,12 @@ export class FailureDetector {
     return peer?.connected === true ? peer.heardMs : undefined;
   }
 
+  /** When the connection to the peer ended. Infinity if it is open, and minus infinity if there has been none. */
+  connectedUntilMs(id: NodeId): number {
+    const peer = this.peers.get(id);
+    return peer?.connected === true ? Number.POSITIVE_INFINITY : (peer?.lostMs.at(-1) ?? Number.NEGATIVE_INFINITY);
+  }
+
   /** Up, and neither stalled nor flapping. */
   isSteady(id: NodeId, nowMs: number): boolean {
     const peer = this.peers.get(id);

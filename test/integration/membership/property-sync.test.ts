@@ -47,6 +47,13 @@ const OBSTACLES = {
     cluster.loses = (from, to) => isLink([from, to], leader, late);
     await change(next, other);
   },
+  async 'has just lost its connection to the leader'(
+    { cluster, leader, late, change }: Started,
+    next: BucketProperties,
+  ) {
+    cluster.cut(leader, late);
+    await change(next);
+  },
   async 'has no connection to the leader'({ cluster, leader, late, change }: Started, next: BucketProperties) {
     cluster.cut(leader, late);
     await cluster.pass(3000);
