@@ -17,7 +17,7 @@ import {
   type UpdateOptions,
 } from './call-options.ts';
 import { ClientCalls, type KeyTarget, queryString, type SentOptions, type WriteId, writeOnce } from './client-calls.ts';
-import { ClientError, undefinedOn } from './client-error.ts';
+import { ClientError, undefinedOn, withOutcome } from './client-error.ts';
 import { ClusterAdmin } from './cluster-admin.ts';
 import { Collection } from './collection.ts';
 import { isConditional, optionsFor } from './conditions.ts';
@@ -161,7 +161,7 @@ export class QuorateClient extends ClusterAdmin {
     return this.withRetries(options, (call) => {
       const alone = async (): Promise<WriteResult> =>
         writeResult(await this.calls.write('DELETE', targetOf(bucket, key), call));
-      return isAlone(call) ? alone() : this.batchWrite(bucket, deleteItem(key, call), options, alone);
+      return isAlone(call) ? alone() : this.batchWrite(bucket, deleteItem(key, call), call, alone);
     });
   }
 
@@ -266,7 +266,7 @@ export class QuorateClient extends ClusterAdmin {
           // The same as in a single request, whose operation is JSON.
           const sent = { type, operation: JSON.parse(JSON.stringify(operation)) };
           const item = updateItem(key, sent, { ...options, ...name });
-          const written = await this.batchWrite(bucket, item, options, () => alone(name));
+          const written = await this.batchWrite(bucket, item, { ...options, ...name }, () => alone(name));
           return withoutContent({ kind: 'missing', ...written }, path);
         };
         return writeOnce(send, options.idempotencyKey);
@@ -350,7 +350,13 @@ export class QuorateClient extends ClusterAdmin {
     const isNodeFailure = ({ code }: ClientError): boolean =>
       NODE_FAILED.has(code) && (code !== 'overloaded' || this.router === undefined);
     if (results.some((one) => one.kind === 'failed' && isNodeFailure(one.error))) this.transport.avoid(response);
-    return results;
+    if (response.followsUnknown !== true) return results;
+    // That this attempt has not applied a write says nothing about the earlier one.
+    return results.map((one) =>
+      one.kind === 'failed' && one.error.outcome === 'not_applied'
+        ? { ...one, error: withOutcome(one.error, 'unknown') }
+        : one,
+    );
   }
 
   /** Sends a batch whose keys all have the same preferred owner to that node. */

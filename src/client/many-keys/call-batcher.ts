@@ -11,7 +11,7 @@ import type { FailedResult, SentItem, WrittenResult } from './batch.ts';
 type Success = ReadResult | WrittenResult;
 
 export interface SentBatchOptions extends BatchOptions {
-  /** Whether all puts with an `Idempotency-Key` are first attempts. One header says so for the whole batch. */
+  /** Whether all writes with an `Idempotency-Key` are first attempts. One header says so for the whole batch. */
   readonly isFirstAttempt?: boolean | undefined;
 }
 

@@ -7,6 +7,8 @@ import type { HttpResponse } from '../http/http-response.ts';
 export interface NodeResponse extends HttpResponse {
   readonly url: string;
   readonly isWrite: boolean;
+  /** Whether an earlier attempt at the same request may have been applied. */
+  readonly followsUnknown?: boolean;
 }
 
 export type Fields = Readonly<Record<string, unknown>>;

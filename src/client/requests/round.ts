@@ -207,7 +207,8 @@ export class Round {
     else if (problem !== undefined && isNodeFailure(this.request, problem)) this.nodeFailed(running, result, problem);
     else {
       if (!(result instanceof ClientError)) this.served(result);
-      if (problem === undefined) return this.finish(result, undefined);
+      if (problem === undefined)
+        return this.finish(this.mayHaveApplied.size > 1 ? afterUnknown(result) : result, undefined);
       if (!isUnknown(this.error) && (!this.isFinal || isUnknown(result))) this.error = result;
       this.isFinal = true;
     }
@@ -270,6 +271,9 @@ function overloadPauseMs(pauseMs: number | undefined, retryAfterS: number | unde
   if (pauseMs === undefined || retryAfterS === undefined) return undefined;
   return Math.max(pauseMs, jitteredBackoffMs({ firstMs: retryAfterS * 1000, jitter: [1, 2] }, 0, Math.random()));
 }
+
+export const afterUnknown = (result: AttemptResult): AttemptResult =>
+  result instanceof ClientError ? result : { ...result, followsUnknown: true };
 
 export function problemIn(result: AttemptResult): ClientError | undefined {
   if (result instanceof ClientError) return result;

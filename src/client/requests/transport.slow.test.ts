@@ -132,13 +132,26 @@ describe('when no node takes a request', () => {
     const client = new QuorateClient([node.address], { retryWrites: true, batch: true });
     await Promise.all([
       ...['a', 'b'].map((key) => client.put('b', key, 'generated')),
-      ...['c', 'd'].map((key) => client.put('b', key, 'given', { idempotencyKey: key })),
+      client.put('b', 'c', 'given', { idempotencyKey: 'c' }),
+      client.delete('b', 'd', { idempotencyKey: 'given' }),
     ]);
     const sent = node.requests.map(({ headers, body }) => [body.includes('given'), headers['idempotency-age'] === '0']);
     expect(sent.toSorted()).toEqual([
       [false, true],
       [true, false],
     ]);
+  });
+
+  it('batched puts that fail after a lost response are retried as puts that may have been applied', async () => {
+    const refused = { status: 503, error: { code: 'quorum-impossible', detail: 'too few', outcome: 'not_applied' } };
+    const node = await answering(
+      'cut',
+      { status: 200, headers: FACTS, body: packDocument({ items: [refused, refused] }) },
+      SERVED,
+    );
+    const client = new QuorateClient([node.address], { retryWrites: true, batch: true });
+    await Promise.all(['a', 'b'].map((key) => client.put('b', key, 'v')));
+    expect(node.requests.map(({ headers }) => headers['idempotency-age'] === '0')).toEqual([true, false, false, false]);
   });
 
   it('a write that all have refused is as new as at first, and one that may have been done grows older', async () => {

@@ -7,7 +7,15 @@ import { Deadline } from './deadline.ts';
 import type { Hedging } from './hedging.ts';
 import { HttpNode } from './http-node.ts';
 import type { NodeResponse } from './response.ts';
-import { isUnknown, problemIn, Round, type RoundNodes, type RoundRequest, type RoundResult } from './round.ts';
+import {
+  afterUnknown,
+  isUnknown,
+  problemIn,
+  Round,
+  type RoundNodes,
+  type RoundRequest,
+  type RoundResult,
+} from './round.ts';
 
 export interface TransportRequest extends Omit<RoundRequest, 'isRead' | 'isIdempotent' | 'firstSentMs'> {
   /** The timeout, from the call to the last byte of the response. */
@@ -98,7 +106,8 @@ function roundRequestOf(call: TransportRequest): RoundRequest {
 
 /** If the earlier round may have applied a write, an error of the later one does not change that. */
 function combined(earlier: AttemptResult, later: AttemptResult): AttemptResult {
-  return isUnknown(earlier) && problemIn(later) !== undefined ? earlier : later;
+  if (!isUnknown(earlier)) return later;
+  return problemIn(later) === undefined ? afterUnknown(later) : earlier;
 }
 
 /** Requests for data wait for a starting cluster. Those about the cluster itself report `not-ready` at once. */
