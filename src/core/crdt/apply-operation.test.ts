@@ -5,6 +5,7 @@ import { repairSiblings } from '../causality/anti-entropy.ts';
 import { dotSetOf } from '../causality/dot-set.ts';
 import { isReceiptPage } from '../versions/encoded-version.ts';
 import { openCrdtEntry } from '../versions/version.ts';
+import { orphanedExpiries } from './expiry-entry.ts';
 import { mergedValues } from './merged-value.ts';
 import type { Step } from './operation.ts';
 import { fieldHash } from './receipt-list.ts';
@@ -202,7 +203,7 @@ it('a removal does not end a value earlier than the last write has said', () => 
   expect(one.value).toBeUndefined();
   one.nowMs = 87;
   expect(change(87, remove('milk'))).toBeUndefined();
-  expect(one.siblings).toEqual([]);
+  expect(orphanedExpiries(one.siblings)).toEqual(one.siblings);
 });
 
 it('nor does a removal whose coordinator has none of the value', () => {

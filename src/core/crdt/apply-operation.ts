@@ -18,7 +18,7 @@ import {
   receiptsVersion,
   valuesOf,
 } from './entries.ts';
-import { type Expiry, expiryChange } from './expiry-entry.ts';
+import { type Expiry, expiryToCopy } from './expiry-entry.ts';
 import { type Operation, onlyRemoves, type Step } from './operation.ts';
 import { fieldHash, type OperationReceipt, ReceiptList } from './receipt-list.ts';
 import { LatestStates, type SumState } from './sum-states.ts';
@@ -143,16 +143,10 @@ class DeltaBuilder {
     const { timestamp, expiresMs } = this.ctx;
     const keepsExpiry = isRemoval && expiresMs === undefined;
     if (this.type === 'counter' || (keepsExpiry && this.covered.length + this.added.length === 0)) return;
-    // A removal adds an entry only if it waits for others, which this owner has yet to get.
-    const isEmptied = this.added.length === 0 && [...this.fields.values()].every(({ isEmpty }) => isEmpty);
-    const change = expiryChange(
-      this.current,
-      keepsExpiry ? undefined : { timestamp, expiresMs: this.expiresMs },
-      isEmptied,
-    );
-    if (change === 'keep') return;
+    const expiry = keepsExpiry ? expiryToCopy(this.current) : { timestamp, expiresMs: this.expiresMs };
+    if (expiry === undefined) return;
     for (const { entry, sibling } of this.current) if (entry.kind === 'expiry') this.covered.push(sibling.dot);
-    if (change !== 'drop') this.add({ kind: 'expiry', field: '' }, change);
+    this.add({ kind: 'expiry', field: '' }, expiry);
   }
 
   /** Call it after all entries are added. An operation rewrites one page of receipts; each page expires as a whole. */
@@ -309,10 +303,6 @@ class FieldEntries {
   /** The entries that the operation has not covered. */
   get left(): readonly DecodedEntry[] {
     return this.entries.filter((one) => !this.gone.has(one));
-  }
-
-  get isEmpty(): boolean {
-    return this.gone.size === this.entries.length;
   }
 
   /** The kind of the latest entry that is left. Call it after all removals. */

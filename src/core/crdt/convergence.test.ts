@@ -387,7 +387,7 @@ describe('set and map', () => {
     owners.settle();
     for (const copy of owners.copies) expect(copy.value).toEqual({ name: 'Ada', tags: ['new'], visits: 1 });
     one.dropExpired();
-    expect(decodeEntries(one.siblings).entries).toHaveLength(3);
+    expect(decodeEntries(one.siblings).entries).toHaveLength(4);
   });
 });
 

@@ -57,8 +57,8 @@ it('gives a value the same dots, and so the same ETag, before and after an expir
   }
   const dots = () => mergedValues(visibleEntries(copy.siblings, copy.nowMs)).flatMap((value) => value.dots);
   const before = dots();
-  expect(copy.siblings).toHaveLength(4);
+  expect(copy.siblings).toHaveLength(5);
   copy.dropExpired();
-  expect(copy.siblings).toHaveLength(2);
+  expect(copy.siblings).toHaveLength(3);
   expect(dots()).toEqual(before);
 });

@@ -14,7 +14,7 @@
  * Only its own actor continues a sum. If two actors did, both new sums would include its total, which would count twice.
  */
 
-import { type ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
+import { type ByteReader, ByteWriter, DecodeError, tryDecode } from '../bytes.ts';
 import { compareDots, type Dot } from '../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, readDotSet, without, writeDotSet } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
@@ -240,12 +240,19 @@ export type ValueType = CrdtType | 'value';
 
 /** The types of the siblings' values. There are several only after concurrent writes of different types. */
 export function typesIn(siblings: readonly Sibling[]): readonly ValueType[] {
-  const types = siblings.filter((one) => !outlivesValue(one)).map(({ version }) => headOf(version).crdtTag ?? 'value');
+  const types = siblings
+    .filter((one) => !outlivesValue(one) && !isExpiryEntry(one))
+    .map(({ version }) => headOf(version).crdtTag ?? 'value');
   return [...new Set(types)].filter((type) => type !== 'receipts');
 }
 
 export const hasPermanentEntry = (siblings: readonly Sibling[], type: CrdtType): boolean =>
-  siblings.some(({ version }) => !isCollectable(version) && headOf(version).crdtTag === type);
+  siblings.some((one) => !isCollectable(one.version) && headOf(one.version).crdtTag === type && !isExpiryEntry(one));
+
+export function isExpiryEntry(sibling: Sibling): boolean {
+  if (!isCrdtEntry(sibling.version)) return false;
+  return tryDecode(() => decodeEntries([sibling]))?.entries[0]?.entry.kind === 'expiry';
+}
 
 export function contextWithout(
   context: DotSet,

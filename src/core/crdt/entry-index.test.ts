@@ -64,7 +64,7 @@ it('finds all that decides what an operation changes', () => {
           receipt: repeats ? { fingerprint: count, digest: 0, expiresMs: 1e6 } : undefined,
         };
         const { siblings } = container;
-        const concerned = affectedBy(siblings, operation, nowMs, ttlMs !== undefined);
+        const concerned = affectedBy(siblings, operation, nowMs);
         const whole = outcome(() => applyOperation(siblings, operation, operator));
         if (concerned !== undefined) {
           found++;

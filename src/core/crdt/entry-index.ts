@@ -24,7 +24,7 @@ import {
   latestOf,
   outlivesValue,
 } from './entries.ts';
-import { type Operation, onlyRemoves } from './operation.ts';
+import type { Operation } from './operation.ts';
 
 export interface AffectedEntries {
   readonly siblings: Siblings;
@@ -37,14 +37,9 @@ const indexes = new WeakMap<Siblings, EntryIndex>();
 
 /**
  * Undefined if all siblings may matter: there are few, or they are more than one value, or the operation is about a
- * whole set in a map, or may remove the last entry of a value with an expiry. Errors: DecodeError.
+ * whole set in a map. Errors: DecodeError.
  */
-export function affectedBy(
-  siblings: Siblings,
-  operation: Operation,
-  nowMs: number,
-  setsExpiry: boolean,
-): AffectedEntries | undefined {
+export function affectedBy(siblings: Siblings, operation: Operation, nowMs: number): AffectedEntries | undefined {
   if (siblings.length < LONG_LIST) return undefined;
   let index = indexes.get(siblings);
   if (index === undefined) {
@@ -52,7 +47,7 @@ export function affectedBy(
     index.change({ removed: [], added: siblings });
     indexes.set(siblings, index);
   }
-  return index.affectedBy(siblings, operation, nowMs, setsExpiry);
+  return index.affectedBy(siblings, operation, nowMs);
 }
 
 /** Hands the index of a list on to the list that replaces it. */
@@ -89,12 +84,7 @@ class EntryIndex {
     for (const sibling of added) this.count(sibling, 1);
   }
 
-  affectedBy(
-    siblings: Siblings,
-    { type, steps }: Operation,
-    nowMs: number,
-    setsExpiry: boolean,
-  ): AffectedEntries | undefined {
+  affectedBy(siblings: Siblings, { type, steps }: Operation, nowMs: number): AffectedEntries | undefined {
     if (type !== this.type || this.foreignCount > 0) return undefined;
     const found = new Set(this.alwaysAffected);
     for (const step of steps) {
@@ -105,15 +95,14 @@ class EntryIndex {
       const name = member === undefined ? rest : entryName(step.field, member);
       for (const one of this.byName.get(name) ?? NO_SIBLINGS) found.add(one);
     }
-    const isRemoval = onlyRemoves({ steps });
     if (this.expiring > 0) {
       // The value expires when its latest entry says so, whatever is removed.
       const latest = this.latestOf(siblings);
       const isOneValue = this.otherStartCount === 0 && latest?.expiresMs !== undefined;
-      if (!isOneValue || (isRemoval && found.has(latest.sibling))) return undefined;
+      if (!isOneValue) return undefined;
       found.add(latest.sibling);
       if (isValueExpired(decodeEntries([...found]).entries.filter(isValueEntry), nowMs)) return undefined;
-    } else if (isRemoval && setsExpiry) return undefined;
+    }
     return { siblings: inOrder([...found]), lastTimestamp: this.lastTimestamp };
   }
 

@@ -3,8 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { actor } from '../../../test/support/causality.ts';
 import { add, increment, remove, type Sent, TypedCopy } from '../../../test/support/crdts.ts';
 import { runs } from '../../../test/support/times.ts';
-import { visibleUntilMs } from './crdt-kind.ts';
+import { visibleEntries, visibleUntilMs } from './crdt-kind.ts';
 import { decodeEntries } from './entries.ts';
+import { orphanedExpiries } from './expiry-entry.ts';
 import type { Step } from './operation.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -50,10 +51,13 @@ describe.each([
     expect([two.value, visibleUntilMs(two.siblings)]).toEqual([['a', 'd'], LATER]);
   });
 
-  it('leaves nothing with the last member', () => {
+  it('leaves only an orphan with the last member, which is not visible', () => {
     const [one] = ownersWith(SOON, NEVER, isLegacy);
-    for (const member of ['c', 'a', 'b']) operate(one, [remove(member)]);
-    expect(one.siblings).toEqual([]);
+    for (const member of ['c', 'a']) operate(one, [remove(member)]);
+    expect(orphanedExpiries(one.siblings)).toEqual([]);
+    operate(one, [remove('b')]);
+    expect(orphanedExpiries(one.siblings)).toEqual(one.siblings);
+    expect([visibleEntries(one.siblings, 0), visibleUntilMs(one.siblings)]).toEqual([[], 0]);
   });
 
   it('sets the expiry that it is given, or removes it', () => {
@@ -73,11 +77,11 @@ it('a removal keeps the expiry of members that reach its owner later', () => {
   expect([two.value, visibleUntilMs(two.siblings)]).toEqual([['a', 'b', 'c'], LATER]);
 });
 
-it('counters, and sets that never expire, have no entry for their expiry', () => {
+it('a set has one entry for its expiry, and a counter none', () => {
   const counter = new TypedCopy(actor(1));
   counter.operate({ type: 'counter', steps: [increment(1)] }, { expiresMs: SOON });
   expect(kindsIn(counter)).toEqual(['sum']);
-  expect(kindsIn(ownersWith(NEVER, NEVER)[0])).toEqual(['member', 'member', 'member']);
+  expect(kindsIn(ownersWith(NEVER, NEVER)[0])).toEqual(['member', 'member', 'member', 'expiry']);
 });
 
 it('no order of removals and messages changes the expiry of a set that keeps a member', () => {

@@ -19,7 +19,6 @@ import { revealsLateTouch } from '../causality/late-touch.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 import { hasTouch } from '../causality/touch.ts';
-import { orphanedExpiries } from '../crdt/expiry-entry.ts';
 import { tombstonesOfOrphans } from '../idempotency/orphaned-receipts.ts';
 import { deleteOfLosers, rankedValuesIn } from '../races/rank.ts';
 import { withSharedTouches } from '../races/shared-touches.ts';
@@ -88,7 +87,7 @@ export function reconcile(mine: Container, theirs: Arrival, context: OwnerContex
 
 /** The last steps of each change, also of a client's write: the siblings that lose go. */
 export function settle(change: KeyChange, context: OwnerContext): KeyChange {
-  return deleteOrphanedExpiries(deleteRaceLosers(dropLwwLosers(change, context), context), context);
+  return deleteRaceLosers(dropLwwLosers(change, context), context);
 }
 
 /** Drops the siblings that a later one supersedes, as under LWW. Their dots must be in the clock after the change. */
@@ -135,13 +134,6 @@ function deleteRaceLosers(change: KeyChange, context: OwnerContext): KeyChange {
   const actor = losers && context.writingActor();
   if (losers === undefined || actor === undefined) return change;
   return addOwnWrite(change, { reason: 'race', actor, covered: losers.covered, versions: losers.tombstones }, context);
-}
-
-/** Deletes what racing removals have left of a set or map. It stays hidden while the owner may not write. */
-function deleteOrphanedExpiries(change: KeyChange, context: OwnerContext): KeyChange {
-  const covered = orphanedExpiries(change.stored.siblings);
-  const actor = covered.length === 0 ? undefined : context.writingActor();
-  return actor === undefined ? change : addOwnWrite(change, { reason: 'race', actor, covered }, context);
 }
 
 /** An own write that replaces the siblings `covered` by `versions`. */

@@ -1,6 +1,8 @@
 import type { Store } from '../../contracts/ports.ts';
 import type { Container } from '../../core/causality/container.ts';
-import { difference, NO_SIBLINGS, type Sibling } from '../../core/causality/sibling-list.ts';
+import { difference, NO_SIBLINGS, type Sibling, type Siblings } from '../../core/causality/sibling-list.ts';
+import { timestampMs } from '../../core/causality/timestamp.ts';
+import { orphanedExpiries } from '../../core/crdt/expiry-entry.ts';
 import {
   compareKeys,
   decodedObjectKey,
@@ -8,7 +10,7 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../../core/ids.ts';
-import { arePermanent, dueMsOf } from '../../core/reduction/reduction.ts';
+import { arePermanent, dueMsOf, lastTimestamp } from '../../core/reduction/reduction.ts';
 import { statsOf } from '../../core/versions/sibling-stats.ts';
 
 export interface DueKey {
@@ -67,6 +69,7 @@ export class ExpiryIndex {
     changed = difference(before.siblings, after.siblings),
   ): void {
     if (arePermanent(changed.removed) && arePermanent(changed.added)) return;
+    for (const dueMs of orphanTimesOf(after.siblings)) this.add(partition, key, dueMs);
     const obsolete = new Set(dueTimesOf(changed.removed));
     const left = obsolete.size === 0 ? NO_SIBLINGS : statsOf(after.siblings).collectable;
     for (const one of left) if (obsolete.delete(dueMsOf(one) ?? 0) && obsolete.size === 0) break;
@@ -84,7 +87,7 @@ export class ExpiryIndex {
 
   /** Adds missing entries of a stored key, when all are scanned after a start. */
   onScanned(partition: Partition, key: ObjectKey, { siblings }: Container): void {
-    for (const dueMs of dueTimesOf(siblings)) {
+    for (const dueMs of [...dueTimesOf(siblings), ...orphanTimesOf(siblings)]) {
       if (this.store.meta(recordOf(partition, key, dueMs)) === undefined) this.add(partition, key, dueMs);
     }
   }
@@ -150,6 +153,12 @@ function dueTimesOf(siblings: readonly Sibling[]): readonly number[] {
   if (arePermanent(siblings)) return NO_TIMES;
   const times = statsOf(siblings).collectable.flatMap((one) => dueMsOf(one) ?? []);
   return times.length < 2 ? times : [...new Set(times)];
+}
+
+/** What racing removals have left of a set or map is due at once. */
+function orphanTimesOf(siblings: Siblings): readonly number[] {
+  const orphans = orphanedExpiries(siblings);
+  return orphans.length === 0 ? NO_TIMES : [timestampMs(lastTimestamp(orphans))];
 }
 
 const NO_TIMES: readonly number[] = [];

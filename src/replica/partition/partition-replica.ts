@@ -3,8 +3,8 @@ import type { Clock, Sequence } from '../../contracts/ports.ts';
 import { type Container, dotsOf, EMPTY_CONTAINER, hasSibling } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
 import { type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
-import { areSame, difference, type Sibling } from '../../core/causality/sibling-list.ts';
-import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
+import { areSame, difference, dotsOfSiblings, type Sibling, type Siblings } from '../../core/causality/sibling-list.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../core/causality/timestamp.ts';
 import { moveIndex } from '../../core/crdt/entry-index.ts';
 import { orphanedExpiries } from '../../core/crdt/expiry-entry.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
@@ -20,7 +20,7 @@ import {
   reconcile,
   settle,
 } from '../../core/reduction/reconcile.ts';
-import { reduce, reducedUntil, withoutExpired } from '../../core/reduction/reduction.ts';
+import { lastTimestamp, reduce, reducedUntil, withoutExpired } from '../../core/reduction/reduction.ts';
 import { isTombstone } from '../../core/versions/encoded-version.ts';
 import { type IsStable, LWW_FOREVER } from '../../core/versions/kind.ts';
 import type { ExpiryIndex } from '../expiry/expiry-index.ts';
@@ -275,7 +275,18 @@ export class PartitionReplica implements ReplicaKeys {
     const { siblings, blockedSinceMs } = withoutExpired(reduced, lwwUntil, nowMs, isStable, hasTouches);
     const isChanged = !areSame(siblings, mine.siblings);
     if (isChanged) this.apply(key, mine, { ...mine, siblings }, []);
-    return { isChanged, blockedSinceMs, hasValue: siblings.some(({ version }) => !isTombstone(version)) };
+    const hasValue = siblings.some(({ version }) => !isTombstone(version));
+    return { isChanged, blockedSinceMs: blockedSinceMs ?? this.deleteOrphans(key, siblings, isStable), hasValue };
+  }
+
+  /** Deletes what racing removals have left of a set or map. If that must wait, returns since when. */
+  private deleteOrphans(key: ObjectKey, siblings: Siblings, isStable: IsStable): number | undefined {
+    const orphans = orphanedExpiries(siblings);
+    if (orphans.length === 0) return undefined;
+    const timestamp = lastTimestamp(orphans);
+    return isStable(timestamp) && this.writeAsOwner(key, dotsOfSiblings(orphans), [])
+      ? undefined
+      : timestampMs(timestamp);
   }
 
   /** Replaces siblings by a write of this owner, which the others fetch with their next sync. False if it may not write. */
@@ -332,7 +343,7 @@ export class PartitionReplica implements ReplicaKeys {
   private noteUndecided(key: ObjectKey, { siblings }: Container): void {
     const until = siblings.length < 2 ? NO_TIMESTAMP : this.deps.lwwUntil(key);
     const isReduced = until === NO_TIMESTAMP || reduce(siblings, until) === siblings;
-    this.undecided.update(key, !isReduced || hasLosers(siblings) || orphanedExpiries(siblings).length > 0);
+    this.undecided.update(key, !isReduced || hasLosers(siblings));
     if (!isReduced) this.deps.lwwProof.request('normal');
   }
 }

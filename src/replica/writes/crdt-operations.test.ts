@@ -7,6 +7,7 @@ import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.
 import type { Actor } from '../../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
+import { isExpiryEntry } from '../../core/crdt/entries.ts';
 import type { Step } from '../../core/crdt/operation.ts';
 import { epoch, objectKey, partition } from '../../core/ids.ts';
 import { reduce, visible } from '../../core/reduction/reduction.ts';
@@ -30,7 +31,8 @@ it('a member that a removal had seen stays away although the key is deleted befo
   const added = apply(change('set', [add('a')]), there, 1);
   const removed = apply(change('set', [remove('a')], dotSetOf(added.dots)), here, 1);
   const deleted = apply(deletion(), here, 2, removed.stored);
-  expect(reduce([...deleted.stored.siblings, ...added.stored.siblings], NO_TIMESTAMP)).toEqual(deleted.stored.siblings);
+  const merged = reduce([...deleted.stored.siblings, ...added.stored.siblings], NO_TIMESTAMP);
+  expect(merged.filter((one) => !isExpiryEntry(one))).toEqual(deleted.stored.siblings);
 });
 
 it('a value stays alone where a removal from a set still waits', () => {
@@ -132,4 +134,11 @@ it('a delete takes sums of ended actors, and leaves their receipts', () => {
   const deleted = apply(deletion(floor(2, 1)), here, 1, counted.stored);
   expect(deleted.stored.siblings.map(({ version }) => headOf(version).crdtTag)).toEqual(['counter', 'receipts']);
   expect(visible(deleted.stored.siblings, NO_TIMESTAMP, 0)).toEqual([]);
+});
+
+it('the removal of the last member leaves nothing, here and at an owner that gets its delta', () => {
+  const added = apply(change('set', [add('a')]), here, 1);
+  const removed = apply(change('set', [remove('a')]), here, 3, added.stored);
+  expect([removed.stored.siblings, removed.delta?.siblings]).toEqual([[], []]);
+  expect(removed.delta?.context).toEqual(dotSetOf([...added.dots, ...removed.dots]));
 });

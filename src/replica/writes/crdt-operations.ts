@@ -2,7 +2,7 @@ import { StoreError } from '../../contracts/errors.ts';
 import { type Container, dotsOf, replaceCovered } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot } from '../../core/causality/dot-set.ts';
-import { type Sibling, type Siblings, siblingsIn } from '../../core/causality/sibling-list.ts';
+import { dotsOfSiblings, type Sibling, type Siblings, siblingsIn } from '../../core/causality/sibling-list.ts';
 import { expiryTimeMs, type Timestamp } from '../../core/causality/timestamp.ts';
 import {
   applyOperation,
@@ -23,6 +23,7 @@ import {
   type ValueType,
 } from '../../core/crdt/entries.ts';
 import { affectedBy } from '../../core/crdt/entry-index.ts';
+import { orphanedExpiries } from '../../core/crdt/expiry-entry.ts';
 import { pendingFold, predatesFold } from '../../core/crdt/fold-duplicates.ts';
 import type { Operation } from '../../core/crdt/operation.ts';
 import { fieldHash } from '../../core/crdt/receipt-list.ts';
@@ -74,7 +75,7 @@ export class CrdtOperations {
     const { hlc, receiptMs } = this.deps;
     const nowMs = Math.floor(this.deps.nowMs());
     if (seen.length > 0) this.checkRemovable(write, container, removedBy(operation, seen));
-    const affected = affectedBy(container.siblings, operation, nowMs, ttlMs !== undefined);
+    const affected = affectedBy(container.siblings, operation, nowMs);
     if (affected === undefined) this.checkType(key, container, type);
     const latest = affected?.lastTimestamp ?? lastTimestamp(container.siblings);
     // An assignment that arrives late must not overtake one that has followed it at other owners.
@@ -93,15 +94,19 @@ export class CrdtOperations {
     const dots = added.length === 0 ? [dot] : added.map((sibling) => sibling.dot);
     const replaced = siblingsIn(container.siblings, covered);
     const isCoverable = (one: Sibling): boolean => !outlivesValue(one) && !hasDot(unseen, one.dot);
+    const { siblings, context: storedContext } = replaceCovered(container, causalClock, covered, added);
+    const orphans = orphanedExpiries(siblings);
+    const withoutOrphans = (all: Siblings): Siblings =>
+      orphans.length === 0 ? all : all.filter((one) => !orphans.includes(one));
     return {
-      stored: replaceCovered(container, causalClock, covered, added),
+      stored: { siblings: withoutOrphans(siblings), context: storedContext },
       // The context of a blind operation was read by a node. Its client has not seen it, so must not get it back.
       covered: context === undefined || write.isBlind ? coverable(covered, replaced) : context,
       dots,
       visibleDots: added.length === 0 ? dots : added.filter(isCoverable).map((sibling) => sibling.dot),
       sums: write.isBlind && seen.length > 0 ? withoutStates(sums, seen) : sums,
       timestamp,
-      delta: { siblings: added, context: addDots(covered, dots) },
+      delta: { siblings: withoutOrphans(added), context: addDots(covered, [...dots, ...dotsOfSiblings(orphans)]) },
     };
   }
 

@@ -175,6 +175,34 @@ describe('a removal (removals-keep-expiry)', () => {
     expect(after).toBe(before);
   });
 
+  it.each([
+    [
+      'an addition',
+      [operation('set', add('c'), { ttlMs: undefined }), operation('set', removal('c'), { ttlMs: undefined })],
+    ],
+    ['ttl=never', [operation('set', removal('c'), { ttlMs: Number.POSITIVE_INFINITY })]],
+  ])('does not bring back an expiry that %s has removed at an owner that never had it', async (_, requests) => {
+    const { cluster, stale, other, write, read, withholdWrites } = await startCluster(3);
+    await write(stale, operation('set', add('a'), { w: 'all', ttlMs: undefined }));
+    withholdWrites();
+    await write(other, operation('set', add('b'), { ttlMs: 2000 }));
+    for (const request of requests) await write(stale, request);
+    cluster.loses = () => false;
+    await cluster.pass(3000);
+    expect(await read()).toEqual(['["a","b"]']);
+  });
+
+  it('keeps the expiry although it empties the set at an owner that lacks a concurrent member', async () => {
+    const { cluster, other, third, write, read } = await startCluster(3);
+    cluster.loses = (_, __, message) => requestMethod(message) === METHOD.replicate;
+    await write(other, operation('set', add('a'), { ttlMs: 1000, w: 1 }));
+    cluster.loses = () => false;
+    await write(third, operation('set', add('b'), { w: 'all' }));
+    await write(other, operation('set', removal('b'), { ttlMs: undefined }));
+    await cluster.pass(4000);
+    expect(await read()).toEqual(['["a"]']);
+  });
+
   it('removes the expiry with ttl=never', async () => {
     const { before, after } = await expiryAfter(Number.POSITIVE_INFINITY);
     expect([typeof before, after]).toEqual(['number', undefined]);

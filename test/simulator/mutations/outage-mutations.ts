@@ -73,17 +73,17 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an addition gives the expiry no entry of its own',
     rule: 'removals-keep-expiry',
-    file: 'core/crdt/expiry-entry.js',
-    find: 'return requested;',
-    replace: "return 'drop';",
+    file: 'core/crdt/apply-operation.js',
+    find: 'if (expiry === undefined)',
+    replace: 'if (expiry === undefined || !isRemoval)',
     test: EXPIRY_ENTRY,
   },
   {
     name: 'a removal writes the expiry that it knows with a new timestamp',
     rule: 'removals-keep-expiry',
     file: 'core/crdt/apply-operation.js',
-    find: "field: '' }, change)",
-    replace: "field: '' }, { ...change, timestamp })",
+    find: "field: '' }, expiry)",
+    replace: "field: '' }, { ...expiry, timestamp })",
     test: EXPIRY_ENTRY,
   },
   {
