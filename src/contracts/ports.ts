@@ -281,8 +281,8 @@ export interface LostKeys {
    * Errors: storage-failed, if the partition has any.
    */
   verify(partition: Partition, keysMax?: number): void;
-  /** From now on, the object counts as absent. */
-  forget(partition: Partition, fingerprint: Fingerprint): void;
+  /** Lets the object count as absent. False if it is not lost, or if a pending repair of the store may yet find it. */
+  forget(partition: Partition, fingerprint: Fingerprint): boolean;
 }
 
 /** The keys and bytes of each bucket in each partition, including the latest change. Reading them scans no objects. */

@@ -118,11 +118,11 @@ export class LostKeySearch {
 
   private forget(partition: Partition, fingerprints: ReadonlySet<Fingerprint>): void {
     const { store, replicas, logger } = this.deps;
-    const lost = [...fingerprints].filter((one) => store.lostKeys.byPartition.get(partition)?.has(one));
-    if (lost.length === 0) return;
-    for (const fingerprint of lost) store.lostKeys.forget(partition, fingerprint);
+    let records = 0;
+    for (const fingerprint of fingerprints) if (store.lostKeys.forget(partition, fingerprint)) records++;
+    if (records === 0) return;
     replicas.of(partition).scan.restart();
     replicas.damaged.onRepaired();
-    logger.error({ partition, records: lost.length }, LOST_FOR_GOOD);
+    logger.error({ partition, records }, LOST_FOR_GOOD);
   }
 }

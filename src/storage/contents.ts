@@ -29,6 +29,7 @@ import {
   metaStateKey,
   objectStateKey,
   readClock,
+  searchedKey,
   tombstoneBounds,
   tombstoneStateKey,
   valueBounds,
@@ -207,10 +208,14 @@ export class Contents {
     let bytes = 0;
     const recent = this.active.objectsAfter(partition, after, order);
     const older = this.frozen?.objectsAfter(partition, after, order) ?? [];
-    const storedIn = (all: Bounds, region: Region) =>
-      storedObjects(this.table.range(boundsAfter(all, after, order), `partition ${partition}`, order), region);
+    const confirmSearch = (key: Uint8Array): void => this.lost.confirmSearch(partition, key);
+    const storedIn = (all: Bounds, region: Region) => {
+      const bounds = boundsAfter(all, after, order);
+      confirmSearch(searchedKey(bounds, order));
+      return storedObjects(this.table.range(bounds, `partition ${partition}`, order), region);
+    };
     const values = asOutlines
-      ? this.outlines.scan(partition, after, order)
+      ? this.outlines.scan(partition, after, order, confirmSearch)
       : storedIn(valueBounds(partition), 'values');
     const stored =
       withTombstones && this.written.hasTombstonesIn(partition)

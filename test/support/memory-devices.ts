@@ -252,6 +252,10 @@ export class MemoryStateTable implements RebuildableTable {
     return count;
   }
 
+  misleads(): boolean {
+    return false;
+  }
+
   async write(batch: readonly StateWrite[]): Promise<void> {
     const addedBytes = batch.reduce((sum, { key, value }) => sum + this.growthBy(textOf(key), value), 0);
     await this.settle('commit', addedBytes);

@@ -7,10 +7,12 @@ import { dot } from '../../../test/support/causality.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { key, p1, p2, TestLogger, turn } from '../../../test/support/storage.ts';
 import { tryStore } from '../../contracts/errors.ts';
+import type { ObjectKey } from '../../core/ids.ts';
 import { fingerprintOf } from '../../core/key-fingerprint.ts';
+import { DESCENDING } from '../../core/key-order.ts';
 import { loadHashes } from '../../system/hash.ts';
 import type { StorageEngine } from '../engine.ts';
-import { objectStateKey } from '../state/state-format.ts';
+import { countKey, countValue, objectStateKey } from '../state/state-format.ts';
 import { openStoreFolder } from '../store-folder.ts';
 
 const { checksum32 } = await loadHashes();
@@ -58,12 +60,37 @@ async function withTime<T>(work: Promise<T>): Promise<T> {
 
 /** Flips the bit wherever the file has the key, so also in a branch page that begins a leaf with it. */
 async function flip(i: number, byte: number, bit: number): Promise<void> {
-  const path = join(folder, 'state', 'state.mdb');
-  const [bytes, file] = [await readFile(path), await openFile(path, 'r+')];
   const stateKey = objectStateKey(p1, name(i));
   const offset = (byte + stateKey.length) % stateKey.length;
-  for (let at = bytes.indexOf(stateKey); at >= 0; at = bytes.indexOf(stateKey, at + 1))
-    await file.write(Buffer.of((stateKey[offset] ?? 0) ^ (1 << bit)), 0, 1, at + offset);
+  for (const at of placesOf(await readFile(statePath()), stateKey)) await flipAt(at + offset, bit);
+}
+
+/** Changes by 40 the number in a key of a branch page, and leaves the leaves intact. Returns the number that it was. */
+async function flipInBranch(change: 'lower' | 'higher'): Promise<number> {
+  const bytes = await readFile(statePath());
+  const tens = change === 'lower' ? [4, 5, 6, 7] : [0, 1, 2, 3];
+  for (const i of all.filter((one) => one > 600 && tens.includes(Math.floor(one / 10) % 10))) {
+    const stateKey = objectStateKey(p1, name(i));
+    const inLeaves = placesOf(bytes, Buffer.concat([stateKey, value(i)]));
+    const inBranches = placesOf(bytes, stateKey).filter((at) => !inLeaves.includes(at));
+    for (const at of inBranches) await flipAt(at + stateKey.length - 4, 2);
+    if (inBranches.length > 0) return i;
+  }
+  throw new Error('no branch page has such a key');
+}
+
+const statePath = (): string => join(folder, 'state', 'state.mdb');
+
+function placesOf(bytes: Buffer, part: Buffer): readonly number[] {
+  const places: number[] = [];
+  for (let at = bytes.indexOf(part); at >= 0; at = bytes.indexOf(part, at + 1)) places.push(at);
+  return places;
+}
+
+async function flipAt(at: number, bit: number): Promise<void> {
+  const file = await openFile(statePath(), 'r+');
+  const { buffer } = await file.read(Buffer.alloc(1), 0, 1, at);
+  await file.write(Buffer.of(buffer.readUInt8() ^ (1 << bit)), 0, 1, at);
   await file.close();
 }
 
@@ -114,6 +141,45 @@ describe.each([
     for (const one of unreadable(p2)) store.apply(p2, name(one), value(one), []);
     await expectHealed(failed);
   });
+});
+
+describe.each(['lower', 'higher'] as const)('a bit that makes a key of a branch page %s', (change) => {
+  const scans = {
+    objects: (after: ObjectKey) => store.scan(p1, after, 1),
+    outlines: (after: ObjectKey) => store.scanOutlines(p1, after, { limit: 1 }),
+    'outlines in reverse': (after: ObjectKey) => store.scanOutlines(p1, after, { limit: 1, order: DESCENDING }),
+  };
+
+  it.each(Object.entries(scans))('fails a scan of %s that it misleads, until the rebuild', async (form, scan) => {
+    const first = (await flipInBranch(change)) + (change === 'lower' ? -5 : 5);
+    await open();
+    expect(() => scan(name(first))).toThrow('out of order');
+    await close();
+    await open();
+    const next = name(form === 'outlines in reverse' ? first - 1 : first + 1);
+    expect(scan(name(first)).map((found) => found.key)).toEqual([next]);
+    await expectHealed([]);
+  });
+
+  it('does not let the store forget an intact record that it hides', async () => {
+    const hidden = (await flipInBranch(change)) + (change === 'lower' ? -5 : 5);
+    await open();
+    expect(() => store.read(p1, name(hidden))).toThrow('lost a record');
+    expect(store.lostKeys.forget(p1, fingerprintOf(name(hidden)))).toBe(false);
+    await expectHealed([]);
+  });
+});
+
+it.each(['closed', 'open'])('a count whose key becomes that of an object while the store is %s goes', async (state) => {
+  if (state === 'open') await open();
+  const record = Buffer.concat([countKey(p1), countValue(KEYS)]);
+  const places = placesOf(await readFile(statePath()), record);
+  expect(places).not.toEqual([]);
+  for (const at of places) await flipAt(at, 0);
+  if (state === 'closed') await open();
+  // The stray follows the objects of the last partition.
+  else expect(() => store.lostKeys.verify(p2)).toThrow('lost a record');
+  await expectHealed([]);
 });
 
 it('several keys that flip while the store is closed make their partition count as vanished', async () => {

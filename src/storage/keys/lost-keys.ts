@@ -27,7 +27,7 @@ export class LostKeyFinder implements LostKeys {
   detected: number;
   /** Whether the table has shown a fault since it was last repaired. */
   needsRepair = false;
-  /** Whether a lookup has missed a key that is in the table. */
+  /** Whether a search has missed keys that are in the table. */
   hasHiddenKeys = false;
   private listener: ((partition: Partition) => void) | undefined;
 
@@ -61,17 +61,30 @@ export class LostKeyFinder implements LostKeys {
     throw lostRecord(partition);
   }
 
+  /** Call it before a scan reads on from `stateKey`. Errors: storage-failed, if the scan would skip or repeat keys. */
+  confirmSearch(partition: Partition, stateKey: Uint8Array): void {
+    if (!this.deps.table.misleads(stateKey, `partition ${partition}`)) return;
+    if (!this.hasHiddenKeys) {
+      this.hasHiddenKeys = true;
+      this.needsRepair = true;
+      this.detected++;
+      this.listener?.(partition);
+    }
+    throw new StoreError('storage-failed', `Stored data is damaged: keys are out of order (partition ${partition}).`);
+  }
+
   verify(partition: Partition, keysMax = Number.POSITIVE_INFINITY): void {
     const isOrdered = this.deps.written.countIn(partition) > keysMax || this.compare(partition);
     if (!isOrdered || this.byPartition.has(partition)) throw lostRecord(partition);
   }
 
-  forget(partition: Partition, fingerprint: Fingerprint): void {
-    if (!this.remove(partition, fingerprint)) return;
+  forget(partition: Partition, fingerprint: Fingerprint): boolean {
+    if (this.needsRepair || !this.remove(partition, fingerprint)) return false;
     const { written, onForgotten } = this.deps;
     const isApart = written.has(partition, markOf(fingerprint, true));
     written.replace(partition, markOf(fingerprint, isApart), undefined);
     onForgotten(partition);
+    return true;
   }
 
   /** A key that is written or removed is no longer lost. */

@@ -64,6 +64,7 @@ export class TableRepair {
       !this.table.isIntact(entry) && tryStore(() => this.table.get(entry.key, 'an object')) !== undefined;
     const keeps = (entry: StateEntry): boolean =>
       isObjectKey(entry.key) ? isWritten(entry.key) && !isShadowed(entry) : this.isWorthKeeping(entry);
+    const { detected } = lost;
     const strays: Uint8Array[] = [];
     let hasHiddenKeys = false;
     const isOrdered = await this.visitKeys((key) => {
@@ -72,9 +73,11 @@ export class TableRepair {
       else if (lost.isLost(keyPartition(key), objectFingerprint(key))) hasHiddenKeys = true;
     });
     try {
-      if (!isOrdered || hasHiddenKeys || lost.hasHiddenKeys) await this.rebuild(keeps);
+      const rebuilds = !isOrdered || hasHiddenKeys || lost.hasHiddenKeys;
+      if (rebuilds) await this.rebuild(keeps);
       else if (strays.length > 0) await this.remove(strays, keeps);
-      lost.onRepaired();
+      // A fault that was found meanwhile may lie among the keys that had been visited.
+      if (rebuilds || lost.detected === detected) lost.onRepaired();
     } catch (error) {
       // Strays that are in order can wait, and the checkpoint may free space.
       if (!isNoSpace(error)) throw error;

@@ -46,6 +46,10 @@ export class CompactingTable implements RebuildableTable {
     return this.table.count(start, end);
   }
 
+  misleads(key: Uint8Array): boolean {
+    return this.table.misleads(key);
+  }
+
   write(batch: readonly StateWrite[]): Promise<void> {
     return this.afterWrites(async () => {
       try {

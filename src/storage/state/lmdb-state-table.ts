@@ -21,7 +21,7 @@ import {
   removeHalfCreated,
   writtenPagesMax,
 } from './lmdb-file.ts';
-import { STORE_KEY } from './state-format.ts';
+import { isBefore, STORE_KEY } from './state-format.ts';
 
 export const STATE_FILE = 'state.mdb';
 
@@ -95,6 +95,13 @@ export class LmdbStateTable implements CountedTable {
   /** LMDB counts an entry in 0.07 us; reading it takes 2. */
   count(start: Uint8Array, end: Uint8Array): number {
     return this.database.getKeysCount({ start, end });
+  }
+
+  /** Both cursors begin with the same search, so they return the neighbours of the place where it ends. */
+  misleads(key: Uint8Array): boolean {
+    const [next] = this.database.getKeys({ start: key, limit: 1 });
+    const [previous] = this.database.getKeys({ start: key, limit: 1, reverse: true, exclusiveStart: true });
+    return (next !== undefined && isBefore(next, key)) || (previous !== undefined && !isBefore(previous, key));
   }
 
   async write(batch: readonly StateWrite[]): Promise<void> {

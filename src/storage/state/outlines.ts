@@ -5,6 +5,7 @@ import { outlineOf } from '../../core/reduction/outline.ts';
 import type { StateWrite } from '../devices.ts';
 import type { KeyedEntry, Region } from '../memtable.ts';
 import {
+  type Bounds,
   boundsAfter,
   type CheckedTable,
   keyAfter,
@@ -14,6 +15,7 @@ import {
   outlineBounds,
   outlineKeyText,
   outlineStateKey,
+  searchedKey,
   splitAt,
   valueBounds,
 } from './state-format.ts';
@@ -55,19 +57,33 @@ export class Outlines {
     return outline instanceof Uint8Array && this.has(objectStateKey(partition, key)) ? outline : undefined;
   }
 
-  /** The table's objects after the key `after`, without tombstones. Those with an outline are skipped for it. */
-  *scan(partition: Partition, after: ObjectKey | undefined, order: KeyOrder): Generator<KeyedEntry<ObjectKey>, void> {
+  /**
+   * The table's objects after the key `after`, without tombstones. Those with an outline are skipped for it.
+   * `confirmSearch` is called with each key from which the scan reads on.
+   */
+  *scan(
+    partition: Partition,
+    after: ObjectKey | undefined,
+    order: KeyOrder,
+    confirmSearch: (key: Uint8Array) => void,
+  ): Generator<KeyedEntry<ObjectKey>, void> {
     const where = `partition ${partition}`;
+    const rest = (all: Bounds): Bounds => {
+      const bounds = boundsAfter(all, after, order);
+      confirmSearch(searchedKey(bounds, order));
+      return bounds;
+    };
     const outlines = this.hasAny(partition)
-      ? this.table.range(boundsAfter(outlineBounds(this.generation, partition), after, order), where, order)
+      ? this.table.range(rest(outlineBounds(this.generation, partition)), where, order)
       : [];
-    let left = boundsAfter(valueBounds(partition), after, order);
+    let left = rest(valueBounds(partition));
     for (const { key: outlineKey, value } of outlines) {
       if (value === undefined) continue;
       const key = outlineKeyText(outlineKey);
       const stateKey = objectStateKey(partition, key);
       const parts = splitAt(left, stateKey, order);
       yield* storedObjects(this.table.range(parts.before, where, order), 'values');
+      confirmSearch(stateKey);
       if (this.has(stateKey)) yield { key, entry: { isRemoved: false, value, region: 'values', isOutline: true } };
       left = parts.after;
     }

@@ -55,11 +55,12 @@ export const digestKey = (partition: Partition): Buffer => partitionKey(DIGESTS,
 
 /** Whether the key has only a kind and a partition. */
 export const isPartitionKey = (key: Uint8Array): boolean => key.length === KEY_AT;
-export const isObjectKey = (key: Uint8Array): boolean => key[0] === OBJECTS && key.length > KEY_AT;
+/** Whether the key lies among a partition's objects. One flipped bit puts the key of its count there. */
+export const isObjectKey = (key: Uint8Array): boolean => key[0] === OBJECTS && key.length >= KEY_AT;
 
 /** Whether nothing would show that the record is missing. */
 export const isEssentialKey = (key: Uint8Array): boolean =>
-  key.length <= KEY_AT || key[0] === META || key[0] === BUCKET_ROWS;
+  (key.length <= KEY_AT && !isObjectKey(key)) || key[0] === META || key[0] === BUCKET_ROWS;
 
 export type StateKey =
   | { readonly kind: 'clock'; readonly partition: Partition }
@@ -142,6 +143,9 @@ export const tombstoneBounds = (partition: Partition): Bounds => startingWith(to
 export function boundsAfter(all: Bounds, after: ObjectKey | undefined, order: KeyOrder): Bounds {
   return after === undefined ? all : splitAt(all, prefixed(all[0], after), order).after;
 }
+
+/** The key for which a scan of the bounds searches, before it reads on from there. */
+export const searchedKey = ([start, end]: Bounds, order: KeyOrder): Buffer => (order.isReverse ? end : start);
 
 /** The parts of the bounds that a scan reads before and after the key. */
 export function splitAt([start, end]: Bounds, key: Buffer, order: KeyOrder): Record<'before' | 'after', Bounds> {
@@ -323,6 +327,14 @@ export class CheckedTable {
   *keys([start, end]: Bounds, where: string): Generator<Uint8Array, void> {
     try {
       yield* this.table.keys(start, end);
+    } catch (error) {
+      throw unreadable(where, error);
+    }
+  }
+
+  misleads(key: Uint8Array, where: string): boolean {
+    try {
+      return this.table.misleads(key);
     } catch (error) {
       throw unreadable(where, error);
     }

@@ -40,6 +40,22 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
     test: FLIPPED_KEYS,
   },
   {
+    name: 'a scan does not check where its search ends',
+    rule: 'loss-is-noticed',
+    file: 'storage/state/state-format.js',
+    find: 'return this.table.misleads(key);',
+    replace: 'return false;',
+    test: FLIPPED_KEYS,
+  },
+  {
+    name: 'a hidden record is forgotten before the rebuild that would find it',
+    rule: 'loss-is-noticed',
+    file: 'storage/keys/lost-keys.js',
+    find: 'this.needsRepair || !this.remove(partition, fingerprint)',
+    replace: '!this.remove(partition, fingerprint)',
+    test: FLIPPED_KEYS,
+  },
+  {
     name: 'a full comparison omits the keys that its sender has lost',
     rule: 'loss-is-noticed',
     file: 'repair/anti-entropy/messages/compare.js',

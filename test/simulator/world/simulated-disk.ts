@@ -274,6 +274,10 @@ class FaultyReads implements RebuildableTable {
     return this.inner.count(start, end);
   }
 
+  misleads(key: Uint8Array): boolean {
+    return this.inner.misleads(key);
+  }
+
   write(batch: readonly StateWrite[]): Promise<void> {
     return this.inner.write(batch);
   }
