@@ -276,11 +276,13 @@ export interface LostKeys {
   readonly byPartition: ReadonlyMap<Partition, ReadonlySet<Fingerprint>>;
   /** How often a partition was found to lack objects, since the store began to open. */
   readonly detected: number;
+  /** Looks for lost objects, by reading all keys of the partition in one step. Errors: storage-failed, if it has any. */
+  verify(partition: Partition): void;
   /**
-   * Looks for lost objects, unless the partition has more keys than `keysMax`. That reads all its keys in one step.
-   * Errors: storage-failed, if the partition has any.
+   * The same for one page of a scan: the keys after `after`, up to `last`. The first call reads all keys, and takes a
+   * few bytes of memory for each until the next `verify`. Further calls read few more than those of the page.
    */
-  verify(partition: Partition, keysMax?: number): void;
+  verifyRange(partition: Partition, after: ObjectKey | undefined, last: ObjectKey): void;
   /** Lets the object count as absent. False if it is not lost, or if a pending repair of the store may yet find it. */
   forget(partition: Partition, fingerprint: Fingerprint): boolean;
 }

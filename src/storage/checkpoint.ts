@@ -12,7 +12,6 @@ import {
   clockKey,
   clockValue,
   metaStateKey,
-  objectMark,
   objectStateKey,
   STORE_KEY,
   storeRecord,
@@ -120,7 +119,7 @@ export class Checkpointer {
         buckets.advance(partition, key, entry.oldWeight, entry.weight);
         const after = stateKeyAt(region, partition, key);
         const before = oldRegion === region ? after : stateKeyAt(oldRegion, partition, key);
-        written.replace(partition, before && objectMark(before), after && objectMark(after));
+        written.replace(partition, before, after);
         const writes = after === undefined ? [] : [this.table.entry(after, value)];
         if (before !== undefined && oldRegion !== region) writes.unshift(this.table.entry(before, undefined));
         writes.push(...outlines.writes(partition, key, region === 'values' ? outlines.of(value) : undefined));

@@ -197,10 +197,9 @@ describe('an object that the disk loses (loss-is-noticed)', () => {
     expect((await reopened(world)).store.lostKeys.byPartition.size).toBe(0);
   });
 
-  it('is found without a read of it, unless its partition is too large for that', async () => {
+  it('is found without a read of it', async () => {
     const world = await filled();
     vanish(world, A3);
-    world.store.lostKeys.verify(p1, 9);
     world.store.lostKeys.verify(p2);
     expect(() => world.store.lostKeys.verify(p1)).toThrow('lost a record');
     expect(world.store.lostKeys.byPartition).toEqual(LOST);

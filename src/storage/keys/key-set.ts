@@ -23,6 +23,11 @@ export class KeyDigest {
     public check = 0,
   ) {}
 
+  addAll(other: KeyDigest): void {
+    this.sum = (this.sum + other.sum) % MARK_END;
+    this.check = (this.check + other.check) >>> 0;
+  }
+
   add(mark: KeyMark): void {
     this.sum += mark;
     if (this.sum >= MARK_END) this.sum -= MARK_END;

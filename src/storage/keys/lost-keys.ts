@@ -2,15 +2,24 @@ import { StoreError } from '../../contracts/errors.ts';
 import type { LostKeys } from '../../contracts/ports.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { type Fingerprint, fingerprintOf } from '../../core/key-fingerprint.ts';
+import { ASCENDING } from '../../core/key-order.ts';
 import {
+  type Bounds,
+  boundsAfter,
   type CheckedTable,
   isBefore,
   isSameObject,
+  keyAfter,
   objectBounds,
   objectFingerprint,
   objectMark,
+  objectStateKey,
+  tombstoneBounds,
+  tombstoneStateKey,
+  valueBounds,
 } from '../state/state-format.ts';
 import { fingerprintIn, KeyDigest, type KeyMark, KeySet, markOf } from './key-set.ts';
+import type { PendingKeys, RangeReader } from './range-digests.ts';
 import type { WrittenKeys } from './written-keys.ts';
 
 export interface LostKeysDeps {
@@ -73,16 +82,45 @@ export class LostKeyFinder implements LostKeys {
     throw new StoreError('storage-failed', `Stored data is damaged: keys are out of order (partition ${partition}).`);
   }
 
-  verify(partition: Partition, keysMax = Number.POSITIVE_INFINITY): void {
-    const isOrdered = this.deps.written.countIn(partition) > keysMax || this.compare(partition);
-    if (!isOrdered || this.byPartition.has(partition)) throw lostRecord(partition);
+  verify(partition: Partition): void {
+    this.deps.written.dropRanges(partition);
+    if (!this.compare(partition) || this.byPartition.has(partition)) throw lostRecord(partition);
+  }
+
+  verifyRange(partition: Partition, after: ObjectKey | undefined, last: ObjectKey): void {
+    if (this.byPartition.has(partition)) throw lostRecord(partition);
+    const { table, written } = this.deps;
+    const reader: RangeReader = {
+      stored: (bounds) => table.keys(bounds, `partition ${partition}`),
+      pending: (bounds) => this.pendingKeys(partition, bounds),
+    };
+    const isIntact = (all: Bounds, to: Buffer): boolean =>
+      written.rangesOf(partition).verify(boundsAfter(all, after, ASCENDING)[0], to, reader);
+    const areAllThere =
+      isIntact(valueBounds(partition), objectStateKey(partition, last)) &&
+      (!written.hasTombstonesIn(partition) || isIntact(tombstoneBounds(partition), tombstoneStateKey(partition, last)));
+    // Only the marks of the whole partition tell what is missing.
+    if (!areAllThere) this.verify(partition);
+  }
+
+  private pendingKeys(partition: Partition, [start, end]: Bounds): PendingKeys {
+    const { table, written, recentKeys } = this.deps;
+    const keys = [...new Set(recentKeys(partition))]
+      .flatMap((key) => [objectStateKey(partition, key), tombstoneStateKey(partition, key)])
+      .filter((key) => !isBefore(key, start) && isBefore(key, end));
+    const isWritten = (key: Buffer): boolean => written.has(partition, objectMark(key));
+    const isStored = (key: Buffer): boolean => table.count([key, keyAfter(key)], `partition ${partition}`) > 0;
+    return {
+      added: keys.filter((key) => isWritten(key) && !isStored(key)),
+      removed: keys.filter((key) => !isWritten(key) && isStored(key)),
+    };
   }
 
   forget(partition: Partition, fingerprint: Fingerprint): boolean {
     if (this.needsRepair || !this.remove(partition, fingerprint)) return false;
     const { written, onForgotten } = this.deps;
     const isApart = written.has(partition, markOf(fingerprint, true));
-    written.replace(partition, markOf(fingerprint, isApart), undefined);
+    written.forget(partition, markOf(fingerprint, isApart));
     onForgotten(partition);
     return true;
   }

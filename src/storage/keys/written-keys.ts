@@ -13,10 +13,13 @@ import {
   digestValue,
   isPartitionKey,
   keyPartition,
+  objectBounds,
+  objectMark,
   readCount,
   readDigest,
 } from '../state/state-format.ts';
 import { KeyDigest, type KeyMark, KeySet } from './key-set.ts';
+import { RangeDigests } from './range-digests.ts';
 
 /** What a start has found in the state table. */
 export interface FoundKeys {
@@ -39,6 +42,7 @@ export class WrittenKeys {
   /** The partitions that lacked one key at the start. Its mark is in their set. */
   readonly missingAtStart = new Map<Partition, KeyMark>();
   private readonly sets: PartitionMap<KeySet>;
+  private readonly ranges = new Map<Partition, RangeDigests>();
   private changed = new Set<Partition>();
 
   /** `partitions` are those with a clock. Legacy: early folders have no counts; goes when those need not open. */
@@ -104,14 +108,36 @@ export class WrittenKeys {
     return new Map(Array.from(this.partitions, (partition) => [partition, portionOf(partition)]));
   }
 
-  /** Notes an object that is about to be written to the table, moved within it, or removed from it. */
-  replace(partition: Partition, before: KeyMark | undefined, after: KeyMark | undefined): void {
+  /** Notes an object that is about to be written to the table, moved within it, or removed from it, by its keys there. */
+  replace(partition: Partition, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
     // What a write replaces may be a record that damage has given this key, and that has no mark.
-    if (before === after && (after === undefined || this.has(partition, after))) return;
+    if (before === after && (after === undefined || this.has(partition, objectMark(after)))) return;
     const keys = this.of(partition);
-    if (before !== undefined) keys.delete(before);
-    if (after !== undefined) keys.add(after);
+    const ranges = this.ranges.get(partition);
+    if (before !== undefined && keys.delete(objectMark(before))) ranges?.delete(before);
+    if (after !== undefined) {
+      keys.add(objectMark(after));
+      ranges?.add(after);
+    }
     this.changed.add(partition);
+  }
+
+  /** Removes the mark of an object whose key is not known. */
+  forget(partition: Partition, mark: KeyMark): void {
+    this.of(partition).delete(mark);
+    this.dropRanges(partition);
+    this.changed.add(partition);
+  }
+
+  /** They are kept up to date until they are dropped. */
+  rangesOf(partition: Partition): RangeDigests {
+    const ranges = this.ranges.get(partition) ?? new RangeDigests(objectBounds(partition), this.of(partition).digest);
+    this.ranges.set(partition, ranges);
+    return ranges;
+  }
+
+  dropRanges(partition: Partition): void {
+    this.ranges.delete(partition);
   }
 
   /** The numbers and digests that have changed since the last call, and the numbers of `partitions`. */

@@ -42,6 +42,30 @@ describe.each(['key', 'record'] as const)('an owner that loses the %s of a value
   });
 });
 
+it('a value that is lost in the middle of a full comparison stays on the other owners', async () => {
+  const cluster = await filled();
+  const names = Array.from({ length: 400 }, (_, i) => `m${String(i).padStart(3, '0')}`);
+  await cluster.settle(Promise.all(names.map((key) => cluster.node('n1').api.keys.write(put(key, key, { w: 3 })))));
+  await cluster.stop('n3');
+  await cluster.settle(cluster.node('n1').api.keys.write(put('missed', 'missed')));
+  for (const id of ['n1', 'n2']) await restartForgetting(cluster, id);
+  await cluster.pass(3000);
+  await cluster.stop('n2');
+  const { lostKeys } = cluster.store('n1');
+  const scan = cluster.store('n1').scan.bind(cluster.store('n1'));
+  // The disk fails just before the second page is read.
+  cluster.store('n1').scan = (...args) => {
+    if (args[1] !== undefined) cluster.disk('n1').state.spoil(objectStateKey(only, objectKey('b', 'm300')), undefined);
+    return scan(...args);
+  };
+  await cluster.start(['n3']);
+  await cluster.until(() => lostKeys.detected > 0, 'the loss to be found');
+  cluster.store('n1').scan = scan;
+  expect(has(cluster, 'n3', 'm300')).toBe(true);
+  await cluster.start(['n2']);
+  await expectRestored(cluster, 'n1', 'm300');
+});
+
 it('owners that have each lost another value all get theirs back', async () => {
   const cluster = await filled();
   for (const [i, id] of cluster.ids.entries()) {

@@ -27,8 +27,6 @@ export const COMPARE = defineMethod('compare', 22, { hasEpoch: true });
 
 /** Stored bytes that one step of a full comparison reads: most of them need not be sent. */
 export const SCAN_BYTES = 256 * 1024;
-/** A partition with more keys is verified only for its first and last page: this many take a millisecond. */
-const VERIFIED_KEYS_MAX = 4096;
 
 /**
  * What a page has of each key. The index of a mode is its byte in a request.
@@ -85,8 +83,10 @@ export function compareHandler(deps: SyncHandlerDeps): RequestHandler {
     const last = keys.at(-1)?.key;
     const isLast = last === undefined || (keys.length < limits.keys && store.scan(partition, last, 1).length === 0);
     // The requester deletes the keys that a page lacks (rule loss-is-noticed).
-    if (mode !== 'keys only')
-      store.lostKeys.verify(partition, after === undefined || isLast ? undefined : VERIFIED_KEYS_MAX);
+    if (mode !== 'keys only') {
+      if (isLast) store.lostKeys.verify(partition);
+      else store.lostKeys.verifyRange(partition, after, last);
+    }
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
     writeCompareReply(out, { runId: (runId + shrunkContexts) >>> 0, causalClock, content, keys, isLast });

@@ -1,0 +1,84 @@
+/** The verification of one page of a scan, through a whole store. */
+import { describe, expect, it } from 'vitest';
+import { versionOf } from '../../../test/support/causality.ts';
+import { MemoryStateTable } from '../../../test/support/memory-devices.ts';
+import {
+  bytes,
+  CHECKPOINT_DELAY_MS,
+  checkpointed,
+  dot,
+  HeldOperations,
+  key,
+  openTestStore,
+  p1,
+  turn,
+} from '../../../test/support/storage.ts';
+import { encodeContainer } from '../../core/causality/container.ts';
+import { EMPTY_DOTS } from '../../core/causality/dot-set.ts';
+import { objectStateKey, tombstoneStateKey } from '../state/state-format.ts';
+
+const KEYS = 6000;
+const PAGE = 60;
+const name = (i: number) => key(`k${String(i).padStart(4, '0')}`);
+const tombstone = encodeContainer({
+  siblings: [{ dot: dot(1), version: versionOf('', { isTombstone: true }) }],
+  context: EMPTY_DOTS,
+});
+
+class CountedTable extends MemoryStateTable {
+  keysRead = 0;
+
+  override keys(start: Uint8Array, end: Uint8Array): Iterable<Uint8Array> {
+    const keys = [...super.keys(start, end)];
+    this.keysRead += keys.length;
+    return keys;
+  }
+}
+
+/** Every third key is a tombstone. The first page has been verified. */
+async function begun() {
+  const commits = { held: new HeldOperations(), areHeld: false };
+  const state = new CountedTable((operation) => (commits.areHeld ? commits.held.settle(operation) : Promise.resolve()));
+  const { store, clock } = await openTestStore({ state });
+  store.keepTombstonesApart();
+  for (let i = 0; i < KEYS; i++) store.apply(p1, name(i), i % 3 === 0 ? tombstone : bytes('value'), []);
+  await checkpointed(store, clock);
+  store.lostKeys.verifyRange(p1, undefined, name(PAGE));
+  const verifyPage = (after: number): void => store.lostKeys.verifyRange(p1, name(after), name(after + PAGE));
+  const keysReadByAllPages = (): number => {
+    state.keysRead = 0;
+    for (let after = PAGE; after < KEYS; after += PAGE) verifyPage(after);
+    return state.keysRead;
+  };
+  return { store, clock, state, commits, verifyPage, keysReadByAllPages };
+}
+
+describe('the verification of a page', () => {
+  it.each([
+    ['its first value', objectStateKey(p1, name(3001))],
+    ['a value', objectStateKey(p1, name(3031))],
+    ['its last tombstone', tombstoneStateKey(p1, name(3060))],
+  ])('fails if %s was lost after the first page', async (_, stateKey) => {
+    const { state, verifyPage } = await begun();
+    state.spoil(stateKey, undefined);
+    expect(() => verifyPage(3000)).toThrow('lost a record');
+  });
+
+  it('reads only keys near the page, also while a checkpoint adds, moves and removes keys', async () => {
+    const { store, clock, commits, keysReadByAllPages } = await begun();
+    expect(keysReadByAllPages()).toBeLessThan(6 * KEYS);
+    for (let i = 0; i < KEYS; i += 100) {
+      store.apply(p1, name(i), undefined, []);
+      store.apply(p1, name(i + 1), tombstone, []);
+      store.apply(p1, key(`k${i}-new`), bytes('value'), []);
+    }
+    commits.areHeld = true;
+    for (clock.advance(CHECKPOINT_DELAY_MS); commits.held.waiting.length === 0; clock.advance(1)) await turn();
+    expect(keysReadByAllPages()).toBeLessThan(6 * KEYS);
+    commits.areHeld = false;
+    await commits.held.releaseAll();
+    await checkpointed(store, clock);
+    expect(keysReadByAllPages()).toBeLessThan(6 * KEYS);
+    expect(store.lostKeys.detected).toBe(0);
+  });
+});
