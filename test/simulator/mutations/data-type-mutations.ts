@@ -1,6 +1,5 @@
 import type { Mutation } from './mutation.ts';
 
-const RESTARTED = 'a counter is incremented at a node that loses power and starts again';
 const EVERYWHERE = 'every increment comes to all owners at once';
 const TWINS = 'counters whose names have one hash are incremented at all owners at once';
 const TWIN_UNSEEN = 'one of two counters whose names have one hash is removed unseen';
@@ -17,9 +16,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     file: 'core/crdt/sums.js',
     find: 'return floorIncarnation(causalClock, actorMember(actor)) >= actorIncarnation(actor) - 1;',
     replace: 'return true;',
-    checkers: ['data types'],
-    seedsMax: 1,
-    scenario: RESTARTED,
+    test: 'src/core/crdt/convergence.test.ts',
   },
   {
     name: 'an increment that came again at another owner counts twice',

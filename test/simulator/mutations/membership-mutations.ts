@@ -71,9 +71,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     file: 'core/cluster/apply-command.js',
     find: 'if (last !== undefined && last.start === origin.start && last.sequence >= origin.sequence) {',
     replace: 'if (false) {',
-    checkers: ['metadata', 'convergence'],
-    seedsMax: 1,
-    scenario: 'a change of settings is proposed again, and another one arrives in between',
+    test: 'src/core/cluster/apply-command.test.ts',
   },
   {
     name: 'nodes of two clusters of one name speak with each other',

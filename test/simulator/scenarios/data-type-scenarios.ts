@@ -4,7 +4,7 @@ import type { Fault, Plan } from '../planning/plan.ts';
 import { BRIEF_KEY, incrementOf, markerOf, type TypedOperation } from '../workloads/typed-operations.ts';
 import { CALM } from '../world/simulated-network.ts';
 import type { Scenarios } from './hint-scenarios.ts';
-import { disk, plan, powerCut, read, rounds } from './schedules.ts';
+import { plan, read, rounds } from './schedules.ts';
 
 type Ask = Omit<TypedOperation, 'id'>;
 
@@ -23,28 +23,6 @@ function change(atMs: number, node: number, type: CrdtType, key: number, steps: 
   return {
     ...{ atMs, node, type, key, kind: 'change', steps },
   };
-}
-
-/**
- * A node, which has each counter's first increment on its disk, loses the power with the next one. It goes on with them
- * one after the other: with one as soon as it has a new grant, before it has heard of what it has lost.
- */
-function incrementedAndRestarted(): Plan {
-  const [count, everyMs, grantedMs, counters] = [4, 2500, 1200, 20];
-  const increment = (atMs: number, counter: number, digit: number): Ask =>
-    change(atMs, 0, 'counter', 2 * counter, [{ kind: 'increment', field: '', by: incrementOf(digit) }]);
-  return typed(
-    31,
-    2000 + count * everyMs,
-    rounds(count, everyMs, (atMs, round) =>
-      Array.from({ length: counters }, (_, i) => round * counters + i).flatMap((counter, i) => [
-        increment(atMs - 400 + i, counter, 0),
-        increment(atMs - 8 + i / 4, counter, 1),
-        increment(atMs + grantedMs + 10 * i, counter, 2),
-      ]),
-    ),
-    rounds(count, everyMs, (atMs) => [{ ...disk(0, 60), atMs: atMs - 9, forMs: 8 }, powerCut(atMs, 0)]),
-  );
 }
 
 /** Every increment goes to all owners at once, with one `Idempotency-Key`. */
@@ -239,7 +217,6 @@ function expiring(): Plan {
 
 /** Counters, sets and maps. */
 export const DATA_TYPE_SCENARIOS: Scenarios = [
-  ['a counter is incremented at a node that loses power and starts again', incrementedAndRestarted()],
   ['every increment comes to all owners at once', incrementedEverywhere()],
   ['counters whose names have one hash are incremented at all owners at once', twinsIncrementedEverywhere()],
   ['one of two counters whose names have one hash is removed unseen', twinRemovedUnseen()],

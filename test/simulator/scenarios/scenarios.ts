@@ -151,10 +151,10 @@ const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
       15,
       25_000,
       rounds(3, 8000, (atMs) => [
-        ...[3000, 4000].map((afterMs) => ({
+        ...[1800, 3400].map((afterMs) => ({
           ...read(atMs + afterMs, 0, 1),
           kind: 'configure' as const,
-          timeoutMs: 900,
+          timeoutMs: 1500,
         })),
         ...[4950, 5200].map((afterMs) => ({ ...read(atMs + afterMs, 0, 0), kind: 'inspect' as const, timeoutMs: 300 })),
       ]),
@@ -180,21 +180,6 @@ const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
           : { kind: 'put', ...batchOf(i - (i % 5)), context: i % 2 === 0 ? 'none' : 'seen' },
       ),
       [...tenTimes(1000, (atMs) => crash(atMs, Math.floor(atMs / 1000) % 3, 200)), { ...disk(1, 5), readErrors: 0.2 }],
-    ),
-  ],
-  [
-    'a change of settings is proposed again, and another one arrives in between',
-    plan(
-      1,
-      16_000,
-      rounds(3, 5000, (atMs, node) => [
-        { ...read(atMs + 10, 0, node), kind: 'configure' as const, timeoutMs: 3000 },
-        { ...read(atMs + 1700, 0, (node + 1) % 3), kind: 'configure' as const },
-        { ...read(atMs + 3000, 0, (node + 1) % 3), kind: 'inspect' as const },
-      ]),
-      rounds(3, 5000, (atMs, node) => [
-        { kind: 'lag', atMs, forMs: 1500, delayMs: 1300, links: [1, 2].map((step) => [node, (node + step) % 3]) },
-      ]),
     ),
   ],
   ...HINT_SCENARIOS,
