@@ -122,8 +122,9 @@ async function refresh(
     Math.max(1, endMs - clock.monotonicMs()),
   );
   // The read has repaired this replica, unless hedges have completed it without this node.
-  replicas.ownership.check({ epoch: view.epoch, partition });
-  replicas.merge({ epoch: view.epoch, partition, key, container, dots: [], writeBack: true });
+  const repair = { epoch: view.epoch, partition, key, container, dots: [], writeBack: true };
+  deps.admit('replicate', repair);
+  replicas.merge(repair);
 }
 
 const notRefreshed = (cause: StoreError): Rejection =>
