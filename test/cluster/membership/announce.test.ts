@@ -62,7 +62,7 @@ it('takes effect with the restart of each node', { timeout: 300_000 }, async () 
 });
 
 it('sends HTTP clients of this release and the one before to the announced addresses', async () => {
-  const earlier = await import(pathToFileURL(join(released, '../client/ring-router.js')).href);
+  const earlier = await import(pathToFileURL(join(released, '../client/routing/ring-router.js')).href);
   for (const fetch of [fetchRing, earlier.fetchRing as typeof fetchRing]) {
     const urls = async () => (await fetch([`http://${outside[0]}`], undefined, true)).urls;
     await expect.poll(urls).toEqual(outside.map((address) => `http://${address}`));
