@@ -19,7 +19,7 @@ import type { ClusterSettings, ClusterState } from '../core/cluster/cluster-stat
 import { type Epoch, epoch as epochOf, type NodeId } from '../core/ids.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { defineMethod } from '../rpc/method.ts';
-import type { FailureDetector } from './failure-detection/failure-detector.ts';
+import { type FailureDetector, HEARTBEAT_MS } from './failure-detection/failure-detector.ts';
 import type { PauseDetector } from './failure-detection/heartbeats.ts';
 import { unpackAs } from './raft-group/command-codec.ts';
 
@@ -188,13 +188,18 @@ export class PropertySync {
     await Promise.all(others.map(({ id }) => this.confirmAt(calls, id, epoch)));
   }
 
-  /** A member that cannot be asked trusts this leader for a while after the last heartbeat that it may have got. */
+  /**
+   * A member that does not reply trusts this leader for a while after the last heartbeat that it may have got. One that
+   * has long been silent gets only the time of one message, in case it still hears the leader.
+   */
   private async confirmAt(calls: Calls, member: NodeId, epoch: Epoch): Promise<void> {
     const { clock, detector } = this.deps;
     const askedMs = clock.monotonicMs();
-    const outcome = await calls.request(member, CONFIRM_EPOCH, confirmation(epoch, false), CONFIRM_MS);
+    const silentMs = Math.max(0, askedMs - (detector.heardMs(member) ?? askedMs) - HEARTBEAT_MS);
+    const waitMs = Math.max(HEARTBEAT_MS, CONFIRM_MS - silentMs);
+    const outcome = await calls.request(member, CONFIRM_EPOCH, confirmation(epoch, false), waitMs);
     if (outcome.kind !== 'failed') return;
-    const leftMs = Math.min(askedMs, detector.connectedUntilMs(member)) + CONFIRM_MS - clock.monotonicMs();
+    const leftMs = Math.min(askedMs + waitMs, detector.connectedUntilMs(member) + CONFIRM_MS) - clock.monotonicMs();
     if (leftMs > 0) await sleep(clock, leftMs);
   }
 

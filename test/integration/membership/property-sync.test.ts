@@ -193,3 +193,13 @@ describe('current-view-first', () => {
     await expect(cluster.settle(change)).rejects.toMatchObject({ code: 'deadline-exceeded' });
   });
 });
+
+it('a change with a timeout of half a second succeeds while a member hangs', async () => {
+  const { cluster, api, leader, late, write, expiryOf } = await start({ ttl: '10s' });
+  cluster.pause(late);
+  await cluster.pass(1500);
+  await cluster.settle(api(leader).putBucket('b', {}, 500));
+  cluster.resume(late);
+  await write(put('k', 'v'), late);
+  expect(await expiryOf('k')).toEqual([undefined]);
+});
