@@ -166,7 +166,8 @@ describe('a large counter, set or map', () => {
     two.take(one.operate('map', steps));
     const missed = one.operate('map', [increment(1, 'visits')]);
     two.take(one.operate('map', [increment(1, 'others')]));
-    expect(two.value).toEqual({ ...(one.value as object), visits: 1 });
+    // The second write replaces the expiry entry of the missed one, so it comes with the whole map.
+    expect(two.value).toEqual({ ...(one.value as object), visits: 2 });
     two.take(missed);
     expect(two.value).toEqual(one.value);
   });
