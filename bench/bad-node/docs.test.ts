@@ -33,15 +33,10 @@ const THRICE = [
 ] as const;
 
 describe('the headline', () => {
-  it('states the worst figures of each store, whatever they are', () => {
-    expect(
-      badNodeHeadline([[BESIDE]])
-        .split('\n')
-        .slice(-2),
-    ).toEqual([
-      '- **Quorate**, over 2 faults: the highest p99 is 8 ms, against 6 ms without a fault, and no request fails.',
-      '- **etcd with a bad leader**, over 1 fault: the highest p99 is 7,000 ms, against 6 ms without a fault, and 0.5 % fail.',
-    ]);
+  it('states the healthy and the worst p99 of Quorate alone', () => {
+    expect(badNodeHeadline([[BESIDE]])).toBe(
+      'At 200 requests per second, 3 healthy nodes respond with a p99 of 6 ms. Under the worst of [2 faults](docs/inside/results.md#one-bad-node) of one node, the p99 is 8 ms, and no request fails.',
+    );
   });
 
   it('warns exactly if the machine was busy in any run', () => {
@@ -61,7 +56,7 @@ it('has a column for each setup, and says what was measured and what was skipped
 
 it('shows the median and range of several runs, the failures of all, and the plot of the median one', () => {
   expect(badNodeSection([THRICE], 'reports')).toContain('| freezes | 11 (8–90); 0.5 % fail |');
-  expect(badNodeHeadline([THRICE])).toContain('the highest p99 is 11 (8–90) ms');
+  expect(badNodeHeadline([THRICE])).toContain('the p99 is 11 ms, and 0.5 % fail');
   expect(badNodePlot([THRICE])).toBe(badNodePlot([[THRICE[2]]]));
 });
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { isBusy, machineText } from '../report/method.ts';
 import { parseAs } from '../report/report-file.ts';
 import { markdownTable, markdownText } from '../report/table.ts';
-import { count, digits, NOT_MEASURED, plural, smallPercent } from '../report/units.ts';
+import { count, digits, NOT_MEASURED, plural, roughly, smallPercent } from '../report/units.ts';
 import { median } from '../statistics.ts';
 import { FAULT_NAMES, FAULTS, type FaultName } from './faults.ts';
 import { failedIn, requestsIn, worstP99Ms } from './figures.ts';
@@ -68,22 +68,19 @@ export function badNodePlot([reports]: Reports): string {
   return latencyPlot(repeatsIn(reports).map(middleOf), reports[0].seconds);
 }
 
-/** For the README: the plot, and what it amounts to. */
+/** For the README: the medians of the first setup. */
 export function badNodeHeadline([reports]: Reports): string {
-  const sentences = repeatsIn(reports).map((runs) => {
-    const [{ setup, trials }] = runs;
-    const who = setup.store === 'etcd' ? `etcd with a bad ${setup.role}` : 'Quorate';
-    const p99 = `${p99Text(runs.map(whileBad))} ms, against ${p99Text(runs.map(whileCalm))} ms without a fault`;
-    const failed = failedText(runs.flatMap(whileBad)) ?? 'no request fails';
-    return `- **${who}**, over ${plural(trials.length, 'fault')}: the highest p99 is ${p99}, and ${failed}.`;
-  });
-  const [{ runs, ratePerS }] = reports;
-  const lead = [
-    `Clients send ${count(ratePerS)} reads and writes per second to the healthy nodes, while one of ${runs[0]?.setup.nodes} [goes bad](docs/inside/results.md#one-bad-node).`,
-    reports.length > 1 && `The figures are the median and range of ${reports.length} runs.`,
-    reports.some(wasBusy) && '**Other programs kept the machine busy, so these figures are unreliable.**',
-  ];
-  return [lead.filter(Boolean).join(' '), `![${PLOT_TEXT}](docs/${PLOT_FILE})`, sentences.join('\n')].join('\n\n');
+  const runs = reports.flatMap((report) => report.runs.slice(0, 1));
+  const [first] = runs;
+  if (first?.setup.store !== 'quorate') throw new Error('no report of `bad-node` has a run of Quorate');
+  const p99 = (kindsOf: typeof whileCalm): string => `${roughly(median(runs.map(kindsOf).map(worstP99Ms)))} ms`;
+  const faults = `[${plural(first.trials.length, 'fault')}](docs/inside/results.md#one-bad-node)`;
+  const failed = failedText(runs.flatMap(whileBad)) ?? 'no request fails';
+  return [
+    `At ${count(reports[0].ratePerS)} requests per second, ${first.setup.nodes} healthy nodes respond with a p99 of ${p99(whileCalm)}.`,
+    `Under the worst of ${faults} of one node, the p99 is ${p99(whileBad)}, and ${failed}.`,
+    ...(reports.some(wasBusy) ? ['**Other programs kept the machine busy, so these figures are unreliable.**'] : []),
+  ].join(' ');
 }
 
 /** For the page of results. `link` is the path of the reports' folder, relative to the page. */

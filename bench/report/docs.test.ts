@@ -54,7 +54,7 @@ describe('the command', () => {
     expect(await pages()).toEqual([EMPTY, EMPTY, EMPTY]);
     expect(await update(false)).toBe(0);
     expect(await pages()).toEqual([
-      expect.stringContaining('[9,820 writes or '),
+      expect.stringContaining('[about 9,800 writes or '),
       expect.stringContaining('[report](../../report.json)'),
       expect.stringContaining('No long run of release '),
     ]);
@@ -75,7 +75,7 @@ describe('the command', () => {
     const plot = join(root, 'docs', 'bad-node.svg');
     await writeReport(results, REPORT);
     await update(false);
-    expect((await pages())[0]).toContain('](docs/bad-node.svg)');
+    expect((await pages())[1]).toContain('](../bad-node.svg)');
     expect(await readFile(plot, 'utf8')).toMatch(/^<svg /);
     await rm(plot);
     expect(await update(true)).toBe(1);

@@ -40,31 +40,12 @@ describe('the headline', () => {
     aRate(reads, { target, kind: 'agreed-read' }),
   ];
 
-  it('compares quorum writes and reads with those of each peer', () => {
-    const targets = ['quorate', 'memory', 'etcd', 'redis'].map((name) =>
-      aTarget({ name, store: name, durability: 'appendfsync always' }),
+  it('has the quorum writes and reads of Quorate, rounded, and no ratio to a peer', () => {
+    const targets = ['quorate', 'etcd'].map((name) => aTarget({ name, store: name }));
+    const series = [...rates('etcd', 2000, 3000), ...rates('quorate', 4012, 8960)];
+    expect(headline(aReport({ targets, series }))).toMatch(
+      /3 nodes that share 2 cores with their clients complete \[about 4,000 writes or 9,000 reads per second\]\S+$/,
     );
-    const series = [
-      rates('quorate', 4000, 9000),
-      rates('memory', 1, 1),
-      rates('etcd', 2000, 3000),
-      rates('redis', 8000, 18_000),
-    ];
-    const text = headline(aReport({ targets, series: series.flat() }));
-    expect(text).toContain('3 nodes that share 2 cores with their clients complete [4,000 writes or 9,000 reads');
-    expect(text).toContain(
-      'That is 2.0 and 3.0 times the rates of etcd through its JSON gateway, and 0.5 and 0.5 times the rates of Redis with `appendfsync always`.',
-    );
-  });
-
-  it('has no ratio to a peer that the load generator limits', () => {
-    const targets = [aTarget(), aTarget({ name: 'redis', store: 'redis' })];
-    const series = [...rates('quorate', 4000, 9000), ...rates('redis', 8000, 30_000)];
-    expect(headline(aReport({ targets, series }))).not.toContain('Redis');
-  });
-
-  it('compares nothing without a peer', () => {
-    expect(headline(aReport({ series: rates('quorate', 4000, 9000) }))).not.toContain('That is');
   });
 
   it('needs both a write and a read', () => {

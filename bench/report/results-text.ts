@@ -6,7 +6,6 @@ import {
   FIGURES,
   failedOf,
   inSection,
-  isGeneratorLimited,
   LATENCIES,
   marksOf,
   sharedSettings,
@@ -15,7 +14,7 @@ import {
   WORKLOAD,
 } from './series.ts';
 import { markdownTable, markdownText, type Table } from './table.ts';
-import { capital, count, NOT_MEASURED, plural, size, times } from './units.ts';
+import { capital, count, NOT_MEASURED, plural, roughly, size, times } from './units.ts';
 
 const { rate, spread, p50, p99, errors, serverCpu, clientCpu } = FIGURES;
 
@@ -68,37 +67,18 @@ export function resultsSection(report: BenchReport, link: string, part: Publishe
   ].join('\n\n');
 }
 
-/** The rates with default quorums, and their ratios to those of each peer, unless the load generator limits either. */
+/** The rates of Quorate with default quorums. */
 export function headline(report: BenchReport): string {
-  const main = inSection(report, 'main');
+  const own = report.targets.find(({ store }) => store === 'quorate');
   // The first write of a target is the one that a majority acknowledges.
-  const measured = report.targets.flatMap((info) => {
-    const first = (kind: Series['kind']) => main.find((one) => one.target === info.name && one.kind === kind);
-    const [write, read] = [first('write'), first('agreed-read')];
-    if (write === undefined || read === undefined || info.store === 'memory') return [];
-    const isLimited = [write, read].some(isGeneratorLimited);
-    return [{ ...info, isLimited, size: size(write.valueBytes), writes: rateOf(write), reads: rateOf(read) }];
-  });
-  const own = measured.find(({ store }) => store === 'quorate');
-  if (own === undefined) throw new Error('the report has no quorum reads and writes of Quorate');
-  const cluster = `${plural(own.nodes, 'node')} that share ${plural(report.machine.cores, 'core')} with their clients`;
-  const rates = `${count(own.writes)} writes or ${count(own.reads)} reads per second`;
-  const ratios = measured
-    .filter((peer) => peer !== own && !peer.isLimited && !own.isLimited)
-    .map(({ store, durability, writes, reads }) => {
-      const both = `${(own.writes / writes).toFixed(1)} and ${(own.reads / reads).toFixed(1)}`;
-      return `${both} times the rates of ${markdownText(peerText(store, durability))}`;
-    });
-  return [
-    `With values of ${own.size} and default quorums, ${cluster} complete [${rates}](docs/inside/results.md#reads-and-writes).`,
-    ...(ratios.length === 0 ? [] : [`That is ${ratios.join(', and ')}.`]),
-  ].join(' ');
+  const [write, read] = (['write', 'agreed-read'] as const).map((kind) =>
+    inSection(report, 'main').find((one) => one.target === own?.name && one.kind === kind),
+  );
+  if (write === undefined || read === undefined)
+    throw new Error('the report has no quorum reads and writes of Quorate');
+  const cluster = `${plural(write.nodes, 'node')} that share ${plural(report.machine.cores, 'core')} with their clients`;
+  const rates = `${roughly(rateOf(write))} writes or ${roughly(rateOf(read))} reads per second`;
+  return `With values of ${size(write.valueBytes)} and default quorums, ${cluster} complete [about ${rates}](docs/inside/results.md#reads-and-writes).`;
 }
 
 const rateOf = ({ median }: Series): number => median.operationsPerS;
-
-/** Names a peer, with the condition that matters most for a fair comparison. */
-function peerText(store: string, durability: string): string {
-  if (store === 'etcd') return 'etcd through its JSON gateway';
-  return store === 'redis' ? `Redis with \`${durability}\`` : capital(store);
-}
