@@ -5,7 +5,7 @@ import { type AccessRules, parseScope } from '../core/access/access-rules.ts';
 import type { AccessToken, ClusterAccess } from '../core/cluster/access.ts';
 import { newToken } from '../serving/guard.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { createAdminApp } from './admin/admin-app.ts';
+import { createApp } from './app.ts';
 
 /**
  * The right that each method needs, in the notation of `quorate token add`. `any`: a token without a single right is
@@ -49,11 +49,11 @@ const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     DELETE: 'write carts/eu/7',
   },
   '/v1/types/counter/:bucket/eu/7': { GET: 'read carts/eu/7', POST: 'write carts/eu/7' },
+  '/v1/types/set/:bucket/eu/7': { GET: 'read carts/eu/7', POST: 'write carts/eu/7' },
+  '/v1/types/map/:bucket/eu/7': { GET: 'read carts/eu/7', POST: 'write carts/eu/7' },
   '/v1/collections/:bucket/eu/7': { GET: 'read carts/eu/7', PUT: 'write carts/eu/7', POST: 'write carts/eu/7' },
 };
 
-/** Paths of keys bypass the routes of Hono. */
-const OF_KEYS = ['/v1/kv/', '/v1/types/', '/v1/collections/', '/v1/batch/', '/v1/changes/'];
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const random = systemRandom();
 let access: ClusterAccess = { isClosed: true, tokens: [] };
@@ -88,9 +88,8 @@ const detailOf = (response: TestResponse): unknown => (response.json() as { deta
 const isServed = ({ status }: TestResponse): boolean => status !== 401 && status !== 403;
 
 test('every method of every path is in the table', async () => {
-  const routes = createAdminApp().routes.flatMap(({ method, path }) => (method === 'ALL' ? [] : path));
-  const own = Object.keys(NEEDS).filter((path) => !OF_KEYS.some((prefix) => path.startsWith(prefix)));
-  expect([...new Set(routes)].sort()).toEqual(own.sort());
+  const paths = createApp().routes.map(({ path }) => path.replace(':key{.+}', 'eu/7'));
+  expect(new Set(paths)).toEqual(new Set(['/*', ...Object.keys(NEEDS)]));
   for (const [path, methods] of Object.entries(NEEDS)) {
     const { status, headers } = await http.request('OPTIONS', path.replace(':bucket', 'carts'), bearer(OPERATOR));
     const allowed = (headers.allow ?? '').split(', ').filter((method) => method !== 'HEAD');

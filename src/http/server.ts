@@ -2,22 +2,13 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { cannotListen, StoreError } from '../contracts/errors.ts';
 import { httpUrl } from '../core/text/http-url.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
-import { createAdminApp } from './admin/admin-app.ts';
-import { adminHandler } from './admin/admin-handler.ts';
-import { batchRoute } from './batch/batch-route.ts';
+import { createApp } from './app.ts';
 import { Connection, STOPPING } from './connections/connection.ts';
 import { createNodeServer } from './connections/node-server.ts';
 import { type TlsOptions, TlsPort } from './connections/tls-port.ts';
-import { changesRoutes } from './data/changes-route.ts';
-import { collectionRoutes } from './data/collection-routes.ts';
-import { crdtRoutes } from './data/crdt-routes.ts';
-import { kvRoutes } from './data/kv-routes.ts';
 import { HttpContext, type HttpOptions } from './http-context.ts';
 import { PARSED_HEAD_BYTES_MAX, REJECTED_MAX } from './http-limits.ts';
-import type { RequestContext } from './request/request-context.ts';
-import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
-import { guarded, type Handler, run } from './request-runner.ts';
-import { wholeBucketRouter } from './whole-bucket-router.ts';
+import { run } from './request-runner.ts';
 
 /** Without `tls`, clients are not encrypted. `other` creates a second protocol for the same port, such as Redis. */
 export function createHttpServer(
@@ -44,9 +35,7 @@ export class HttpServer {
   private readonly adopted = new Set<Socket>();
   /** The number of open sockets, whoever accepted them and whatever their protocol. */
   private sockets = 0;
-  /** The routes of keys, by the prefix of their paths. They are the hot path, and bypass Hono. */
-  private readonly keyRoutes: readonly { readonly prefix: string; readonly handler: Handler }[];
-  private readonly admin: Handler;
+  private readonly app = createApp();
   private pollTimer: NodeJS.Timeout | undefined;
   private rights: unknown;
   /** Whether there may be stalled clients. False once none was found, until the next check. */
@@ -57,14 +46,6 @@ export class HttpServer {
     tls?: TlsOptions,
     private readonly other?: OtherProtocol,
   ) {
-    this.keyRoutes = [
-      { prefix: KV_PREFIX, router: kvRoutes(http) },
-      { prefix: TYPES_PREFIX, router: crdtRoutes(http) },
-      { prefix: BATCH_PREFIX, router: wholeBucketRouter(BATCH_PREFIX, { POST: batchRoute(http) }) },
-      { prefix: COLLECTIONS_PREFIX, router: collectionRoutes(http) },
-      { prefix: FEED_PREFIX, router: wholeBucketRouter(FEED_PREFIX, changesRoutes(http)) },
-    ].map(({ prefix, router }) => ({ prefix, handler: guarded(http, router) }));
-    this.admin = adminHandler(http, createAdminApp());
     this.nodeServer = createNodeServer(this.connections, PARSED_HEAD_BYTES_MAX);
     const { limits, logger } = http.options;
     const connect = (socket: Socket): void => this.connect(socket);
@@ -172,7 +153,7 @@ export class HttpServer {
 
   /** Serves HTTP on the socket, unless its first bytes are of the other protocol. */
   private connect(socket: Socket): void {
-    const connection = new Connection(socket, this.http, (ctx) => this.serve(ctx));
+    const connection = new Connection(socket, this.http, (ctx) => run(this.app, this.http, ctx));
     const onEnd = (): void => void socket.end();
     const onClose = (): void => {
       this.connections.delete(socket);
@@ -235,11 +216,5 @@ export class HttpServer {
     if (slowest === undefined) return false;
     this.http.evict(slowest);
     return true;
-  }
-
-  private serve(ctx: RequestContext): void {
-    for (const { prefix, handler } of this.keyRoutes)
-      if (ctx.path.startsWith(prefix)) return run(this.http, ctx, handler);
-    run(this.http, ctx, this.admin);
   }
 }

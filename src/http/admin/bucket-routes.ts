@@ -5,10 +5,11 @@ import type { BucketsView, DeletionView, StoreApi } from '../../admin/api.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import { CONFLICT_NAMES, canonicalConflict, parseTtl, TTL_FORMS } from '../../core/cluster/bucket-properties.ts';
 import { isBucket } from '../../serving/names.ts';
+import type { Environment } from '../environment.ts';
+import { allow } from '../middleware/allow.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { checkBucket } from '../request/request-target.ts';
-import { allow } from './admission.ts';
-import { agreed, type Environment, timeLeft } from './environment.ts';
+import { agreed, timeLeft } from './cluster-change.ts';
 import { quorumLevel } from './field-schemas.ts';
 import { accept, CHANGE_QUERY, parameter } from './validation.ts';
 

@@ -7,11 +7,12 @@ import { AIM_FIELDS, type QuorumAim } from '../../admin/quorums-view.ts';
 import type { StagedChange } from '../../core/cluster/cluster-state.ts';
 import { epoch, nodeId } from '../../core/ids.ts';
 import { isInternalClient } from '../../serving/internal-clients.ts';
+import type { Environment } from '../environment.ts';
+import { allow } from '../middleware/allow.ts';
 import { badParameter } from '../request/query-parameters.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { decodeBucket, decodeKey } from '../request/request-target.ts';
-import { allow } from './admission.ts';
-import { agreed, type Environment } from './environment.ts';
+import { agreed } from './cluster-change.ts';
 import { NAME, quorumLevel, wholeNumber } from './field-schemas.ts';
 import { rightsView } from './token-routes.ts';
 import { accept, CHANGE_QUERY, parameter } from './validation.ts';
@@ -95,13 +96,14 @@ export const clusterRoutes = new Hono<Environment>()
     agreed(c, (api, leftMs) => api.secureCluster(leftMs)),
   );
 
-function clusterView({ env: { http, exchange, machine, clientAddress }, req }: Context<Environment>): ClusterView {
+function clusterView({ env: { http, ctx } }: Context<Environment>): ClusterView {
+  const machine = http.addressedMachine(ctx);
   const cluster = http.api.cluster();
   const processes = machine && { processes: machine.processes(cluster.members) };
-  const rules = exchange.auth?.rules;
+  const rules = ctx.auth?.rules;
   const rights = typeof rules === 'object' && { rights: rightsView(rules) };
   const own = cluster.members.find(({ id }) => id === http.options.node);
-  const caller = { name: req.header('host')?.replace(/:\d*$/, ''), address: clientAddress };
+  const caller = { name: ctx.headers.host?.replace(/:\d*$/, ''), address: ctx.socket.remoteAddress };
   const members = isInternalClient(own, caller) ? cluster.members : cluster.members.map(atAnnouncedAddress);
   return { ...cluster, members, creation: http.creation, ...processes, ...rights };
 }

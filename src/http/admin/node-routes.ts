@@ -4,11 +4,12 @@ import { createMiddleware } from 'hono/factory';
 import { z } from 'zod';
 import type { RequestsView } from '../../admin/request-history.ts';
 import { StoreError } from '../../contracts/errors.ts';
+import type { Environment } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
+import { allow } from '../middleware/allow.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { DEFAULT_CONTENT_TYPE } from '../response/representations.ts';
-import { allow, oneNode } from './admission.ts';
-import { type Environment, timeLeft } from './environment.ts';
+import { timeLeft } from './cluster-change.ts';
 import { accept } from './validation.ts';
 
 const EXCEPTION = fieldsOnly({ except: z.string() });
@@ -19,16 +20,25 @@ const inTime = createMiddleware<Environment>((c, next) => {
   return next();
 });
 
+/** Rejects requests about one node at an address that several nodes share. Errors: `conflict`. */
+const oneNode = createMiddleware<Environment>(({ env: { http, ctx } }, next) => {
+  if (http.addressedMachine(ctx) === undefined) return next();
+  const detail = 'this request is for one node, but several processes share this address: use the port of one';
+  throw new StoreError('conflict', detail, { retryable: false });
+});
+
 export const nodeRoutes = new Hono<Environment>()
   .get('/healthz', allow('nothing'), accept({ body: 'ignored' }), (c) => c.json({ status: 'ok' }))
   .get('/readyz', allow('nothing'), accept({ body: 'ignored' }), (c) => {
-    const missing = c.env.machine?.isReady ? undefined : c.env.http.notReadyReason();
+    const { http, ctx } = c.env;
+    const missing = http.addressedMachine(ctx)?.isReady ? undefined : http.notReadyReason();
     if (missing !== undefined) throw new StoreError('not-ready', missing);
     return c.json({ status: 'ready' });
   })
   .get('/metrics', allow('metrics'), accept({ body: 'ignored' }), async (c) => {
-    const { metrics } = c.env.http.options;
-    const text = await (c.env.machine?.allMetrics() ?? metrics.metrics());
+    const { http, ctx } = c.env;
+    const { metrics } = http.options;
+    const text = await (http.addressedMachine(ctx)?.allMetrics() ?? metrics.metrics());
     return c.body(text, 200, { 'Content-Type': metrics.contentType });
   })
   .get('/v1/version', allow('token'), accept({ body: 'ignored' }), (c) =>

@@ -13,9 +13,10 @@ import type { AccessToken } from '../../core/cluster/access.ts';
 import { KEY_BYTES_MAX } from '../../core/ids.ts';
 import { newToken } from '../../serving/guard.ts';
 import { isBucket } from '../../serving/names.ts';
+import type { Environment } from '../environment.ts';
+import { allow } from '../middleware/allow.ts';
 import { fieldsOnly } from '../request/request-body.ts';
-import { allow } from './admission.ts';
-import { agreed, type Environment, timeLeft } from './environment.ts';
+import { agreed, timeLeft } from './cluster-change.ts';
 import { NAME } from './field-schemas.ts';
 import { accept, CHANGE_QUERY } from './validation.ts';
 

@@ -1,11 +1,10 @@
 /** Middleware that validates a request against zod schemas. Hono's own validators would accept unknown input. */
-import type { Context, MiddlewareHandler } from 'hono';
+import type { MiddlewareHandler } from 'hono';
 import { z } from 'zod';
-import { StoreError } from '../../contracts/errors.ts';
+import type { Environment } from '../environment.ts';
 import { badParameter, parseTimeout, readQuery, TIMEOUT_FORMS } from '../request/query-parameters.ts';
-import { checkJsonHeaders, parseJson, validBody } from '../request/request-body.ts';
+import { readJson, rejectBody } from '../request/request-body.ts';
 import { rejectConditionalRead, rejectConditionalWrite } from '../request/write-condition.ts';
-import type { Environment } from './environment.ts';
 
 /** Everything that a route accepts. */
 export interface Accepted<Query extends z.ZodObject = z.ZodObject, Body extends z.ZodType = z.ZodType> {
@@ -34,14 +33,15 @@ export function accept<Query extends z.ZodObject, Body extends z.ZodType<object>
 ): Validator<Query, Body> & { readonly accepted: Accepted } {
   const { query = NO_PARAMETERS, isEncoded, body } = accepted;
   const middleware: Validator<Query, Body> = async (c, next) => {
-    const { http, exchange } = c.env;
-    rejectConditions(c.req.raw);
-    const given = readQuery(exchange.query, Object.keys(query.shape), isEncoded ? 'raw' : 'decoded');
+    const { http, ctx } = c.env;
+    if (ctx.method === 'GET' || ctx.method === 'HEAD') rejectConditionalRead(ctx.headers);
+    else rejectConditionalWrite(ctx.headers);
+    const given = readQuery(ctx.query, Object.keys(query.shape), isEncoded ? 'raw' : 'decoded');
     c.req.addValidatedData('query', validQuery(query, given));
-    if (body === undefined) rejectBody(c.req.raw);
+    if (body === undefined) rejectBody(ctx);
     else if (body !== 'ignored') {
       const schema = typeof body === 'function' ? body(http.api.cluster().n, http.options.limits.valueBytes) : body;
-      c.req.addValidatedData('json', validBody(schema, await jsonOf(c)));
+      c.req.addValidatedData('json', await readJson(http, ctx, schema));
     }
     await next();
   };
@@ -69,24 +69,4 @@ function validQuery(schema: z.ZodObject, given: ReadonlyMap<string, string>): ob
   if (result.success) return result.data;
   const [issue] = result.error.issues;
   throw badParameter(String(issue?.path[0]), issue?.message ?? 'is not as expected');
-}
-
-async function jsonOf({ req, env }: Pick<Context<Environment>, 'req' | 'env'>): Promise<unknown> {
-  checkJsonHeaders({ contentType: req.header('Content-Type'), contentEncoding: req.header('Content-Encoding') });
-  return parseJson(await env.readBody());
-}
-
-function rejectConditions({ method, headers }: Request): void {
-  const reject = method === 'GET' || method === 'HEAD' ? rejectConditionalRead : rejectConditionalWrite;
-  reject({
-    ifMatch: headers.get('If-Match') ?? undefined,
-    ifNoneMatch: headers.get('If-None-Match') ?? undefined,
-    ifUnmodifiedSince: headers.get('If-Unmodified-Since') ?? undefined,
-  });
-}
-
-/** Goes by the headers, because the `Request` of a GET never has a body. */
-function rejectBody({ method, headers }: Request): void {
-  if (headers.has('Transfer-Encoding') || Number(headers.get('Content-Length')) > 0)
-    throw new StoreError('bad-body', `${method} takes no body here`);
 }

@@ -1,15 +1,19 @@
+import { Hono } from 'hono';
 import { StoreError } from '../../contracts/errors.ts';
 import { quorumProblem } from '../../core/quorum/quorum-spec.ts';
 import { defaultTimeoutMs } from '../data/kv-routes.ts';
+import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
 import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
+import { allow } from '../middleware/allow.ts';
 import { readMessagePack } from '../request/message-pack.ts';
 import { batchParameters } from '../request/query-parameters.ts';
 import { collectBody, parseJson } from '../request/request-body.ts';
+import type { RequestContext } from '../request/request-context.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
 import { badHeader, rejectContentEncoding } from '../request/request-headers.ts';
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
-import type { Handler, Route } from '../request-runner.ts';
+import { rejectConditionalWrite } from '../request/write-condition.ts';
 import { JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
 import { sendBytes } from '../response/response.ts';
 import { type BatchItem, readItems } from './batch-items.ts';
@@ -37,23 +41,24 @@ const JSON_FORMAT: Format = {
 };
 const MESSAGE_PACK: Format = { type: 'application/msgpack', read: readMessagePack, write: batchMessagePack };
 
-/** Serves many operations in one request, in the format in which they were sent. The token must allow each of them. */
-export function batchRoute(http: HttpContext): Route {
-  const serve: Handler = async (ctx) => {
-    const bucket = decodeBucket(ctx.path.slice(BATCH_PREFIX.length));
-    const parameters = batchParameters(ctx.query);
-    checkQuorums(http, bucket, parameters);
-    rejectItemHeaders(ctx.headers);
-    rejectContentEncoding(ctx.headers, 'bodies');
-    const type = (ctx.headers.contentType ?? '').replace(/\s*;.*/s, '').toLowerCase();
-    const runner = new BatchRunner(http, ctx, bucket, parameters);
-    if (type === LINES_TYPE) return streamLines(runner);
-    const format = [JSON_FORMAT, MESSAGE_PACK].find((known) => known.type === type);
-    if (format !== undefined) return serveBatch(runner, format);
-    const types = `${JSON_FORMAT.type}, ${MESSAGE_PACK.type} or ${LINES_TYPE}`;
-    throw new StoreError('unsupported-media-type', `a batch must be ${types}`, { field: 'Content-Type' });
-  };
-  return { permission: 'token', serve };
+/** The token must allow each item: `BatchRunner` checks that. */
+export const batchRoutes = new Hono<Environment>().post('/v1/batch/:bucket', allow('token'), nodeHandler(serve));
+
+/** Serves many operations in one request, in the format in which they were sent. */
+async function serve(http: HttpContext, ctx: RequestContext): Promise<void> {
+  rejectConditionalWrite(ctx.headers);
+  const bucket = decodeBucket(ctx.path.slice(BATCH_PREFIX.length));
+  const parameters = batchParameters(ctx.query);
+  checkQuorums(http, bucket, parameters);
+  rejectItemHeaders(ctx.headers);
+  rejectContentEncoding(ctx.headers, 'bodies');
+  const type = (ctx.headers.contentType ?? '').replace(/\s*;.*/s, '').toLowerCase();
+  const runner = new BatchRunner(http, ctx, bucket, parameters);
+  if (type === LINES_TYPE) return streamLines(runner);
+  const format = [JSON_FORMAT, MESSAGE_PACK].find((known) => known.type === type);
+  if (format !== undefined) return serveBatch(runner, format);
+  const types = `${JSON_FORMAT.type}, ${MESSAGE_PACK.type} or ${LINES_TYPE}`;
+  throw new StoreError('unsupported-media-type', `a batch must be ${types}`, { field: 'Content-Type' });
 }
 
 /** Ignoring these headers would break retry detection or overwrite values. */

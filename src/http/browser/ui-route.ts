@@ -1,7 +1,10 @@
 /** Serves the web UI. It has no permissions of its own: all its data comes from `/v1`. */
+
+import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import { createMiddleware } from 'hono/factory';
-import type { Environment } from '../admin/environment.ts';
+import type { Environment } from '../environment.ts';
 import { listsEtag } from '../response/representations.ts';
+import { sendBytes, sendEmpty } from '../response/response.ts';
 import { UI_PATH, WELCOME } from './ui-files.ts';
 
 /**
@@ -21,25 +24,24 @@ const POLICY = [
   "trusted-types 'none'",
 ].join('; ');
 
-const HEADERS = {
+const HEADERS = Object.entries({
   'Cache-Control': 'no-cache',
   'X-Content-Type-Options': 'nosniff',
   'Content-Security-Policy': POLICY,
   'Referrer-Policy': 'no-referrer',
   'X-Frame-Options': 'DENY',
-};
+}).flat();
 
 /** Serves the files of the web UI and, to browsers only, the link at `/`. Everyone who can reach the node may load them. */
-export const serveUi = createMiddleware<Environment>(async (c, next) => {
-  const { page } = c.env.http.options;
-  const { method, path } = c.req;
-  if (page === undefined || page.size === 0 || (method !== 'GET' && method !== 'HEAD')) return next();
+export const serveUi = createMiddleware<Environment>(async ({ env: { http, ctx } }, next) => {
+  const { page } = http.options;
+  const { path, headers } = ctx;
+  if (page === undefined || page.size === 0) return next();
+  const file = path === '/' && headers.accept?.includes('text/html') ? WELCOME : page.get(path);
   // The web UI uses relative paths, so that it also works behind a proxy that adds a prefix.
-  if (`${path}/` === UI_PATH) return c.body(new Uint8Array(), 308, { ...HEADERS, Location: 'ui/' });
-  const isWelcome = path === '/' && c.req.header('Accept')?.includes('text/html') === true;
-  const file = isWelcome ? WELCOME : page.get(path);
-  if (file === undefined) return next();
-  const headers = { ...HEADERS, ETag: file.etag };
-  if (listsEtag(c.req.header('If-None-Match') ?? '', file.etag)) return c.body(null, 304, headers);
-  return c.body(file.bytes, 200, { ...headers, 'Content-Type': file.contentType });
+  if (`${path}/` === UI_PATH) sendBytes(ctx, 308, [...HEADERS, 'Location', 'ui/'], new Uint8Array());
+  else if (file === undefined) return next();
+  else if (listsEtag(headers.ifNoneMatch ?? '', file.etag)) sendEmpty(ctx, 304, [...HEADERS, 'ETag', file.etag]);
+  else sendBytes(ctx, 200, [...HEADERS, 'ETag', file.etag, 'Content-Type', file.contentType], file.bytes);
+  return RESPONSE_ALREADY_SENT;
 });

@@ -1,5 +1,6 @@
 /** The change feed of a bucket: an endless response. */
 
+import { Hono } from 'hono';
 import { z } from 'zod';
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
@@ -7,12 +8,14 @@ import { KEY_BYTES_MAX } from '../../core/ids.ts';
 import { memoized } from '../../core/memoized.ts';
 import type { FeedEvent, FeedRequest, FeedStep } from '../../features/feeds/change-feed.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
+import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
+import { allow, type KeyRight } from '../middleware/allow.ts';
 import { badParameter, parseBoolean, readQuery } from '../request/query-parameters.ts';
-import { ClientGone, readJson } from '../request/request-body.ts';
+import { ClientGone, readJson, rejectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { decodeBucket, FEED_PREFIX } from '../request/request-target.ts';
-import { type Route, rejectBody } from '../request-runner.ts';
+import { rejectConditionalRead, rejectConditionalWrite } from '../request/write-condition.ts';
 import { EVENTS_TYPE, feedType, LINES_TYPE, listedEtag, siblingJson } from '../response/representations.ts';
 import { errorEvent, problemText, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
@@ -31,20 +34,33 @@ interface FeedQuery extends FeedRequest {
   readonly values: boolean;
 }
 
-export function changesRoutes(http: HttpContext): { readonly GET: Route; readonly POST: Route } {
-  const permission: Route['permission'] = ({ path, query }) => ({
-    kind: 'read',
-    bucket: decodeBucket(path.slice(FEED_PREFIX.length)),
-    prefix: parametersOf(query).prefix ?? '',
-  });
-  const serve = async (ctx: RequestContext): Promise<void> => {
-    if (ctx.method !== 'POST') rejectBody(ctx);
-    const body = ctx.method === 'POST' ? await readJson(http, ctx, CURSOR_BODY, CURSOR_BYTES_MAX) : undefined;
-    const { prefix, values, since = 'now' } = parametersOf(ctx.query);
-    const bucket = decodeBucket(ctx.path.slice(FEED_PREFIX.length));
-    await serveFeed(http, ctx, { bucket, prefix, values, since: body?.since ?? ctx.headers.lastEventId ?? since });
-  };
-  return { GET: { permission, serve }, POST: { permission, serve } };
+const toFollow: KeyRight = ({ path, query }) => ({
+  kind: 'read',
+  bucket: decodeBucket(path.slice(FEED_PREFIX.length)),
+  prefix: parametersOf(query).prefix ?? '',
+});
+
+export const changesRoutes = new Hono<Environment>()
+  .get('/v1/changes/:bucket', allow(toFollow), nodeHandler(follow))
+  .post('/v1/changes/:bucket', allow(toFollow), nodeHandler(followFromBody));
+
+async function follow(http: HttpContext, ctx: RequestContext): Promise<void> {
+  rejectConditionalRead(ctx.headers);
+  rejectBody(ctx);
+  await serveFeed(http, ctx, queryOf(ctx, ctx.headers.lastEventId));
+}
+
+/** For cursors that are too long for a head. */
+async function followFromBody(http: HttpContext, ctx: RequestContext): Promise<void> {
+  rejectConditionalWrite(ctx.headers);
+  const { since } = await readJson(http, ctx, CURSOR_BODY, CURSOR_BYTES_MAX);
+  await serveFeed(http, ctx, queryOf(ctx, since));
+}
+
+/** `cursor` takes precedence over the parameter `since`. */
+function queryOf({ path, query }: RequestContext, cursor: string | undefined): FeedQuery {
+  const { prefix, values, since = 'now' } = parametersOf(query);
+  return { bucket: decodeBucket(path.slice(FEED_PREFIX.length)), prefix, values, since: cursor ?? since };
 }
 
 function parametersOf(query: string | undefined): Omit<FeedQuery, 'bucket' | 'since'> & { since: string | undefined } {

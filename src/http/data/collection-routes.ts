@@ -1,5 +1,6 @@
 /** Redis collections of any size, in pieces: every path below `/v1/collections/`. */
 
+import { Hono } from 'hono';
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import type { SiblingView } from '../../coordinator/api.ts';
@@ -8,15 +9,16 @@ import { CONTENT_TYPES, plainValue, typeOfPlain, valueInPlain } from '../../feat
 import { keyExpiryOf, pieceAt } from '../../features/collections/types/pieces.ts';
 import { valueIn } from '../../features/collections/types/stored-value.ts';
 import { type Collection, type StoredValue, sizeOf } from '../../features/collections/types/value.ts';
+import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
 import { batchBytesMax } from '../http-limits.ts';
+import { allow, type KeyRight } from '../middleware/allow.ts';
 import { badParameter, writeParameters } from '../request/query-parameters.ts';
 import { badBody, collectBody, parseJson, tooManyValues } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, COLLECTIONS_PREFIX } from '../request/request-target.ts';
 import { writeCondition } from '../request/write-condition.ts';
-import { methodNotAllowed, type Route, type Router } from '../request-runner.ts';
 import { isoDate, LINES_TYPE } from '../response/representations.ts';
 import { problemText, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
@@ -26,20 +28,12 @@ import { permissionOf, putOf, readRequest, writeRequest } from './kv-routes.ts';
 /** The most members in one piece. A larger piece would block the key's coordinator for too long. */
 const PIECE_MEMBERS_MAX = 10_000;
 
-export function collectionRoutes(http: HttpContext): Router {
-  return (ctx) => {
-    const { method, path } = ctx;
-    if (!path.includes('/', COLLECTIONS_PREFIX.length))
-      throw new StoreError('not-found', `expected ${COLLECTIONS_PREFIX}BUCKET/KEY`);
-    const route = (kind: 'read' | 'write', serve: typeof read): Route => ({
-      permission: () => permissionOf(kind, addressOf(ctx)),
-      serve: () => serve(http, ctx),
-    });
-    if (method === 'GET' || method === 'HEAD') return route('read', read);
-    if (method === 'PUT' || method === 'POST') return route('write', write);
-    throw methodNotAllowed(ctx, 'GET, HEAD, PUT, POST');
-  };
-}
+const toRead: KeyRight = (ctx) => permissionOf('read', addressOf(ctx));
+const toWrite: KeyRight = (ctx) => permissionOf('write', addressOf(ctx));
+
+export const collectionRoutes = new Hono<Environment>()
+  .get('/v1/collections/:bucket/:key{.+}', allow(toRead), nodeHandler(read))
+  .on(['PUT', 'POST'], '/v1/collections/:bucket/:key{.+}', allow(toWrite), nodeHandler(write));
 
 const addressOf = ({ path }: RequestContext) => addressAt(path, COLLECTIONS_PREFIX.length);
 

@@ -1,40 +1,32 @@
+import { Hono } from 'hono';
 import { z } from 'zod';
 import { StoreError } from '../../contracts/errors.ts';
 import type { SiblingView } from '../../coordinator/api.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
+import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
+import { allow, type KeyRight } from '../middleware/allow.ts';
 import { badParameter, writeParameters } from '../request/query-parameters.ts';
 import { badBody, readJson } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, TYPES_PREFIX } from '../request/request-target.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
-import { methodNotAllowed, type Route, type Router } from '../request-runner.ts';
 import { respondToRead, respondToWrite } from './kv-response.ts';
 import { permissionOf, readRequest, writeRequest } from './kv-routes.ts';
 
-/** The routes of CRDTs (counters, sets and maps): every path below `/v1/types/`. */
-export function crdtRoutes(http: HttpContext): Router {
-  return (ctx) => {
-    const { method, path } = ctx;
-    const slash = path.indexOf('/', TYPES_PREFIX.length);
-    const name = path.slice(TYPES_PREFIX.length, slash);
-    const type = CRDT_TYPES.find((known) => known === name);
-    if (type === undefined || slash < 0 || path.indexOf('/', slash + 1) < 0)
-      throw new StoreError(
-        'not-found',
-        `expected ${TYPES_PREFIX}TYPE/BUCKET/KEY with the type ${CRDT_TYPES.join(', ')}`,
-      );
-    const route = (kind: 'read' | 'write', serve: typeof read): Route => ({
-      permission: () => permissionOf(kind, addressAt(path, slash + 1)),
-      serve: () => serve(http, ctx, type, slash + 1),
-    });
-    if (method === 'GET' || method === 'HEAD') return route('read', read);
-    if (method === 'POST') return route('write', change);
-    throw methodNotAllowed(ctx, 'GET, HEAD, POST');
-  };
+/** The routes of counters, sets and maps. */
+export const crdtRoutes = new Hono<Environment>();
+for (const type of CRDT_TYPES) {
+  const prefix = `${TYPES_PREFIX}${type}/`;
+  const toRead: KeyRight = ({ path }) => permissionOf('read', addressAt(path, prefix.length));
+  const toWrite: KeyRight = ({ path }) => permissionOf('write', addressAt(path, prefix.length));
+  const handler = (serve: typeof read) => nodeHandler((http, ctx) => serve(http, ctx, type, prefix.length));
+  crdtRoutes
+    .get(`/v1/types/${type}/:bucket/:key{.+}`, allow(toRead), handler(read))
+    .post(`/v1/types/${type}/:bucket/:key{.+}`, allow(toWrite), handler(change));
 }
 
 async function read(http: HttpContext, ctx: RequestContext, type: CrdtType, at: number): Promise<void> {

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { Hono } from 'hono';
 import type { Clock, Random } from '../../contracts/ports.ts';
 import type { GetRequest, WriteRequest } from '../../coordinator/api.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
@@ -6,14 +7,15 @@ import type { Condition } from '../../core/condition.ts';
 import { DELETE, type KeyChange, type Put, TOUCH } from '../../core/key-change.ts';
 import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
+import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
+import { allow, type KeyRight } from '../middleware/allow.ts';
 import { readParameters, touchParameters, writeParameters } from '../request/query-parameters.ts';
-import { collectBody } from '../request/request-body.ts';
+import { collectBody, rejectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { ageOf, badHeader, checkWriteHeaders, type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
-import { decodeBucket, KV_PREFIX, kvAddress, kvPath, namesKey, type ObjectAddress } from '../request/request-target.ts';
+import { decodeBucket, KV_PREFIX, kvAddress, kvPath, type ObjectAddress } from '../request/request-target.ts';
 import { rejectConditionalRead, writeCondition } from '../request/write-condition.ts';
-import { methodNotAllowed, type Route, type Router, rejectBody } from '../request-runner.ts';
 import { DEFAULT_CONTENT_TYPE } from '../response/representations.ts';
 import { respondToRead, respondToWrite } from './kv-response.ts';
 import { listPermission, serveList } from './list-route.ts';
@@ -21,34 +23,18 @@ import { listPermission, serveList } from './list-route.ts';
 const MIB = 1024 * 1024;
 const NO_META: NonNullable<RequestHeaders['meta']> = [];
 
-/** Every path below `/v1/kv/`. This is the hot path: the code avoids closures and copies. */
-export function kvRoutes(http: HttpContext): Router {
-  const get: Route = {
-    permission: ({ path }) => permissionOf('read', kvAddress(path)),
-    serve: (ctx) => read(http, ctx),
-  };
-  const put: Route = {
-    permission: ({ path }) => permissionOf('write', kvAddress(path)),
-    serve: (ctx) => change(http, ctx, 'PUT'),
-  };
-  const remove: Route = { permission: put.permission, serve: (ctx) => change(http, ctx, 'DELETE') };
-  const patch: Route = { permission: put.permission, serve: (ctx) => touch(http, ctx) };
-  const keys: Route = { permission: listPermission, serve: (ctx) => serveList(http, ctx) };
-  const post: Route = {
-    permission: ({ path }) => ({ kind: 'write', bucket: bucketIn(path), prefix: '' }),
-    serve: (ctx) => create(http, ctx),
-  };
-  return (ctx) => {
-    const { method, path } = ctx;
-    const isOfKey = namesKey(path);
-    if (method === 'GET' || method === 'HEAD') return isOfKey ? get : keys;
-    if (isOfKey && method === 'PUT') return put;
-    if (isOfKey && method === 'DELETE') return remove;
-    if (isOfKey && method === 'PATCH') return patch;
-    if (!isOfKey && method === 'POST') return post;
-    throw methodNotAllowed(ctx, isOfKey ? 'GET, HEAD, PUT, PATCH, DELETE' : 'GET, HEAD, POST');
-  };
-}
+const toRead: KeyRight = ({ path }) => permissionOf('read', kvAddress(path));
+const toWrite: KeyRight = ({ path }) => permissionOf('write', kvAddress(path));
+const toCreate: KeyRight = ({ path }) => permissionOf('write', { bucket: bucketIn(path), key: '' });
+
+/** Handlers decode the bucket and the key from the raw path, because `c.req.param` accepts invalid escapes. */
+export const kvRoutes = new Hono<Environment>()
+  .get('/v1/kv/:bucket/:key{.+}', allow(toRead), nodeHandler(read))
+  .put('/v1/kv/:bucket/:key{.+}', allow(toWrite), nodeHandler(change))
+  .patch('/v1/kv/:bucket/:key{.+}', allow(toWrite), nodeHandler(touch))
+  .delete('/v1/kv/:bucket/:key{.+}', allow(toWrite), nodeHandler(change))
+  .get('/v1/kv/:bucket', allow(listPermission), nodeHandler(serveList))
+  .post('/v1/kv/:bucket', allow(toCreate), nodeHandler(create));
 
 const bucketIn = (path: string): string => decodeBucket(path.slice(KV_PREFIX.length));
 
@@ -69,7 +55,8 @@ export function readRequest(http: HttpContext, ctx: RequestContext, { bucket, ke
   return { bucket, key, timeoutMs, r, pr, sloppy, dot, explain, traceparent };
 }
 
-async function change(http: HttpContext, ctx: RequestContext, method: 'PUT' | 'DELETE'): Promise<void> {
+async function change(http: HttpContext, ctx: RequestContext): Promise<void> {
+  const method = ctx.method === 'PUT' ? 'PUT' : 'DELETE';
   const address = kvAddress(ctx.path);
   const parameters = writeParameters(ctx.query, method);
   checkWriteHeaders(ctx.headers);

@@ -3,10 +3,10 @@ import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../coordin
 import type { Permission } from '../../core/access/access-rules.ts';
 import type { HttpContext } from '../http-context.ts';
 import { LIST_LIMIT_MAX, listParameters } from '../request/query-parameters.ts';
+import { rejectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { decodeBucket, KV_PREFIX } from '../request/request-target.ts';
 import { rejectConditionalRead } from '../request/write-condition.ts';
-import { rejectBody } from '../request-runner.ts';
 import { JSON_TYPE, LINES_TYPE, listedEtag, preferredType, siblingJson } from '../response/representations.ts';
 import { sendBytes, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';

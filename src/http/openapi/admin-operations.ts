@@ -1,10 +1,11 @@
-/** The operations of the Hono routes. Their paths, rights, parameters and bodies come from the routes' own middleware. */
+/** The operations of the admin routes. Their paths, rights, parameters and bodies come from the routes' own middleware. */
 import type { RouterRoute } from 'hono/types';
 import { z } from 'zod';
-import type { Right } from '../admin/admission.ts';
 import { N_MAX } from '../admin/cluster-routes.ts';
 import type { Accepted } from '../admin/validation.ts';
+import type { KeyRight, Right } from '../middleware/allow.ts';
 import { DEFAULT_CONTENT_TYPE, JSON_TYPE } from '../response/representations.ts';
+import { KEY_OPERATIONS } from './key-operations.ts';
 import { BYTES } from './key-schemas.ts';
 import type { Operation } from './operation.ts';
 import * as views from './view-schemas.ts';
@@ -74,7 +75,7 @@ const SUMMARIES: Readonly<Record<string, Summary>> = {
 
 /** What `allow` and `accept` attach to their middleware. */
 interface Declared {
-  readonly right?: Right;
+  readonly right?: Right | KeyRight;
   readonly accepted?: Accepted;
 }
 
@@ -83,12 +84,14 @@ export function adminOperations(routes: readonly RouterRoute[]): readonly Operat
   const declared = new Map<string, Declared & Pick<RouterRoute, 'method' | 'path'>>();
   for (const { method, path, handler } of routes) {
     const name = `${method} ${path}`;
-    if (method !== 'ALL') declared.set(name, { ...declared.get(name), ...handler, method, path });
+    const template = path.replace(/:(\w+)(?:\{.*\})?/g, '{$1}');
+    if (path === '/*' || KEY_OPERATIONS.some((one) => one.method === method && one.path === template)) continue;
+    declared.set(name, { ...declared.get(name), ...handler, method, path: template });
   }
   return Array.from(declared, ([name, { method, path, right, accepted }]): Operation => {
     const described = SUMMARIES[name];
     if (described === undefined) throw new Error(`${name} has no row in SUMMARIES`);
-    if (right === undefined || accepted === undefined) throw new Error(`${name} must use allow and accept`);
+    if (typeof right !== 'string' || accepted === undefined) throw new Error(`${name} must use allow and accept`);
     const [tag, id, summary, responses] = described;
     const { query, body } = accepted;
     // A generated client must work with any cluster, so the limits of this one are left out.
@@ -97,6 +100,6 @@ export function adminOperations(routes: readonly RouterRoute[]): readonly Operat
       ...(query && { query: query.shape }),
       ...(typeof schema === 'object' && { body: { [JSON_TYPE]: schema } }),
     };
-    return { method, path: path.replace(/:(\w+)/g, '{$1}'), id, tag, summary, right, responses, ...input };
+    return { method, path, id, tag, summary, right, responses, ...input };
   });
 }

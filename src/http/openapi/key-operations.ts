@@ -1,4 +1,4 @@
-/** The operations of the routes that bypass Hono: keys, types, collections, batches and change feeds. */
+/** The operations on keys, types, collections, batches and change feeds. */
 
 import { z } from 'zod';
 import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';

@@ -5,7 +5,7 @@ import { startHttp } from '../../../test/support/http-server.ts';
 import { type DescribedOperation, Description } from '../../../test/support/openapi.ts';
 import { isTest, typescriptFiles } from '../../../test/tidy/project-files.ts';
 import { StoreError } from '../../contracts/errors.ts';
-import { createAdminApp } from '../admin/admin-app.ts';
+import { createApp } from '../app.ts';
 import { readItem } from '../batch/batch-items.ts';
 import { isKnownHeader } from '../request/request-headers.ts';
 import * as targets from '../request/request-target.ts';
@@ -51,8 +51,8 @@ describe('the description', () => {
     }
   });
 
-  test('cannot be generated while a Hono route is missing from it', async () => {
-    const app = createAdminApp().get('/v1/new', (c) => c.body(null));
+  test('cannot be generated while a route is missing from it', async () => {
+    const app = createApp().get('/v1/new', (c) => c.body(null));
     await expect(openApiDocument(app.routes, '1')).rejects.toThrow('GET /v1/new has no row');
   });
 

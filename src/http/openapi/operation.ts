@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import type { Right } from '../admin/admission.ts';
+import type { Right } from '../middleware/allow.ts';
 
 /** Schemas by the names of parameters, of headers, or of media types. */
 export type Schemas = Readonly<Record<string, z.ZodType>>;

@@ -101,6 +101,11 @@ class BodyCollector {
   }
 }
 
+/** Call it for methods without a body. Errors: `bad-body`. */
+export function rejectBody(ctx: RequestContext): void {
+  if (ctx.hasBody) throw new StoreError('bad-body', `${ctx.method} takes no body here`);
+}
+
 function tooLarge(bytesMax: number): StoreError {
   return new StoreError('value-too-large', `the body is over ${bytesMax} bytes`);
 }
@@ -117,14 +122,14 @@ export async function readJson<T>(
 }
 
 /** Errors: `unsupported-media-type`, `unsupported-encoding`. */
-export function checkJsonHeaders(headers: Pick<RequestHeaders, 'contentType' | 'contentEncoding'>): void {
+function checkJsonHeaders(headers: RequestHeaders): void {
   if (!/^application\/json\s*(?:;|$)/i.test(headers.contentType ?? ''))
     throw new StoreError('unsupported-media-type', 'the body must be application/json', { field: 'Content-Type' });
   rejectContentEncoding(headers, 'bodies');
 }
 
 /** Errors: `bad-body` naming the field. */
-export function validBody<T>(schema: z.ZodType<T>, body: unknown): T {
+function validBody<T>(schema: z.ZodType<T>, body: unknown): T {
   const result = schema.safeParse(body);
   if (result.success) return result.data;
   const [issue] = result.error.issues;

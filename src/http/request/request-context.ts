@@ -19,12 +19,16 @@ interface RequestSource {
 
 export class RequestContext {
   readonly method: string;
+  readonly target: string;
   /** The path as it was sent: neither decoded nor normalised. */
   readonly path: string;
   readonly query: string | undefined;
   readonly socket: Socket;
   /** Whether the client wants the connection to stay open. */
   readonly wantsKeepAlive: boolean;
+  /** Whether the client has disconnected before its response was complete. */
+  isAbandoned = false;
+  /** The methods that the path supports, if this request's is none of them. */
   allow: string | undefined;
   headers: RequestHeaders = NO_HEADERS;
   /** The origin of the web page that has sent the request, if that is allowed. */
@@ -53,10 +57,11 @@ export class RequestContext {
     /** The earliest time at which the client may have sent the latest part of the request. */
     public sentMs: number,
   ) {
-    const target = splitTarget(incoming.url ?? '');
+    this.target = incoming.url ?? '';
+    const { path, query } = splitTarget(this.target);
     this.method = incoming.method ?? '';
-    this.path = target.path;
-    this.query = target.query;
+    this.path = path;
+    this.query = query;
     this.socket = incoming.socket;
     this.wantsKeepAlive = outgoing.shouldKeepAlive;
   }

@@ -184,3 +184,6 @@ export function isoDate(wallMs: number): string {
   const second = Math.floor(wallMs / 1000);
   return `${isoSecond(second)}${String(Math.floor(wallMs) - second * 1000).padStart(3, '0')}Z`;
 }
+
+/** All methods that some route supports. */
+export const METHODS: readonly string[] = ['GET', 'HEAD', 'PUT', 'POST', 'PATCH', 'DELETE'];

@@ -3,14 +3,10 @@ import type { ErrorCode, StoreError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { FEED_PREFIX } from '../request/request-target.ts';
-import { EVENTS_TYPE, feedType, httpDate, JSON_TYPE } from './representations.ts';
+import { EVENTS_TYPE, feedType, httpDate, JSON_TYPE, METHODS } from './representations.ts';
 
 /** Alternating names and values. Each character is one byte. */
 export type FlatHeaders = string[];
-
-export function headerPairs(flat: readonly string[]): [name: string, value: string][] {
-  return Array.from({ length: flat.length / 2 }, (_, index) => [flat[2 * index] ?? '', flat[2 * index + 1] ?? '']);
-}
 
 /** After an error, a request body larger than this is not read to its end: the connection is closed instead. */
 const UNREAD_BYTES_MAX = 64 * 1024;
@@ -76,7 +72,7 @@ const CHALLENGES = [
   'Basic realm="quorate: any user, and a token as password"',
 ];
 
-export function problemHeaders(error: StoreError): FlatHeaders {
+function problemHeaders(error: StoreError): FlatHeaders {
   const headers = ['Content-Type', PROBLEM_TYPE];
   const retryAfter = retryAfterS(error);
   if (retryAfter !== undefined) headers.push('Retry-After', String(retryAfter));
@@ -86,7 +82,7 @@ export function problemHeaders(error: StoreError): FlatHeaders {
 }
 
 /** Call it before the response to an error: closes the connection after a request that is too large, or mostly unread. */
-export function closeIfUnread(ctx: RequestContext, status: number): void {
+function closeIfUnread(ctx: RequestContext, status: number): void {
   const isTooLarge = status === PROBLEMS['value-too-large'].status || status === PROBLEMS['headers-too-large'].status;
   if (isTooLarge || hasUnreadBody(ctx)) ctx.outgoing.shouldKeepAlive = false;
 }
@@ -195,7 +191,7 @@ export function rawProblemResponse(error: StoreError): string {
     'X-Content-Type-Options: nosniff',
     'Connection: close',
     ...(retryAfter === undefined ? [] : [`Retry-After: ${retryAfter}`]),
-    ...(error.code === 'method-not-allowed' ? ['Allow: GET, HEAD, PUT, POST, PATCH, DELETE'] : []),
+    ...(error.code === 'method-not-allowed' ? [`Allow: ${METHODS.join(', ')}`] : []),
   ];
   return `${head.join('\r\n')}\r\n\r\n${body}`;
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { afterEach, describe, expect, test } from 'vitest';
-import { connectTo, readUntil, requestBytes, startHttp, type TestServer } from '../../../test/support/http-server.ts';
-import type { HttpOptions } from '../http-context.ts';
+import { connectTo, readUntil, requestBytes, startHttp, type TestServer } from '../../test/support/http-server.ts';
+import type { HttpOptions } from './http-context.ts';
 
 let http: TestServer;
 afterEach(() => http.server.close());
@@ -31,6 +31,24 @@ describe('a request that a Request cannot express', () => {
     await start();
     const [response] = await http.raw(`${lines}\r\nConnection: close\r\n\r\n`);
     expect([response?.status, http.errors]).toEqual([status, []]);
+  });
+});
+
+describe('a path of keys that is incomplete', () => {
+  test.each([
+    ['GET /v1/kv/', 'bad-bucket'],
+    ['PUT /v1/kv//k', 'bad-bucket'],
+    ['PUT /v1/kv/b/', 'bad-key'],
+    ['POST /v1/kv/b/', 'method-not-allowed'],
+    ['GET /v1/types/set/b/', 'bad-key'],
+    ['GET /v1/types/set/b', 'not-found'],
+    ['GET /v1/collections//k', 'bad-bucket'],
+    ['POST /v1/batch/', 'not-found'],
+    ['GET /v1/changes/b/', 'not-found'],
+  ])('%s gets %s, and is named as it was sent', async (line, code) => {
+    await start();
+    const [response] = await http.raw(`${line} HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\r\n`);
+    expect(response?.json()).toMatchObject({ code, instance: line.split(' ')[1] });
   });
 });
 
