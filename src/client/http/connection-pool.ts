@@ -23,6 +23,8 @@ export class ConnectionPool {
   private readonly module: typeof http | typeof https;
   private readonly agent: http.Agent;
   private readonly address: RequestOptions;
+  /** Sent with each request too, since tools such as global-agent replace its agent. */
+  private readonly trust: Omit<Credentials, 'headers'> | undefined;
   private readonly commonHeaders: HttpMessage['headers'];
   /** When each connection may no longer be reused, by `performance.now()`. */
   private readonly expiresMs = new WeakMap<Socket, number>();
@@ -32,6 +34,7 @@ export class ConnectionPool {
     const { protocol, auth } = this.address;
     this.module = protocol === 'https:' ? https : http;
     this.agent = new this.module.Agent({ keepAlive: true, timeout: IDLE_MS, ...trust });
+    this.trust = trust.ca === undefined ? undefined : trust;
     this.commonHeaders = auth
       ? { authorization: `Basic ${Buffer.from(auth).toString('base64')}`, ...headers }
       : headers;
@@ -46,7 +49,8 @@ export class ConnectionPool {
     const { agent } = this;
     const { hostname: host, port } = this.address;
     // Node copies the options three times, so they are few.
-    const request = this.module.request({ host, port, agent, method, path, headers, maxHeaderSize: HEAD_BYTES_MAX });
+    const options = { host, port, agent, method, path, headers, maxHeaderSize: HEAD_BYTES_MAX };
+    const request = this.module.request(Object.assign(options, this.trust));
     // By default, Node silently drops headers beyond a certain number.
     request.maxHeadersCount = 0;
     return request;

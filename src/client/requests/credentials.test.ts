@@ -1,4 +1,5 @@
-import { afterEach, describe, expect, it } from 'vitest';
+import https from 'node:https';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type CannedAnswer, CannedServer, FACTS, type RecordedRequest } from '../../../test/support/canned-server.ts';
 import { certificateAuthority } from '../../system/certificate-authority.ts';
 import { QuorateClient } from '../quorate-client.ts';
@@ -36,6 +37,17 @@ describe('a client with a token and authorities', () => {
     }
     expect(node.requests.filter(({ method }) => method === 'PUT')).toHaveLength(4);
     expect(tokens(node)).toEqual([`Bearer ${TOKEN}`]);
+  });
+
+  it('trusts its own authorities, and no others, in a program that replaces the agent of each request', async () => {
+    const node = await aNode(() => SERVED);
+    const agent = new https.Agent({ keepAlive: true });
+    const { request } = https;
+    const replaced = vi.spyOn(https, 'request').mockImplementation((options) => request({ ...Object(options), agent }));
+    onTestFinished(() => replaced.mockRestore());
+    await new QuorateClient([node.address], { ca }).put('b', 'k', 'v');
+    const other = new QuorateClient([node.address], { ca: certificateAuthority(Buffer.alloc(32, 2)).cert });
+    await expect(other.put('b', 'k', 'v')).rejects.toThrow('the client does not trust its certificate');
   });
 
   it('sends them to the members that the ring names, too', async () => {

@@ -7,6 +7,11 @@ export interface Credentials {
   readonly headers: Readonly<Record<string, string>>;
   /** Default: Node's own authorities. Cached, since creating one takes as long as a request. */
   readonly secureContext?: SecureContext;
+  /**
+   * The certificates of `secureContext`. An agent that a program substitutes keeps its connections apart by them, and a
+   * proxy agent may pass on nothing else.
+   */
+  readonly ca?: string;
   /** Default: the certificate must have the name or address in the URL. */
   readonly checkServerIdentity?: NonNullable<ConnectionOptions['checkServerIdentity']>;
 }
@@ -29,6 +34,7 @@ function trusting(ca: string | Uint8Array): Omit<Credentials, 'headers'> {
     new X509Certificate(text);
     const isAmongThem = (raw: Buffer): boolean => text.replace(/\s/g, '').includes(raw.toString('base64'));
     return {
+      ca: text,
       secureContext: createSecureContext({ ca: text, allowPartialTrustChain: true }),
       checkServerIdentity: (host, cert) => (isAmongThem(cert.raw) ? undefined : checkServerIdentity(host, cert)),
     };
