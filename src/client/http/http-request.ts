@@ -13,7 +13,7 @@ export interface NodeListener {
 
 /** Exactly one of `onEnd` and `onError` is called, and nothing after it. The request's constructor calls nothing. */
 export interface RequestHandler {
-  /** The body is sent only after the node's `100 Continue`, which shows that it is alive. */
+  /** The body is sent only after the node's `100 Continue`, which shows that it is alive, or after `stopWaiting`. */
   readonly expectsContinue?: boolean;
   /** Asked just before the node gets the whole request. False cancels it. */
   maySend?(): boolean;
@@ -48,6 +48,9 @@ const isSimulated = (socket: Socket): boolean => socket.constructor !== Socket &
 export class HttpRequest {
   /** Whether the node may have the whole request, and apply it. */
   isSent = false;
+  hasContinued = false;
+  private isConnected = false;
+  private isWaiting: boolean;
   /** Undefined once it has ended: its connection may then be serving another one. */
   private request: ClientRequest | undefined;
   private response: IncomingMessage | undefined;
@@ -62,6 +65,7 @@ export class HttpRequest {
   ) {
     const request = pool.request(message);
     this.request = request;
+    this.isWaiting = handler.expectsContinue === true;
     request.on('socket', (socket) => this.onSocket(socket));
     request.on('response', (response) => this.onResponse(response));
     request.on('error', (error: NodeJS.ErrnoException) => {
@@ -73,7 +77,7 @@ export class HttpRequest {
     request.on('close', () => {
       if (this.response === undefined) this.cancel(new Error('the connection was closed'));
     });
-    if (!handler.expectsContinue) return;
+    if (!this.isWaiting) return;
     request.on('continue', () => this.onContinue());
     // Among the options, `Expect` would make Node write the head before a proxy agent can change it.
     request.setHeader('expect', '100-continue');
@@ -87,6 +91,12 @@ export class HttpRequest {
     this.request = undefined;
     request.destroy();
     this.handler.onError(reason);
+  }
+
+  /** Sends the body without a `100 Continue`, unless the response has begun. */
+  stopWaiting(): void {
+    this.isWaiting = false;
+    if (this.isConnected && this.response === undefined) this.send();
   }
 
   unref(): void {
@@ -114,10 +124,12 @@ export class HttpRequest {
   }
 
   private onConnected(): void {
-    if (!this.handler.expectsContinue) this.send();
+    this.isConnected = true;
+    if (!this.isWaiting) this.send();
   }
 
   private onContinue(): void {
+    this.hasContinued = true;
     this.listener.heard();
     this.reportRoundTrip();
     this.send();

@@ -46,6 +46,7 @@ const RETURN_TRIP_MS = 500;
 /** Limits for a response that nobody needs any more. Beyond them, a new connection is cheaper. */
 const DRAIN_MS = 1000;
 const DRAIN_BYTES_MAX = 64 * 1024;
+const EXPECTATION_FAILED = 417;
 
 /**
  * One request to one node. Its result is the response, whatever its status, or an error: `unreachable` if the node
@@ -53,6 +54,9 @@ const DRAIN_BYTES_MAX = 64 * 1024;
  *
  * If there are other nodes, a write begins with a handshake: `Expect: 100-continue`, or else a probe. Until
  * the node responds it cannot apply the write, which another node may therefore take.
+ *
+ * A proxy may not support `Expect` (RFC 9110, 10.1.1). After a 417, the request is repeated without it. If there is no
+ * `100 Continue` in time, a probe replaces it: a timer alone would also send the write to a node that hangs.
  */
 export class Attempt implements RequestHandler {
   expectsContinue = false;
@@ -63,6 +67,7 @@ export class Attempt implements RequestHandler {
   private isAbandoned = false;
   private isOver = false;
   private unwatch = shortLived((): void => {});
+  private continueTimer: NodeJS.Timeout | undefined;
   private drainTimer: NodeJS.Timeout | undefined;
 
   constructor(
@@ -98,11 +103,10 @@ export class Attempt implements RequestHandler {
     });
     const needsHandshake = this.hasOthers && !isRead && !probe.isTrusted;
     if (needsHandshake || isRead) this.alarms.waits(isRead ? 'response' : 'handshake');
-    if (needsHandshake && !canExpectContinue(this.request)) void this.sendAfterProbe();
-    else {
-      this.expectsContinue = needsHandshake;
-      this.send();
-    }
+    this.expectsContinue = needsHandshake && this.node.supportsContinue && canExpectContinue(this.request);
+    if (this.expectsContinue) this.continueTimer = setTimeout(() => void this.continueAfterProbe(), withinMs);
+    if (needsHandshake && !this.expectsContinue) void this.sendAfterProbe();
+    else this.send();
   }
 
   readonly cancel = shortLived((): void => this.onError(new Error('the node hangs')));
@@ -116,6 +120,7 @@ export class Attempt implements RequestHandler {
     if (this.startedMs === undefined || this.hasHead) return this.cancel();
     this.isAbandoned = true;
     this.unwatch();
+    clearTimeout(this.continueTimer);
     this.deadline.removeListener(this.cancel);
     this.sent?.unref();
     this.drainTimer = setTimeout(this.cancel, DRAIN_MS).unref();
@@ -132,6 +137,21 @@ export class Attempt implements RequestHandler {
     else this.send();
   }
 
+  /** Never rejects. */
+  private async continueAfterProbe(): Promise<void> {
+    const error = await this.node.probe.ask();
+    if (!this.expectsContinue || this.isSent || this.hasHead) return;
+    if (error === undefined) this.sent?.stopWaiting();
+    else this.onError(error);
+  }
+
+  private repeatWithoutExpect(): void {
+    this.expectsContinue = false;
+    this.hasHead = false;
+    this.chunks.length = 0;
+    void this.sendAfterProbe();
+  }
+
   private send(): void {
     const { node, request } = this;
     const { method, headers, body } = request;
@@ -145,12 +165,14 @@ export class Attempt implements RequestHandler {
 
   maySend(): boolean {
     if (this.request.isRead) return true;
+    clearTimeout(this.continueTimer);
     if (this.expectsContinue) this.alarms.responded();
     return this.alarms.maySend();
   }
 
   onHead(head: ResponseHead): void {
     this.hasHead = true;
+    clearTimeout(this.continueTimer);
     this.alarms.responded();
     if (this.isAbandoned && !isSmall(head)) this.cancel();
   }
@@ -160,7 +182,15 @@ export class Attempt implements RequestHandler {
   }
 
   onEnd({ status, headers }: ResponseHead): void {
-    this.end({ status, headers, body: joined(this.chunks), url: this.node.url, isWrite: !this.request.isRead });
+    const { node, isSent, expectsContinue } = this;
+    const isRejected = expectsContinue && status === EXPECTATION_FAILED;
+    // A node, too, omits the 100 before some errors.
+    const isIgnored = expectsContinue && status < 400 && this.sent?.hasContinued === false;
+    if (isRejected || isIgnored) node.supportsContinue = false;
+    if (isRejected && !isSent) return this.repeatWithoutExpect();
+    const isWrite = !this.request.isRead;
+    const isUnsent = !isSent && status >= 400;
+    this.end({ status, headers, body: joined(this.chunks), url: node.url, isWrite, isUnsent });
   }
 
   onError(cause: unknown): void {
@@ -173,6 +203,7 @@ export class Attempt implements RequestHandler {
     if (this.isOver) return;
     this.isOver = true;
     this.unwatch();
+    clearTimeout(this.continueTimer);
     clearTimeout(this.drainTimer);
     this.deadline.removeListener(this.cancel);
     const { permits } = this.node;

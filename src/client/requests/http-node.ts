@@ -19,6 +19,8 @@ export class HttpNode {
   readonly connections: ConnectionPool;
   readonly probe: HealthProbe;
   readonly permits = new Semaphore<Work & { readonly alarms: Alarms }>(REQUESTS_MAX);
+  /** False once a proxy at this URL has rejected or ignored `Expect: 100-continue`. */
+  supportsContinue = true;
   private lateMs = Number.NEGATIVE_INFINITY;
 
   constructor(

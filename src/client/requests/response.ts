@@ -7,6 +7,8 @@ import type { HttpResponse } from '../http/http-response.ts';
 export interface NodeResponse extends HttpResponse {
   readonly url: string;
   readonly isWrite: boolean;
+  /** Whether the request was rejected before its body was sent. */
+  readonly isUnsent?: boolean;
   /** Whether an earlier attempt at the same request may have been applied. */
   readonly followsUnknown?: boolean;
 }
@@ -39,7 +41,7 @@ export function writeProblemOf(response: NodeResponse): ClientError {
 
 export function describedProblem(fields: Fields, response: NodeResponse): ClientError {
   const { status, headers } = response;
-  const { code, title, detail, outcome, retryable, epoch, required, acked, failed, pending } = fields;
+  const { code, title, detail, outcome, retryable, epoch, required, acked } = fields;
   if (typeof code !== 'string') return badResponse(response, `status ${status} without a problem document`);
   const retryAfterS = Number(headers.get('retry-after') ?? Number.NaN);
   const problem: ProblemFields = {
@@ -53,13 +55,18 @@ export function describedProblem(fields: Fields, response: NodeResponse): Client
       epoch: typeof epoch === 'number' ? epoch : undefined,
       required: typeof required === 'number' ? required : undefined,
       acked: Array.isArray(acked) ? acked.map(String) : undefined,
-      pending: Array.isArray(pending) ? pending.map(String) : undefined,
-      failed: Array.isArray(failed) ? failed.map(failureOf) : undefined,
       retryAfterS: Number.isFinite(retryAfterS) ? retryAfterS : undefined,
     }),
+    ...missingNodesIn(fields),
   };
   return new ClientError(problem);
 }
+
+export const missingNodesIn = ({ failed, pending }: Fields): Pick<ProblemFields, 'failed' | 'pending'> =>
+  definedFields({
+    pending: Array.isArray(pending) ? pending.map(String) : undefined,
+    failed: Array.isArray(failed) ? failed.map(failureOf) : undefined,
+  });
 
 export function outcomeOf(outcome: unknown): WriteOutcome | undefined {
   return outcome === 'not_applied' || outcome === 'unknown' ? outcome : undefined;
@@ -70,9 +77,9 @@ function failureOf(failure: unknown): { node: string; reason: string } {
   return { node: String(node), reason: String(reason) };
 }
 
-/** For a response that is not from Quorate. Its sender may have forwarded a write, so the outcome is unknown. */
-export function badResponse({ status, isWrite }: NodeResponse, detail: string): ClientError {
-  const outcome = isWrite ? ({ outcome: 'unknown' } as const) : {};
+/** For a response that is not from Quorate. If its sender had the body of a write, it may have forwarded it. */
+export function badResponse({ status, isWrite, isUnsent }: NodeResponse, detail: string): ClientError {
+  const outcome = isWrite ? ({ outcome: isUnsent ? 'not_applied' : 'unknown' } as const) : {};
   return new ClientError({ code: 'bad-answer', title: 'Not a response from Quorate', detail, status, ...outcome });
 }
 
