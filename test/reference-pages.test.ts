@@ -25,13 +25,19 @@ it('docs/reference/metrics.md has every metric with its help text', async () => 
   registerNodeMetrics(registry, cluster.node('n1'), cluster.store('n1'), { lost: 0 });
   const metrics = registry.getMetricsAsArray().filter(({ name }) => name.startsWith('quorate_'));
   metrics.sort((one, other) => (one.name < other.name ? -1 : 1));
-  await isPage('metrics', [
-    '# Metrics',
-    '`GET /metrics` returns these metrics. [Monitoring](../monitoring.md#metrics) lists those that need an alert. Metrics that begin with `process_` and `nodejs_` come from [prom-client](https://github.com/siimon/prom-client).',
+  const tableOf = (areDeprecated: boolean): string =>
     table(
       ['metric', 'meaning'],
-      metrics.map(({ name, help }) => [code(name), help]),
-    ),
+      metrics
+        .filter(({ help }) => help.startsWith('Deprecated') === areDeprecated)
+        .map(({ name, help }) => [code(name), help]),
+    );
+  await isPage('metrics', [
+    '# Metrics',
+    '`GET /metrics` returns these metrics. [Monitoring](../monitoring.md#metrics) lists those that need an alert. Those that end in `_total` are counters, which begin at 0 with each start. Metrics that begin with `process_` and `nodejs_` come from [prom-client](https://github.com/siimon/prom-client).',
+    tableOf(false),
+    '## Deprecated',
+    tableOf(true),
   ]);
 });
 
@@ -110,7 +116,7 @@ function optionsOf(command: Command | undefined): readonly (readonly [string, st
 function declare(name: string, file: string, found: Map<string, string>): void {
   const lines = projectFile(file).text.split('\n');
   const at = lines.findIndex((line) =>
-    new RegExp(`^export (declare )?(interface|(abstract )?class|type) ${name}\\b`).test(line),
+    new RegExp(`^export (declare )?(interface|(abstract )?class|type|function) ${name}\\b`).test(line),
   );
   if (at < 0) {
     const source = lines.map((line) => new RegExp(`^import .*\\b${name}\\b.* from '(.+)\\.ts'`).exec(line)?.[1]);
@@ -120,7 +126,7 @@ function declare(name: string, file: string, found: Map<string, string>): void {
   }
   if (found.has(name)) return;
   // A closing brace ends a class or an interface, but only one variant of a union.
-  const lastLine = /^export (declare )?type /.test(lines[at] ?? '') ? /^ ?[^\s*/].*;$/ : /^\}$/;
+  const lastLine = /^export (declare )?(type|function) /.test(lines[at] ?? '') ? /^ ?[^\s*/].*;$/ : /^\}$/;
   const end = lines.findIndex((line, i) => i >= at && lastLine.test(line));
   const begin = lines[at - 1]?.endsWith('*/') ? lines.findLastIndex((line, i) => i < at && line.startsWith('/**')) : at;
   const text = readable(lines.slice(begin, end + 1).join('\n'));

@@ -31,7 +31,11 @@ function metricsIn(registry: Registry) {
     registry,
     gauge,
     flag: (name: string, help: string, read: () => boolean | undefined) => gauge(name, help, () => (read() ? 1 : 0)),
-    total: (name: string, what: string, read: () => number) => gauge(name, `${what}, since the start.`, read),
+    /** The counter `NAME_total`, and the deprecated gauge `NAME` that releases up to 0.7.0 had instead. */
+    total(name: string, what: string, read: () => number): void {
+      liveCounter(registry, `quorate_${name}_total`, `${what}.`, [], () => [[{}, read()]]);
+      gauge(name, `Deprecated: quorate_${name}_total as a gauge, counted since the start.`, read);
+    },
     duration: (name: string, help: string, readMs: () => number) =>
       liveDurations(registry, `quorate_${name}`, help, [], () => [[{}, readMs()]]),
   };
@@ -113,9 +117,12 @@ function rpcMetrics({ registry, gauge, total }: Metrics, { calls }: Node): void 
   );
 }
 
-function requestMetrics({ total, duration }: Metrics, { replicas, readRepairs, writes, hedge, hedges }: Node): void {
+function requestMetrics(
+  { gauge, total, duration }: Metrics,
+  { replicas, readRepairs, writes, hedge, hedges }: Node,
+): void {
   total('quota_rejections', "Writes rejected because of their bucket's quota", () => replicas.quotas.rejected);
-  total('writes_missed', 'Deprecated, and always 0: writes that needed a second write', () => 0);
+  gauge('writes_missed', 'Deprecated, and always 0: writes that needed a second write.', () => 0);
   total(
     'writes_unchecked',
     'Writes that had to read first, and went on without a majority of the owners',

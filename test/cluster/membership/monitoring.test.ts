@@ -39,13 +39,13 @@ describe('the StatsD receiver', () => {
     ];
     while (!wanted.every((pattern) => lines().some((line) => pattern.test(line))))
       await new Promise((resolve) => statsd.once('message', resolve));
-    for (const line of lines()) expect(line).toMatch(/^[\w.]+:\d+(\.\d+)?\|[cg]\|#node:n\d(,\w+:[\w./-]*)*$/);
+    for (const line of lines()) expect(line).toMatch(/^[\w.]+:-?\d+(\.\d+)?\|[cg]\|#node:n\d(,\w+:[\w./-]*)*$/);
     expect(Math.max(...datagrams.map(({ length }) => length))).toBeLessThanOrEqual(1432);
   });
 });
 
 describe('the dashboard', () => {
-  it('shows only metrics that a node has', async () => {
+  it('shows only metrics that a node has, and takes no rate of a gauge', async () => {
     const { body } = await send(cluster.httpPort('n1'), '/metrics');
     const types = new Map(
       [...body.toString().matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name, type]) => [name, type]),
@@ -55,6 +55,8 @@ describe('the dashboard', () => {
     const named = projectFile('docs/grafana.json').text.match(/\b(quorate|process|nodejs)_\w+/g) ?? [];
     expect(named.length).toBeGreaterThan(20);
     expect(named.filter((name) => !isThere(name))).toEqual([]);
+    const rated = projectFile('docs/grafana.json').text.match(/(?<=rate\()\w+/g) ?? [];
+    expect(rated.filter((name) => types.get(name) === 'gauge')).toEqual([]);
   });
 });
 

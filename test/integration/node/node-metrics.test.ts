@@ -2,6 +2,7 @@ import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
 import { registerNodeMetrics } from '../../../src/node/node-metrics.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { projectFile } from '../../tidy/project-files.ts';
 
 it('every metric in milliseconds is deprecated, and has a successor in seconds', async () => {
   const cluster = new InProcessCluster();
@@ -22,3 +23,29 @@ it('every metric in milliseconds is deprecated, and has a successor in seconds',
   }
   expect(valuesOf('quorate_clock_lead_seconds')?.[0]?.value).toBeCloseTo(60, 0);
 });
+
+it('every count since the start is a counter, and its deprecated gauge has the same value', async () => {
+  const metrics = await metricsOfOneNode();
+  const gauges = metrics.filter(({ type }) => String(type) === 'gauge');
+  const counts = gauges.filter(({ help }) => /since the start/.test(help));
+  expect(counts.map(({ name }) => name)).toContain('quorate_rpc_timeouts');
+  for (const { name, help, values } of counts) {
+    expect(help).toMatch(/^Deprecated/);
+    expect(metrics.find((one) => one.name === `${name}_total`)).toMatchObject({ type: 'counter', values });
+  }
+  expect(metrics.find(({ name }) => name === 'quorate_log_lines_lost_total')?.values).toMatchObject([{ value: 3 }]);
+});
+
+it.each(['docs/grafana.json', 'docs/monitoring.md'])('%s uses no deprecated metric', async (path) => {
+  const deprecated = (await metricsOfOneNode()).filter(({ help }) => help.startsWith('Deprecated'));
+  const named = new Set(projectFile(path).text.match(/\bquorate_\w+/g));
+  expect(deprecated.map(({ name }) => name).filter((name) => named.has(name))).toEqual([]);
+});
+
+async function metricsOfOneNode() {
+  const cluster = new InProcessCluster({ nodes: 1 });
+  await cluster.launch('n1');
+  const registry = new Registry();
+  registerNodeMetrics(registry, cluster.node('n1'), cluster.store('n1'), { lost: 3 });
+  return registry.getMetricsAsJSON();
+}
