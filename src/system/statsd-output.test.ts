@@ -117,7 +117,7 @@ describe('metrics as StatsD lines', () => {
     expect(sent).toEqual([[], line(1), [], line(3), []]);
   });
 
-  it('have gauges as they are, but for those that would be read as something else', async () => {
+  it('have finite gauges as they are, and a negative one after a 0', async () => {
     const { registers, next } = metrics();
     const gauge = new Gauge({ name: 'free', help: '-', registers });
     for (const [value, lines] of [
@@ -126,13 +126,23 @@ describe('metrics as StatsD lines', () => {
       [0.000_000_12, ['free:0|g|#node:n1']],
       [0.000_001, ['free:0.000001|g|#node:n1']],
       [2 ** 50, ['free:1125899906842624|g|#node:n1']],
-      [-1, []],
+      [-1.5, ['free:0|g|#node:n1\nfree:-1.5|g|#node:n1']],
+      [-0.000_000_12, ['free:0|g|#node:n1']],
       [Number.NaN, []],
       [Number.POSITIVE_INFINITY, []],
     ] as const) {
       gauge.set(value);
       expect(await next()).toEqual(lines);
     }
+  });
+
+  it('set a gauge to 0, once, when its labels have disappeared', async () => {
+    const { registers, next } = metrics();
+    const gauge = new Gauge({ name: 'avoided', help: '-', labelNames: ['peer'], registers });
+    gauge.set({ peer: 'n2' }, 7);
+    await next();
+    gauge.reset();
+    expect([await next(), await next()]).toEqual([['avoided:0|g|#node:n1,peer:n2'], []]);
   });
 
   it('have of a histogram how many were added, their mean, median and 99th percentile', async () => {

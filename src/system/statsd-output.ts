@@ -99,26 +99,33 @@ function sendOne(socket: Socket, datagram: string, { host, port }: PeerAddress):
  *    each other.
  * 2. A counter is sent as its increase since the last time, if there is any; the first time, as its total. The numbers
  *    are integers, since many receivers accept nothing else: the fraction of a counter of seconds is carried over.
- * 3. A gauge is sent as it is. NaN and infinity are omitted, and so are negative numbers, whose sign would mean a
- *    relative change.
+ * 3. A gauge is sent as it is, except NaN and infinity. A sign means a relative change, so a negative gauge is sent as
+ *    0 and then its value. The two lines are one entry, so that they arrive in one datagram.
  * 4. A histogram becomes a counter `_count`, and the gauges `_mean`, `_p50` and `_p99` of the observations since the
  *    last time, 0 if there were none.
+ * 5. A gauge whose labels have disappeared is sent once more, as 0: receivers keep the last value.
  */
 export class StatsdLines {
   private readonly before = new Map<string, number>();
+  /** For each gauge, the tags of its series the last time. */
+  private readonly gaugeTags = new Map<string, readonly string[]>();
 
   constructor(private readonly node: string) {}
 
   next(metrics: readonly Metric[]): readonly string[] {
     return metrics.flatMap((metric) => {
       if (metric.type === 'histogram') return this.histogram(metric);
-      return metric.values.flatMap(({ labels, value }) => {
-        const tags = this.tags(labels);
-        return metric.type === 'counter'
-          ? this.counter(metric.name, tags, value)
-          : this.gauge(metric.name, tags, value);
-      });
+      if (metric.type !== 'counter') return this.gauges(metric);
+      return metric.values.flatMap(({ labels, value }) => this.counter(metric.name, this.tags(labels), value));
     });
+  }
+
+  private gauges({ name, values }: Metric): readonly string[] {
+    const series = new Map(values.map(({ labels, value }) => [this.tags(labels), value]));
+    const gone = this.gaugeTags.get(name)?.filter((tags) => !series.has(tags)) ?? [];
+    this.gaugeTags.set(name, [...series.keys()]);
+    for (const tags of gone) series.set(tags, 0);
+    return [...series].flatMap(([tags, value]) => this.gauge(name, tags, value));
   }
 
   private counter(name: string, tags: string, total: number): readonly string[] {
@@ -127,7 +134,9 @@ export class StatsdLines {
   }
 
   private gauge(name: string, tags: string, value: number): readonly string[] {
-    return Number.isFinite(value) && value >= 0 ? [`${clean(name)}:${rounded(value)}|g${tags}`] : [];
+    if (!Number.isFinite(value)) return [];
+    const line = (number: number): string => `${clean(name)}:${rounded(number)}|g${tags}`;
+    return [rounded(value) < 0 ? `${line(0)}\n${line(value)}` : line(value)];
   }
 
   private histogram({ name, values }: Metric): readonly string[] {
