@@ -1,4 +1,4 @@
-import type { WriteOutcome } from '../contracts/errors.ts';
+import { describeMissingNodes, type WriteOutcome } from '../contracts/errors.ts';
 
 /** The problem document of a response, or the client's own error in the same shape. */
 export interface ProblemFields {
@@ -48,11 +48,19 @@ export class ClientError extends Error {
   }
 }
 
-/** `Write quorum not met: 1 of 2 required acknowledgements within 250 ms (quorum-not-met), outcome unknown`. */
-function describeProblem({ title, detail, code, outcome }: ProblemFields): string {
+/** `Write quorum not met: 1 of 2 required acknowledgements (quorum-not-met), outcome unknown. n2: down. Check ...` */
+function describeProblem(problem: ProblemFields): string {
+  const { title, detail, code, outcome } = problem;
   const text = [title, detail].filter((part) => part !== '').join(': ');
   const line = `${text} (${code})${outcome === undefined ? '' : `, outcome ${outcome}`}`;
-  return line.replace(/\s+/g, ' ').trim();
+  const nodes = describeMissingNodes(problem);
+  const isAboutNodes = nodes !== '' || code === 'quorum-impossible' || code === 'quorum-not-met';
+  const sentences = [line, nodes, isAboutNodes ? 'Check the nodes with `quorate status`' : ''];
+  return sentences
+    .filter((sentence) => sentence !== '')
+    .join('. ')
+    .replace(/\s+/g, ' ')
+    .trim();
 }
 
 export function withOutcome(error: ClientError, outcome: WriteOutcome): ClientError {

@@ -240,7 +240,9 @@ describe('errors', () => {
       status: 504,
       ...quorum,
     });
-    expect(error.message).toBe('Write quorum not met: 1 of 2 required (quorum-not-met), outcome unknown');
+    expect(error.message).toBe(
+      'Write quorum not met: 1 of 2 required (quorum-not-met), outcome unknown. n1: down; n3: no response yet. Check the nodes with `quorate status`',
+    );
   });
 
   it('say when to come back', async () => {

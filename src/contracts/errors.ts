@@ -78,6 +78,12 @@ export interface ErrorDetails {
   readonly explain?: object;
 }
 
+/** Names the nodes that a request has lacked: `n2: down; n3: no response yet`. Empty if the error names none. */
+export function describeMissingNodes({ failed = [], pending = [] }: Pick<ErrorDetails, 'failed' | 'pending'>): string {
+  const silent = pending.map((node) => ({ node, reason: 'no response yet' }));
+  return [...failed, ...silent].map(({ node, reason }) => `${node}: ${reason}`).join('; ');
+}
+
 /** A request that cannot be served. `message` is one sentence: the `detail` of the problem document. */
 export class StoreError extends Error {
   override readonly name = 'StoreError';

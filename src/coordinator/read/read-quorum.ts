@@ -57,8 +57,10 @@ export class ReadQuorum {
   }
 
   private error(code: 'quorum-impossible' | 'deadline-exceeded', message: string): StoreError {
-    const details = quorumDetails(this.read.view, requiredBy(this.read.requirements), this.tally);
-    return new StoreError(code, message, { ...details, retryable: true });
+    const { failed = [], ...details } = quorumDetails(this.read.view, requiredBy(this.read.requirements), this.tally);
+    // A fallback without a hint does not count for the quorum, but is healthy.
+    const faulty = failed.filter(({ reason }) => reason !== 'no-hint');
+    return new StoreError(code, message, { ...details, failed: faulty, retryable: true });
   }
 
   /** The first node that a requirement needs, owners for `pr` first; else a spare one for a hedge or replacement. */

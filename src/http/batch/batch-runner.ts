@@ -225,8 +225,15 @@ export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutco
 function itemResponse(outcome: ItemOutcome, valueFields: (value: Uint8Array) => object): object {
   if (outcome.kind === 'failed') {
     const { code, message: detail, details } = outcome.error;
-    const { outcome: writeOutcome, explain } = details;
-    const error = { code, detail, ...(writeOutcome && { outcome: writeOutcome }), ...(explain && { explain }) };
+    const { outcome: writeOutcome, failed, pending, explain } = details;
+    const nodes = { ...(failed && { failed }), ...(pending && { pending }) };
+    const error = {
+      code,
+      detail,
+      ...(writeOutcome && { outcome: writeOutcome }),
+      ...nodes,
+      ...(explain && { explain }),
+    };
     return { status: PROBLEMS[code].status, ...outcome.fencing, error };
   }
   const { siblings = [], explanation: explain } = outcome.result;

@@ -187,7 +187,14 @@ export const ITEM_RESULT = z
     ...version.partial().shape,
     siblings: siblings.optional(),
     explain: EXPLANATION.optional(),
-    error: z.object({ code, detail: text, outcome: outcome.optional(), explain: EXPLANATION.optional() }).optional(),
+    error: PROBLEM.pick({
+      code: true,
+      detail: true,
+      outcome: true,
+      failed: true,
+      pending: true,
+      explain: true,
+    }).optional(),
   })
   .meta({ id: 'ItemResult' });
 

@@ -124,10 +124,11 @@ describe('quorate get', () => {
         'b',
         'k',
       ]);
+      const advice = code === 'deadline-exceeded' ? '' : '. Check the nodes with `quorate status`';
       expect(result).toMatchObject({
         code: 5,
         text: '',
-        stderr: `quorate: Too few answers: 1 of 2 replicas answered (${code})\n`,
+        stderr: `quorate: Too few answers: 1 of 2 replicas answered (${code})${advice}\n`,
       });
     },
   );
@@ -198,7 +199,8 @@ describe('quorate put', () => {
     const result = await against(missed, ['put', 'b', 'k', 'v']);
     expect(result).toMatchObject({
       code: 5,
-      stderr: 'quorate: Write quorum not met: 1 of 2 required (quorum-not-met), outcome unknown\n',
+      stderr:
+        'quorate: Write quorum not met: 1 of 2 required (quorum-not-met), outcome unknown. Check the nodes with `quorate status`\n',
     });
   });
 });

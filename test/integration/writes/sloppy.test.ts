@@ -202,9 +202,7 @@ describe('a sloppy read', () => {
     await crash(owner(1), owner(2));
     const error = await errorOf(read(owner(0)));
     expect(error.code).toBe('quorum-impossible');
-    expect(error.details.failed?.filter(({ reason }) => reason === 'no-hint').map(({ node }) => node)).toEqual(
-      fallbacks,
-    );
+    expect(error.details.failed?.map(({ node }) => node)).toEqual([owner(1), owner(2)]);
     expect(counted(await read(owner(0), { r: 1 }))).toEqual([1, 0]);
   });
 
