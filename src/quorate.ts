@@ -1,4 +1,4 @@
-/** The exports of the package `quorate`: the client, its error, and the types of all parameters and results. */
+/** The exports of the package `quorate`: the client, its error, `throwIfFailed`, and the types of all parameters and results. */
 
 export type {
   BucketsView,
@@ -48,7 +48,13 @@ export type {
   OperationOptions,
   TextSet,
 } from './client/crdts.ts';
-export type { BatchItem, BatchResult, FailedResult, WrittenResult } from './client/many-keys/batch.ts';
+export {
+  type BatchItem,
+  type BatchResult,
+  type FailedResult,
+  throwIfFailed,
+  type WrittenResult,
+} from './client/many-keys/batch.ts';
 export type { FeedEvent, KeyChange } from './client/many-keys/change-feed.ts';
 export type { ListedEntry, ListPage } from './client/many-keys/listing.ts';
 export { QuorateClient } from './client/quorate-client.ts';

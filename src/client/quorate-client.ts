@@ -302,8 +302,8 @@ export class QuorateClient extends ClusterAdmin {
 
   /**
    * Sends up to 1000 operations in one request, and returns their results in the same order. Those of one key run in
-   * order; a batch is not a transaction. Rejects if the whole request fails: with the outcome `unknown`, some
-   * operations may have been applied.
+   * order; a batch is not a transaction. Rejects only if the whole request fails: with the outcome `unknown`, some
+   * operations may have been applied. So check each result, or pass them to `throwIfFailed`.
    */
   async batch(
     bucket: string,

@@ -6,6 +6,9 @@ import type { GetRequest, GetResult, WriteRequest, WriteResult as Written } from
 import { packDocument } from '../../encoding/message-pack.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { QuorateClient } from '../quorate-client.ts';
+import { type BatchItem, throwIfFailed } from './batch.ts';
+
+const REFUSED = { outcome: 'not_applied', failed: [{ node: 'n2', reason: 'down' }], pending: ['n3'] } as const;
 
 /** Records the requests, and refuses some keys. */
 class FussyStore extends MemoryStore {
@@ -20,6 +23,7 @@ class FussyStore extends MemoryStore {
 
   override async write(request: WriteRequest): Promise<Written> {
     this.log.push(`write ${request.key} w=${request.w}`);
+    if (request.key === 'refused') throw new StoreError('quorum-impossible', 'too few', REFUSED);
     if (request.key === 'unknown') throw new StoreError('quorum-not-met', 'too few', { outcome: 'unknown' });
     return super.write(request);
   }
@@ -41,6 +45,36 @@ async function start(limits: Parameters<typeof startHttp>[1] = {}) {
     );
   return { store, url, posts, client: new QuorateClient([url]), gathering: new QuorateClient([url], { batch: true }) };
 }
+
+describe('throwIfFailed', () => {
+  const put = (key: string): BatchItem => ({ op: 'put', key, value: 'v' });
+
+  it('returns results without failures, of which a missing key is none', async () => {
+    const { client } = await start();
+    const results = await client.batch('b', [put('k'), { op: 'get', key: 'missing' }]);
+    expect(throwIfFailed(results)).toEqual(results);
+  });
+
+  it('counts the failures, and has the code and the nodes of the first', async () => {
+    const { client } = await start();
+    const failing = client.batch('b', ['k', 'refused', 'unknown'].map(put)).then(throwIfFailed);
+    await expect(failing).rejects.toMatchObject({ code: 'quorum-impossible', cause: { outcome: 'not_applied' } });
+    await expect(failing).rejects.toThrow(
+      /^2 of 3 items failed, the first at index 1: too few .* n2: down; n3: no resp/,
+    );
+  });
+
+  it.each([
+    [[put('refused'), { op: 'get', key: 'k' }], 'not_applied'],
+    [[put('refused'), put('k')], 'unknown'],
+    [[put('refused'), put('unknown')], 'unknown'],
+    [[{ op: 'get', key: 'flaky' }, put('k')], 'unknown'],
+    [[{ op: 'get', key: 'flaky' }], undefined],
+  ] as const)('reports the outcome of the whole batch: %j is %s', async (items, outcome) => {
+    const { client } = await start();
+    await expect(client.batch('b', items).then(throwIfFailed)).rejects.toMatchObject({ outcome });
+  });
+});
 
 describe('batch', () => {
   it.each([

@@ -6,7 +6,14 @@ import { badOption, ClientError } from '../client-error.ts';
 import { contextOf, optionsFor, sentConditions, valueContext } from '../conditions.ts';
 import { definedFields } from '../defined-fields.ts';
 import { checkBucketAndKey } from '../object-path.ts';
-import { badResponse, type Fields, fieldsOf, type NodeResponse, outcomeOf } from '../requests/response.ts';
+import {
+  badResponse,
+  type Fields,
+  fieldsOf,
+  missingNodesIn,
+  type NodeResponse,
+  outcomeOf,
+} from '../requests/response.ts';
 import {
   contentOf,
   factsOf,
@@ -51,6 +58,23 @@ export interface WrittenResult extends WriteResult {
 export interface FailedResult {
   readonly kind: 'failed';
   readonly error: ClientError;
+}
+
+/**
+ * Returns the results of a batch if no item has failed. Otherwise throws a {@link ClientError} with the code of the
+ * first failure, which is its `cause`. Its `outcome` is that of the whole batch: `unknown` if any write was, or may
+ * have been, applied.
+ */
+export function throwIfFailed(results: readonly BatchResult[]): readonly (ReadResult | WrittenResult)[] {
+  const errors = results.flatMap((result) => (result.kind === 'failed' ? [result.error] : []));
+  const [first] = errors;
+  if (first === undefined) return results.filter((result) => result.kind !== 'failed');
+  const index = results.findIndex(({ kind }) => kind === 'failed');
+  const title = `${errors.length} of ${results.length} items failed, the first at index ${index}`;
+  const outcomes = errors.flatMap(({ outcome }) => outcome ?? []);
+  const mayBeApplied = outcomes.includes('unknown') || results.some(({ kind }) => kind === 'written');
+  const outcome = mayBeApplied ? 'unknown' : outcomes[0];
+  throw new ClientError({ ...first.problem, title, ...definedFields({ outcome }) }, { cause: first });
 }
 
 export interface SentItem extends Partial<CrdtOperation>, Pick<VersionOptions, 'idempotencyKey'> {
@@ -157,13 +181,14 @@ function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeRes
     const read = siblings.map((one) => siblingOf(one, response, path));
     return withoutContent({ kind: 'siblings', siblings: read, ...common }, path);
   }
-  const { code, detail, outcome } = fieldsOf(fields.error);
+  const problem = fieldsOf(fields.error);
+  const { code, detail, outcome } = problem;
   if (typeof status !== 'number' || typeof code !== 'string')
     throw badResponse(response, 'an item without status or code');
   if (code === 'not-found') return withoutContent({ kind: 'missing', ...common }, path);
   const title = `${code.charAt(0).toUpperCase()}${code.slice(1).replaceAll('-', ' ')}`;
-  const writeOutcome = definedFields({ outcome: outcomeOf(outcome) });
-  const error = new ClientError({ code, title, detail: String(detail ?? ''), status, ...writeOutcome });
+  const details = { ...definedFields({ outcome: outcomeOf(outcome) }), ...missingNodesIn(problem) };
+  const error = new ClientError({ code, title, detail: String(detail ?? ''), status, ...details });
   return { kind: 'failed', error };
 }
 
