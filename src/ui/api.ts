@@ -1,3 +1,4 @@
+import { describeMissingNodes, messageOf } from '../contracts/errors.ts';
 import { signal as shared } from './signal.ts';
 import { token, tokenPrompt } from './token.ts';
 
@@ -77,7 +78,8 @@ async function problemOf(response: Response): Promise<Problem> {
 export function wordsOf(error: unknown): string {
   if (error instanceof Problem && error.code === 'forbidden')
     return `Your token does not allow this: ${error.message}.`;
-  return sentence(error instanceof Error ? error.message : String(error));
+  const nodes = error instanceof Problem ? describeMissingNodes(error.document) : '';
+  return sentence(`${messageOf(error)}${nodes === '' ? '' : ` (${nodes})`}`);
 }
 
 /** Names of nodes are not capitalized: n3, not N3. */

@@ -57,7 +57,7 @@ function BucketTable({ view, after }: { readonly view: BucketsView; readonly aft
           <th>Bucket</th>
           <th class="figure">Keys</th>
           <th class="figure">Size</th>
-          <th>Counts are</th>
+          <th>Accuracy</th>
           <th>Quota</th>
           <th>Properties</th>
           <td />
@@ -103,7 +103,7 @@ function Row({ bucket, usage, properties = {}, isDeleting, after }: RowProps): V
       <td data-label="Size" class="figure">
         {usage && bytes(usage.bytes)}
       </td>
-      <td data-label="Counts are" class={usage?.accuracy === 'partial' ? 'trouble' : ''}>
+      <td data-label="Accuracy" class={usage?.accuracy === 'partial' ? 'trouble' : ''}>
         {usage?.accuracy}
       </td>
       <td data-label="Quota" class="broad">

@@ -120,7 +120,7 @@ async function operate(bucket: string, item: object, expected: readonly number[]
   const [result] = items;
   if (result.status < 400 || expected.includes(result.status)) return result;
   const { status, error } = result;
-  throw new Problem(status, error?.code ?? '', error?.detail ?? `status ${status}`, { ...result });
+  throw new Problem(status, error?.code ?? '', error?.detail ?? `status ${status}`, { ...result, ...error });
 }
 
 function seenIn({ status, siblings, context, etag, ...version }: Result): Seen {

@@ -95,7 +95,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
     if (only === undefined)
       return (
         <>
-          <p>Nothing is there under this key.</p>
+          <p>This key does not exist.</p>
           {isWritable && (
             <Creation address={address} seen={seen} changed={reread}>
               <ValueForm draft={work?.draft ?? EMPTY} edit={edit} verb="Create it" write={write} cancel={cancel} />
@@ -206,7 +206,7 @@ function Facts({ address: { bucket, key }, version }: FactsProps): VNode {
       {' · '}
       <a href={hrefTo('ring', { bucket, key })}>On the ring</a>
       {' · '}
-      <a href={hrefTo('quorums', { bucket, key })}>How a quorum answers</a>
+      <a href={hrefTo('quorums', { bucket, key })}>Trace a request</a>
     </p>
   );
 }

@@ -148,7 +148,7 @@ function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
           setName('');
         }}
       >
-        <Text label="A new key, or one by name" value={name} onInput={setName} />
+        <Text label="Open or create a key" value={name} onInput={setName} />
         <button type="submit" disabled={name === ''}>
           Open
         </button>

@@ -43,7 +43,7 @@ export function ValueForm({ draft, edit, verb, isReady = true, write, cancel }: 
       }}
     >
       {value === undefined ? (
-        <p>{bytes(Math.floor((valueBase64.length * 3) / 4))} that are no text. Choose a file to replace them.</p>
+        <p>{bytes(Math.floor((valueBase64.length * 3) / 4))} of binary data. Choose a file to replace it.</p>
       ) : (
         <textarea
           class="mono"
@@ -60,7 +60,7 @@ export function ValueForm({ draft, edit, verb, isReady = true, write, cancel }: 
         <Text label="Content type" value={contentType} onInput={(next) => change({ contentType: next })} />
         <Text
           label="Expires after"
-          placeholder={expires === undefined ? 'as the bucket says' : expires === 'never' ? 'never' : moment(expires)}
+          placeholder={expires === undefined ? 'the bucket’s default' : expires === 'never' ? 'never' : moment(expires)}
           value={ttl}
           onInput={(next) => change({ ttl: next })}
         />

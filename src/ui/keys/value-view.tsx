@@ -68,7 +68,7 @@ function Long({ text, others }: LongProps): VNode {
   return (
     <>
       <pre>{pieces.map(({ text, isOwn }, i) => (isOwn ? <mark key={i}>{text}</mark> : text))}</pre>
-      {text.length > SHOWN_CHARACTERS && <p class="soft">The value goes on: its beginning is shown.</p>}
+      {text.length > SHOWN_CHARACTERS && <p class="soft">Only the beginning of the value is shown.</p>}
     </>
   );
 }

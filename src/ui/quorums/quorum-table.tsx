@@ -27,7 +27,7 @@ export function QuorumTable({ r, w, choose }: QuorumTableProps): VNode {
   if (data === undefined || data.rows.length === 0)
     return (
       <Section title="All quorums">
-        {data === undefined && asked.error === undefined && <p class="soft">The node works it out …</p>}
+        {data === undefined && asked.error === undefined && <p class="soft">Simulating …</p>}
         <Missing error={asked.error} />
         {data !== undefined && (
           <>
@@ -51,11 +51,8 @@ export function QuorumTable({ r, w, choose }: QuorumTableProps): VNode {
   const { best, samples } = data;
   return (
     <Section title="All quorums" note={`simulated with ${samples.toLocaleString('en')} latencies of this cluster`}>
+      <p>A stale read misses an acknowledged write. Click a cell to use its r and w in the request above.</p>
       <Matrix data={data} r={r} w={w} choose={choose} />
-      <p class="soft">
-        Beside each r and w: latency, and how many owners may be down. In the cells: how many reads miss a write
-        acknowledged this long before. Click a cell to try it.
-      </p>
       <AimForm n={data.n} aim={aim} change={setAim} />
       {query !== '' && asked.data !== undefined && (
         <p role="status">{best ? `The cheapest is r=${best.r}, w=${best.w}.` : 'No setting meets these targets.'}</p>
@@ -82,7 +79,7 @@ function Matrix({ data, r, w, choose }: QuorumTableProps & { readonly data: Quor
               return (
                 <th key={w} scope="col">
                   <b>w={w}</b>
-                  {row !== undefined && <Cost latency={row.write} survives={row.survives.writes} />}
+                  {row !== undefined && <Cost of="Writes" latency={row.write} survives={row.survives.writes} />}
                 </th>
               );
             })}
@@ -95,7 +92,7 @@ function Matrix({ data, r, w, choose }: QuorumTableProps & { readonly data: Quor
               <tr key={r}>
                 <th scope="row">
                   <b>r={r}</b>
-                  {head !== undefined && <Cost latency={head.read} survives={head.survives.reads} />}
+                  {head !== undefined && <Cost of="Reads" latency={head.read} survives={head.survives.reads} />}
                 </th>
                 {levels.map((w) => {
                   const row = rowOf(r, w);
@@ -104,7 +101,7 @@ function Matrix({ data, r, w, choose }: QuorumTableProps & { readonly data: Quor
                       <button type="button" aria-pressed={row === chosen} onClick={() => choose(r, w)}>
                         <span class="setting">{`r=${r}, w=${w}:`}</span>
                         {row !== undefined && <Stale row={row} of={data} />}
-                        {best?.r === r && best.w === w && <small>cheapest that fits</small>}
+                        {best?.r === r && best.w === w && <b>Cheapest for your targets</b>}
                       </button>
                     </td>
                   );
@@ -119,14 +116,15 @@ function Matrix({ data, r, w, choose }: QuorumTableProps & { readonly data: Quor
 }
 
 interface CostProps {
+  readonly of: 'Reads' | 'Writes';
   readonly latency: QuorumRow['read'];
   readonly survives: number;
 }
 
-function Cost({ latency: { p50Ms, p99Ms }, survives }: CostProps): VNode {
+function Cost({ of, latency: { p50Ms, p99Ms }, survives }: CostProps): VNode {
   return (
     <small>
-      {ms(p50Ms)}, p99&nbsp;{ms(p99Ms)}
+      {of}: p50&nbsp;{ms(p50Ms)}, p99&nbsp;{ms(p99Ms)}
       <br />
       {survives === 0 ? 'all owners must be up' : `${count(survives, 'owner')} may be down`}
     </small>
@@ -140,9 +138,16 @@ interface StaleProps {
 
 /** By the time since the write. Without overlapping quorums, a simulation without stale reads proves nothing. */
 function Stale({ row: { r, w, stale }, of: { n, runs } }: StaleProps): VNode {
-  if (r + w > n) return <span>sees every write</span>;
+  if (r + w > n)
+    return (
+      <>
+        <span>No stale reads</span>
+        <small>r + w &gt; {n}: the quorums overlap</small>
+      </>
+    );
   return (
     <span class="stale">
+      <span class="caption">Stale reads, by time since the write</span>
       {stale.map(({ afterMs, probability }) => (
         <span key={afterMs}>
           <small>{ms(afterMs)}</small> {probability === 0 ? `<${percent(1 / runs)}` : percent(probability)}
@@ -169,10 +174,10 @@ const SHARES = [
   ['0', 'none'],
 ] as const;
 const TIMES = [
-  ['0ms', 'at once'],
-  ['10ms', '10 ms after it'],
-  ['100ms', '100 ms after it'],
-  ['1s', '1 s after it'],
+  ['0ms', '0 ms'],
+  ['10ms', '10 ms'],
+  ['100ms', '100 ms'],
+  ['1s', '1 s'],
 ] as const;
 
 export interface AimFormProps {
@@ -186,9 +191,12 @@ function AimForm({ n, aim, change }: AimFormProps): VNode {
   const set = (name: keyof Aim) => (value: string) => change({ ...aim, [name]: value });
   const losses = Array.from({ length: n }, (_, i) => [i === 0 ? '' : String(i), String(i)] as const);
   return (
-    <div class="row">
-      <Select label="Reads that may miss a write" value={aim.stale} options={SHARES} onChoose={set('stale')} />
-      {aim.stale !== '' && <Select label="if they begin" value={aim.after} options={TIMES} onChoose={set('after')} />}
+    <div class="row after">
+      <span class="lead-in">Find the cheapest r and w:</span>
+      <Select label="Acceptable stale reads" value={aim.stale} options={SHARES} onChoose={set('stale')} />
+      {aim.stale !== '' && (
+        <Select label="Time since the write" value={aim.after} options={TIMES} onChoose={set('after')} />
+      )}
       <Select label="Owners that may be down" value={aim.survives} options={losses} onChoose={set('survives')} />
     </div>
   );

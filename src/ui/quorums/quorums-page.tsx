@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { Problem, request } from '../api.ts';
+import { count } from '../format.ts';
 import { writeAgain } from '../keys/key-client.ts';
 import { route } from '../route.ts';
 import { Outcome, Section, Select, Text } from '../shared.tsx';
@@ -39,8 +40,11 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
   };
   const write = (): Promise<unknown> => writeAgain({ bucket, key }, `w=${w}&sloppy=${isSloppy}`);
   return (
-    <div class="columns explorer">
-      <Section title="One request">
+    <div class="explorer">
+      <Section title="One request" note="see which nodes it asks, and when they respond">
+        <p>
+          Each key has {count(n, 'owner')}. A read waits for <b>r</b> of them, and a write for <b>w</b>.
+        </p>
         <div class="row">
           <Text label="Bucket" value={bucket} onInput={setBucket} />
           <Text label="Key" value={key} onInput={setKey} />
@@ -48,18 +52,16 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
           <Select label="w" value={String(w)} options={levels} onChoose={chooseLevel('w')} />
           <label class="choice">
             <input type="checkbox" checked={isSloppy} onChange={(event) => setSloppy(event.currentTarget.checked)} />
-            Sloppy: others may stand in
+            Use fallbacks for unreachable owners
           </label>
-        </div>
-        <div class="row">
           <button type="button" class="main" disabled={isBusy} onClick={() => explain(read)}>
             Read with r={r}
           </button>
           <button type="button" disabled={isBusy} onClick={() => explain(write)}>
             Write with w={w}
           </button>
-          <small>Writes again what is there, or the time where nothing is.</small>
         </div>
+        <p class="soft">A write keeps the key’s value. If the key does not exist, it stores the current time.</p>
         <Outcome error={error} />
         {explanation !== undefined && <Timeline explanation={explanation} />}
       </Section>

@@ -65,3 +65,22 @@ describe('the trace of a write', () => {
     expect(decidedMs).toBe(5);
   });
 });
+
+it('the trace of a read shows an owner that is down as failed, but not its fallback without a hint', () => {
+  const { spans } = traceOf({
+    kind: 'read',
+    coordinator: b,
+    epoch: epoch(1),
+    required: 1,
+    replicas: [
+      { node: a, askedAs: 'owner', failed: 'down' },
+      { node: b, askedAs: 'fallback', standsInFor: a, askedMs: 1, failed: 'no-hint' },
+    ],
+    writtenBack: [],
+    repaired: [],
+  });
+  expect(spans).toMatchObject([
+    { node: a, outcome: 'down', hasFailed: true },
+    { node: b, role: 'asked as a fallback for a', toMs: 1, hasFailed: false },
+  ]);
+});

@@ -39,7 +39,7 @@ const ROLES = {
   owner: 'asked first',
   hedge: 'asked as well, because the others were slow',
   replacement: 'asked in place of another one',
-  fallback: 'asked for its hints',
+  fallback: 'asked as a fallback',
 } as const;
 
 function readTrace({ replicas, required, quorumMs, merged, writtenBack, repaired }: ReadExplanation): Trace {
@@ -58,7 +58,7 @@ function readTrace({ replicas, required, quorumMs, merged, writtenBack, repaired
     decidedMs: quorumMs,
     decision:
       quorumMs === undefined
-        ? `Fewer than the ${count(required, 'replica')} that it needed answered.`
+        ? `The read did not get the ${count(required, 'answer')} that it needed.`
         : `${count(required, 'answer')} ${required === 1 ? 'was' : 'were'} enough, after ${ms(quorumMs)}: ${found}.`,
     after: repaired.length > 0 ? `Afterwards it repaired ${formatList(repaired)}, which lacked the result.` : undefined,
   };
@@ -69,9 +69,11 @@ function spanOf(replica: AskedReplica): Span {
   const held =
     siblings === undefined || siblings.length === 0
       ? 'no value'
-      : `${siblings.length === 1 ? 'write' : 'writes'} ${siblings.join(', ')}`;
+      : `${siblings.length === 1 ? 'version' : 'versions'} ${siblings.join(', ')}`;
   const reply = answeredMs === undefined ? 'no response yet' : `${ms(answeredMs)}: ${held}`;
   const note = fetchedMs !== undefined ? `, sent it after ${ms(fetchedMs)}` : digest ? ', left out the value' : '';
+  // A fallback without a hint is healthy. The explanation does not say when it has responded.
+  const lacksHint = failed === 'no-hint';
   return {
     node,
     role:
@@ -79,9 +81,9 @@ function spanOf(replica: AskedReplica): Span {
         ? 'not asked'
         : `${ROLES[askedAs]}${standsInFor === undefined ? '' : ` for ${standsInFor}`}`,
     fromMs: askedMs ?? 0,
-    toMs: fetchedMs ?? answeredMs,
-    outcome: failed ?? `${reply}${note}`,
-    hasFailed: failed !== undefined,
+    toMs: lacksHint ? askedMs : (fetchedMs ?? answeredMs),
+    outcome: lacksHint ? 'has no hint for this key, so it does not count' : (failed ?? `${reply}${note}`),
+    hasFailed: failed !== undefined && !lacksHint,
   };
 }
 
@@ -98,8 +100,8 @@ function writeTrace({ read, coordinators, replicas, required, dot }: WriteExplan
     decidedMs,
     decision:
       decidedMs === undefined
-        ? `Fewer than the ${count(required, 'replica')} that it needed had the write on disk.`
-        : `${count(required, 'replica')} on disk ${required === 1 ? 'was' : 'were'} enough, after ${ms(decidedMs)}${dot === undefined ? '' : `: write ${dot}`}.`,
+        ? `The write did not reach the ${count(required, 'replica')} that it needed.`
+        : `${count(required, 'replica')} on disk ${required === 1 ? 'was' : 'were'} enough, after ${ms(decidedMs)}${dot === undefined ? '' : `: version ${dot}`}.`,
   };
 }
 

@@ -13,7 +13,10 @@ export function lastMinute({ count, errors, p50Ms, p99Ms }: RequestSteps, stepS:
     .map((requests, i) => ({ requests, errors: errors[i] ?? 0, p50Ms: p50Ms[i] ?? 0, p99Ms: p99Ms[i] ?? 0 }))
     .slice(-Math.max(1, Math.round(SPAN_S / stepS)));
   const all = steps.reduce((sum, { requests }) => sum + requests, 0);
-  if (all === 0) return 'none in the last minute';
+  const spanS = steps.length * stepS;
+  if (spanS === 0) return 'not counted yet';
+  const period = spanS < SPAN_S ? `last ${spanS} s` : 'last minute';
+  if (all === 0) return `${period}: none`;
   const failed = steps.reduce((sum, { errors }) => sum + errors, 0);
   let passed = 0;
   const median = steps
@@ -23,7 +26,7 @@ export function lastMinute({ count, errors, p50Ms, p99Ms }: RequestSteps, stepS:
       return passed >= all / 2;
     });
   return [
-    `${digits(all / (steps.length * stepS))}/s`,
+    `${period}: ${digits(all / spanS)}/s`,
     failed === 0 ? 'no errors' : `${percent(failed / all)} errors`,
     `p50 about ${ms(median?.p50Ms ?? 0)}`,
     `p99 up to ${ms(Math.max(...steps.map(({ p99Ms }) => p99Ms)))}`,

@@ -27,6 +27,10 @@ export function RequestsPage(): VNode {
   ] as const;
   return (
     <>
+      <p class="soft scope">
+        Requests that clients sent to {node}, counted every {stepS} s, up to{' '}
+        {clock((fromS + times.length * stepS) * 1000)}. Errors are responses with status 429 or 5xx.
+      </p>
       <div class="columns">
         {kinds.map(([title, series]) => (
           <Section key={title} title={title} note={lastMinute(series, stepS)}>
@@ -52,7 +56,7 @@ export function RequestsPage(): VNode {
           </Section>
         ))}
       </div>
-      <SlowRequests requests={slow} node={node} />
+      <SlowRequests requests={slow} />
     </>
   );
 }
@@ -141,7 +145,7 @@ function optionsFor(element: Element, unit: string, lines: readonly Line[]): uPl
       { ...axis, size: 44, values: (_, values) => values.map(digits) },
     ],
     series: [
-      { label: 'at', value: (_, time) => (time === null ? 'latest' : clock(time * 1000)) },
+      { label: 'time', value: (_, time) => (time === null ? 'latest' : clock(time * 1000)) },
       ...lines.map(
         (line): uPlot.Series => ({
           label: line.label,
@@ -162,15 +166,10 @@ function optionsFor(element: Element, unit: string, lines: readonly Line[]): uPl
   };
 }
 
-export interface SlowRequestsProps {
-  readonly requests: RequestsView['slow'];
-  readonly node: string;
-}
-
-function SlowRequests({ requests, node }: SlowRequestsProps): VNode {
+function SlowRequests({ requests }: { readonly requests: RequestsView['slow'] }): VNode {
   const stops = useOneStop<HTMLDivElement>();
   return (
-    <Section title="Slow requests" note={`that clients sent to ${node}`}>
+    <Section title="Slowest requests" note="of the last hour; click one to see the nodes that it asked">
       {requests.length === 0 && <p class="soft">None.</p>}
       <div ref={stops}>
         {requests.map((request) => {
@@ -188,7 +187,7 @@ function SlowRequests({ requests, node }: SlowRequestsProps): VNode {
                 </span>
               </summary>
               {explain === undefined ? (
-                <p class="soft">Nothing is known of how it was served.</p>
+                <p class="soft">No timeline was recorded for this request.</p>
               ) : (
                 <Timeline explanation={explain} />
               )}

@@ -62,7 +62,7 @@ describe.skipIf(!hasBrowser)('the page', () => {
 
     await button('Delete').click();
     await button('Delete what you see').click();
-    await page.getByText('Nothing is there under this key.').waitFor();
+    await page.getByText('This key does not exist.').waitFor();
     expect((await send(cluster.httpPort('n2'), '/v1/kv/carts/42')).status).toBe(404);
   });
 
@@ -153,7 +153,7 @@ describe.skipIf(!hasBrowser)('the page', () => {
 
   it('shows within seconds what others write, and is past a list with one press of Tab', async () => {
     await open('keys?bucket=late&key=1');
-    await page.getByText('Nothing is there under this key.').waitFor();
+    await page.getByText('This key does not exist.').waitFor();
     for (const key of ['1', '2', '%20spaced']) await put(`late/${key}`, `value ${key}`);
     await page.locator('pre', { hasText: 'value 1' }).waitFor();
     await page.getByRole('link', { name: '␣spaced' }).waitFor();
@@ -161,7 +161,7 @@ describe.skipIf(!hasBrowser)('the page', () => {
     await page.keyboard.press('ArrowDown');
     expect(await page.locator(':focus').textContent()).toBe('2');
     await page.keyboard.press('Tab');
-    await page.getByLabel('A new key, or one by name').and(page.locator(':focus')).waitFor();
+    await page.getByLabel('Open or create a key').and(page.locator(':focus')).waitFor();
   });
 
   it('shows whom a request has asked', async () => {
@@ -189,6 +189,7 @@ describe.skipIf(!hasBrowser)('the page', () => {
     await page.getByRole('button', { name: 'r=1, w=3' }).click();
     await button('Read with r=1').waitFor();
     await button('Write with w=3').waitFor();
+    await page.getByRole('button', { name: /^r=1, w=1: Stale reads, by time since the write/ }).waitFor();
     await page.getByLabel('Owners that may be down').selectOption('1');
     await page.getByText(/^The cheapest is r=\d, w=\d\.$/).waitFor();
 
@@ -246,7 +247,7 @@ describe.skipIf(!hasBrowser)('the page', () => {
     await open('requests', 'n3');
     await page
       .getByRole('region', { name: 'Writes' })
-      .getByText(/\/s, no errors, p50 /)
+      .getByText(/last (minute|\d+ s): .*\/s, no errors, p50 /)
       .waitFor();
     await page.locator('summary').first().click();
     await page
