@@ -36,7 +36,7 @@ export function latest(count: () => number, random: () => number): KeyChooser {
 }
 
 /** 32 bits of a rank of up to 53, by the finalizer of MurmurHash3 over both halves. */
-function hash(rank: number): number {
+export function hash(rank: number): number {
   return finalize(finalize(Math.floor(rank / 2 ** 32) ^ 0x9e3779b9) ^ (rank >>> 0));
 }
 

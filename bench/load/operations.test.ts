@@ -1,5 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { GET, type Mix, type OperationSource, operationSource, PUT, READ_MODIFY_WRITE, YCSB } from './operations.ts';
+import {
+  GET,
+  keyName,
+  type Mix,
+  type OperationSource,
+  operationSource,
+  PUT,
+  READ_MODIFY_WRITE,
+  YCSB,
+} from './operations.ts';
 import { seeded } from './test-random.ts';
 
 const KEYS = 100;
@@ -38,6 +47,13 @@ describe('inserted keys', () => {
     const inserted = Array.from({ length: 50 }, () => source.next());
     expect(inserted.map(({ number }) => number)).toEqual(Array.from({ length: 50 }, (_, i) => KEYS + i));
     expect(new Set(inserted.map(({ key }) => key)).size).toBe(50);
+  });
+
+  it('are spread over the whole key range', () => {
+    const source = operationSource(inserting, 'uniform', 10_000, seeded(1));
+    const sorted = Array.from({ length: 10_000 }, (_, i) => keyName(i)).sort();
+    const tenthOf = (key: string) => sorted.filter((one, i) => i % 1000 === 0 && one <= key).length;
+    expect(new Set(Array.from({ length: 200 }, () => tenthOf(source.next().key))).size).toBe(10);
   });
 
   it('are other ones in each run', () => {

@@ -1,6 +1,6 @@
 import type { Distribution } from '../report/bench-report.ts';
 import type { Operation, OperationKind } from '../stores/store.ts';
-import { type KeyChooser, latest, scrambledZipfian, uniform } from './key-chooser.ts';
+import { hash, type KeyChooser, latest, scrambledZipfian, uniform } from './key-chooser.ts';
 
 /** Which operations a workload is made of: shares of one. An insert is of a new key. */
 export interface Mix {
@@ -66,6 +66,9 @@ export function operationSource(
     zipfian: () => scrambledZipfian(keys, random),
     latest: () => latest(() => written, random),
   }[distribution]();
+  // As in YCSB, a hash decides where an inserted key sorts: just after one of the first keys.
+  const nameOf = (number: number): string =>
+    number < keys ? keyName(number) : `${keyName(hash(number) % keys)}-${tag}-${number}`;
   const nextKind = (): OperationKind => {
     const u = random();
     if (u < read) return 'read';
@@ -78,7 +81,7 @@ export function operationSource(
       const kind = nextKind();
       const number = kind === 'insert' ? nextInsert++ : choose();
       const limit = kind === 'scan' ? 1 + Math.floor(random() * SCAN_KEYS_MAX) : undefined;
-      return { kind, number, limit, key: number < keys ? keyName(number) : `${keyName(number)}-${tag}` };
+      return { kind, number, limit, key: nameOf(number) };
     },
     /** To be said of each operation when it ended, however it did. */
     ended({ kind, number }: DrawnOperation): void {
