@@ -1,6 +1,6 @@
 /**
- * `quorate bench` and `npm run bench`. Ends with 1 when something could not be measured, and with 2 when the options
- * make no sense.
+ * `quorate bench` and `npm run bench`. Ends with 1 when something could not be measured or the figures are invalid, and
+ * with 2 when the options make no sense.
  */
 import { CommanderError } from 'commander';
 import { setSignalDefaults } from '../src/cli/process-signals.ts';

@@ -7,6 +7,7 @@ import { type Outcome, recorded } from '../report/long-runs.ts';
 import { machineText } from '../report/method.ts';
 import { formatTable } from '../report/table.ts';
 import { count, plural } from '../report/units.ts';
+import { invalidity } from '../report/validity.ts';
 import { BUCKET_KINDS, type BucketKind, ChurnedBucket, type ChurnLoad } from './churned-bucket.ts';
 import { readingLines, verdictOn } from './figures.ts';
 import { WRONG_READ } from './lives.ts';
@@ -83,8 +84,12 @@ async function churn(options: ChurnOptions): Promise<Outcome> {
   const wrongReads = buckets
     .filter((bucket) => bucket.failures.has(WRONG_READ))
     .map(({ name, failures: found }) => `${name}: ${plural(found.get(WRONG_READ) ?? 0, WRONG_READ)}`);
+  const invalid = invalidity(
+    buckets.map(({ name, operations, errors }) => ({ name, requests: operations, failed: errors })),
+  );
+  if (invalid !== undefined) process.stdout.write(`${invalid}\n`);
   return {
     operations: buckets.reduce((sum, bucket) => sum + bucket.operations, 0),
-    failures: [...wrongReads, ...failures],
+    failures: [...wrongReads, ...failures, ...(invalid === undefined ? [] : [invalid])],
   };
 }

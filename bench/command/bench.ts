@@ -10,14 +10,14 @@ import { writeReport } from '../report/report-file.ts';
 import { liveLine } from '../report/table.ts';
 import { formatReport, formatSummary } from '../report/terminal.ts';
 import { duration } from '../report/units.ts';
+import { expectValid, tallyOf } from '../report/validity.ts';
 import { runParts } from '../scenarios/parts.ts';
 import type { BenchOptions } from './options.ts';
 import { Runner } from './runner.ts';
 
-/** Measures and reports the parts that the options name. Rejects if a measurement fails. */
+/** Measures and reports the parts that the options name. Rejects if a measurement fails, or is invalid. */
 export async function bench(options: BenchOptions): Promise<void> {
   const { json, html } = options;
-  if (options.generator === 'autocannon') await expectPackage(AUTOCANNON);
   await expectWritable(json, html);
   const report = await benchReport(options).finally(() => liveLine(''));
   if (report.failure === undefined) {
@@ -25,7 +25,7 @@ export async function bench(options: BenchOptions): Promise<void> {
     process.stdout.write(format(report));
     if (json !== undefined) await writeReport(json, report);
     if (html !== undefined) await writeFile(html, htmlReport(report));
-    return;
+    return expectValid(report.series.map(tallyOf));
   }
   // Hours of measurements are not lost because the last of them could not be made.
   if (json === undefined || report.series.length === 0) throw new Error(report.failure);
@@ -59,17 +59,6 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
     series: runner.series,
     costs: runner.costs,
   };
-}
-
-/** An optional package, since nodes do not need it. */
-export const AUTOCANNON = { option: '--generator autocannon', name: 'autocannon', major: 9 };
-
-/** Rejects with the line that installs the package when it is not there. */
-export async function expectPackage({ option, name, major }: typeof AUTOCANNON): Promise<void> {
-  await import(name).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error;
-    throw new Error(`${option} needs a package that does not come with Quorate: npm install ${name}@${major}`);
-  });
 }
 
 /** Rejects before a measurement if its report could not be written. Leaves each file as it is, or absent. */

@@ -2,7 +2,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import type { Durability } from '../../src/contracts/ports.ts';
 import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
 import { type Mix, YCSB } from '../load/operations.ts';
-import type { Distribution } from '../report/bench-report.ts';
+import { type Distribution, GENERATORS, type GeneratorName } from '../report/bench-report.ts';
 import { httpAddress, type Peer, parsePeer } from '../stores/peer.ts';
 import { canScan } from '../stores/store.ts';
 import { type RunnerOptions, WARMUP_REQUESTS } from './runner.ts';
@@ -26,7 +26,7 @@ export interface BenchOptions extends RunnerOptions {
   readonly conflict?: 'siblings' | 'lww' | 'linearizable' | 'refuse';
   /** Of the open loop, a second; left out, a quarter, half and three quarters of what the closed loop reached. */
   readonly rate?: number;
-  readonly generator: 'sessions' | 'autocannon';
+  readonly generator: GeneratorName;
   readonly data?: string;
   readonly json?: string;
   readonly html?: string;
@@ -119,9 +119,9 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     .option('--rate <perSecond>', 'of the open loop (default: 25, 50 and 75 % of the closed loop)', whole(1, 1e7))
     .option('--data <folder>', 'where nodes keep their data (default: a temporary folder)')
     .addOption(
-      new Option('--generator <name>', 'what sends the requests of closed loops of plain reads or writes')
-        .choices(['sessions', 'autocannon'])
-        .default('sessions'),
+      new Option('--generator <name>', 'what sends plain closed loops over HTTP; the built-in sessions send all else')
+        .choices(GENERATORS)
+        .default('autocannon'),
     )
     .option('--json <file>', 'where the report goes as JSON')
     .option('--html <file>', 'where the report goes as a page')

@@ -23,11 +23,11 @@ export function orderOf(count: number, round: number): readonly number[] {
 }
 
 export function settingOf({ store, mix, read, write, ...load }: Generator['load']) {
-  const { loop, connections, keys, valueBytes, distribution } = load;
+  const { loop, connections, keys, valueBytes, distribution, generator } = load;
   return {
     workload: mix === PUT ? write.label : mix === GET ? read.label : mix.name,
     kind: kindOf(store, mix, read),
-    ...{ loop, connections, keys, valueBytes, distribution, isRingAware: store.isRingAware },
+    ...{ loop, connections, keys, valueBytes, distribution, generator, isRingAware: store.isRingAware },
     r: mix.read + mix.scan + mix.readModifyWrite > 0 ? read.replicas : undefined,
     w: mix.read < 1 ? write.replicas : undefined,
   };

@@ -1,80 +1,108 @@
-import { EventEmitter, once } from 'node:events';
-import { setTimeout as pause } from 'node:timers/promises';
+import { once } from 'node:events';
 import autocannon from 'autocannon';
-import { operatorAt } from '../cluster/operator.ts';
-import { CONNECTION, type HttpDialect, type SessionOptions, TIMEOUT } from '../stores/store.ts';
-import type { OperationSource } from './operations.ts';
+import { requestOf } from '../stores/http.ts';
+import {
+  CONNECTION,
+  type Failure,
+  type HttpDialect,
+  type SessionOptions,
+  type Step,
+  TIMEOUT,
+} from '../stores/store.ts';
+import type { Extent } from './loops.ts';
+import type { DrawnOperation, OperationSource } from './operations.ts';
 import type { Recorder } from './recorder.ts';
 
-/** How late a timer of autocannon's may be. */
-const DEADLINE_SLACK_MS = 500;
-/** autocannon stops at its next sample. */
-const SAMPLE_MS = 20;
-/** Longer than any turn, which stops autocannon itself. */
-const DURATION_S = 86_400;
-const REQUESTS_MAX = 32_000;
-/** autocannon holds every request as bytes, the value included. */
-const REQUEST_BYTES_MAX = 256 * 1024 * 1024;
-const REQUEST_OVERHEAD_BYTES = 1000;
-
-/**
- * Runs one turn of a closed loop, with one autocannon for each member. It is meant for members that stay up, since
- * autocannon connects again without a pause. Responses are told apart by their status alone.
- */
-export async function runAutocannon(
-  { addresses, connections }: { readonly addresses: readonly string[]; readonly connections: number },
-  dialect: HttpDialect,
-  { read, write, nextValue, timeoutMs }: SessionOptions,
-  source: OperationSource,
-  recorder: Recorder,
-  seconds: number,
-): Promise<void> {
-  const operator = operatorAt(addresses[0] ?? '');
-  const draw = (): autocannon.Request => {
-    const { kind, key } = source.next();
-    const request = kind === 'read' ? dialect.read(key, read) : dialect.write(key, nextValue(), write);
-    return { ...request, headers: { ...operator?.headers, ...request.headers } };
-  };
-  const bytesEach = nextValue().base64.length + REQUEST_OVERHEAD_BYTES;
-  const length = Math.max(1, Math.floor(Math.min(REQUESTS_MAX, REQUEST_BYTES_MAX / bytesEach) / connections));
-  const setupClient = (client: autocannon.Client): void => client.setRequests(Array.from({ length }, draw));
-  const trust = operator && { tlsOptions: { ca: operator.ca } };
-  const runs = addresses.flatMap((url, i) => {
-    const share = Math.floor((connections + i) / addresses.length);
-    const options = { url, connections: share, duration: DURATION_S, timeout: timeoutMs / 1000, setupClient, ...trust };
-    return share === 0 ? [] : [withEnd({ ...options, ...{ sampleInt: SAMPLE_MS } })];
-  });
-  await Promise.all(runs.map(({ instance }) => new Promise<void>((started) => instance.on('start', () => started()))));
-  await recorder.turn(async (turnMs) => {
-    const endMs = turnMs + 1000 * seconds;
-    const answered = new Set<autocannon.Client>();
-    const late = new AbortController();
-    for (const { instance } of runs) {
-      instance.on('response', (client, status, _bytes, latencyMs) => {
-        const nowMs = performance.now();
-        // The turn is over once each connection has the response to its last request of the turn.
-        if (nowMs >= endMs && answered.add(client).size === connections) late.abort();
-        // The first requests have waited while the others were drawn.
-        const startMs = Math.max(turnMs, nowMs - latencyMs);
-        // 300: a value of Quorate's, and its siblings.
-        if (status >= 200 && status <= 300) recorder.succeeded(startMs, nowMs - startMs);
-        else recorder.failed(startMs, `${status}`);
-      });
-      // It does not say when a request began whose connection broke.
-      instance.on('reqError', (error: Error) => {
-        const isLate = error.message === 'request timed out';
-        const startMs = Math.max(turnMs, performance.now() - (isLate ? timeoutMs : 0));
-        if (startMs < endMs) recorder.failed(startMs, isLate ? TIMEOUT : CONNECTION);
-      });
-    }
-    await pause(1000 * seconds + timeoutMs + DEADLINE_SLACK_MS, undefined, { signal: late.signal }).catch(() => {});
-    for (const { instance } of runs) instance.stop();
-    await Promise.all(runs.map(({ ended }) => ended));
-  });
+interface AutocannonLoad {
+  readonly addresses: readonly string[];
+  readonly connections: number;
+  readonly dialect: HttpDialect;
+  readonly session: SessionOptions;
 }
 
-function withEnd(options: autocannon.Options): { instance: autocannon.Instance; ended: Promise<unknown> } {
-  const ends = new EventEmitter();
-  const ended = once(ends, 'end');
-  return { instance: autocannon(options, (error) => ends.emit(error ? 'error' : 'end', error)), ended };
+/** Once a client has sent `responseMax` requests, it waits for the last response, and emits `done`. */
+type Client = autocannon.Client & { responseMax?: number };
+
+/** autocannon returns at its first sample after the last client is done. */
+const SAMPLE_MS = 10;
+/** Longer than any turn. autocannon's own deadline would abandon the requests in flight, which are the slowest. */
+const DURATION_S = 86_400;
+/** A timer may fire slightly before its time. */
+const TIMER_SLACK_MS = 50;
+
+/**
+ * Runs one turn of a closed loop, on new connections. The figures go to the recorder, because autocannon's own have
+ * whole milliseconds, judge a response by its status alone, and omit a request whose connection the server closes.
+ */
+export async function runAutocannon(
+  load: AutocannonLoad,
+  source: OperationSource,
+  recorder: Recorder,
+  { seconds = DURATION_S, requests = Number.POSITIVE_INFINITY, signal }: Extent,
+): Promise<void> {
+  const connections = Math.min(load.connections, requests);
+  if (connections === 0) return;
+  const clients: Client[] = [];
+  const finish = (): void => {
+    for (const client of clients) client.responseMax = 1;
+  };
+  let left = requests;
+  const next = (): DrawnOperation => {
+    if (--left === 0) finish();
+    return source.next();
+  };
+  const setupClient = (client: Client): void => {
+    clients.push(client);
+    drive(client, load, { ...source, next }, recorder);
+  };
+  // Its types do not know that it spreads the connections over a list of URLs.
+  const urls: object = { url: [...load.addresses], sampleInt: SAMPLE_MS };
+  const timeout = load.session.timeoutMs / 1000;
+  const ended = autocannon({ url: '', ...urls, connections, timeout, duration: DURATION_S, setupClient });
+  const timer = setTimeout(finish, 1000 * seconds);
+  signal?.addEventListener('abort', finish);
+  await recorder.turn(async () => void (await Promise.all(clients.map((client) => once(client, 'done')))));
+  clearTimeout(timer);
+  signal?.removeEventListener('abort', finish);
+  await ended;
+}
+
+/** Draws each request of a connection when it is sent, and records how it ends. */
+function drive(
+  client: Client,
+  { dialect, session }: AutocannonLoad,
+  source: OperationSource,
+  recorder: Recorder,
+): void {
+  let inFlight: { readonly operation: DrawnOperation; readonly step: Step; readonly sentMs: number } | undefined;
+  const end = (failureOf: (step: Step, tookMs: number) => Failure | undefined): void => {
+    if (inFlight === undefined) return;
+    const { operation, step, sentMs } = inFlight;
+    inFlight = undefined;
+    // The first request is drawn before the turn, while autocannon sets up the other connections.
+    const startMs = Math.max(sentMs, recorder.turnStartMs);
+    const nowMs = performance.now();
+    const failure = failureOf(step, nowMs - sentMs);
+    source.ended(operation);
+    if (failure === undefined) recorder.succeeded(startMs, nowMs - startMs, operation.kind);
+    else recorder.failed(startMs, failure);
+  };
+  // A client goes on without a response only after a timeout or a broken connection.
+  const endUnanswered = (): void =>
+    end((_, tookMs) => (tookMs > session.timeoutMs - TIMER_SLACK_MS ? TIMEOUT : CONNECTION));
+  client.once('done', endUnanswered);
+  client.setRequests([
+    {
+      setupRequest(defaults) {
+        endUnanswered();
+        const operation = source.next();
+        const [step, request] = requestOf(dialect, operation, session);
+        inFlight = { operation, step, sentMs: performance.now() };
+        // The default headers have the Content-Length of the previous request.
+        return Object.assign(defaults, request, { headers: { ...request.headers } });
+      },
+      onResponse: (status, body) =>
+        end((step) => dialect.failureOf(step, { status, head: '', body: Buffer.from(body) })),
+    },
+  ]);
 }

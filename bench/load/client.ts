@@ -79,5 +79,16 @@ export async function connectAll(clients: readonly Client[], { store, addresses 
   const sessions = await Promise.all(clients.map((client) => client.connect()));
   if (!sessions.includes(undefined)) return clients;
   for (const client of clients) client.close();
-  throw new Error(`cannot connect to ${store.name} at ${addresses.join(', ')}`);
+  throw cannotConnect(store, addresses);
 }
+
+/** Returns the addresses that accept a connection now. Rejects if none does. */
+export async function reachable({ store, addresses, session }: ClientOptions): Promise<readonly string[]> {
+  const attempts = await Promise.allSettled(addresses.map(async (one) => (await store.open(one, session)).close()));
+  const found = addresses.filter((_, i) => attempts[i]?.status === 'fulfilled');
+  if (found.length === 0) throw cannotConnect(store, addresses);
+  return found;
+}
+
+const cannotConnect = ({ name }: Store, addresses: readonly string[]): Error =>
+  new Error(`cannot connect to ${name} at ${addresses.join(', ')}`);

@@ -6,10 +6,13 @@ import { pinoLogger } from '../../src/system/pino-logger.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { systemRandom } from '../../src/system/system-random.ts';
 import { MemoryStore } from '../../src/testing/memory-store.ts';
+import { GENERATORS } from '../report/bench-report.ts';
+import { ETCD } from '../stores/etcd.ts';
 import { quorate, quorateAt } from '../stores/quorate.ts';
+import { redis } from '../stores/redis.ts';
 import { testServer } from '../stores/test-server.ts';
 import { fill } from './fill.ts';
-import { type Load, measure } from './measure.ts';
+import { generatorOf, type Load, measure } from './measure.ts';
 import { GET, type Mix, PUT, READ_MODIFY_WRITE, YCSB } from './operations.ts';
 import { TestStore } from './test-store.ts';
 
@@ -56,37 +59,55 @@ describe('a server that answers from memory', () => {
     expect(siblings.map((one) => one.siblings.length)).toEqual([1, 1, 0]);
   });
 
-  it.each([PUT, GET, READ_MODIFY_WRITE, ...YCSB])('takes $name without an error', async (mix) => {
-    const found = await measure(optionsOf(mix, address), { requests: 100 });
-    expect([found.latencies.count, found.sample().errors]).toEqual([100, {}]);
+  describe.each(GENERATORS)('with %s', (generator) => {
+    it.each([PUT, GET, READ_MODIFY_WRITE, ...YCSB])('takes $name without an error', async (mix) => {
+      const found = await measure({ ...optionsOf(mix, address), generator }, { requests: 100 });
+      expect([found.latencies.count, found.sample().errors]).toEqual([100, {}]);
+      expect(found.sample().reads ?? found.sample().writes).toBeDefined();
+    });
+  });
+});
+
+it.each<[string, Partial<Load>]>([
+  ['autocannon', {}],
+  ['autocannon', { store: ETCD }],
+  ['sessions', { generator: 'sessions' }],
+  ['sessions', { mix: READ_MODIFY_WRITE }],
+  ['sessions', { loop: { kind: 'open', ratePerS: 1 } }],
+  ['sessions', { store: redis(1) }],
+  ['sessions', { thinkMs: 1 }],
+  ['sessions', { operate: async () => undefined }],
+  ['sessions', { addresses: ['https://127.0.0.1:1'] }],
+])('chooses %s for load %#', (generator, changes) => {
+  expect(generatorOf({ ...optionsOf(PUT, 'http://127.0.0.1:1'), ...changes }).load.generator).toBe(generator);
+});
+
+describe.each(GENERATORS)('the counts of %s', (generator) => {
+  async function countsOf(listener: Parameters<typeof testServer>[0], changes: Partial<Load> = {}) {
+    const server = await testServer(listener);
+    const found = await measure({ ...optionsOf(GET, server.address), generator, ...changes }, { requests: 300 });
+    await server.close();
+    return { succeeded: found.latencies.count, ...found.sample().errors };
+  }
+
+  it('have each status, and each request whose connection was closed or reset', async () => {
+    let turn = 0;
+    const counts = await countsOf((request, response) => {
+      const status = [200, 300, 503, 507, 'close', 'reset'][turn++ % 6];
+      if (typeof status === 'number') response.writeHead(status).end();
+      else if (status === 'close') request.socket.end();
+      else request.socket.resetAndDestroy();
+    });
+    expect(counts).toEqual({ succeeded: 100, 503: 50, 507: 50, connection: 100 });
   });
 
-  it.each([PUT, GET])('takes $name from autocannon as well', async (mix) => {
-    const sample = await sampleOf({ ...optionsOf(mix, address), generator: 'autocannon' }, 0.5);
-    expect(sample.errors).toEqual({});
-    expect(sample.operationsPerS).toBeGreaterThan(0);
-  });
-
-  it('is driven by sessions where autocannon cannot', async () => {
-    const options = { ...optionsOf(READ_MODIFY_WRITE, address), generator: 'autocannon' } as const;
-    expect((await sampleOf(options)).writes).toBeDefined();
+  it('have a failure that only the body shows', async () => {
+    const counts = await countsOf((_request, response) => response.end('{}'), { store: ETCD });
+    expect(counts).toEqual({ succeeded: 0, 'not-found': 300 });
   });
 });
 
 describe('a measurement', () => {
-  it.each(['sessions', 'autocannon'] as const)('counts errors by their status: %s', async (generator) => {
-    let turn = 0;
-    const server = await testServer((_request, response) => {
-      response.statusCode = [200, 503, 507][turn++ % 3] ?? 500;
-      response.end();
-    });
-    const sample = await sampleOf({ ...optionsOf(GET, server.address), generator }, 0.5);
-    await server.close();
-    expect(Object.keys(sample.errors).sort()).toEqual(['503', '507']);
-    expect(sample.errors['503']).toBeGreaterThan(0);
-    expect(sample.operationsPerS).toBeGreaterThan(0);
-  });
-
   it('has the latency of an operation that outlasts it', async () => {
     const slow = new TestStore(async () => {
       await new Promise((resolve) => setTimeout(resolve, 500));
@@ -114,8 +135,7 @@ describe('a measurement', () => {
       else setTimeout(() => response.end(), 2000);
     });
     const options = { ...optionsOf(GET, server.address), generator: 'autocannon', timeoutMs } as const;
-    // With large values fewer requests are drawn beforehand, which could take the whole deadline on a busy machine.
-    const sample = await sampleOf({ ...options, valueBytes: 200_000 }, 0.8);
+    const sample = await sampleOf(options, 0.8);
     await server.close();
     expect(sample.errors).toEqual(errors);
     expect(sample.maxMs).toBeGreaterThanOrEqual(maxMs);

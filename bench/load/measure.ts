@@ -1,9 +1,10 @@
 /** The load generator. */
-import type { Distribution, Loop, Sample } from '../report/bench-report.ts';
-import { type Failure, randomValues, type Store, type Way, wayOf } from '../stores/store.ts';
-import { type Client, clientsOf, connectAll } from './client.ts';
+import type { Distribution, GeneratorName, Loop, Sample } from '../report/bench-report.ts';
+import { type Failure, type HttpDialect, randomValues, type Store, type Way, wayOf } from '../stores/store.ts';
+import { runAutocannon } from './autocannon-loop.ts';
+import { type Client, clientsOf, connectAll, reachable } from './client.ts';
 import { closedLoop, type Extent, openLoop } from './loops.ts';
-import { type DrawnOperation, isPlain, type Mix, operationSource } from './operations.ts';
+import { type DrawnOperation, type Mix, operationSource } from './operations.ts';
 import { Recorder } from './recorder.ts';
 
 export interface Load {
@@ -25,8 +26,8 @@ export interface Load {
   readonly giveUpMs?: number;
   /** The pause of a closed loop's client after each response. */
   readonly thinkMs?: number;
-  /** autocannon draws its requests beforehand, so it sends only plain reads and updates over HTTP, in closed loops. */
-  readonly generator?: 'sessions' | 'autocannon' | undefined;
+  /** Default: autocannon. The sessions send every load that it cannot. */
+  readonly generator?: GeneratorName | undefined;
   /** Runs, and is timed, instead of `client.run(operation)`. */
   readonly operate?: (operation: DrawnOperation, client: Pick<Client, 'run'>) => Promise<Failure | undefined>;
   /** Like `operate`, for work that has connections of its own. */
@@ -42,10 +43,11 @@ export type Generator = ReturnType<typeof generatorOf>;
 export function generatorOf(given: Load) {
   const { store, addresses, mix, keys, call, operate = call, timeoutMs = TIMEOUT_MS, giveUpMs = timeoutMs } = given;
   const { read = wayOf(store.reads, 'quorum'), write = wayOf(store.writes, 'quorum') } = given;
-  const load = { loop: CLOSED, distribution: mix.distribution, ...given, read, write };
+  const dialect = autocannonDialect(given);
+  const generator: GeneratorName = dialect === undefined ? 'sessions' : 'autocannon';
+  const load = { loop: CLOSED, distribution: mix.distribution, ...given, read, write, generator };
   const source = operationSource(mix, load.distribution, keys, Math.random);
   const session = { read, write, nextValue: randomValues(load.valueBytes), timeoutMs };
-  const autocannonDialect = load.generator === 'autocannon' && isPlain(mix) ? store.dialect : undefined;
   let clients: readonly Client[] = [];
   return {
     load,
@@ -54,10 +56,9 @@ export function generatorOf(given: Load) {
     async run(extent: Extent, recorder = new Recorder()): Promise<Recorder> {
       const { seconds = 0, requests } = extent;
       const loop = requests === undefined ? load.loop : CLOSED;
-      if (autocannonDialect !== undefined && loop.kind === 'closed' && requests === undefined) {
-        // autocannon does not come with Quorate.
-        const { runAutocannon } = await import('./autocannon-loop.ts');
-        await runAutocannon(load, autocannonDialect, session, source, recorder, seconds);
+      if (dialect !== undefined) {
+        const members = await reachable({ store, addresses, session });
+        await runAutocannon({ ...load, addresses: members, dialect, session }, source, recorder, extent);
         return recorder;
       }
       if (clients.length === 0) clients = clientsOf({ store, addresses, session }, load.connections);
@@ -76,6 +77,17 @@ export function generatorOf(given: Load) {
       clients = [];
     },
   };
+}
+
+/**
+ * Undefined if autocannon is not to send the load. It can send closed loops of independent HTTP requests. It does not
+ * verify certificates, so it must not get the token of a secured cluster.
+ */
+function autocannonDialect(load: Load): HttpDialect | undefined {
+  const { generator = 'autocannon', loop = CLOSED, store, addresses, mix, thinkMs, operate, call } = load;
+  const isPlain = loop.kind === 'closed' && mix.readModifyWrite === 0 && !thinkMs && !operate && !call;
+  const isSecured = addresses.some((address) => address.startsWith('https:'));
+  return generator === 'autocannon' && isPlain && !isSecured ? store.dialect : undefined;
 }
 
 /** Sends a load in a single turn. */

@@ -38,9 +38,6 @@ export const YCSB: readonly Mix[] = [
 /** As in YCSB E, the length of a scan is uniform from 1 to this. */
 const SCAN_KEYS_MAX = 100;
 
-/** Whether the mix has only reads and updates, which can be drawn before they are sent. */
-export const isPlain = ({ insert, scan, readModifyWrite }: Mix): boolean => insert + scan + readModifyWrite === 0;
-
 export const keyName = (key: number): string => `key-${key}`;
 
 /** `number`: of the key. */

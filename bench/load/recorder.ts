@@ -12,8 +12,8 @@ export class Recorder {
   /** Of all successful operations, in microseconds. */
   readonly latencies = newLatencies();
   elapsedMs = 0;
+  turnStartMs = 0;
   private clientCpuUs = 0;
-  private turnStartMs = 0;
   private readonly reads = newLatencies();
   private readonly writes = newLatencies();
   private readonly errors: Record<Failure, number> = {};
@@ -34,7 +34,7 @@ export class Recorder {
     this.clientCpuUs += user + system;
   }
 
-  /** `startMs`: when the operation began, or in an open loop, when it was due. autocannon does not tell the `kind`. */
+  /** `startMs`: when the operation began, or in an open loop, when it was due. */
   succeeded(startMs: number, latencyMs: number, kind?: OperationKind): void {
     recordMs(this.latencies, latencyMs);
     if (kind !== undefined) recordMs(kind === 'read' || kind === 'scan' ? this.reads : this.writes, latencyMs);

@@ -3,6 +3,7 @@ import { measureDuring } from '../load/measure.ts';
 import { HALF_AND_HALF } from '../load/operations.ts';
 import { failedOf } from '../report/series.ts';
 import { digits, times } from '../report/units.ts';
+import { expectValid } from '../report/validity.ts';
 import { AWAY, type RepairCluster, range } from './cluster.ts';
 
 export type Latency = Awaited<ReturnType<typeof latencyDuring>>['latency'];
@@ -29,6 +30,11 @@ export async function latencyDuring<T>({ ids, loadOf }: RepairCluster, work: () 
     ...{ putP50Ms: writes.p50Ms, putP99Ms: writes.p99Ms, getP50Ms: reads.p50Ms, getP99Ms: reads.p99Ms },
   };
   return { latency, result };
+}
+
+/** Throws if requests failed in a calm window, against which the busy ones are held. */
+export function expectCalm({ seconds, operationsPerS, errors }: Latency): void {
+  expectValid([{ name: 'the calm cluster', requests: seconds * operationsPerS + errors, failed: errors }]);
 }
 
 /** The p99 of PUT and of GET, each with its ratio to the calm one. */

@@ -5,7 +5,7 @@ import { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { metric, sentBytes } from '../cluster/metrics.ts';
 import { liveLine } from '../report/table.ts';
 import { AWAY, type RepairCluster, range, repairCluster } from './cluster.ts';
-import { FOREGROUND_KEYS, fillForeground, foregroundLoad, round } from './foreground.ts';
+import { expectCalm, FOREGROUND_KEYS, fillForeground, foregroundLoad, round } from './foreground.ts';
 import { PARTITIONS, storedBytes, type Writes, writesTo } from './writes.ts';
 
 /** How hints are brought to their owner, unless there are clients. */
@@ -110,6 +110,7 @@ async function returnFrom([, name, happens]: (typeof HINTED)[number], prepared: 
   const { cluster } = prepared;
   liveLine(`${name}: clients, all calm`);
   const { latency: calm } = await foregroundLoad(cluster, options.seconds, true);
+  expectCalm(calm);
   liveLine(`${name}: without clients`);
   const quiet = happens === undefined ? undefined : await quietReturn(happens, prepared);
   liveLine(`${name}: with clients`);

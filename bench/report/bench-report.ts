@@ -60,6 +60,10 @@ export type Section = keyof typeof TEXTS;
 export const SECTIONS: Readonly<Record<Section, SectionText>> = TEXTS;
 export const SECTION_NAMES = Object.keys(TEXTS) as Section[];
 
+/** `sessions` is the built-in load generator. */
+export const GENERATORS = ['autocannon', 'sessions'] as const;
+export type GeneratorName = (typeof GENERATORS)[number];
+
 const text = z.string();
 const amount = z.number().nonnegative();
 const whole = z.int().nonnegative();
@@ -144,6 +148,8 @@ const series = z.object({
   keys: positive,
   valueBytes: whole,
   distribution: z.enum(['uniform', 'zipfian', 'latest']),
+  /** What sent the requests. Absent before 0.8.0. */
+  generator: z.enum(GENERATORS).optional(),
   /** Clients knew who owns which key, and asked an owner directly. */
   isRingAware: z.literal(true).optional(),
   r: positive.optional(),
@@ -205,8 +211,8 @@ export const benchReport = z
     warmupS: amount,
     /** For each node, instead of `warmupS`. */
     warmupRequests: whole.optional(),
-    /** What sent plain reads and writes in closed loops; `sessions` sent all else. */
-    generator: z.enum(['sessions', 'autocannon']),
+    /** The one that was asked for. Each series names the one that ran. */
+    generator: z.enum(GENERATORS),
     /** Why it ended early: not all is here that was asked for. */
     failure: text.optional(),
     targets: z.array(targetInfo),
@@ -219,6 +225,12 @@ export const benchReport = z
       const message = `"${target}" is none of targets`;
       if (!names.has(target)) context.addIssue({ code: 'custom', path: ['series', i, 'target'], message });
     }
+  })
+  .transform((report) => {
+    // Before 0.8.0, exactly the series of autocannon had no separate latencies of reads and writes.
+    const generatorOf = ({ generator, median }: z.infer<typeof series>): GeneratorName =>
+      generator ?? ((median.reads ?? median.writes) ? 'sessions' : report.generator);
+    return { ...report, series: report.series.map((one) => ({ ...one, generator: generatorOf(one) })) };
   });
 
 export type Frozen<T> = T extends object ? { readonly [K in keyof T]: Frozen<T[K]> } : T;

@@ -26,7 +26,7 @@ describe('two reports', () => {
   });
 
   it('are not compared across load generators, and it says why', () => {
-    const found = compareReports(report(aSeries()), { ...report(aSeries()), generator: 'autocannon' });
+    const found = compareReports(report(aSeries()), report(aSeries({ generator: 'autocannon' })));
     expect(found.both).toEqual([]);
     expect(found).toMatchObject({ onlyBefore: [{ workload: 'PUT w=2' }], onlyAfter: [{ workload: 'PUT w=2' }] });
     expect(formatComparison(found)).toContain('of different load generators');

@@ -10,8 +10,6 @@ export interface Comparison {
   readonly both: readonly { readonly before: Series; readonly after: Series }[];
   readonly onlyBefore: readonly Series[];
   readonly onlyAfter: readonly Series[];
-  /** Otherwise nothing is paired. */
-  readonly isSameGenerator: boolean;
 }
 
 /** Resolves to the exit code: 1 when the reports have nothing in common. */
@@ -23,25 +21,27 @@ export async function compareFiles(before: string, after: string, write: (text: 
 
 /** The machines are the reader's to judge. */
 export function compareReports(before: BenchReport, after: BenchReport): Comparison {
-  const isSameGenerator = before.generator === after.generator;
-  const later = new Map(isSameGenerator ? after.series.map((one) => [identity(one), one]) : []);
+  const later = new Map(after.series.map((one) => [identity(one), one]));
   const both = before.series.flatMap((one) => {
     const other = later.get(identity(one));
     return other === undefined ? [] : [{ before: one, after: other }];
   });
   const paired = new Set(both.map((one) => identity(one.before)));
   const alone = ({ series }: BenchReport) => series.filter((one) => !paired.has(identity(one)));
-  return { both, onlyBefore: alone(before), onlyAfter: alone(after), isSameGenerator };
+  return { both, onlyBefore: alone(before), onlyAfter: alone(after) };
 }
 
 /**
  * Open loops are the same only at the same rate: one that follows from a maximum differs from run to run, and so does
  * what it finds.
  */
-function identity(series: Series): string {
+function settingOf(series: Series): string {
   const { section, target, workload, loop, connections, nodes, keys, valueBytes, distribution, r, w } = series;
   return JSON.stringify([section, target, workload, loop, connections, nodes, keys, valueBytes, distribution, r, w]);
 }
+
+/** Load generators differ in their own limits and costs. */
+const identity = (series: Series): string => `${series.generator} ${settingOf(series)}`;
 
 /**
  * Of four repetitions on each side, chance alone sets all of one side above all of the other in 2 of 70 cases; of
@@ -55,7 +55,7 @@ export function isApart(a: Series, b: Series): boolean | undefined {
   return a.spread.minPerS > b.spread.maxPerS || a.spread.maxPerS < b.spread.minPerS;
 }
 
-export function formatComparison({ both, onlyBefore, onlyAfter, isSameGenerator }: Comparison): string {
+export function formatComparison({ both, onlyBefore, onlyAfter }: Comparison): string {
   const all = both.map(({ before }) => before);
   const { rows, words = 1 } = tableOf(settingColumns(all), all);
   const [head = [], ...settings] = rows;
@@ -67,9 +67,9 @@ export function formatComparison({ both, onlyBefore, onlyAfter, isSameGenerator 
     formatTable({ rows: [[...head, ...titles], ...figures], words }),
     `apart: all repetitions of one are above all of the other; not said of fewer than ${APART_REPETITIONS_MIN} each\n`,
     warningLines(both.flatMap(({ before, after }) => [before, after])),
-    isSameGenerator
-      ? ''
-      : 'nothing is paired: the reports are of different load generators, whose own limits and costs differ\n',
+    onlyBefore.some((one) => onlyAfter.map(settingOf).includes(settingOf(one)))
+      ? 'rows of different load generators are not paired: measure both with the same --generator\n'
+      : '',
     ...alone('before', onlyBefore),
     ...alone('after', onlyAfter),
   ].join('');

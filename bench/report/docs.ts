@@ -14,6 +14,7 @@ import { headline, type PublishedPart, resultsSection } from './results-text.ts'
 import { inSection } from './series.ts';
 import { printable } from './table.ts';
 import { percent } from './units.ts';
+import { invalidity, tallyOf } from './validity.ts';
 
 /** A page has at most one generated section of each name. */
 type SectionName = 'bench' | 'bad-node' | 'quorums' | PublishedPart;
@@ -98,7 +99,8 @@ function reasonToDistrust(machine: Machine): string | undefined {
 
 function reasonToRefuse(report: BenchReport, part: PublishedPart): string | undefined {
   if (report.failure !== undefined) return `the run ended early: ${report.failure}`;
-  return inSection(report, part).length === 0 ? `it has no measurement of --part ${part}` : undefined;
+  const series = inSection(report, part);
+  return series.length === 0 ? `it has no measurement of --part ${part}` : invalidity(series.map(tallyOf));
 }
 
 /** Replaces the text between the markers. Throws unless there is one marker of each kind, in order. */

@@ -28,7 +28,7 @@ export const BUSY_SHARE_MAX = 0.1;
 export const isBusy = ({ busyShare = 0 }: Machine): boolean => busyShare > BUSY_SHARE_MAX;
 
 /** "Each measurement was made 2 to 3 times, for 30 s, after a warm-up of 5 s. ..." */
-export function runText({ series, warmupS, warmupRequests, generator }: BenchReport): string {
+export function runText({ series, warmupS, warmupRequests }: BenchReport): string {
   const range = (values: readonly number[], first: (n: number) => string, last: (n: number) => string): string => {
     const [least, most] = values.length === 0 ? [0, 0] : [Math.min(...values), Math.max(...values)];
     return least === most ? last(most) : `${first(least)} to ${last(most)}`;
@@ -38,11 +38,7 @@ export function runText({ series, warmupS, warmupRequests, generator }: BenchRep
   const seconds = series.map(({ median }) => Math.round(median.seconds));
   const amount = warmupRequests ? `${plural(warmupRequests, 'request')} for each node` : duration(warmupS);
   const warmup = warmupRequests || warmupS ? `after a warm-up of ${amount}` : 'without a warm-up';
-  const sender =
-    generator === 'sessions'
-      ? 'The load generator’s own sessions sent the requests.'
-      : 'Plain reads and writes in closed loops over HTTP were sent by autocannon, all else by the load generator’s own sessions.';
-  return `Each measurement was made ${times}, for ${range(seconds, duration, duration)}, ${warmup}. ${sender}`;
+  return `Each measurement was made ${times}, for ${range(seconds, duration, duration)}, ${warmup}.`;
 }
 
 /** Explains the marks of these series. */

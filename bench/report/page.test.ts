@@ -85,9 +85,8 @@ describe('the page of a report', () => {
     expect(method).toContain('Each measurement was made 1 to 3 times, for 30 s, after a warm-up of 2 s.');
     for (const words of ['JSON gateway', 'Quorate keeps both as siblings', 'up to 1 ms', 'warm page cache'])
       expect(method).toContain(words);
-    const other = chapterOf(htmlReport(aReport({ warmupS: 0, generator: 'autocannon' })), 'method');
+    const other = chapterOf(htmlReport(aReport({ warmupS: 0 })), 'method');
     expect(other).toContain('Each measurement was made 3 times, for 30 s, without a warm-up.');
-    expect(other).toContain('sent by autocannon');
     expect(markupOf(other)).not.toMatch(/JSON gateway|siblings|up to 1 ms|warm page cache/);
   });
 

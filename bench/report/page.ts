@@ -15,7 +15,8 @@ import {
   sharedSettings,
 } from './series.ts';
 import type { Table } from './table.ts';
-import { count, duration, milliseconds, perSecond, plural, short } from './units.ts';
+import { capital, count, duration, milliseconds, perSecond, plural, short } from './units.ts';
+import { invalidity, tallyOf } from './validity.ts';
 
 /** Five digits are more than a plot shows. */
 const rounded = (_: string, value: unknown): unknown =>
@@ -47,6 +48,7 @@ export function htmlReport(report: BenchReport): string {
   const { machine, tookS, command, version, failure, series, date } = report;
   const failed = series.reduce((sum, one) => sum + failedOf(one), 0);
   const errors = failed === 0 ? 'no request failed' : `${plural(failed, 'request')} failed`;
+  const invalid = invalidity(series.map(tallyOf));
   const script = plotScript();
   const body = html`<main>
 <header>
@@ -54,6 +56,7 @@ export function htmlReport(report: BenchReport): string {
 <p>${machineText(machine)}.</p>
 <p>${plural(series.length, 'measurement')} in ${duration(tookS)}, ${errors}. The load generator shares this machine with the servers that it started.</p>
 ${failure === undefined ? undefined : html`<p><strong>It ended early: ${failure}.</strong></p>`}
+${invalid === undefined ? undefined : html`<p><strong>${capital(invalid)}.</strong></p>`}
 <p><code>${command}</code>, version ${version}</p>
 </header>
 <nav>${chapters.map(({ id, title }) => html`<a href="#${id}">${title}</a>`)}</nav>

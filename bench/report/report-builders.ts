@@ -31,6 +31,7 @@ export function aSeries({ median = aSample(), ...values }: Partial<Series> = {})
     keys: 100_000,
     valueBytes: 100,
     distribution: 'uniform',
+    generator: 'sessions',
     repetitions: [median, { ...median, errors: {} }, { ...median, errors: {} }],
     median,
     spread: { minPerS: median.operationsPerS * 0.93, maxPerS: median.operationsPerS * 1.05 },

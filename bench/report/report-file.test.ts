@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { aFullReport } from './full-report-builder.ts';
-import { aReport } from './report-builders.ts';
+import { aReport, aSample, aSeries } from './report-builders.ts';
 import { jsonReport, parseReport, readReport, writeReport } from './report-file.ts';
 
 /** The report of one series with something else at a path. */
@@ -86,4 +86,14 @@ describe('a report in a file', () => {
       'quorate-no-such-report.json',
     );
   });
+});
+
+it.each([
+  ['sessions', ['sessions', 'sessions']],
+  ['autocannon', ['autocannon', 'sessions']],
+] as const)('knows the generator of each row in a report of 0.7.0 with --generator %s', (generator, expected) => {
+  const medians = [aSample(), aSample({ writes: { p50Ms: 1, p99Ms: 2 } })];
+  const series = medians.map((median) => ({ ...aSeries({ median }), generator: undefined }));
+  const report = parseReport(JSON.stringify({ ...aReport({ generator }), series }), 'old.json');
+  expect(report.series.map((one) => one.generator)).toEqual(expected);
 });

@@ -5,9 +5,11 @@ import { originText, runText, warningsOn } from './method.ts';
 import {
   FIGURES,
   failedOf,
+  GENERATOR,
   inSection,
   LATENCIES,
   marksOf,
+  settingColumns,
   sharedSettings,
   TARGET,
   tableOf,
@@ -18,11 +20,15 @@ import { capital, count, NOT_MEASURED, plural, roughly, size, times } from './un
 
 const { rate, spread, p50, p99, errors, serverCpu, clientCpu } = FIGURES;
 
+/** None if all rows have the same generator, which their settings name. */
+const generatorColumn = (all: readonly Series[]) => settingColumns(all).filter((column) => column === GENERATOR);
+
 const TABLES = {
-  main: (all) => tableOf([TARGET, WORKLOAD, rate, spread, p50, p99, errors, serverCpu, clientCpu], all),
+  main: (all) =>
+    tableOf([TARGET, WORKLOAD, ...generatorColumn(all), rate, spread, p50, p99, errors, serverCpu, clientCpu], all),
   ycsb(all) {
     const names = new Set(all.map(({ target }) => target)).size > 1 ? [WORKLOAD, TARGET] : [WORKLOAD];
-    return tableOf([...names, rate, ...LATENCIES, errors, serverCpu], all);
+    return tableOf([...names, ...generatorColumn(all), rate, ...LATENCIES, errors, serverCpu], all);
   },
   /** Only ratios to the smallest cluster, since the main table has the rates. */
   nodes(all) {

@@ -58,6 +58,15 @@ interface Setting extends Column {
   phrase(series: Series): string;
 }
 
+export const GENERATOR: Setting = {
+  title: 'generator',
+  isText: true,
+  cell: ({ generator }) => generator,
+  phrase: ({ generator }) => `sent by ${GENERATOR_TITLES[generator]}`,
+};
+
+export const GENERATOR_TITLES = { autocannon: 'autocannon', sessions: 'the built-in sessions' } as const;
+
 const SETTINGS: readonly Setting[] = [
   { title: 'loop', isText: true, cell: ({ loop }) => loopText(loop), phrase: ({ loop }) => loopText(loop) },
   {
@@ -72,6 +81,7 @@ const SETTINGS: readonly Setting[] = [
   // A workload that is one operation says its quorum in its name.
   { title: 'r', cell: ({ r, kind }) => (kind === 'mix' ? `${r ?? ''}` : ''), phrase: ({ r }) => `r=${r}` },
   { title: 'w', cell: ({ w, kind }) => (kind === 'mix' ? `${w ?? ''}` : ''), phrase: ({ w }) => `w=${w}` },
+  GENERATOR,
 ];
 
 const loopText = (loop: Loop): string =>

@@ -41,7 +41,7 @@ describe('a report in a terminal', () => {
 
   it('tells what all have in common once, and has columns for the rest', () => {
     const text = formatReport(aReport({ series: [aRate(100, { connections: 1 }), aRate(900, { connections: 16 })] }));
-    expect(text).toContain('closed loop, 3 nodes, 100,000 keys, values of 100 B, uniform keys\n');
+    expect(text).toContain('closed loop, 3 nodes, 100,000 keys, values of 100 B, uniform keys, sent by');
     expect(text).toMatch(/target +workload +connections +ops\/s/);
     expect(text).toMatch(/quorate +PUT w=2 +16 +900/);
   });
@@ -49,7 +49,7 @@ describe('a report in a terminal', () => {
   it('has columns for r and w where the name of the workload does not say them', () => {
     const cells = [1, 2].map((w) => aSeries({ section: 'matrix', workload: 'YCSB A', kind: 'mix', r: 1, w }));
     expect(formatReport(aReport({ series: cells }))).toMatch(/workload +w +ops\/s/);
-    expect(formatReport(aReport({ series: cells }))).toContain('uniform keys, r=1\n');
+    expect(formatReport(aReport({ series: cells }))).toContain('uniform keys, r=1, sent by');
   });
 
   it.each([formatReport, formatSummary, htmlReport])(
@@ -115,4 +115,12 @@ describe('the live line', () => {
     expect(written('a\x1b[2J', { isTTY: true })[0]?.slice(4)).not.toMatch(/\p{Cc}/u);
     expect(written('10/40  quorate', { isTTY: true, columns: 12 })).toEqual(['\r\x1b[K10/40  quor']);
   });
+});
+
+it('says which generator sent each row', () => {
+  const own = aRate(1, { workload: 'ring-aware' });
+  const report = aReport({ series: [aRate(2, { generator: 'autocannon' }), own] });
+  expect(formatReport(report)).toMatch(/PUT w=2 +autocannon .*\n.*ring-aware +sessions /);
+  expect(formatSummary(report)).toMatch(/Sent by autocannon, except .*\n {2}quorate: ring-aware\n/);
+  expect(formatSummary(aReport({ series: [own] }))).toContain('sent by the built-in sessions');
 });

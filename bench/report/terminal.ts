@@ -4,6 +4,8 @@ import {
   COSTS_TITLE,
   costTable,
   FIGURES,
+  GENERATOR,
+  GENERATOR_TITLES,
   inSection,
   seriesTable,
   settingColumns,
@@ -33,11 +35,20 @@ export function formatReport(report: BenchReport): string {
 /** The main figures, in one table that fits 80 columns. */
 export function formatSummary({ series, machine, tookS }: BenchReport): string {
   const { rate, p50, p99, errors } = FIGURES;
+  const settings = settingColumns(series).filter((column) => column !== GENERATOR);
   return [
     `${sharedSettings(series)}\n`,
-    formatTable(tableOf([...settingColumns(series), rate, p50, p99, errors], series)) + warningLines(series),
+    formatTable(tableOf([...settings, rate, p50, p99, errors], series)) + generatorLine(series) + warningLines(series),
     `${printable(machineText(machine))}\ntook ${duration(tookS)}\n`,
   ].join('\n');
+}
+
+/** For a table without a column of generators. Empty if all rows have the same one, which their settings name. */
+export function generatorLine(series: readonly Series[]): string {
+  const own = series.filter(({ generator }) => generator === 'sessions');
+  if (own.length === 0 || own.length === series.length) return '';
+  const rows = own.map(({ target, workload }) => `  ${printable(`${target}: ${workload}`)}\n`);
+  return `Sent by autocannon, except for these rows of ${GENERATOR_TITLES.sessions}:\n${rows.join('')}`;
 }
 
 export const warningLines = (series: readonly Series[]): string => [...warningsOn(series), ''].join('\n');

@@ -60,6 +60,7 @@ export const addCache = scenario<{ readonly ttl: number }>({
       if (first === undefined) return [];
       const one = {
         ...first,
+        repetitions: rounds.flatMap((round) => round.repetitions),
         median: medianSample(rounds.map((round) => round.median)),
         deviation: deviationsOf(rates)[i],
       };

@@ -26,7 +26,8 @@ export const addOverload = scenario<{ readonly factor: number }>({
   async measure(runner, { factor, connections, seconds: overloadS, value: valueBytes, keys }) {
     const target = await runner.open(ownTarget({}));
     await runner.fill(target);
-    const side = { target, mix: PUT, connections: 64, ...LIMITS };
+    // The rates of the open loops follow from the closed loop, so the same generator sends them all.
+    const side = { target, mix: PUT, connections: 64, generator: 'sessions', ...LIMITS } as const;
     const [closed] = await runner.run([side], { seconds: overloadS / 3, repetitions: 1 });
     const loopOf = (share: number) =>
       ({ kind: 'open', ratePerS: share * (closed?.median.operationsPerS ?? 0) }) as const;
@@ -51,7 +52,8 @@ export const addOverload = scenario<{ readonly factor: number }>({
       ['closed loop', ...cellsOf(closed?.median)],
     ];
     const setup = `3 nodes, n=3, PUT w=2 of ${valueBytes} bytes; latencies are of what was served`;
-    return { setup, table: { rows }, series: [] };
+    // Only the closed loop must succeed.
+    return { setup, table: { rows }, series: closed ? [closed] : [] };
   },
 });
 

@@ -65,14 +65,13 @@ const SHARED: Readonly<Record<Exclude<Part, OwnPart>, SharedPart>> = {
     return runner.run(rate === undefined ? sides : sides.map((side) => at(side, rate)));
   },
 
-  async main(runner, { generator }, own, others) {
+  async main(runner, _, own, others) {
     const isComparable = ({ strength }: Way): boolean => strength !== 'other';
     const sides = [own, ...others].flatMap((target): Side[] => [
       ...target.store.writes.filter(isComparable).map((write) => ({ target, mix: PUT, write })),
       ...target.store.reads.filter(isComparable).map((read) => ({ target, mix: GET, read })),
     ]);
-    // autocannon has no ring-aware clients.
-    const store = generator === 'sessions' ? await ringAware(own.store, own.addresses()) : undefined;
+    const store = await ringAware(own.store, own.addresses());
     const workload = `${wayOf(own.store.writes, 'quorum').label}, ring-aware`;
     return runner.runByMix(store ? sides.toSpliced(1, 0, { target: own, mix: PUT, store, workload }) : sides);
   },

@@ -4,7 +4,7 @@ import { until } from '../../src/testing/until.ts';
 import { option, whole } from '../command/options.ts';
 import { ownTarget } from '../command/target.ts';
 import { type RepairCluster, range, repairCluster } from '../repair/cluster.ts';
-import { fillForeground, type Latency, latencyDuring, type P99, round } from '../repair/foreground.ts';
+import { expectCalm, fillForeground, type Latency, latencyDuring, type P99, round } from '../repair/foreground.ts';
 import { formatTable, liveLine } from '../report/table.ts';
 import { count, decimalBytes, digits, times } from '../report/units.ts';
 import { median } from '../statistics.ts';
@@ -54,6 +54,7 @@ async function moveOf(cluster: RepairCluster, kind: Move['kind'], id: string, ca
   const operator = new QuorateClient([nodes.url('n1')]);
   liveLine(`${id} is to ${kind}: clients, all calm`);
   const { latency: calm } = await latencyDuring(cluster, () => pause(calmS * 1000));
+  expectCalm(calm);
   liveLine(`${id} is to ${kind}: copies move`);
   const read = async () => ({ bytes: await sum(all, MOVE_METHODS), keys: await sum([id], 'objects') });
   const before = await read();

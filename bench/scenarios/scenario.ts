@@ -9,7 +9,8 @@ import { machineText } from '../report/method.ts';
 import { jsonReport } from '../report/report-file.ts';
 import { FIGURES, failedOf, sharedSettings } from '../report/series.ts';
 import { formatTable, type Table } from '../report/table.ts';
-import { warningLines } from '../report/terminal.ts';
+import { generatorLine, warningLines } from '../report/terminal.ts';
+import { expectValid, tallyOf } from '../report/validity.ts';
 
 /** A subcommand that measures one feature. */
 interface Scenario<Own> {
@@ -23,7 +24,7 @@ interface Scenario<Own> {
 
 interface Findings {
   readonly table: Table | string;
-  /** The series in the table. Default: all of the runner's. */
+  /** The series in the table, whose requests must not fail. Default: all of the runner's. */
   readonly series?: readonly Series[];
   /** Default: the settings that the series share. */
   readonly setup?: string;
@@ -42,9 +43,10 @@ export function scenario<Own>({ name, description, defaults, options = [], measu
     const found = await withRunner(all, async (runner) => ({ series: runner.series, ...(await measure(runner, all)) }));
     const { table, series, data, setup = `${sharedSettings(series)}; medians of ${all.repetitions}` } = found;
     const text = typeof table === 'string' ? table : formatTable(table);
-    process.stdout.write(`${machine}\n${setup}\n\n${text}${warningLines(series)}`);
+    process.stdout.write(`${machine}\n${setup}\n\n${text}${generatorLine(series)}${warningLines(series)}`);
     const date = new Date().toISOString().slice(0, 10);
     if (given.json !== undefined) await writeFile(given.json, jsonReport({ machine, setup, date, ...data }));
+    expectValid(series.map(tallyOf));
   };
   return (bench: Command): void => {
     const command = bench.command(name).description(description).action(action);

@@ -41,17 +41,24 @@ export async function openHttpSession(
       return connection.isOpen();
     },
     run(operation: Operation) {
-      const { kind, key, ttlS, limit = 1 } = operation;
-      if (kind === 'read') return ask(operation, 'read', dialect.read(key, read));
-      if (kind === 'read-modify-write') return readModifyWrite(operation);
-      if (kind === 'update' || kind === 'insert')
-        return ask(operation, 'write', dialect.write(key, nextValue(), write, ttlS));
-      const request = kind === 'scan' ? dialect.scan?.(key, limit, read) : dialect.delete?.(key, write);
-      if (request === undefined) throw new Error(`this store cannot ${kind}`);
-      return ask(operation, kind === 'scan' ? kind : 'write', request);
+      if (operation.kind === 'read-modify-write') return readModifyWrite(operation);
+      return ask(operation, ...requestOf(dialect, operation, options));
     },
     close: () => connection.close(),
   };
+}
+
+/** Of an operation that is a single request. */
+export function requestOf(
+  dialect: HttpDialect,
+  { kind, key, ttlS, limit = 1 }: Operation,
+  { read, write, nextValue }: SessionOptions,
+): readonly [Step, HttpRequest] {
+  if (kind === 'read') return ['read', dialect.read(key, read)];
+  if (kind === 'update' || kind === 'insert') return ['write', dialect.write(key, nextValue(), write, ttlS)];
+  const request = kind === 'scan' ? dialect.scan?.(key, limit, read) : dialect.delete?.(key, write);
+  if (request === undefined) throw new Error(`this store cannot ${kind}`);
+  return [kind === 'scan' ? kind : 'write', request];
 }
 
 export async function connectHttp(address: string, timeoutMs: number) {

@@ -36,6 +36,19 @@ async function report(name: string, ...args: readonly string[]): Promise<BenchRe
 const workloads = ({ series }: BenchReport, section: Section, store: string): readonly string[] =>
   series.filter((one) => one.section === section && one.target.startsWith(store)).map(({ workload }) => workload);
 
+/** Describes itself as a node of three, and answers requests for keys with a status alone. */
+async function fakeNode(statusOf: (path: string) => number) {
+  const server = createServer((request, response) => {
+    const { url: path = '' } = request.resume();
+    response.statusCode = statusOf(path);
+    response.end(path.startsWith('/v1/kv/') ? '' : '{"version":"1","n":3,"settings":{"durability":"flush"}}');
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const address = server.address();
+  const url = `http://127.0.0.1:${typeof address === 'object' ? address?.port : 0}`;
+  return { url, close: (): void => server.close().closeAllConnections() };
+}
+
 describe('the benchmark', { timeout: 240_000 }, () => {
   // These two take longest, and no figure of theirs is judged.
   it.concurrent('asks a local cluster of all that can be compared, and shows it on a page', async () => {
@@ -51,6 +64,8 @@ describe('the benchmark', { timeout: 240_000 }, () => {
       'GET r=2',
       'GET r=1',
     ]);
+    const own = found.series.filter(({ generator, loop }) => generator === 'sessions' && loop.kind === 'closed');
+    expect(own.map(({ workload }) => workload)).toEqual(['PUT w=2, ring-aware', 'YCSB F', 'read-modify-write']);
     expect(workloads(found, 'ycsb', 'Quorate')).toHaveLength(7);
     const matrix = found.series.filter(({ section }) => section === 'matrix');
     expect(new Set(matrix.map(({ r, w }) => `${r}/${w}`)).size).toBe(9);
@@ -99,22 +114,23 @@ describe('the benchmark', { timeout: 240_000 }, () => {
     expect(series[0]?.median.reads ?? series[0]?.median.writes).toBeDefined();
   });
 
+  it('prints and stores its figures, but calls them invalid, if requests have failed', async () => {
+    const { url, close } = await fakeNode((path) => (path.endsWith('?w=3') ? 503 : 200));
+    const file = join(folder, 'invalid.json');
+    const { code, stdout, stderr } = await run(...SMALL, '--url', url, '--w', 'all', '--reads', '0', '--json', file);
+    close();
+    expect(code).toBe(1);
+    expect(stderr).toMatch(/^quorate bench: the figures are invalid: .*100 % of [\d,]+ requests failed\n$/);
+    expect(stdout.toString()).toContain('503: ');
+    expect((await readReport(file)).series).toMatchObject([{ median: { operationsPerS: 0 } }]);
+  });
+
   it('keeps what was measured when it cannot go on', async () => {
-    const server = createServer((request, response) => {
-      if (request.url?.endsWith('?r=3')) {
-        // Only the matrix asks so.
-        server.close();
-        server.closeAllConnections();
-        return;
-      }
-      request.resume();
-      response.statusCode = request.method === 'PUT' ? 204 : 200;
-      const isKey = request.url?.startsWith('/v1/kv/') === true;
-      response.end(isKey ? '' : '{"version":"1","n":3,"settings":{"durability":"flush"}}');
+    const { url, close } = await fakeNode((path) => {
+      // Only the matrix asks so.
+      if (path.endsWith('?r=3')) close();
+      return 200;
     });
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    const address = server.address();
-    const url = `http://127.0.0.1:${typeof address === 'object' ? address?.port : 0}`;
     const file = join(folder, 'cut-short.json');
     const parts = ['--part', 'main', '--part', 'matrix', '--json', file, '--url', url];
     const { code, stderr } = await run(...SMALL, ...parts);
