@@ -8,8 +8,10 @@ import { machineText } from '../report/method.ts';
 import { newOrigin } from '../report/origin.ts';
 import { jsonReport } from '../report/report-file.ts';
 import { liveLine } from '../report/table.ts';
+import { expectValid } from '../report/validity.ts';
 import { expectEtcd, withEtcd } from './etcd-subject.ts';
 import { FAULT_NAMES, type FaultName, needsOf } from './faults.ts';
+import { failedIn, requestsIn } from './figures.ts';
 import { measureRun } from './measure-run.ts';
 import { latencyPlot } from './plot.ts';
 import { withQuorate } from './quorate-subject.ts';
@@ -47,7 +49,7 @@ export function addBadNode(bench: Command): void {
     .option('--etcd <program>', 'also start etcd, and make its leader the bad node, and then a follower')
     .option('--rate <perSecond>', 'of all requests together', whole(20, 100_000), 400)
     .option('--seconds <seconds>', 'of each fault', seconds, 8)
-    .option('--warmup <seconds>', 'warm up at --rate for this long, instead of by requests', whole(0, 600))
+    .option('--warmup <seconds>', 'warm up for this long, instead of until the p99 has settled', whole(0, 600))
     .option('--rest <seconds>', 'of load between two faults (default: 6, etcd 1)', whole(0, 600))
     .option('--nice <niceness>', 'of the returning node, which shares processors with the others', whole(0, 19), 19)
     .option('--data <folder>', 'where nodes keep their data (default: a temporary folder)')
@@ -81,6 +83,11 @@ async function badNode(options: BadNodeOptions): Promise<void> {
     process.stdout.write(formatRun(run));
     if (json !== undefined) await writeFile(json, jsonReport(report));
     if (svg !== undefined) await writeFile(svg, latencyPlot(runs, seconds));
+    // Failures under a fault are findings.
+    const { kinds } = run.calm;
+    expectValid([
+      { name: `${setupName(run.setup)}, without a fault`, requests: requestsIn(kinds), failed: failedIn(kinds) },
+    ]);
   };
   const needs = needsOf(faults);
   liveLine('starting nodes');

@@ -71,6 +71,11 @@ describe('the plot', () => {
     expect(panels.map((panel) => panel.includes('etcd was not measured'))).toEqual([true, false]);
   });
 
+  it('has the runs of etcd from reports of their own as well', () => {
+    const [quorate, etcd] = [aBadNodeReport({ runs: [QUORATE] }), aBadNodeReport({ runs: [LEADER] })];
+    expect(badNodePlot([[quorate], [FIVE], [etcd]])).toBe(badNodePlot([[BESIDE]]));
+  });
+
   it('marks failures, and draws a latency beyond the scale at its top', () => {
     expect(panels[1]?.match(/M[\d.]+ [\d.-]+(?=m)/g)).toEqual([expect.stringMatching(/ 0\.0$/)]);
   });

@@ -62,10 +62,13 @@ const whileCalm = ({ calm }: Run): readonly Figures[] => calm.kinds;
 const whileBad = ({ trials }: Run): readonly Figures[] => trials.flatMap(({ kinds }) => kinds);
 
 /** Draws each store's median run by its highest p99. A median of timelines would erase the spikes of all of them. */
-export function badNodePlot([reports]: Reports): string {
+export function badNodePlot([reports, ...others]: Reports): string {
+  const etcdAlone = others.filter(
+    ([{ runs, seconds }]) => runs[0]?.setup.store === 'etcd' && seconds === reports[0].seconds,
+  );
   const middleOf = (runs: Some<Run>): Run =>
     [...runs].sort((a, b) => worstP99Ms(whileBad(a)) - worstP99Ms(whileBad(b)))[Math.floor(runs.length / 2)] ?? runs[0];
-  return latencyPlot(repeatsIn(reports).map(middleOf), reports[0].seconds);
+  return latencyPlot([reports, ...etcdAlone].flatMap(repeatsIn).map(middleOf), reports[0].seconds);
 }
 
 /** For the README: the medians of the first setup. */
@@ -96,11 +99,14 @@ export function badNodeSection(reports: Reports, link: string): string {
     ...faults.map((name) => [FAULTS[name].title, ...cells(during(name))]),
   ];
   const skipped = columns.flat().flatMap((run) => run.skipped.map((one) => `Skipped \`${one.fault}\`: ${one.reason}.`));
+  const unsettled = columns
+    .filter((runs) => runs.some(({ warmup }) => warmup?.hasSettled === false))
+    .map(([{ setup }]) => `Warning: in a run of ${setupName(setup)}, the p99 did not settle during the warm-up.`);
   return [
     `![${PLOT_TEXT}](../${PLOT_FILE})`,
     `The plot shows each store's median run. The table has the p99 of the slowest kind of request in ms, as the median (and range) of the [runs](${link}), and the share of all their requests that failed:`,
     markdownTable({ rows }),
-    [...reports.map(provenance), ...new Set(skipped)].map((note) => `- ${markdownText(note)}`).join('\n'),
+    [...reports.map(provenance), ...unsettled, ...new Set(skipped)].map((note) => `- ${markdownText(note)}`).join('\n'),
   ].join('\n\n');
 }
 

@@ -72,7 +72,6 @@ async function subjectOf(members: readonly Member[], setup: EtcdSetup, links: Su
   return {
     setup,
     version: await ETCD.versionOf(bad.url),
-    warmupRequests: 1000,
     restS: 1,
     disk: NO_SLOW_DISK,
     links,

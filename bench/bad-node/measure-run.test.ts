@@ -16,7 +16,6 @@ function aSubject() {
   const subject: Subject = {
     setup: aRun().setup,
     version: '1',
-    warmupRequests: 0,
     restS: 0,
     disk: { reason: 'no compiler' },
     links: { reason: 'not Linux' },
@@ -32,7 +31,7 @@ function aSubject() {
 
 async function measure(...faults: readonly FaultName[]) {
   const { subject, steps } = aSubject();
-  const run = await measureRun(subject, { faults, ratePerS: 100, seconds: 0.1, nice: 19, say() {} });
+  const run = await measureRun(subject, { faults, ratePerS: 100, seconds: 0.1, warmupS: 0, nice: 19, say() {} });
   return { run, steps };
 }
 

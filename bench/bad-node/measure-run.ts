@@ -1,9 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type EndFault, FAULTS, type FaultName, obstacleTo } from './faults.ts';
-import { summarize } from './figures.ts';
+import { summarize, worstP99Ms } from './figures.ts';
 import { LEAD_IN_MS, type Measured, type Run, type Trial } from './report.ts';
 import type { Hedging, Subject, Unavailable } from './subject.ts';
-import { sendTraffic, warmUp } from './traffic.ts';
+import { sendTraffic } from './traffic.ts';
+import { WINDOW_S, warmUp } from './warm-up.ts';
 
 export interface RunOptions {
   /** In the order of `FAULT_NAMES`. */
@@ -12,8 +13,9 @@ export interface RunOptions {
   readonly seconds: number;
   /** Of the returning node. */
   readonly nice: number;
-  /** Replace the subject's own. */
+  /** Default: until the p99 has settled. */
   readonly warmupS?: number | undefined;
+  /** Default: the subject's own. */
   readonly restS?: number | undefined;
   /** Called before each step. */
   say(text: string): void;
@@ -24,12 +26,13 @@ export async function measureRun(subject: Subject, options: RunOptions): Promise
   const { faults, ratePerS, seconds, warmupS, restS = subject.restS, say } = options;
   const load = (forS: number) => sendTraffic(subject.newKinds(), ratePerS, forS);
   say('warm-up');
-  if (warmupS === undefined) await warmUp(subject.newKinds(), subject.warmupRequests);
-  await load(warmupS ?? 2 * restS);
+  const window = async (): Promise<number> => {
+    const { calm } = await measureCalm(subject, { ...options, seconds: WINDOW_S - LEAD_IN_MS / 1000 });
+    return worstP99Ms(calm.kinds);
+  };
+  const warmup = warmupS === undefined ? await warmUp(window) : void (await load(warmupS));
   say('calm');
-  const before = await subject.hedging();
-  const calm = await measureAround(subject, options, () => {});
-  const hedgeShare = shareBetween(before, await subject.hedging());
+  const { calm, hedgeShare } = await measureCalm(subject, options);
   const trials: Trial[] = [];
   const skipped: Run['skipped'][number][] = [];
   let state: 'calm' | 'recovering' | 'down' = 'calm';
@@ -56,7 +59,14 @@ export async function measureRun(subject: Subject, options: RunOptions): Promise
     else trials.push(trial);
     state = down === 'during' ? 'down' : 'recovering';
   }
-  return { setup: subject.setup, version: subject.version, calm, hedgeShare, trials, skipped };
+  return { setup: subject.setup, version: subject.version, warmup, calm, hedgeShare, trials, skipped };
+}
+
+/** The warm-up does the same, so that no code runs here for the first time, not even that of the metrics. */
+async function measureCalm(subject: Subject, options: RunOptions) {
+  const before = await subject.hedging();
+  const calm = await measureAround(subject, options, () => {});
+  return { calm, hedgeShare: shareBetween(before, await subject.hedging()) };
 }
 
 /** The fault lasts until the last request has ended, so that none is rescued by its end. */

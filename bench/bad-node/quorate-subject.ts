@@ -59,8 +59,6 @@ async function subjectOf(cluster: LocalCluster, setup: QuorateSetup): Promise<Om
   return {
     setup,
     version: await eventual.versionOf(cluster.url(BAD)),
-    // V8 optimizes code after a number of calls. The calm p99 of cold nodes would flatter every fault.
-    warmupRequests: 20_000 * setup.nodes * setup.processes,
     // With the lead-in, this is longer than nodes avoid a peer that has been slow or unreachable.
     restS: 6,
     newKinds() {

@@ -47,6 +47,8 @@ const fault = z.enum(FAULT_NAMES);
 const run = z.object({
   setup,
   version: z.string(),
+  /** `p99Ms`: of each window. Absent with --warmup, and before 0.8.0. */
+  warmup: z.object({ seconds: amount, p99Ms: z.array(amount), hasSettled: z.boolean() }).optional(),
   calm: measured,
   /** The share of hedges among the messages of requests on the calm cluster, if the store reports it. */
   hedgeShare: amount.optional(),
@@ -70,6 +72,7 @@ export const badNodeReport = z.object({
 export type BadNodeReport = Frozen<z.infer<typeof badNodeReport>>;
 export type Run = BadNodeReport['runs'][number];
 export type Setup = Run['setup'];
+export type Warmup = NonNullable<Run['warmup']>;
 export type Trial = Run['trials'][number];
 export type Measured = Run['calm'];
 export type Figures = Measured['kinds'][number];

@@ -7,8 +7,7 @@ import type { RequestKind } from './traffic.ts';
 export interface Subject {
   readonly setup: Setup;
   readonly version: string;
-  /** The requests after which a fresh cluster is warm, and the seconds of load after which it has forgotten a fault. */
-  readonly warmupRequests: number;
+  /** The seconds of load after which the cluster has forgotten a fault. */
   readonly restS: number;
   readonly disk: SlowDisk | Unavailable;
   readonly links: PeerLinks | Unavailable;

@@ -1,8 +1,8 @@
 /** A run of `bad-node` in words, and as a table for the terminal. */
 import { formatTable } from '../report/table.ts';
-import { count, digits, milliseconds, plural, smallPercent } from '../report/units.ts';
+import { count, digits, duration, milliseconds, plural, smallPercent } from '../report/units.ts';
 import { extraP99Ms, failedIn, requestsIn } from './figures.ts';
-import type { Figures, Run, Setup } from './report.ts';
+import type { Figures, Run, Setup, Warmup } from './report.ts';
 
 export function setupName(setup: Setup): string {
   if (setup.store === 'etcd') return `etcd, ${plural(setup.nodes, 'member')}, bad ${setup.role}`;
@@ -11,8 +11,13 @@ export function setupName(setup: Setup): string {
   return `Quorate, ${size}${isThroughClient ? ', client of the bad node' : ''}`;
 }
 
+function warmupText({ seconds, p99Ms, hasSettled }: Warmup): string {
+  const verdict = hasSettled ? 'the p99 settled' : 'warning: the p99 had not settled';
+  return `${verdict} after a warm-up of ${duration(seconds)}: ${p99Ms.map(digits).join(', ')} ms`;
+}
+
 export function formatRun(run: Run): string {
-  const { setup, version, calm, trials, skipped, hedgeShare } = run;
+  const { setup, version, calm, trials, skipped, hedgeShare, warmup } = run;
   const row = (fault: string, figures: Figures, extra: string): readonly string[] => {
     const { kind, p50Ms, p99Ms, maxMs, requests, errors } = figures;
     const failed = Object.entries(errors).map(([failure, times]) => `${failure}: ${count(times)}`);
@@ -28,6 +33,7 @@ export function formatRun(run: Run): string {
   const extraMs = Math.max(0, ...all.map((one) => extraP99Ms(one, calm)));
   const servesAfterMs = trials.find(({ fault }) => fault === 'return')?.servesAfterMs;
   const notes = [
+    warmup !== undefined && warmupText(warmup),
     ...skipped.map(({ fault, reason }) => `skipped ${fault}: ${reason}`),
     servesAfterMs !== undefined && `the returning node served after ${milliseconds(servesAfterMs)}`,
     hedgeShare !== undefined && `hedges on the calm cluster: ${smallPercent(hedgeShare)} of the messages of requests`,

@@ -1,11 +1,9 @@
 /** The requests that clients send while a node is bad. */
-import { WARMUP_S_MAX } from '../command/runner.ts';
 import { type Client, clientOf } from '../load/client.ts';
 import { fill } from '../load/fill.ts';
-import { closedLoop, openLoop } from '../load/loops.ts';
+import { openLoop } from '../load/loops.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
 import { GET, type Mix, operationSource, PUT } from '../load/operations.ts';
-import { Recorder } from '../load/recorder.ts';
 import { type Failure, randomValues, type Store, wayOf } from '../stores/store.ts';
 
 export const KEYS = 2000;
@@ -60,13 +58,6 @@ function pooled(name: string, mix: Mix, store: Store, addresses: readonly string
       for (const client of idle.flat()) client.close();
     },
   };
-}
-
-/** Sends this many requests in all, in a closed loop of a few clients, and closes the kinds. */
-export async function warmUp(kinds: readonly RequestKind[], requests: number): Promise<void> {
-  const extent = { requests: requests / kinds.length, seconds: WARMUP_S_MAX };
-  const send = (kind: RequestKind) => closedLoop([kind, kind, kind, kind], sourceOf(kind), new Recorder(), extent);
-  await Promise.all(kinds.map((kind) => send(kind).finally(kind.close)));
 }
 
 const sourceOf = ({ mix }: RequestKind) => operationSource(mix, 'uniform', KEYS, Math.random);

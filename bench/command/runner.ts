@@ -44,7 +44,7 @@ export interface RunnerOptions extends Pace, Pick<Load, 'keys' | 'connections' |
 }
 
 export const WARMUP_REQUESTS = 10_000;
-export const WARMUP_S_MAX = 60;
+const WARMUP_S_MAX = 60;
 const WARMUP_TURN_REQUESTS = 500;
 /** A rate for a store that others may be using is a limit, so the warm-up keeps to it. */
 const LIMITED_WARMUP_S = 2;
