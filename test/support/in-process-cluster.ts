@@ -211,11 +211,14 @@ export class InProcessCluster {
     }
   }
 
-  /** Lets `ms` of virtual time pass. */
+  /** Lets `ms` of virtual time pass. Promises settle after each millisecond in which a timer was due. */
   async pass(ms: number): Promise<void> {
-    for (let i = 0; i < ms; i++) {
-      this.clock.advance(1);
+    // The first step is short, because the caller's pending promises may still set timers.
+    for (let leftMs = Math.ceil(ms), stepMs = 1; leftMs > 0; ) {
+      this.clock.advance(stepMs);
+      leftMs -= stepMs;
       await new Promise((resolve) => setImmediate(resolve));
+      stepMs = Math.min(leftMs, Math.max(1, Math.ceil(this.clock.idleMs)));
     }
   }
 

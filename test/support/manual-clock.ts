@@ -48,6 +48,11 @@ export class ManualClock implements Clock {
     this.nowMs = untilMs;
   }
 
+  /** The time until the next task is due. Infinite if there is none. */
+  get idleMs(): number {
+    return (this.pending[0]?.atMs ?? Number.POSITIVE_INFINITY) - this.nowMs;
+  }
+
   /** The number of scheduled tasks. */
   get waiting(): number {
     return this.pending.length;
