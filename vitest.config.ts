@@ -47,7 +47,7 @@ export default defineConfig(({ mode }) => {
   const common = {
     // Node.js loads the modules itself. Vite's runner turns each use of an import into the call of a getter.
     experimental: { viteModuleRunner: false, nodeLoader: false },
-    setupFiles: ['test/support/worker-setup.mjs', 'test/support/same-draw.ts', 'test/support/equal-receipts.ts'],
+    setupFiles: ['test/support/worker-setup.mjs', 'test/support/same-draw.ts', 'test/support/equality.ts'],
     execArgv: ['--max-semi-space-size=64'],
     // With extra certificates, Node.js parses all of its own at each start, which takes a tenth of a second.
     env: { NODE_EXTRA_CA_CERTS: '', REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? '' },

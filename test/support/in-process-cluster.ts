@@ -39,6 +39,7 @@ interface Running {
 const { checksum32, hash64 } = await loadHashes();
 
 const SEGMENT_BYTES = 1 << 18;
+const WAIT_MS_MAX = 60_000;
 const PORTS_BETWEEN = 100;
 const SEEDS_BETWEEN = 1000;
 
@@ -100,7 +101,9 @@ export class InProcessCluster {
   /** Starts the nodes (all, when none is named) and waits until each serves. */
   async start(ids: readonly string[] = this.ids): Promise<void> {
     for (const id of ids) await this.launch(id);
-    await this.until(() => ids.every((id) => this.node(id).api.notReady() === undefined), `${ids} to be ready`);
+    const areReady = () => ids.every((id) => this.node(id).api.notReady() === undefined);
+    // Asking is expensive, so it is done only when a timer has run.
+    await this.stepUntil(areReady, `${ids} to be ready`, WAIT_MS_MAX, WAIT_MS_MAX);
   }
 
   /** Starts a node without waiting for anything. */
@@ -192,7 +195,7 @@ export class InProcessCluster {
   }
 
   /** Moves time on, in small steps, until the promise is settled. */
-  async settle<T>(promise: Promise<T>, limitMs = 60_000): Promise<T> {
+  async settle<T>(promise: Promise<T>, limitMs = WAIT_MS_MAX): Promise<T> {
     let isSettled = false;
     const mark = () => {
       isSettled = true;
@@ -202,24 +205,32 @@ export class InProcessCluster {
     return promise;
   }
 
-  async until(condition: () => boolean, what: string, limitMs = 60_000): Promise<void> {
+  /** Steps through each millisecond, because the condition may depend on the time or on real sockets. */
+  until(condition: () => boolean, what: string, limitMs = WAIT_MS_MAX): Promise<void> {
+    return this.stepUntil(condition, what, limitMs, 1);
+  }
+
+  /** Lets `ms` of virtual time pass. */
+  async pass(ms: number): Promise<void> {
+    const endMs = this.clock.monotonicMs() + ms;
+    // The first step is short, because the caller's pending promises may still set timers.
+    if (ms > 0) await this.step(1);
+    while (this.clock.monotonicMs() < endMs) await this.step(endMs - this.clock.monotonicMs());
+  }
+
+  private async stepUntil(condition: () => boolean, what: string, limitMs: number, stepMsMax: number): Promise<void> {
     const endMs = this.clock.monotonicMs() + limitMs;
-    while (!condition()) {
+    for (let isFirst = true; !condition(); isFirst = false) {
       if (this.clock.monotonicMs() > endMs)
         throw new Error(`waited ${limitMs} ms for ${what}\n${this.log.slice(-20).join('\n')}`);
-      await this.pass(1);
+      await this.step(isFirst ? 1 : stepMsMax);
     }
   }
 
-  /** Lets `ms` of virtual time pass. Promises settle after each millisecond in which a timer was due. */
-  async pass(ms: number): Promise<void> {
-    // The first step is short, because the caller's pending promises may still set timers.
-    for (let leftMs = Math.ceil(ms), stepMs = 1; leftMs > 0; ) {
-      this.clock.advance(stepMs);
-      leftMs -= stepMs;
-      await new Promise((resolve) => setImmediate(resolve));
-      stepMs = Math.min(leftMs, Math.max(1, Math.ceil(this.clock.idleMs)));
-    }
+  /** Jumps to the next millisecond in which a timer is due, but by at most `msMax`, and lets promises settle. */
+  private step(msMax: number): Promise<void> {
+    this.clock.advance(Math.max(1, Math.ceil(Math.min(msMax, this.clock.idleMs))));
+    return new Promise((resolve) => setImmediate(resolve));
   }
 
   private alive(id: string): Running {

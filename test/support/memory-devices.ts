@@ -141,7 +141,7 @@ class MemorySegment implements LogSegment {
   }
 
   async write(offset: number, bytes: Uint8Array): Promise<void> {
-    const copy = Uint8Array.from(bytes);
+    const copy = new Uint8Array(bytes);
     // A write in progress may be partly on the disk.
     this.unflushed.push({ offset, bytes: copy });
     await this.settle('write');

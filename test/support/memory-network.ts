@@ -149,7 +149,7 @@ export class MemoryTransport implements Transport {
     const link = this.links.get(to);
     if (link === undefined) return 'disconnected';
     if (link.queuedBytes > 0 && link.queuedBytes + message.length > this.queueBytesMax) return 'full';
-    const copy = Uint8Array.from(message);
+    const copy = new Uint8Array(message);
     link.queuedBytes += copy.length;
     this.clock.after(0, () => {
       link.queuedBytes -= copy.length;
