@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { runs } from '../../test/support/times.ts';
 import { ByteReader, ByteWriter, DecodeError } from './bytes.ts';
 import { InvariantViolation } from './invariant.ts';
 
@@ -91,7 +92,7 @@ describe('bytes', () => {
         }
         expect(Uint8Array.from(written(value))).toEqual(bytes);
       }),
-      { numRuns: 2000 },
+      { numRuns: runs(2000) },
     );
   });
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { runs } from '../../test/support/times.ts';
 import { bucketOf, compareKeys, objectKey } from './ids.ts';
 
 describe('keys', () => {
@@ -28,7 +29,7 @@ describe('keys', () => {
         const [a, b] = [one.join(''), two.join('')];
         expect(Math.sign(compareKeys(a, b))).toBe(Buffer.compare(Buffer.from(a), Buffer.from(b)));
       }),
-      { numRuns: 2000 },
+      { numRuns: runs(2000) },
     );
   });
 });

@@ -9,6 +9,7 @@ import { dotSetOf, union } from '../../src/core/causality/dot-set.ts';
 import { epoch, logIndex, memberNumber, objectKey, partition } from '../../src/core/ids.ts';
 import type { KeyAddress } from '../../src/replica/messages/key-address.ts';
 import type { ReplicateRequest } from '../../src/replica/writes/replicated-write.ts';
+import { runs } from './times.ts';
 
 export const dot: fc.Arbitrary<Dot> = fc
   .record({
@@ -80,7 +81,7 @@ export function isSound<T>(name: string, form: Form<T>): void {
           }
           expect(form.read(new ByteReader(encoded(form, read)))).toEqual(read);
         }),
-        { numRuns: 2000 },
+        { numRuns: runs(2000) },
       );
     });
 
@@ -93,7 +94,7 @@ export function isSound<T>(name: string, form: Form<T>): void {
             expect(error).toBeInstanceOf(DecodeError);
           }
         }),
-        { numRuns: 2000 },
+        { numRuns: runs(2000) },
       );
     });
   });

@@ -16,6 +16,7 @@ import {
   textsOf,
   versionOf,
 } from '../../../test/support/causality.ts';
+import { runs } from '../../../test/support/times.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import {
   type Container,
@@ -49,7 +50,7 @@ describe('container', () => {
         expect(merge(merge(a, b), b)).toEqual(merge(a, b));
         expect(merge(a, EMPTY_CONTAINER)).toEqual(a);
       }),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
   });
 
@@ -67,7 +68,7 @@ describe('container', () => {
         for (const { dot: at } of merged.siblings) expect(has(a, at) || has(b, at)).toBe(true);
         expect(merged.context).toEqual(union(a.context, b.context));
       }),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
   });
 
@@ -120,7 +121,7 @@ describe('container', () => {
           expect(stored).toEqual(strip(filled, addDot(causalClock, at)));
         },
       ),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
   });
 
@@ -184,7 +185,7 @@ describe('container', () => {
         }
         expect(encode(container)).toEqual(bytes);
       }),
-      { numRuns: 3000 },
+      { numRuns: runs(3000) },
     );
   });
 

@@ -12,6 +12,7 @@ import {
   floor,
   textsOf,
 } from '../../../test/support/causality.ts';
+import { runs } from '../../../test/support/times.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { actorIncarnation, actorMember, type Dot, formatDot } from './dot.ts';
 import {
@@ -101,7 +102,7 @@ describe('dot set', () => {
         expect(isSubset(a, b)).toBe([...naiveA].every((text) => naiveB.has(text)));
         expect(isSubset(a, b)).toBe(subtract(a, b).length === 0);
       }),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
   });
 
@@ -218,7 +219,7 @@ describe('dot set', () => {
         expectCanonical(set);
         expect(encode(set)).toEqual(bytes);
       }),
-      { numRuns: 3000 },
+      { numRuns: runs(3000) },
     );
   });
 

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { actor, anyDot, damaged } from '../../../test/support/causality.ts';
+import { runs } from '../../../test/support/times.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { logIndex, memberNumber } from '../ids.ts';
 import { InvariantViolation } from '../invariant.ts';
@@ -98,7 +99,7 @@ describe('dot', () => {
           expect(error).toBeInstanceOf(DecodeError);
         }
       }),
-      { numRuns: 1000 },
+      { numRuns: runs(1000) },
     );
   });
 });

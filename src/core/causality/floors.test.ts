@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { actor, anyClock, anyDot, anyDots, anyFloor, damaged, dots, floor } from '../../../test/support/causality.ts';
+import { runs } from '../../../test/support/times.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { logIndex, memberNumber } from '../ids.ts';
 import { actorIncarnation, actorMember, type Dot, sameDot, sameMember } from './dot.ts';
@@ -91,7 +92,7 @@ describe('a dot set with floors', () => {
         expect(union(a, structuredClone(a))).toEqual(a);
         expect(union(EMPTY_DOTS, a)).toEqual(a);
       }),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
   });
 
@@ -112,7 +113,7 @@ describe('a dot set with floors', () => {
         expect(isSubset(a, union(a, b))).toBe(true);
         expect(isSubset(union(a, b), b)).toBe(isSubset(a, b));
       }),
-      { numRuns: 1000 },
+      { numRuns: runs(1000) },
     );
   });
 
@@ -128,7 +129,7 @@ describe('a dot set with floors', () => {
         expect(equalDotSets(other, one)).toBe(true);
         expect(equalDotSets(setOf(left), one)).toBe(isSubset(setOf(right), setOf(left)));
       }),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
   });
 
@@ -139,7 +140,7 @@ describe('a dot set with floors', () => {
         expect(union(rest, b)).toEqual(union(a, b));
         expect(subtract(rest, b)).toBe(rest);
       }),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
   });
 
@@ -151,7 +152,7 @@ describe('a dot set with floors', () => {
         if (hasDot(a, one)) expect(addDot(a, one)).toBe(a);
         expect([a, b]).toEqual(before);
       }),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
   });
 
@@ -173,7 +174,7 @@ describe('a dot set with floors', () => {
         expectCanonical(set);
         expect(encode(set)).toEqual(bytes);
       }),
-      { numRuns: 3000 },
+      { numRuns: runs(3000) },
     );
   });
 
@@ -193,7 +194,7 @@ describe('a dot set with floors', () => {
             expect(hasDot(rest, one)).toBe(true);
         }
       }),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
   });
 

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { anyClock, anyContainer, containerOf, dot, dots, omitVersions } from '../../../test/support/causality.ts';
+import { runs } from '../../../test/support/times.ts';
 import { type Container, EMPTY_CONTAINER, fill, merge, strip } from './container.ts';
 import { type DotSet, EMPTY_DOTS, hasDot, union } from './dot-set.ts';
 import { addVersions, MissingVersions, omittedDot, restoreVersions } from './partial-container.ts';
@@ -34,7 +35,7 @@ describe('a partial container', () => {
         const restored = restoreVersions(addVersions(partial, source), stored, causalClock);
         expect(merge(fill(stored, causalClock), restored)).toEqual(merge(fill(stored, causalClock), theirs));
       }),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
     expect(Math.min(wholes, partials)).toBeGreaterThan(20);
   });

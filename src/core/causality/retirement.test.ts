@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { anyClock, damaged, dot, dots, floor } from '../../../test/support/causality.ts';
+import { runs } from '../../../test/support/times.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { logIndex, memberNumber, type Partition, partition } from '../ids.ts';
 import { type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, isSubset, union, without, withoutFloors } from './dot-set.ts';
@@ -268,7 +269,7 @@ describe('entries', () => {
         }
         expect(encode(set)).toEqual(bytes);
       }),
-      { numRuns: 1000 },
+      { numRuns: runs(1000) },
     );
   });
 });

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { actor, dot, versionOf } from '../../../test/support/causality.ts';
+import { runs } from '../../../test/support/times.ts';
 import { type Container, coordinateWrite, dotsOf, EMPTY_CONTAINER, fill } from '../causality/container.ts';
 import { type Actor, type Dot, formatDot } from '../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, hasDot, lastCounter } from '../causality/dot-set.ts';
@@ -166,7 +167,7 @@ describe.each([
       for (const state of states) expect(state).toEqual(states[0]);
       for (const { stored } of owners) expect(replaced.filter((one) => hasDot(dotsOf(stored), one))).toEqual([]);
     });
-    fc.assert(property, { numRuns: 300 });
+    fc.assert(property, { numRuns: runs(300) });
   });
 });
 

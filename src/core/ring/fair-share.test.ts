@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { runs } from '../../../test/support/times.ts';
 import { type FairShares, fairShares, type Holder, type Share } from './fair-share.ts';
 import { spreadGroups } from './spread.ts';
 
@@ -133,7 +134,7 @@ function forAll(check: (drawn: Case, shares: FairShares) => void): void {
   const property = fc.property(cases, (drawn) =>
     check(drawn, fairShares(drawn.members, drawn.partitions, drawn.replicas)),
   );
-  fc.assert(property, { numRuns: 500 });
+  fc.assert(property, { numRuns: runs(500) });
 }
 
 function holders(zones: Zones): Holder[] {

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { runs } from '../../../test/support/times.ts';
 import { FallbackPlacement, type Substitution } from './fallback-placement.ts';
 
 /** A node is named after its machine: `a1` and `a2` share one. */
@@ -45,7 +46,7 @@ describe('the placement of fallbacks', () => {
         for (let w = 1; w <= owners.length; w++)
           expect(fewestMachines(holders, w)).toBeGreaterThanOrEqual(fewestMachines(owners, w));
     });
-    fc.assert(property, { numRuns: 300 });
+    fc.assert(property, { numRuns: runs(300) });
   });
 
   it('leaves no owner without a fallback while its own machine has an unused one (law 2)', () => {
@@ -55,7 +56,7 @@ describe('the placement of fallbacks', () => {
       const unused = candidates.filter((candidate) => !all.some(({ fallback }) => fallback === candidate));
       expect(unused.filter((candidate) => unserved.includes(machineOf(candidate)))).toEqual([]);
     });
-    fc.assert(property, { numRuns: 300 });
+    fc.assert(property, { numRuns: runs(300) });
   });
 });
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { runs } from '../../../test/support/times.ts';
 import { type EdgeLimits, FlowNetwork } from './min-cost-flow.ts';
 
 interface Edge extends EdgeLimits {
@@ -46,7 +47,7 @@ describe('FlowNetwork', () => {
         expect(found?.cost).toBe(cheapest(problem));
         if (found !== undefined) expect(isFlow(problem, found.flows)).toBe(true);
       }),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
   });
 
@@ -55,7 +56,7 @@ describe('FlowNetwork', () => {
       fc.property(problems, (problem) => {
         expect(costWithLateEdges(problem)).toBe(cheapest(problem));
       }),
-      { seed: 1, numRuns: 500 },
+      { seed: 1, numRuns: runs(500) },
     );
   });
 });

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { anyDot, damaged } from '../../../test/support/causality.ts';
+import { runs } from '../../../test/support/times.ts';
 import { ByteReader, ByteWriter, tryDecode } from '../bytes.ts';
 import { readDot } from '../causality/dot.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
@@ -67,6 +68,6 @@ it('accepts exactly the dots and timestamps that their own decoders accept', () 
       const bytes = new ByteWriter().varint(1).string('a').u32(0).raw(numbers).view();
       expect(tryDecode(() => read(bytes))?.map(({ dot, timestamp }) => [dot, timestamp])).toEqual(expected);
     }),
-    { numRuns: 2000 },
+    { numRuns: runs(2000) },
   );
 });

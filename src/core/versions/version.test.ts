@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { anyDot, damaged, versionOf } from '../../../test/support/causality.ts';
+import { runs } from '../../../test/support/times.ts';
 import { DecodeError } from '../bytes.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 import { expiryIn, isReceiptPage, mayExpire } from './encoded-version.ts';
@@ -59,7 +60,7 @@ describe('version', () => {
         }
         expect(decodeVersion(encodeVersion(version))).toEqual(version);
       }),
-      { numRuns: 3000 },
+      { numRuns: runs(3000) },
     );
   });
 

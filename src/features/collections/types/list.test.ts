@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { runs } from '../../../../test/support/times.ts';
 import { List } from './list.ts';
 import { keyAfterNumber, numberInKey, numberKey } from './number-key.ts';
 
@@ -26,6 +27,6 @@ it('has keys in the order of their numbers', () => {
       expect(numberKey(one) < numberKey(other)).toBe(one < other);
       expect(`${numberKey(other)}\xff` < keyAfterNumber(one)).toBe(other <= one);
     }),
-    { numRuns: 2000 },
+    { numRuns: runs(2000) },
   );
 });
