@@ -1,14 +1,15 @@
-import { readdirSync, readFileSync } from 'node:fs';
 import { configDefaults, defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { ClosingLine } from './test/support/closing-line.ts';
+import { Progress } from './test/support/progress.ts';
 import type { Run } from './test/support/times.ts';
 import { VECTORS_TAG } from './test/support/vectors.ts';
 
 /** Tests that drive real processes. No other test is ever retried. */
 const REAL_PROCESSES = 'test/cluster/**/*.test.ts';
-/** Tests that `npm test` leaves to `npm run test:all`. */
-const SLOW = [REAL_PROCESSES, 'bench/**', '**/*.slow.test.ts'];
+const EVERY_TEST = '{src,test,bench}/**/*.test.ts';
+/** Besides those of real processes, the tests that `npm test` leaves to `npm run test:rest`. */
+const SLOW = ['{bench,test/integration}/**/*.test.ts', '{src,test}/**/*.slow.test.ts'];
 /** Tests that only `npm run test:long` runs: minutes of many processes, which a busy machine makes fail. */
 const LONG = '**/*.long.test.ts';
 
@@ -24,25 +25,14 @@ class LongestFirst extends BaseSequencer {
   }
 }
 
-/** The files of `npm test` that have no more cases in a longer run, since they do not ask which run it is. */
-function completeInQuickRun(): readonly string[] {
-  const urlOf = (path: string) => new URL(path, import.meta.url);
-  return ['src', 'test']
-    .flatMap((folder) => readdirSync(urlOf(folder), { recursive: true }).map((path) => `${folder}/${path}`))
-    .filter((path) => /(?<!\.slow)\.test\.ts$/.test(path) && !path.startsWith('test/cluster/'))
-    .filter((path) => !/\/times\.ts'|inject\('run'\)/.test(readFileSync(urlOf(path), 'utf8')));
-}
-
-/** The mode `rest` is `all` without the files that `npm test` runs in the same way. */
-const RUN_OF_MODE: Readonly<Record<string, Run>> = { all: 'all', rest: 'all', long: 'long' };
-
+/** The mode `all` is the default mode plus the mode `rest`. */
 export default defineConfig(({ mode }) => {
-  const run = RUN_OF_MODE[mode] ?? 'quick';
+  const isQuick = !['all', 'rest', 'long'].includes(mode);
+  const run: Run = mode === 'long' ? 'long' : 'all';
   const exclude = [
     ...configDefaults.exclude,
-    ...(run === 'quick' ? SLOW : []),
+    ...(isQuick ? [REAL_PROCESSES, ...SLOW] : []),
     ...(run === 'long' ? [] : [LONG]),
-    ...(mode === 'rest' ? completeInQuickRun() : []),
   ];
   const common = {
     // Node.js loads the modules itself. Vite's runner turns each use of an import into the call of a getter.
@@ -59,17 +49,25 @@ export default defineConfig(({ mode }) => {
     tags: [{ name: VECTORS_TAG }],
     provide: { run },
   };
-  const parts = { name: 'parts', include: ['{src,test,bench}/**/*.test.ts'], exclude: [...exclude, REAL_PROCESSES] };
+  const parts = {
+    name: 'parts',
+    include: mode === 'rest' ? SLOW : [EVERY_TEST],
+    exclude: [...exclude, REAL_PROCESSES],
+  };
   // On a busy machine a real node may miss a deadline that a test relies on. Each retry is named at the end.
   const processes = { name: 'processes', include: [REAL_PROCESSES], exclude, retry: 1 };
   const { CI, TEST_TALLY_FILE: tallyFile } = process.env;
   return {
     test: {
       projects: [parts, processes].map((project) => ({ test: { ...common, ...project } })),
-      // One more than CI has cores: tests of clusters and of the benchmark wait for much of their time.
-      maxWorkers: 3,
+      // Each worker compiles all code again. But tests of clusters and of the benchmark wait for much of their time, so
+      // they get one worker more than CI has cores.
+      maxWorkers: isQuick ? 2 : 3,
       sequence: { sequencer: LongestFirst, setupFiles: 'list' },
-      reporters: ['default', new ClosingLine({ isQuick: run === 'quick', forbidsSkips: CI === 'true', tallyFile })],
+      reporters: [
+        ...(isQuick ? ['minimal', new Progress()] : ['default']),
+        new ClosingLine({ isQuick, forbidsSkips: CI === 'true', tallyFile }),
+      ],
     },
   };
 });

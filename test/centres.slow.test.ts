@@ -1,11 +1,10 @@
 /** Data centres whose links are cut, on virtual time: see test/simulator. */
-import { afterAll, describe, expect, it } from 'vitest';
-import { Pool } from './simulator/pool.ts';
+import { describe, expect, it } from 'vitest';
 import { fiftyNodes, twoCentres } from './simulator/scenarios/centre-scenarios.ts';
+import { poolOfSuite } from './simulator/seed-tests.ts';
 
 describe('simulated data centres', () => {
-  const pool = new Pool(1);
-  afterAll(() => pool.close());
+  const pool = poolOfSuite();
 
   it.each([
     { name: 'two of them, cut for ten minutes while both are written to', plan: twoCentres() },

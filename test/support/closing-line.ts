@@ -24,6 +24,7 @@ interface ClosingOptions {
 }
 
 const SLOWEST = 10;
+const TOO_LONG = 3;
 const ERROR_LINES = 8;
 /** For one file of a quick run. */
 const QUICK_MS_MAX = 5000;
@@ -64,7 +65,7 @@ export function tooLong(files: readonly TimedFile[]): readonly string[] {
   const found = files.filter(({ ms }) => ms > QUICK_MS_MAX);
   return files.length < 2 || found.length === 0
     ? []
-    : timesOf('took over 5 s, and may belong into `npm run test:all` (vitest.config.ts):', found, found.length);
+    : timesOf('the slowest files over 5 s, which may need the suffix `.slow.test.ts`:', found, TOO_LONG);
 }
 
 function timesOf(title: string, files: readonly TimedFile[], count: number): readonly string[] {

@@ -2,6 +2,14 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from './manual-clock.ts';
 
 describe('ManualClock', () => {
+  it('tells how long it is until the next task', () => {
+    const clock = new ManualClock();
+    expect(clock.idleMs).toBe(Number.POSITIVE_INFINITY);
+    for (const ms of [30, 10]) clock.after(ms, () => {});
+    clock.advance(4);
+    expect(clock.idleMs).toBe(6);
+  });
+
   it('moves only when told to', () => {
     const clock = new ManualClock(1_000_000);
     expect([clock.monotonicMs(), clock.wallMs()]).toEqual([0, 1_000_000]);

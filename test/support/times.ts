@@ -2,15 +2,12 @@ import { inject } from 'vitest';
 
 declare module 'vitest' {
   export interface ProvidedContext {
-    /**
-     * `quick`: `npm test`, which goes with every change. `all`: `npm run test:all`. `long`: `npm run test:long`, before
-     * a release.
-     */
+    /** `all`: `npm run test:all`, or a part of it such as `npm test`. `long`: `npm run test:long`. */
     readonly run: Run;
   }
 }
 
-export type Run = 'quick' | 'all' | 'long';
+export type Run = 'all' | 'long';
 
 /** Equal code gets equal answers, unless the run looks for new cases. */
 export const looksForNewCases = (): boolean => inject('run') === 'long';
@@ -20,7 +17,7 @@ export const looksForNewCases = (): boolean => inject('run') === 'long';
  * much.
  */
 export function runs(long: number): number {
-  return times({ quick: Math.ceil(long / 12), all: Math.ceil(long / 3), long });
+  return times({ all: Math.ceil(long / 3), long });
 }
 
 /** How often a test does what only many tries prove. */

@@ -11,7 +11,7 @@ import { killedAt, Program } from '../../support/child-process.ts';
 import { times } from '../../support/times.ts';
 
 const child = fileURLToPath(new URL('../../../dist/test/cluster/failures/store-kill-child.js', import.meta.url));
-const KILLS = times({ quick: 15, all: 15, long: 50 });
+const KILLS = times({ all: 15, long: 50 });
 /**
  * Long enough that checkpoints and several log segments go by in many of the lives, short enough to hit the start as
  * well.

@@ -9,7 +9,7 @@ import { times } from '../../support/times.ts';
 import { eventually, headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
-const NAMES = times({ quick: 300, all: 300, long: 1000 });
+const NAMES = times({ all: 300, long: 1000 });
 const CLIENTS = 8;
 
 let cluster: RealCluster;

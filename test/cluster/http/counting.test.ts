@@ -9,7 +9,7 @@ import { type FaultKind, Nemesis, PACES } from '../faults/nemesis.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 const WORKERS = 5;
-const ROUNDS = times({ quick: 1, all: 1, long: 20 });
+const ROUNDS = times({ all: 1, long: 20 });
 const KINDS: readonly FaultKind[] = ['kill one', 'kill in a split', 'split 2 from 3', 'cut one off', 'flap'];
 const AGREEMENT_MS = 60_000;
 /** Between two increments of a worker: nodes that are started have to have processors too. */

@@ -95,7 +95,7 @@ describe('kill -9', () => {
   it('of each node in turn, started again each time', async () => {
     let isOver = false;
     const writing = writeUntil(cluster.ids, () => isOver, 4);
-    for (let round = 0; round < times({ quick: 1, all: 1, long: 2 }); round++) {
+    for (let round = 0; round < times({ all: 1, long: 2 }); round++) {
       for (const id of cluster.ids) {
         await cluster.kill([id]);
         await cluster.start([id]);

@@ -7,8 +7,8 @@ import { encoded, TestClient } from '../../support/redis-server.ts';
 import { times } from '../../support/times.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
-const SUBSCRIBERS = times({ quick: 30, all: 100, long: 1000 });
-const SECONDS = times({ quick: 1, all: 5, long: 600 });
+const SUBSCRIBERS = times({ all: 100, long: 1000 });
+const SECONDS = times({ all: 5, long: 600 });
 const PER_SECOND = 100;
 const GROWTH_BYTES_MAX = 64 * 2 ** 20;
 

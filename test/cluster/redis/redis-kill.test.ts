@@ -13,7 +13,7 @@ import { RealCluster } from '../support/real-cluster.ts';
 
 const CLIENTS = 6;
 const KEYS = 12;
-const KILLS = times({ quick: 3, all: 3, long: 20 });
+const KILLS = times({ all: 3, long: 20 });
 
 /** Between two values that are set: fewer increments follow one. */
 const VALUES_APART = 10_000;

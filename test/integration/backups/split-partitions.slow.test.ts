@@ -66,7 +66,7 @@ function drawn(next: () => number, bucket: (typeof BUCKETS)[number]): WriteReque
 describe('a cluster that is restored with more partitions', () => {
   beforeEach(create);
 
-  it.each(Array.from({ length: times({ quick: 2, all: 6, long: 30 }) }, (_, seed) => seed))(
+  it.each(Array.from({ length: times({ all: 6, long: 30 }) }, (_, seed) => seed))(
     'shows the same of every key, and takes writes to it (seed %i)',
     async (seed) => {
       const random = seededRandom(seed);

@@ -177,7 +177,7 @@ it.each([
 ])(
   'a long time without $without fails no write, and retains little',
   async ({ without, bytesPerExpiredValue, lwwValuesMax }) => {
-    const outageMs = times({ quick: 6, all: 6, long: 60 }) * MINUTE_MS;
+    const outageMs = times({ all: 6, long: 60 }) * MINUTE_MS;
     const { cluster, api, write, read, value, wait, bytesOf, one, three } = await start({
       idempotencyMs: outageMs / 6,
     });

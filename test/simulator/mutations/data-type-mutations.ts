@@ -16,7 +16,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     file: 'core/crdt/sums.js',
     find: 'return floorIncarnation(causalClock, actorMember(actor)) >= actorIncarnation(actor) - 1;',
     replace: 'return true;',
-    test: 'src/core/crdt/convergence.test.ts',
+    test: 'src/core/crdt/convergence.slow.test.ts',
   },
   {
     name: 'an increment that came again at another owner counts twice',

@@ -1,0 +1,24 @@
+/** Ordinary seeds, which mix all workloads and faults: see test/simulator. */
+
+import { describe, expect, it } from 'vitest';
+import { OPERATION_STATES } from './simulator/planning/operation-coverage.ts';
+import { poolOfSuite, QUICK_SEEDS, seeds, testSeeds } from './simulator/seed-tests.ts';
+import { Tally } from './simulator/totals.ts';
+import { times } from './support/times.ts';
+
+const SEEDS = times({ all: 25, long: 100 });
+
+describe('simulated', () => {
+  const pool = poolOfSuite();
+  const reports = testSeeds(pool, 'ordinary', seeds(SEEDS).slice(QUICK_SEEDS.ordinary));
+
+  it('ordinary seeds draw every route and cluster command', { timeout: 1_200_000 }, async () => {
+    const reached = new Tally();
+    for (const { tally } of reports) reached.add(tally);
+    const missing = () => OPERATION_STATES.filter((state) => reached.count(state) === 0);
+    // The seeds above usually suffice.
+    for (const seed of seeds(SEEDS + 125).slice(SEEDS))
+      if (missing().length > 0) reached.add((await pool.run({ seed, twice: false })).tally);
+    expect(missing()).toEqual([]);
+  });
+});
