@@ -1,4 +1,3 @@
-import { executionAsyncResource } from 'node:async_hooks';
 import { constants, type NodeGCPerformanceDetail, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { HeapGrowth } from './heap-growth.ts';
@@ -7,7 +6,6 @@ import { HeapGrowth } from './heap-growth.ts';
 export function tuneRuntime(): void {
   limitHeapGrowth();
   keepRequestsYoung();
-  keepTicksFast();
 }
 
 /**
@@ -34,13 +32,3 @@ function limitHeapGrowth(): void {
 
 const isMajorCollection = (entry: PerformanceEntry): boolean =>
   'detail' in entry && (entry.detail as NodeGCPerformanceDetail).kind === constants.NODE_PERFORMANCE_GC_MAJOR;
-
-const retained: object[] = [];
-
-/**
- * Keeps one of the objects that `process.nextTick` makes. If a major collection finds none, V8 forgets their shape, and
- * builds them on its slow path from then on: in 500 ns instead of 150 (Node 20). A request makes several.
- */
-function keepTicksFast(): void {
-  process.nextTick(() => retained.push(executionAsyncResource()));
-}

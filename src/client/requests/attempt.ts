@@ -1,5 +1,4 @@
 import { messageOf } from '../../contracts/errors.ts';
-import { shortLived } from '../../core/short-lived.ts';
 import { ClientError, type ProblemFields } from '../client-error.ts';
 import type { HttpMessage } from '../http/connection-pool.ts';
 import { canExpectContinue, HttpRequest, type RequestHandler } from '../http/http-request.ts';
@@ -66,7 +65,7 @@ export class Attempt implements RequestHandler {
   private hasHead = false;
   private isAbandoned = false;
   private isOver = false;
-  private unwatch = shortLived((): void => {});
+  private unwatch = (): void => {};
   private continueTimer: NodeJS.Timeout | undefined;
   private drainTimer: NodeJS.Timeout | undefined;
 
@@ -109,7 +108,7 @@ export class Attempt implements RequestHandler {
     else this.send();
   }
 
-  readonly cancel = shortLived((): void => this.onError(new Error('the node hangs')));
+  readonly cancel = (): void => this.onError(new Error('the node hangs'));
 
   /**
    * The call no longer needs this attempt. It continues for a while, without keeping the process alive: its response

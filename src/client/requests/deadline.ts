@@ -1,5 +1,4 @@
 import { setMaxListeners } from 'node:events';
-import { shortLived } from '../../core/short-lived.ts';
 
 /** Calls `listener` on abort, immediately if that has happened. Returns a function that removes it. */
 export function whenAborted(signal: AbortSignal | undefined, listener: () => void): () => void {
@@ -44,13 +43,13 @@ export class Deadline {
   }
 
   /** Also call it when the call has its response: it ends what is still in flight elsewhere. */
-  readonly end = shortLived((): void => {
+  readonly end = (): void => {
     if (this.isExpired) return;
     this.isExpired = true;
     clearTimeout(this.timer);
     this.ignoreSignal?.();
     for (const listener of this.listeners) listener();
-  });
+  };
 
   onExpiry(listener: () => void): void {
     this.listeners.add(listener);

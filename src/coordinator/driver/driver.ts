@@ -1,6 +1,5 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { Clock } from '../../contracts/ports.ts';
-import { appended } from '../../core/appended.ts';
 import { ByteWriter, DecodeError } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { InvariantViolation, invariant } from '../../core/invariant.ts';
@@ -105,7 +104,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
 
   dispatch(first: RequestEvent<Message, Reply>): void {
     if (this.queued !== undefined) {
-      this.queued = appended(this.queued, first);
+      this.queued = [...this.queued, first];
       return;
     }
     this.queued = NONE;

@@ -1,5 +1,4 @@
 import type { StoreError } from '../../contracts/errors.ts';
-import { appended } from '../../core/appended.ts';
 import type { Container } from '../../core/causality/container.ts';
 import { MergedReplies } from '../../core/causality/merged-replies.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
@@ -113,7 +112,7 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     // The node's second reply may be newer than its first, and then covers the siblings that were overwritten since.
     if (isFetch) return this.replies.replace(message.contact, container);
     this.replies.add(message.contact, container, hidden);
-    this.timings = appended(this.timings, { node: event.from, ms: event.ms });
+    this.timings = [...this.timings, { node: event.from, ms: event.ms }];
   }
 
   private whileQuerying(event: Event): Effects {
@@ -142,7 +141,7 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     invariant(first !== undefined, 'a read needs a reply');
     let effects: Effects = [this.send(first), this.hedge(first)];
     for (let query = quorum.next('owner'); query !== undefined; query = quorum.next('owner'))
-      effects = appended(effects, this.send(query));
+      effects = [...effects, this.send(query)];
     return effects;
   }
 

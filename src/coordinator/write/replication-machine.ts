@@ -1,5 +1,4 @@
 import { StoreError } from '../../contracts/errors.ts';
-import { appended } from '../../core/appended.ts';
 import type { Container } from '../../core/causality/container.ts';
 import { addDots, dotSetOf } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
@@ -94,7 +93,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     const { tally, written } = this;
     this.served.push(contact.owner);
     if (this.state === 'responded') return NO_EFFECTS;
-    this.timings = appended(this.timings, { node: contact.node.id, ms: ms - this.startMs });
+    this.timings = [...this.timings, { node: contact.node.id, ms: ms - this.startMs }];
     this.isDurableLocally ||= contact === this.local;
     if (tally.acked(contact.node) !== 'met' || (this.task.write.returnValue && !this.isDurableLocally))
       return NO_EFFECTS;

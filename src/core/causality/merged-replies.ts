@@ -1,4 +1,3 @@
-import { appended } from '../appended.ts';
 import { invariant } from '../invariant.ts';
 import { type Container, EMPTY_CONTAINER, hasSibling, merge, sameSiblings } from './container.ts';
 import type { Dot } from './dot.ts';
@@ -68,7 +67,7 @@ export class MergedReplies<N> {
   /** Each replica replies once, possibly with dots only. Equal replies, the usual case, allocate nothing new. */
   add(by: N, container: Container, { deletions, hinted } = NO_HIDDEN_WRITES): void {
     this.merged = this.replies.length === 0 ? container : this.mergedWith(container);
-    this.replies = appended(this.replies, { by, container });
+    this.replies = [...this.replies, { by, container }];
     if (deletions.length > 0) this.noteDots([...dotsIn(deletions)]);
     if (hinted.length > 0) this.hinted = union(this.hinted, hinted);
   }

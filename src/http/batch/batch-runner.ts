@@ -3,7 +3,6 @@ import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../co
 import { bufferOf } from '../../core/bytes.ts';
 import type { Condition } from '../../core/condition.ts';
 import type { Work } from '../../core/semaphore.ts';
-import { shortLived } from '../../core/short-lived.ts';
 import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
@@ -150,12 +149,12 @@ class RunningItem implements Work {
     result.then((written) => this.end({ kind: 'written', result: written }), this.failed);
   }
 
-  private readonly failed = shortLived((thrown: unknown): void => {
+  private readonly failed = (thrown: unknown): void => {
     const { http, ctx } = this.runner;
     const error = asStoreError(http, ctx, thrown, this.item.change === undefined);
     http.metrics.countError(error.code);
     this.end({ kind: 'failed', error });
-  });
+  };
 
   private end(outcome: ItemOutcome): void {
     const { api, options } = this.runner.http;

@@ -1,7 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import { StoreError } from '../../contracts/errors.ts';
-import { shortLived } from '../../core/short-lived.ts';
 import type { HttpContext } from '../http-context.ts';
 import { JSON_BYTES_MAX } from '../http-limits.ts';
 import type { RequestContext } from './request-context.ts';
@@ -51,9 +50,9 @@ class BodyCollector {
   start(): void {
     const { ctx } = this;
     if (!ctx.incoming.complete) {
-      ctx.failBody = shortLived((error) => this.fail(error));
-      ctx.onDisconnect = shortLived(() => this.fail(new ClientGone()));
-      this.onReadable = shortLived(() => this.read());
+      ctx.failBody = (error) => this.fail(error);
+      ctx.onDisconnect = () => this.fail(new ClientGone());
+      this.onReadable = () => this.read();
       ctx.incoming.on('readable', this.onReadable);
     }
     this.read();

@@ -2,7 +2,6 @@ import type { RequestOutcome } from '../../admin/request-history.ts';
 import { type ErrorCode, StoreError } from '../../contracts/errors.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import type { Semaphore, Work } from '../../core/semaphore.ts';
-import { shortLived } from '../../core/short-lived.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand } from '../commands/command.ts';
 import { envOf } from '../commands/command.ts';
@@ -229,7 +228,7 @@ export class KeyGroup implements Work {
     this.end('served');
   }
 
-  private readonly failed = shortLived((error: unknown): void => {
+  private readonly failed = (error: unknown): void => {
     if (this.isDone) throw error;
     if (error instanceof StoreError && error.code === 'precondition-failed') {
       this.watch?.onChanged?.();
@@ -243,7 +242,7 @@ export class KeyGroup implements Work {
     const known = error instanceof StoreError ? error : new StoreError('internal', 'the log of the node says why');
     this.fail(failureOf(known, this.isWrite));
     this.end(outcomeOf(known));
-  });
+  };
 
   private fail(failure: Failure): void {
     this.watch?.onRead?.(failure);

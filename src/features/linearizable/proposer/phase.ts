@@ -1,7 +1,6 @@
 import type { ErrorDetails } from '../../../contracts/errors.ts';
 import type { QuorumReport } from '../../../coordinator/api.ts';
 import type { Effect, Failed, Replied } from '../../../coordinator/driver/machine.ts';
-import { appended } from '../../../core/appended.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import type { KeyAddress } from '../../../replica/messages/key-address.ts';
@@ -78,11 +77,11 @@ export class Phase {
   record(event: Replied<unknown, unknown> | Failed<unknown>): void {
     this.pending--;
     if (event.kind === 'failure') this.recordFailure(event.from, event.reason);
-    else this.timings = appended(this.timings, { node: event.from, ms: event.ms });
+    else this.timings = [...this.timings, { node: event.from, ms: event.ms }];
   }
 
   recordFailure(node: NodeId, reason: string): void {
-    this.failures = appended(this.failures, { node, reason });
+    this.failures = [...this.failures, { node, reason }];
   }
 
   report(required = this.voters.electorate.required): QuorumReport {

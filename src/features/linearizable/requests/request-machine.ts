@@ -17,7 +17,6 @@ import {
   NO_EFFECTS,
   type RequestEvent,
 } from '../../../coordinator/driver/machine.ts';
-import { appended } from '../../../core/appended.ts';
 import { sameDot } from '../../../core/causality/dot.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import type { NodeId } from '../../../core/ids.ts';
@@ -142,7 +141,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     const { reply, message } = event;
     if ('nextOrigin' in reply) return this.onOriginRejected(reply);
     if ('verdict' in reply) return this.onAnswer(this.withProposedReply(reply), message, earlier);
-    this.proposedReplies = appended(this.proposedReplies, reply.proposed);
+    this.proposedReplies = [...this.proposedReplies, reply.proposed];
     this.isInDoubt = true;
     return this.tryNext();
   }
@@ -152,7 +151,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     if (event.kind === 'start' || event.kind === 'timer' || !isFromProposer(event)) return NO_EFFECTS;
     this.inFlight = this.inFlight.filter((attempt) => attempt !== event.message);
     const reply = event.kind === 'reply' ? event.reply : outcome;
-    if ('proposed' in reply) this.proposedReplies = appended(this.proposedReplies, reply.proposed);
+    if ('proposed' in reply) this.proposedReplies = [...this.proposedReplies, reply.proposed];
     const best = 'verdict' in reply && isApplied(reply) ? reply : outcome;
     const completed = this.withProposedReply(best);
     return this.inFlight.length > 0 && this.lacksReply(completed) ? NO_EFFECTS : this.respond(completed, overtaken);
@@ -224,8 +223,8 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     const to = all.find((owner) => !tried.includes(owner));
     if (to === undefined) return undefined;
     const message: Attempt = { kind: 'attempt', to, origin: this.origin, isHedge: this.mayBeApplied };
-    this.tried = appended(tried, to);
-    this.inFlight = appended(this.inFlight, message);
+    this.tried = [...tried, to];
+    this.inFlight = [...this.inFlight, message];
     const send = { kind: 'send', to, message } as const;
     return options.needsAll ? [send] : [send, { kind: 'hedge', message, earlier: this.hedgeCount }];
   }
