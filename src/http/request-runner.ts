@@ -18,7 +18,8 @@ export function run(app: Pick<Hono<Environment>, 'fetch'>, http: HttpContext, ct
     errorHandler: (error) => onError(error, { env }),
   });
   // The library rejects a target or host that no URL can have. Routes read both as they were sent, not the URL.
-  ctx.incoming.url = 'http://localhost/';
+  ctx.incoming.url = '/';
+  ctx.incoming.headers.host = 'localhost';
   http.inFlight++;
   void listener(ctx.incoming, ctx.outgoing).then(() => finish(http, ctx));
 }
