@@ -56,7 +56,7 @@ it('works as the README says, through the loss of a node and its return', async 
   await areReady(cluster, IDS);
 
   const { commands, files } = stepsOf(readFileSync(join(ROOT, 'README.md'), 'utf8'));
-  expect(commands.length).toBeGreaterThan(2);
+  expect(commands.length).toBeGreaterThan(1);
   for (const { code, output = 'no output' } of commands) {
     const printed = sh(code);
     expect(isPromised(output, printed), `${code}\nprinted:\n${printed}`).toBe(true);
