@@ -22,6 +22,8 @@ export class SpaceMonitor {
   private timer: Timer | undefined;
   /** The size of the latest change that was rejected. 0 once there is space for it. */
   private rejectedBytes = 0;
+  /** The most of the reserve that has been free since it was last whole. Undefined while it is whole. */
+  private reserveFound: number | undefined;
   private isPolling = false;
   private isFull = false;
   private hasFailed = false;
@@ -101,12 +103,14 @@ export class SpaceMonitor {
     const leaving = (bytes: number): number => contents.storedBytes + spaceBudget(space, bytes).added;
     // A large reserve may be more than was ever free. That must not block the changes that free space.
     const least = Math.min(reserve, defaultReserve(disk.total));
+    const free = spaceBudget(space, 0).spare;
+    this.reserveFound = free >= reserve ? undefined : Math.max(least, free, this.reserveFound ?? 0);
     const leftByMoves = wanted + defaultReserve(disk.total);
     this.bytesForMoves = Math.max(0, Math.floor(spaceBudget(space, leftByMoves).spare));
     this.storedBytesMax = {
       moving: leaving(leftByMoves),
       growing: contents.storedBytes + added,
-      catchUp: leaving(reserve / 2),
+      catchUp: leaving((this.reserveFound ?? reserve) / 2),
       replacing: leaving(least / 4),
       copying: leaving(least / 8),
       shrinking: leaving(least / 16),

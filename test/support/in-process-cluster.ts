@@ -119,7 +119,11 @@ export class InProcessCluster {
     const self = nodeId(id);
     const inner = this.network.transport(self, this.addressOf(id), this.versions.get(id));
     const transport = new FaultyTransport(self, inner, life, (...message) => this.loses(...message));
-    const disk = { name: id, keptBytes: 0, space: () => this.disk(id).space() };
+    const disk = {
+      name: id,
+      keptBytes: (this.configs.get(id) ?? this.config).limits.diskFreeBytes,
+      space: () => this.disk(id).space(),
+    };
     const compaction = this.compactions.get(id);
     const store = await this.settle(openStore({ log, state, compaction, disk, clock, logger, checksum32, failed }));
     if (!this.remembersWrites) store.takeLogged();

@@ -194,7 +194,7 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     if (owners.tally.outcome === 'met') return this.respond(replies.container);
     const message: WriteBackMessage = { kind: 'write-back', update: { ...this.updateFor(stale), writeBack: true } };
     this.enter({ kind: 'writing-back', owners, message });
-    if (owners.tally.outcome === 'failed') return this.failWriteBack();
+    if (owners.tally.outcome === 'failed') return this.fail(owners.failure());
     return [...sendAll(owners.begin(), message), this.hedge(message)];
   }
 
@@ -208,11 +208,7 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     if (event.kind === 'start' || event.message !== message) return NO_EFFECTS;
     const outcome = owners.count(event.from, event.kind === 'failure' ? event.reason : undefined);
     if (outcome === 'met') return this.respond(message.update.container);
-    return outcome === 'failed' ? this.failWriteBack() : sendAll(owners.needed(), message);
-  }
-
-  private failWriteBack(): Effects {
-    return this.fail(this.quorum.impossible('too few owners could store the value that the read found'));
+    return outcome === 'failed' ? this.fail(owners.failure()) : sendAll(owners.needed(), message);
   }
 
   private respond(container: Container): Effects {

@@ -1,10 +1,11 @@
+import { StoreError } from '../../contracts/errors.ts';
 import type { MergedReplies } from '../../core/causality/merged-replies.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { type QuorumOutcome, ReplyTally } from '../../core/quorum/reply-tally.ts';
-import { type Contact, isOwner, requirementsOf } from '../routing/request-plan.ts';
+import { type Contact, describeFullDisks, isOwner, quorumDetails, requirementsOf } from '../routing/request-plan.ts';
 import type { PlannedRead } from './read-messages.ts';
 import type { ReadQuorum } from './read-quorum.ts';
 
@@ -24,7 +25,7 @@ export class WriteBack {
 
   /** `stale`: the owners that have replied without the result. */
   constructor(
-    read: PlannedRead,
+    private readonly read: PlannedRead,
     quorum: ReadQuorum,
     replies: MergedReplies<Contact>,
     private readonly stale: readonly Member[],
@@ -71,6 +72,14 @@ export class WriteBack {
   /** One more recipient, for a hedge: if possible from the zone or side in which too few have the result. */
   spare(): Member | undefined {
     return this.take('spare', this.tally.unmet?.of) ?? this.take('spare');
+  }
+
+  /** The error once too few can get the result. It names the owners that have not stored it. */
+  failure(): StoreError {
+    const details = quorumDetails(this.read.view, this.required, this.tally);
+    const fullDisks = describeFullDisks(details.failed ?? []);
+    const detail = `too few owners could store the value that the read found${fullDisks ? `: ${fullDisks}` : ''}`;
+    return new StoreError('quorum-impossible', detail, { ...details, retryable: true });
   }
 
   private take(benefit: 'slot' | 'spare', among = this.candidates): Member | undefined {

@@ -2,6 +2,7 @@ import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
 import type { Clock, Store } from '../../contracts/ports.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { MemberNumber, NodeId, Partition } from '../../core/ids.ts';
+import { formatList } from '../../core/lists.ts';
 import { memoized } from '../../core/memoized.ts';
 import {
   isByZone,
@@ -352,4 +353,11 @@ export function quorumDetails(view: MembershipView, required: number, tally: Rep
     pending: pending.map(({ id }) => id),
     epoch: view.epoch,
   };
+}
+
+/** Names the nodes that have failed for lack of disk space. Undefined if none has. */
+export function describeFullDisks(failed: NonNullable<ErrorDetails['failed']>): string | undefined {
+  const full = failed.filter(({ reason }) => reason === NO_SPACE).map(({ node }) => node);
+  if (full.length === 0) return undefined;
+  return full.length === 1 ? `the disk of ${full[0]} is full` : `the disks of ${formatList(full)} are full`;
 }

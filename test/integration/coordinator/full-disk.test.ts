@@ -1,6 +1,7 @@
 /** Writes with full disks: those that add data are refused and have no effect, deletes and reads continue. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
+import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
 
@@ -104,4 +105,58 @@ describe('an owner with a full disk', () => {
     await fill(false, [owner(0)]);
     await cluster.until(() => cluster.store(owner(0)).stats().objects === 1, 'the value to arrive');
   });
+});
+
+describe.each(['siblings', 'refuse'] as const)('reads with conflict=%s that a full owner has missed', (conflict) => {
+  const VALUE = 'v'.repeat(2000);
+  const MIB = 2 ** 20;
+  const readAt = (node: string, key: string) => cluster.settle(cluster.node(node).api.keys.get(get(key)));
+
+  /** The reserve of n3 is larger than its disk, and n2 is down. */
+  beforeEach(async () => {
+    cluster = new InProcessCluster();
+    cluster.configs.set('n3', { ...cluster.config, limits: { ...cluster.config.limits, diskFreeBytes: 2 ** 40 } });
+    await cluster.start();
+    await cluster.settle(cluster.node('n1').api.putBucket('b', { conflict }, 2000));
+    await cluster.pass(1500);
+    for (const key of KEYS) await cluster.settle(cluster.node('n1').api.keys.write(put(key, VALUE)));
+    await cluster.stop('n2');
+    await cluster.pass(5000);
+    expect(cluster.store('n3').stats().objects).toBe(0);
+  });
+
+  const KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
+
+  it('succeed until half of the space that was free is used', async () => {
+    cluster.disk('n3').freeBytes = 600 * MIB;
+    await cluster.pass(1100);
+    for (const [index, key] of KEYS.entries())
+      expect(valuesOf(await readAt(index % 2 === 0 ? 'n1' : 'n3', key))).toEqual([VALUE]);
+    expect(cluster.store('n3').stats().objects).toBe(KEYS.length);
+  });
+
+  it('then fail, and name the full disk', async () => {
+    cluster.disk('n3').freeBytes = 400 * MIB;
+    await cluster.pass(1100);
+    for (const node of ['n1', 'n3'])
+      for (const key of KEYS)
+        expect(await errorOf(readAt(node, key))).toMatchObject({
+          code: 'quorum-impossible',
+          message: expect.stringContaining('the disk of n3 is full'),
+        });
+  });
+});
+
+it('tells a Redis client whose disk keeps it from reading', async () => {
+  await start(3);
+  const redis = connectRedis(cluster, 'n1');
+  await cluster.settle(redis('SET', 'first', 'v'));
+  await fill(true, ['n3']);
+  await cluster.settle(redis('SET', KEY, 'v'));
+  await cluster.stop('n2');
+  await cluster.pass(5000);
+  expect(await cluster.settle(redis('GET', KEY))).toMatch(/^-TRYAGAIN .*the disk of n3 is full/);
+  cluster.disk('n3').freeBytes = 40e6;
+  await fill(false, ['n3']);
+  expect(await cluster.settle(redis('GET', KEY))).toBe('$1\r\nv\r\n');
 });
