@@ -2,7 +2,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
-import { get, put, valuesOf } from '../../support/requests.ts';
+import { get, put, remove, valuesOf } from '../../support/requests.ts';
 
 const inNames = { bucket: 'names' };
 const cluster = new InProcessCluster({ partitions: 2 });
@@ -25,7 +25,7 @@ async function loseData(node: string): Promise<void> {
   await cluster.pass(5000);
 }
 
-it('ends what nodes that have lost their data may have promised, so that absent keys are read without a ballot', async () => {
+it('ends what nodes that have lost their data may have promised, so that absent keys are deleted without a ballot', async () => {
   await loseData('n1');
   await loseData('n2');
   const ballots: (number | undefined)[] = [];
@@ -33,11 +33,11 @@ it('ends what nodes that have lost their data may have promised, so that absent 
     if (requestMethod(message) === METHOD.accept) ballots.push(METHOD.accept);
     return false;
   };
-  expect(await read('absent', 'n1')).toEqual([]);
+  await cluster.settle(api('n1').keys.write(remove('absent', inNames)));
   expect(ballots).not.toEqual([]);
   await cluster.pass(60_000);
   ballots.length = 0;
-  for (const node of cluster.ids) expect(await read('another', node)).toEqual([]);
+  for (const node of cluster.ids) await cluster.settle(api(node).keys.write(remove('another', inNames)));
   expect(ballots).toEqual([]);
   expect(await read('there', 'n2')).toEqual(['value']);
 });

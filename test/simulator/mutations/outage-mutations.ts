@@ -2,6 +2,8 @@ import type { Mutation } from './mutation.ts';
 
 const WITHOUT_MAJORITY = 'test/integration/writes/without-majority.test.ts';
 const STALE_COORDINATOR = 'test/integration/writes/stale-coordinator.test.ts';
+const MISSING_KEYS = 'test/integration/linearizable/missing-keys.test.ts';
+const FULL_DISK = 'test/integration/coordinator/full-disk.test.ts';
 const EXPIRY_ENTRY = 'src/core/crdt/expiry-entry.test.ts';
 
 /** Writes while owners are down, or have just returned. */
@@ -93,5 +95,37 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     find: 'onlyRemoves(change.operation)',
     replace: 'false',
     test: STALE_COORDINATOR,
+  },
+  {
+    name: 'a read of a missing key needs a ballot while promises are in doubt',
+    rule: 'misses-store-nothing',
+    file: 'features/linearizable/proposer/fast-read-machine.js',
+    find: 'electorate.showsMissing(replies)',
+    replace: 'false',
+    test: MISSING_KEYS,
+  },
+  {
+    name: 'a read without a quorum prepares a ballot for a missing key',
+    rule: 'misses-store-nothing',
+    file: 'features/linearizable/proposer/round-machine.js',
+    find: 'read.hasFoundNothing ?',
+    replace: 'false ?',
+    test: MISSING_KEYS,
+  },
+  {
+    name: 'a write trusts a missing version while promises are in doubt',
+    rule: 'misses-store-nothing',
+    file: 'features/linearizable/proposer/round-machine.js',
+    find: "state.kind !== 'chosen' && ",
+    replace: "state.kind === 'undecided' && ",
+    test: MISSING_KEYS,
+  },
+  {
+    name: 'reads may use none of a reserve that was never free',
+    rule: 'monotonic-reads',
+    file: 'storage/space-monitor.js',
+    find: '(this.reserveFound ?? reserve)',
+    replace: 'reserve',
+    test: FULL_DISK,
   },
 ];

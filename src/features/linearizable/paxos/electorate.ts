@@ -56,4 +56,21 @@ export class Electorate<N> {
       if (sameVersion(accepted, current) && compareBallots(promised, ballot) <= 0) voters.push(owner);
     return { current, isChosen: this.isQuorum(voters) };
   }
+
+  /**
+   * Whether a read may report a key as missing, although acceptors may have forgotten promises (rule
+   * misses-store-nothing). A version that was chosen before the read began would be in one of these replies. One that
+   * turns up later had no effect on any response, so its write is still pending, and takes effect after the read.
+   *
+   * That does not hold for a version that they all have: repair may have copied it past a forgotten promise. A promise
+   * that names its proposer is resolved by a ballot, once. So is any promise if all owners must reply: doubts then end
+   * within seconds, and `PromiseResolver` relies on it.
+   */
+  showsMissing(replies: ReadonlyMap<N, PromiseReply>): boolean {
+    const isEmpty = ({ promised, accepted }: PromiseReply) =>
+      accepted === undefined && promised.actor === NO_BALLOT.actor;
+    return (
+      this.required < this.owners.length && [...replies.values()].every(isEmpty) && this.isQuorum([...replies.keys()])
+    );
+  }
 }

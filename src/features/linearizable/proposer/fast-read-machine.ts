@@ -13,6 +13,8 @@ export type FastReadState =
   | { readonly kind: 'disputed' }
   /** The version may be a tombstone. */
   | { readonly kind: 'chosen'; readonly current: Sibling | undefined; readonly quorum: QuorumReport }
+  /** A quorum has no version, but a write may be stranded on the other owners. Enough for a read, but for no write. */
+  | { readonly kind: 'missing'; readonly quorum: QuorumReport }
   /** The owners disagree, or cannot tell: a ballot is needed. */
   | { readonly kind: 'undecided' };
 
@@ -37,6 +39,13 @@ export class FastReadMachine {
     private readonly startMs: number,
   ) {}
 
+  /** Whether too few owners have replied, and none of them with a version. */
+  get hasFoundNothing(): boolean {
+    const { replies, phase } = this;
+    const hasVersion = [...replies.values()].some(({ accepted }) => accepted !== undefined);
+    return !hasVersion && !phase.voters.electorate.isQuorum([...replies.keys()]);
+  }
+
   start(): readonly PhaseEffect[] {
     return this.phase.start(this.isOneEnough ? 0 : this.phase.voters.othersNeeded);
   }
@@ -59,6 +68,7 @@ export class FastReadMachine {
         return this.chosen(isExpired ? undefined : current);
       // The expiry of a value is a write (rule agreed-expiry).
       if (isChosen) return isExpired ? this.end({ kind: 'undecided' }) : this.chosen(current);
+      if (electorate.showsMissing(replies)) return this.end({ kind: 'missing', quorum: phase.report() });
     }
     if (phase.pending === 0 && phase.hasAskedAll) return this.end({ kind: 'undecided' });
     if (

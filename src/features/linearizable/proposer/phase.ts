@@ -1,6 +1,7 @@
 import type { ErrorDetails } from '../../../contracts/errors.ts';
 import type { QuorumReport } from '../../../coordinator/api.ts';
 import type { Effect, Failed, Replied } from '../../../coordinator/driver/machine.ts';
+import { describeFullDisks } from '../../../coordinator/routing/request-plan.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import type { KeyAddress } from '../../../replica/messages/key-address.ts';
@@ -87,6 +88,11 @@ export class Phase {
   report(required = this.voters.electorate.required): QuorumReport {
     const { timings } = this;
     return { required, owners: timings.length, fallbacks: 0, hedged: 0, epoch: this.message.address.epoch, timings };
+  }
+
+  /** Why the quorum was missed, as a clause. */
+  get shortfall(): string {
+    return `since ${describeFullDisks(this.failures) ?? 'too few of them can be reached'}`;
   }
 
   get details(): ErrorDetails {

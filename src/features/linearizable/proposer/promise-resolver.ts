@@ -88,7 +88,7 @@ interface FloorRound {
 
 /**
  * Recovers the acceptor state. A node that has lost its data has forgotten what it promised and accepted; after a
- * crash, what it promised. While these are in doubt, reads of missing keys that rely on this node need a ballot.
+ * crash, what it promised. While these are in doubt, its replies prove no earlier version chosen.
  *
  * So the node makes all other owners reject ballots from before the loss. Once it has all that they had accepted by
  * then, nothing that it has forgotten can take effect.

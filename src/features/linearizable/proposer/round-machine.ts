@@ -2,7 +2,7 @@ import { StoreError } from '../../../contracts/errors.ts';
 import type { Sequence } from '../../../contracts/ports.ts';
 import type { QuorumReport } from '../../../coordinator/api.ts';
 import { type Effect, NO_EFFECTS, type RequestEvent } from '../../../coordinator/driver/machine.ts';
-import { NO_SPACE } from '../../../coordinator/routing/request-plan.ts';
+import { describeFullDisks, NO_SPACE } from '../../../coordinator/routing/request-plan.ts';
 import { backoffMs } from '../../../core/backoff.ts';
 import type { Dot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
@@ -92,6 +92,7 @@ export class RoundMachine {
   /** The latest phase. Replies to earlier ones are dropped. */
   private phase: Phase | undefined;
   private prepareCount = 0;
+  private hasReadAgain = false;
   /** Whether pages were stored for the current ballot. */
   private hasStoredPages = false;
 
@@ -227,7 +228,12 @@ export class RoundMachine {
     this.withdrawProposal();
     // A single request may be the cause: a full disk still accepts writes that add no data.
     if (proposer.waitingCount > 1 && !tasks.some((_, index) => proposer.hasProposed(index))) return { kind: 'split' };
-    return this.end(tasks.map((_, index) => withOutcome(error, this.outcomeOfFailure(index))));
+    const outcomes = tasks.map(({ write }, index) =>
+      write === undefined && error.message === NO_SPACE
+        ? this.noQuorumError(index, `since ${describeFullDisks([{ node: this.self, reason: NO_SPACE }])}`)
+        : withOutcome(error, this.outcomeOfFailure(index)),
+    );
+    return this.end(outcomes);
   }
 
   /** Nothing was sent yet, so all that the round knows comes from this node. */
@@ -239,11 +245,28 @@ export class RoundMachine {
     return event.message === this.phase?.message;
   }
 
-  private afterRead({ state }: FastReadMachine, effects: DriverEffects, nowMs: number): RoundEffects {
-    if (state.kind === 'undecided') return PREPARE;
-    if (state.kind !== 'chosen') return effects;
-    const results = this.proposer.evaluate(state.current, nowMs);
+  private afterRead(read: FastReadMachine, effects: DriverEffects, nowMs: number): RoundEffects {
+    const { state } = read;
+    if (state.kind === 'querying' || state.kind === 'disputed') return effects;
+    // A write that changes nothing must also void its earlier attempts, which may be stranded on a minority.
+    if (state.kind !== 'chosen' && this.tasks.some(({ write }) => write !== undefined)) return PREPARE;
+    if (state.kind === 'undecided') return read.hasFoundNothing ? this.readAgain(read) : PREPARE;
+    const results = this.proposer.evaluate(state.kind === 'chosen' ? state.current : undefined, nowMs);
     return this.proposer.needsVersion(results) ? PREPARE : this.finish(results, state.quorum);
+  }
+
+  /**
+   * Tries once more, since the owners may have changed. A ballot would leave a promise for each missing key that is
+   * read without a quorum, and later a tombstone (rule misses-store-nothing).
+   */
+  private readAgain({ phase }: FastReadMachine): RoundEffects {
+    if (this.hasReadAgain) return this.failWithoutQuorum(phase.shortfall);
+    this.hasReadAgain = true;
+    return { kind: 'read', isOneEnough: this.tasks.every(isReadOfOneOwner) };
+  }
+
+  private failWithoutQuorum(reason: string): RoundEffects {
+    return this.end(this.tasks.map((_, index) => this.noQuorumError(index, reason)));
   }
 
   private onVote({ phase, ballot }: Voting, event: OutcomeOf<AcceptorMessage>, nowMs: number): RoundEffects {
@@ -261,8 +284,7 @@ export class RoundMachine {
         return this.finish(step.results, phase.report());
       case 'fail': {
         const isOwn = event.kind === 'failure' && event.from === this.self;
-        const reason = isOwn ? `because ${event.reason}` : 'since too few of them can be reached';
-        return this.end(this.tasks.map((_, index) => this.noQuorumError(index, reason)));
+        return this.failWithoutQuorum(isOwn ? `because ${event.reason}` : phase.shortfall);
       }
       case 'wait':
         // A quorum may need owners of certain zones, so it can be missed even if all that were asked have agreed.

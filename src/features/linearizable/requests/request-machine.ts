@@ -124,6 +124,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     const effects = event.kind === 'timer' ? read.onTimer() : read.onOutcome(event);
     const { state } = read;
     if (state.kind === 'chosen') return this.respond({ verdict: 'read', current: state.current, quorum: state.quorum });
+    if (state.kind === 'missing') return this.respond({ verdict: 'read', current: undefined, quorum: state.quorum });
     if (state.kind !== 'undecided') return effects;
     this.state = FORWARDING;
     return this.tryNext();
