@@ -263,6 +263,21 @@ describe('an owner that is compared while it has a delete without the value whic
     expect([isLast, runId]).toEqual([true, first.runId]);
   });
 
+  it('drops that as soon as the last piece is sent', async () => {
+    await queryCompare(undefined);
+    take([value], containerOf([value]));
+    expect(await queryCompare(objectKey('b', 'c'))).toMatchObject({ isLast: true });
+    expect([replicas.of(p0).contexts.strip(10), replicas.unstrippedCount]).toEqual([1, 0]);
+  });
+
+  it('keeps that while the comparison of a third owner goes on', async () => {
+    const { contexts } = replicas.of(p0);
+    contexts.pin(nodeId('n3'));
+    take([value], containerOf([value]));
+    expect(await queryCompare(objectKey('b', 'c'))).toMatchObject({ isLast: true });
+    expect([contexts.strip(10), replicas.unstrippedCount]).toEqual([0, 1]);
+  });
+
   it('has begun another life once it has dropped that, because the other one has not asked for long', async () => {
     const { runId } = await queryCompare(undefined);
     take([value], containerOf([value]));

@@ -1,7 +1,7 @@
 import type { Clock } from '../../contracts/ports.ts';
 import { type Container, strip } from '../../core/causality/container.ts';
 import { isSubset, union } from '../../core/causality/dot-set.ts';
-import type { ObjectKey } from '../../core/ids.ts';
+import type { NodeId, ObjectKey } from '../../core/ids.ts';
 import type { ReplicaKeys } from './replica-keys.ts';
 
 /** In a full comparison, the peer requests the next chunk long before this, unless its disk is slow. */
@@ -13,7 +13,8 @@ const CONTEXT_PIN_MS = 10_000;
  */
 export class StoredContexts {
   private keys: Set<ObjectKey> | undefined;
-  private pinnedUntilMs = Number.NEGATIVE_INFINITY;
+  /** For each peer whose full comparison is under way, when it counts as abandoned. */
+  private pinnedUntilMs: Map<NodeId, number> | undefined;
   private shrunkContexts = 0;
 
   constructor(
@@ -61,9 +62,15 @@ export class StoredContexts {
    *
    * Returns how many have shrunk so far. If that changes between two chunks, the comparison must start over.
    */
-  pin(): number {
-    this.pinnedUntilMs = this.clock.monotonicMs() + CONTEXT_PIN_MS;
+  pin(peer: NodeId): number {
+    this.pinnedUntilMs ??= new Map();
+    this.pinnedUntilMs.set(peer, this.clock.monotonicMs() + CONTEXT_PIN_MS);
     return this.shrunkContexts;
+  }
+
+  /** Call it once the last chunk has been read. */
+  unpin(peer: NodeId): void {
+    this.pinnedUntilMs?.delete(peer);
   }
 
   /** Keeps what `after` lacks of the context of `before`, while contexts must not shrink. */
@@ -75,6 +82,10 @@ export class StoredContexts {
   }
 
   private get arePinned(): boolean {
-    return this.clock.monotonicMs() < this.pinnedUntilMs;
+    for (const [peer, untilMs] of this.pinnedUntilMs ?? []) {
+      if (this.clock.monotonicMs() < untilMs) return true;
+      this.unpin(peer);
+    }
+    return false;
   }
 }

@@ -182,6 +182,14 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     seedsMax: 5,
   },
   {
+    name: 'contexts stay pinned after the last piece of a full comparison',
+    rule: 'no-resurrection',
+    file: 'repair/anti-entropy/messages/compare.js',
+    find: 'replica.contexts.unpin(request.from)',
+    replace: 'undefined',
+    test: 'src/repair/anti-entropy/sync-handlers.test.ts',
+  },
+  {
     name: 'a key of which nothing is left keeps an empty record',
     rule: 'no-resurrection',
     file: 'replica/partition/stored-containers.js',

@@ -70,7 +70,7 @@ export function compareHandler(deps: SyncHandlerDeps): RequestHandler {
     const { epoch, partition, after, mode } = readCompareRequest(body);
     admit('compare', { epoch, partition });
     const replica = replicas.of(partition);
-    const shrunkContexts = replica.contexts.pin();
+    const shrunkContexts = replica.contexts.pin(request.from);
     const { causalClock } = replica;
     const content = contents.hashOf(partition);
     const seen = mode === 'all versions' ? undefined : replica.sync.peer(request.from).theirs;
@@ -82,6 +82,7 @@ export function compareHandler(deps: SyncHandlerDeps): RequestHandler {
         : keysAfter(deps, partition, after, seen ?? EMPTY_DOTS);
     const last = keys.at(-1)?.key;
     const isLast = last === undefined || (keys.length < limits.keys && store.scan(partition, last, 1).length === 0);
+    if (isLast) replica.contexts.unpin(request.from);
     // The requester deletes the keys that a page lacks (rule loss-is-noticed).
     if (mode !== 'keys only') {
       if (isLast) store.lostKeys.verify(partition);
