@@ -41,7 +41,7 @@ export async function runAutocannon(
   { seconds = DURATION_S, requests = Number.POSITIVE_INFINITY, signal }: Extent,
 ): Promise<void> {
   const connections = Math.min(load.connections, requests);
-  if (connections === 0) return;
+  if (connections === 0 || signal?.aborted) return;
   const clients: Client[] = [];
   const finish = (): void => {
     for (const client of clients) client.responseMax = 1;

@@ -12,7 +12,7 @@ import { quorate, quorateAt } from '../stores/quorate.ts';
 import { redis } from '../stores/redis.ts';
 import { testServer } from '../stores/test-server.ts';
 import { fill } from './fill.ts';
-import { generatorOf, type Load, measure } from './measure.ts';
+import { generatorOf, type Load, measure, measureDuring } from './measure.ts';
 import { GET, type Mix, PUT, READ_MODIFY_WRITE, YCSB } from './operations.ts';
 import { TestStore } from './test-store.ts';
 
@@ -44,6 +44,11 @@ describe('a server that answers from memory', () => {
     await fill({ ...setting, addresses: [address] });
   });
   afterAll(() => stop());
+
+  it.each(GENERATORS)('gets no load from %s for work that ends before the first connection', async (generator) => {
+    const [sample, result] = await measureDuring({ ...optionsOf(PUT, address), generator }, async () => 'done');
+    expect([sample.operationsPerS, result]).toEqual([0, 'done']);
+  });
 
   it('tells its version, its copies of a key and its durability', async () => {
     expect(await store.versionOf(address)).toBe('bench');
