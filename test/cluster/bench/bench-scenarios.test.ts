@@ -1,10 +1,16 @@
 /** Runs each scenario for a moment, and looks for its rows. No figure is judged. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { Program } from '../../support/child-process.ts';
 
 const FEW = '--keys 50 --warmup-requests 20 --connections 4';
 const BRIEF = `${FEW} --seconds 0.5 --repetitions 1`;
-const run = (command: string) => new Program('bench/run.js', command.split(' ')).finish();
+
+/** A scenario that outlasts its test is killed, and its nodes with it: they would slow all later tests. */
+function run(command: string) {
+  const program = new Program('bench/run.js', command.split(' '));
+  onTestFinished(() => void program.child.kill('SIGKILL'));
+  return program.finish();
+}
 
 /** Each row is a pattern for the start of a line, and `figures` one for what follows. */
 const SCENARIOS = [
