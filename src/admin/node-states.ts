@@ -3,13 +3,14 @@ import { z } from 'zod';
 import type { ProcessPort } from '../contracts/ports.ts';
 import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
-import type { NodeId } from '../core/ids.ts';
+import { type NodeId, nodeId } from '../core/ids.ts';
 import { sum } from '../core/lists.ts';
 import type { Membership } from '../membership/membership.ts';
 import { type CallFailure, queryMembers } from '../membership/query-members.ts';
 import { unpackAs } from '../membership/raft-group/command-codec.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { defineMethod } from '../rpc/method.ts';
+import { type Retention, retentionOf } from './retention.ts';
 import { isLongSilent } from './seen-members.ts';
 import { syncView } from './sync-view.ts';
 
@@ -40,6 +41,8 @@ export interface StateFigures {
   readonly diskBytes: number | null;
   /** The number of writes that it keeps for other nodes. */
   readonly hints: number;
+  /** What it retains while other members are unreachable. Absent before release 0.8.0. */
+  readonly retention?: Retention | undefined;
   /** Partitions that differed from another owner's in the last sync, if only by writes in flight. */
   readonly divergentPartitions: number;
   /** Partitions that it does not serve yet, because it has lost data. */
@@ -60,6 +63,13 @@ const STATE = z.object({
   diskFreeBytes: natural.nullable(),
   diskBytes: natural.nullable(),
   hints: natural,
+  retention: z
+    .object({
+      keys: natural,
+      bytes: natural,
+      members: z.array(z.object({ node: z.string().transform(nodeId), hintBytes: natural })).readonly(),
+    })
+    .optional(),
   divergentPartitions: natural,
   catchingUp: natural,
   uptimeS: natural,
@@ -95,6 +105,7 @@ function ownState({ node, membership, requestsPerS, startedMs, program }: StateS
     diskFreeBytes,
     diskBytes,
     hints: hints.count,
+    retention: retentionOf(node),
     divergentPartitions: new Set(syncView(node).partitions.map(({ partition }) => partition)).size,
     catchingUp: owned.filter((partition) => membership.catchUp.isPending(partition)).length,
     uptimeS: Math.floor((clock.monotonicMs() - startedMs) / 1000),

@@ -8,7 +8,7 @@ import type { ClusterIdentity } from '../core/cluster/cluster-identity.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import type { Fingerprint } from '../core/key-fingerprint.ts';
 import type { KeyOrder } from '../core/key-order.ts';
-import type { Counts } from '../core/reduction/weight.ts';
+import type { Counts, Weight } from '../core/reduction/weight.ts';
 
 export interface Clock {
   /** Wall clock time: milliseconds since 1970. It may jump when the clock is adjusted. */
@@ -194,8 +194,17 @@ export interface Store {
   revision(partition: Partition, key: ObjectKey): Sequence | undefined;
   /** The partition's clock: the dots of all writes that have been applied to it, flushed or not. */
   causalClock(partition: Partition): DotSet;
-  /** Atomically stores a copy of the object (undefined deletes it) and adds `dots` to the partition's clock. */
-  apply(partition: Partition, key: ObjectKey, object: Uint8Array | undefined, dots: readonly Dot[]): Sequence;
+  /**
+   * Atomically stores a copy of the object (undefined deletes it) and adds `dots` to the partition's clock. With its
+   * `weight`, the store need not read a large object to count it.
+   */
+  apply(
+    partition: Partition,
+    key: ObjectKey,
+    object: Uint8Array | undefined,
+    dots: readonly Dot[],
+    weight?: Weight,
+  ): Sequence;
   /** Adds dots to the partition's clock. Their writes must have been applied to its objects already. */
   applyClock(partition: Partition, dots: DotSet): Sequence;
   /** Replaces the partition's clock by that of the writes which its objects actually contain. */

@@ -1,6 +1,6 @@
 import { collectDefaultMetrics, type Registry } from 'prom-client';
 import type { Store } from '../contracts/ports.ts';
-import { liveCounter, liveDurations, liveGauge } from '../system/live-metrics.ts';
+import { liveCounter, liveDurations, liveGauge, liveGauges } from '../system/live-metrics.ts';
 import type { LogOutput } from '../system/log-output.ts';
 import { EventLoopDelay } from '../system/process-usage.ts';
 import { systemClock } from '../system/system-clock.ts';
@@ -16,6 +16,7 @@ export function registerNodeMetrics(registry: Registry, node: Node, store: Store
   rpcMetrics(metrics, node);
   requestMetrics(metrics, node);
   hintMetrics(metrics, node);
+  retentionMetrics(metrics, node);
   antiEntropyMetrics(metrics, node);
   recoveryMetrics(metrics, node);
   storageMetrics(metrics, node, store);
@@ -158,6 +159,26 @@ function hintMetrics({ gauge, total }: Metrics, { hints, handoff }: Node): void 
     () => hints.damaged.count,
   );
   total('hint_delivery_failures', 'Failed attempts to deliver a hint', () => handoff.failures);
+}
+
+function retentionMetrics({ registry, gauge }: Metrics, node: Node): void {
+  const { retained } = node.replicas;
+  gauge('retained_keys', 'Keys with data in quorate_retained_bytes.', () => retained.keys);
+  gauge(
+    'retained_bytes',
+    'Bytes of tombstones, receipts and expired values that are overdue, usually because a member is unreachable.',
+    () => retained.bytes,
+  );
+  liveGauges(
+    registry,
+    'quorate_retained_for_peer_bytes',
+    'Bytes that stay until a peer has returned and caught up, or `quorate replace` has removed it: its hints, and all of quorate_retained_bytes.',
+    ['peer'],
+    () => {
+      const { bytes, members } = node.retention();
+      return members.map(({ node: peer, hintBytes }) => [{ peer }, bytes + hintBytes]);
+    },
+  );
 }
 
 function antiEntropyMetrics({ gauge, total, duration }: Metrics, { api, antiEntropy, contents }: Node): void {

@@ -1,4 +1,5 @@
 import { LocalApi } from '../admin/local-api.ts';
+import { retentionOf } from '../admin/retention.ts';
 import type { ClusterConfig } from '../config/cluster-config.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Calls } from '../rpc/calls.ts';
@@ -66,6 +67,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     hedge: coordinator.deps.hedge,
     hedges: coordinator.deps.hedges,
     hints: replica.hints,
+    retention: () => retentionOf(coordinator.deps),
     promises: features.linearizable.promises,
     hlc: replica.hlc,
     handoff: repair.handoff,

@@ -19,6 +19,7 @@ import { LWW_FOREVER } from '../core/versions/kind.ts';
 import { valuesIn } from '../core/versions/sibling-stats.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { ExpiryIndex } from './expiry/expiry-index.ts';
+import { RetainedData } from './expiry/retained-data.ts';
 import type { KeyAddress } from './messages/key-address.ts';
 import { Ownership } from './ownership.ts';
 import { DamageTotals } from './partition/damaged-records.ts';
@@ -79,6 +80,7 @@ export class Replicas {
   readonly capacity: CapacityGuard;
   readonly quotas: Quotas;
   readonly expiryIndex: ExpiryIndex;
+  readonly retained: RetainedData;
   readonly damaged: DamageTotals;
   private readonly partitionDeps: PartitionReplicaDeps & SharedParts;
   private readonly byPartition = new PartitionMap<PartitionReplica>();
@@ -87,13 +89,18 @@ export class Replicas {
     const { store, currentView } = deps;
     this.ownership = new Ownership(deps.self, currentView, deps.clock);
     this.damaged = new DamageTotals(store.lostKeys);
-    this.quotas = new Quotas(deps);
+    this.retained = new RetainedData({
+      ...deps,
+      siblingsOf: (partition, key) => this.of(partition).container(key).siblings,
+      onExpiredBytes: (partition, bucket, addedBytes) => this.quotas.onChanged(partition, bucket, -addedBytes),
+    });
+    this.quotas = new Quotas({ ...deps, expiredBytesOf: (...place) => this.retained.expiredBytesOf(...place) });
     this.capacity = new CapacityGuard(store, deps.limits, currentView, deps.nowMs, this.quotas);
     this.expiryIndex = new ExpiryIndex(store);
-    const { expiryIndex, capacity, damaged } = this;
+    const { expiryIndex, retained, capacity, damaged } = this;
     const containers = new StoredContainers(store);
     const dotLogs = new DotLogs(deps.dotLogMax);
-    this.partitionDeps = { ...deps, containers, expiryIndex, capacity, damaged, dotLogs };
+    this.partitionDeps = { ...deps, containers, expiryIndex, retained, capacity, damaged, dotLogs };
   }
 
   /** Exists whether or not this node owns the partition. Get it again after each `await`: it may have been dropped. */

@@ -68,9 +68,12 @@ beforeEach(async () => {
   await checkpoint();
 });
 
+/** The lengths of an empty content type and of no metadata. */
+const EMPTY_TYPE_AND_META = 2;
+
 it('neither a page nor a tombstone adds anything', () => {
   const before = test.store.counts.of(p1, 'b');
-  expect(before).toEqual({ keys: 2, expiring: 0, bytes: 2 * (B.length + objectOf(100).length - 1) });
+  expect(before).toEqual({ keys: 2, expiring: 0, bytes: 2 * (B.length + 100 + EMPTY_TYPE_AND_META) });
   put(PAGE, objectOf(1000));
   put(A, objectOf(0, { isTombstone: true }));
   put(objectKey('c', 'k'), objectOf(1, { expiresMs: 5 }));
@@ -142,6 +145,12 @@ const LOSSES: Record<string, () => Promise<unknown>> = {
     reopen(() => {
       const table = new CheckedTable(test.state, checksum32);
       const list = new ByteWriter().varint(0).copy();
+      return test.state.write([table.entry(STALE_COUNTS_KEY, list)]);
+    }),
+  'a run of release 0.7.0, which counts receipts': () =>
+    reopen(() => {
+      const table = new CheckedTable(test.state, checksum32);
+      const list = new ByteWriter().varint(2 ** 48).copy();
       return test.state.write([table.entry(STALE_COUNTS_KEY, list)]);
     }),
   'a restore, which has no counts': () =>

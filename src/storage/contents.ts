@@ -6,7 +6,7 @@ import { invariant } from '../core/invariant.ts';
 import { fingerprintOf } from '../core/key-fingerprint.ts';
 import { ASCENDING } from '../core/key-order.ts';
 import { PartitionMap } from '../core/partition-map.ts';
-import { NO_WEIGHT, weightOf } from '../core/reduction/weight.ts';
+import { NO_WEIGHT, type Weight, weightOf } from '../core/reduction/weight.ts';
 import { isTombstoneRecord } from '../core/versions/tombstone.ts';
 import { StoredCounts } from './bucket-counts.ts';
 import { markOf } from './keys/key-set.ts';
@@ -105,12 +105,12 @@ export class Contents {
   }
 
   /** Applies a change that is logged as `logged`. Throws and changes nothing if the state table is unreadable. */
-  apply(record: LogRecord, sequence: Sequence, logged: readonly LogRecord[] = [record]): void {
+  apply(record: LogRecord, sequence: Sequence, logged: readonly LogRecord[] = [record], weight?: Weight): void {
     switch (record.kind) {
       case 'object': {
         const { partition, key, object, dots } = record;
         const before = this.recent(partition, key) ?? this.storedFootprint(partition, key);
-        const after = this.footprintOf(key, object);
+        const after = this.footprintOf(object, weight ?? weightOf(key, object));
         this.objects += Number(after.region !== 'nowhere') - Number(before.region !== 'nowhere');
         this.buckets.change(partition, key, before.weight, after.weight);
         this.last = undefined;
@@ -358,8 +358,7 @@ export class Contents {
     return this.written.has(partition, markOf(fingerprint, true)) ? 'tombstones' : 'nowhere';
   }
 
-  private footprintOf(key: ObjectKey, object: Uint8Array | undefined): Footprint {
-    const weight = weightOf(key, object);
+  private footprintOf(object: Uint8Array | undefined, weight: Weight): Footprint {
     if (object === undefined) return { region: 'nowhere', weight };
     // An object with a weight has a value, and need not be decoded again.
     const isApart = weight === NO_WEIGHT && this.areTombstonesApart && isTombstoneRecord(object);

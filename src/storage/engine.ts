@@ -20,6 +20,7 @@ import type { Dot } from '../core/causality/dot.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
+import type { Weight } from '../core/reduction/weight.ts';
 import type { Checkpointer } from './checkpoint.ts';
 import type { Contents, ScanMode } from './contents.ts';
 import { isNoSpace } from './disk.ts';
@@ -165,10 +166,16 @@ export class StorageEngine implements Store, WatchedStore {
     return this.contents.metaAfter(prefix, after, limit);
   }
 
-  apply(partition: Partition, key: ObjectKey, object: Uint8Array | undefined, dots: readonly Dot[]): Sequence {
+  apply(
+    partition: Partition,
+    key: ObjectKey,
+    object: Uint8Array | undefined,
+    dots: readonly Dot[],
+    weight?: Weight,
+  ): Sequence {
     checkKey(key);
     const record = { kind: 'object', partition, key, object, dots } as const;
-    const sequence = this.change(record, this.contents.deltaOf(record));
+    const sequence = this.change(record, this.contents.deltaOf(record), weight);
     if (this.watched?.partition === partition) this.watched.changed(key);
     return sequence;
   }
@@ -186,11 +193,11 @@ export class StorageEngine implements Store, WatchedStore {
     return this.change({ kind: 'meta', changes });
   }
 
-  private change(record: LogRecord, logged: readonly LogRecord[] = [record]): Sequence {
+  private change(record: LogRecord, logged: readonly LogRecord[] = [record], weight?: Weight): Sequence {
     invariant(this.closing === undefined, 'a closed store takes no changes');
     if (this.failure !== undefined) throw this.failure;
     // Memory first: a change that fails, because the state table is unreadable, must not be in the log.
-    this.contents.apply(record, this.log.lastSequence + logged.length, logged);
+    this.contents.apply(record, this.log.lastSequence + logged.length, logged, weight);
     this.log.append(logged);
     this.checkpointLater();
     return this.log.lastSequence;

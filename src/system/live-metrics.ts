@@ -8,7 +8,7 @@ export function liveGauge(registry: Registry, name: string, help: string, read: 
 type Labels = Readonly<Record<string, string | number>>;
 
 /** A gauge whose set of labels may change from one collection to the next. */
-function liveGauges(
+export function liveGauges(
   registry: Registry,
   name: string,
   help: string,

@@ -7,6 +7,8 @@ import { ClientError, undefinedOn } from '../../client/client-error.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { memberUrl, nodeUrls } from '../../client/routing/node-order.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
+import { describeRetention } from '../../core/health/retention-text.ts';
+import { readableSize } from '../../core/text/readable-size.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { durationMs } from '../option-values.ts';
 import { progressLines } from '../progress.ts';
@@ -57,7 +59,12 @@ async function status(options: StatusOptions): Promise<number> {
   }
   const [transfers, states] = options.json ? [[], []] : await Promise.all([transfersOf(client), statesOf(client)]);
   await show(view, options.json, () => {
-    const problems = [...problemLines(view, health), ...releaseLines(states), ...secretLines(states)];
+    const problems = [
+      ...problemLines(view, health),
+      ...describeRetention(states, readableSize),
+      ...releaseLines(states),
+      ...secretLines(states),
+    ];
     return `${health.summary}\n\n${describe(view, transfers, problems, options)}`;
   });
   return isDone ? EXIT.ok : EXIT.error;

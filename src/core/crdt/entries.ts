@@ -14,13 +14,13 @@
  * Only its own actor continues a sum. If two actors did, both new sums would include its total, which would count twice.
  */
 
-import { type ByteReader, ByteWriter, DecodeError, tryDecode } from '../bytes.ts';
+import { type ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { compareDots, type Dot } from '../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, readDotSet, without, writeDotSet } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { dotsOfSiblings } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
-import { isCollectable, isCrdtEntry, isReceiptPage, isRemoval } from '../versions/encoded-version.ts';
+import { isCollectable, isCrdtEntry, isExpiryVersion, isReceiptPage, isRemoval } from '../versions/encoded-version.ts';
 import { CRDT_TYPES, type CrdtType, encodeVersion, headOf, openCrdtEntry } from '../versions/version.ts';
 import { fieldHash, ReceiptList } from './receipt-list.ts';
 import { LatestStates, NO_STATES, readSumStates, type SumState, writeSumStates } from './sum-states.ts';
@@ -249,10 +249,7 @@ export function typesIn(siblings: readonly Sibling[]): readonly ValueType[] {
 export const hasPermanentEntry = (siblings: readonly Sibling[], type: CrdtType): boolean =>
   siblings.some((one) => !isCollectable(one.version) && headOf(one.version).crdtTag === type && !isExpiryEntry(one));
 
-export function isExpiryEntry(sibling: Sibling): boolean {
-  if (!isCrdtEntry(sibling.version)) return false;
-  return tryDecode(() => decodeEntries([sibling]))?.entries[0]?.entry.kind === 'expiry';
-}
+export const isExpiryEntry = ({ version }: Sibling): boolean => isExpiryVersion(version);
 
 export function contextWithout(
   context: DotSet,

@@ -1,6 +1,7 @@
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import {
   EXPIRES,
+  FORMAT,
   FORMAT_1,
   HAS_READ_MAJORITY,
   HAS_RECEIPT_CHUNK,
@@ -19,6 +20,9 @@ export const CONTINUED = 0x80;
 
 /** The CRDT tag of a page of receipts. */
 export const RECEIPTS = 0;
+
+/** The number of the kind `expiry` in an encoded CRDT entry (../crdt/entries.ts). */
+const EXPIRY_KIND = 5;
 
 /** Whether the version is a value without expiry or receipts, as most are. Alone in its key, it needs no decision. */
 export function isPlain(version: Uint8Array): boolean {
@@ -69,6 +73,23 @@ export function isRemoval(version: Uint8Array): boolean {
 export function isReceiptPage(version: Uint8Array): boolean {
   if (!isCrdtEntry(version) || !mayExpire(version)) return false;
   return version[afterVarint(version, afterVarint(version, TIMESTAMP_AT))] === RECEIPTS;
+}
+
+/** Whether the version is the entry that says when a set or map expires. */
+export const isExpiryVersion = (version: Uint8Array): boolean =>
+  isCrdtEntry(version) && !isRemoval(version) && !isReceiptPage(version) && !isCrdtContentAt(version, 0);
+
+/**
+ * Whether the version that begins at this offset is a sum, member or register of a CRDT. It allocates nothing, since a
+ * set may have tens of thousands of them.
+ */
+export function isCrdtContentAt(bytes: Uint8Array, start: number): boolean {
+  const flags = bytes[start + 1] ?? 0;
+  if (bytes[start] !== FORMAT || (flags & (IS_CRDT_ENTRY | IS_TOMBSTONE)) !== IS_CRDT_ENTRY) return false;
+  let tagAt = afterVarint(bytes, start + TIMESTAMP_AT);
+  if ((flags & EXPIRES) !== 0) tagAt = afterVarint(bytes, tagAt);
+  // After the tag come an empty content type, no metadata, and the time at which the value began.
+  return bytes[tagAt] !== RECEIPTS && bytes[afterVarint(bytes, tagAt + 3)] !== EXPIRY_KIND;
 }
 
 /** The expiry time. Only for versions of which {@link mayExpire} is true. */

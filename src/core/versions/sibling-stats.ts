@@ -1,4 +1,3 @@
-import { versionBytes } from '../causality/container.ts';
 import {
   LONG_LIST,
   NO_SIBLINGS,
@@ -7,7 +6,14 @@ import {
   type Siblings,
   spliced,
 } from '../causality/sibling-list.ts';
-import { hasCrdtEntries, isCollectable, isCrdtEntry, isReceiptPage, isRemoval } from './encoded-version.ts';
+import {
+  hasCrdtEntries,
+  isCollectable,
+  isCrdtContentAt,
+  isCrdtEntry,
+  isReceiptPage,
+  isRemoval,
+} from './encoded-version.ts';
 import { contentBytesOf } from './version.ts';
 
 export interface SiblingStats {
@@ -19,6 +25,8 @@ export interface SiblingStats {
   readonly bookkeeping: Siblings;
   /** The total size of the versions. */
   readonly bytes: number;
+  /** The size of the sums, members and registers of CRDTs. */
+  readonly crdtBytes: number;
 }
 
 const cache = new WeakMap<Siblings, SiblingStats>();
@@ -43,6 +51,7 @@ onListReplaced((before, after, removed, added) => {
     collectable: spliced(stats.collectable, less.collectable, more.collectable),
     bookkeeping: spliced(stats.bookkeeping, less.bookkeeping, more.bookkeeping),
     bytes: stats.bytes - less.bytes + more.bytes,
+    crdtBytes: stats.crdtBytes - less.crdtBytes + more.crdtBytes,
   });
 });
 
@@ -54,11 +63,8 @@ export function valuesIn(siblings: Siblings): Siblings {
 
 export const crdtEntriesIn = (siblings: Siblings): Siblings => siblings.filter(({ version }) => isCrdtEntry(version));
 
-/** The size of a CRDT's entries, without those that outlive it. */
-export function crdtBytes(siblings: Siblings): number {
-  const { bytes, bookkeeping } = statsOf(siblings);
-  return bytes - versionBytes(bookkeeping) - versionBytes(valuesIn(siblings));
-}
+/** The size of a CRDT's entries, without its receipts, its removals and the entry for its expiry. */
+export const crdtBytes = (siblings: Siblings): number => statsOf(siblings).crdtBytes;
 
 /** The size of the clients' data, without timestamps, receipts and tombstones. Even an empty value is above 0. */
 export function contentBytes(siblings: Siblings): number {
@@ -70,11 +76,13 @@ export function contentBytes(siblings: Siblings): number {
 function computeStats(siblings: Siblings): SiblingStats {
   let values = 0;
   let bytes = 0;
+  let crdtBytes = 0;
   let collectable: Sibling[] | undefined;
   let bookkeeping: Sibling[] | undefined;
   for (const sibling of siblings) {
     const { version } = sibling;
     if (!isCrdtEntry(version)) values++;
+    else if (isCrdtContentAt(version, 0)) crdtBytes += version.length;
     if (isCollectable(version)) {
       collectable ??= [];
       collectable.push(sibling);
@@ -85,5 +93,5 @@ function computeStats(siblings: Siblings): SiblingStats {
     }
     bytes += version.length;
   }
-  return { values, collectable: collectable ?? NO_SIBLINGS, bookkeeping: bookkeeping ?? NO_SIBLINGS, bytes };
+  return { values, collectable: collectable ?? NO_SIBLINGS, bookkeeping: bookkeeping ?? NO_SIBLINGS, bytes, crdtBytes };
 }

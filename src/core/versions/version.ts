@@ -173,6 +173,18 @@ export function contentBytesOf(version: Uint8Array): number {
   }
 }
 
+/** The size of all that follows the head: value, content type and metadata. 0 if the version cannot be read. */
+export function bodyBytesOf(version: Uint8Array): number {
+  const source = new ByteReader(version);
+  try {
+    readHead(source, 0);
+    return source.remaining;
+  } catch (error) {
+    if (error instanceof DecodeError) return 0;
+    throw error;
+  }
+}
+
 /**
  * Added to the size of a paged value, so that one that shrinks until it fits into one record never counts as growing.
  */

@@ -94,28 +94,31 @@ async function countOwned(deps: CoordinatorDeps, request: CountsRequest): Promis
 type Counted = Pick<PartitionCounts, 'isExact' | 'rows' | 'hasMore'>;
 
 function nextBuckets(
-  { store }: CoordinatorDeps,
+  { store, replicas }: CoordinatorDeps,
   { bucket: after, partitions }: CountsRequest,
   partition: Partition,
 ): Counted {
   const limit = Math.min(PARTITION_ROWS_MAX, Math.ceil(ROWS_MAX / partitions.length));
-  const rows = store.counts
-    .after(partition, after, limit)
-    .map(({ bucket, counts: { keys, bytes } }) => ({ bucket, keys, bytes }));
+  const rows = store.counts.after(partition, after, limit).map(({ bucket, counts }) => ({
+    bucket,
+    keys: counts.keys,
+    bytes: replicas.quotas.bytesOf(partition, bucket, counts),
+  }));
   return { isExact: store.counts.isExact(partition), rows, hasMore: rows.length === limit };
 }
 
 function oneBucket(
-  { store }: CoordinatorDeps,
+  { store, replicas }: CoordinatorDeps,
   request: CountsRequest,
   partition: Partition,
   expired: ExpiredKeys,
 ): Counted {
   const { bucket, selection } = request;
-  const { keys, expiring, bytes } = store.counts.of(partition, bucket);
+  const { keys, expiring } = store.counts.of(partition, bucket);
+  const bytes = replicas.quotas.bytesOf(partition, bucket);
   const hidden = selection === 'unexpired' && expiring > 0 ? expired.countIn(partition) : 0;
   const isExact = store.counts.isExact(partition) && hidden !== undefined;
-  const rows = bytes === 0 ? [] : [{ bucket, keys: Math.max(0, keys - (hidden ?? 0)), bytes }];
+  const rows = keys === 0 ? [] : [{ bucket, keys: Math.max(0, keys - (hidden ?? 0)), bytes }];
   return { isExact, rows, hasMore: false };
 }
 

@@ -135,6 +135,7 @@ const NODE_STATE = objectOf<NodeState>()('NodeState', {
   diskFreeBytes: number.nullable(),
   diskBytes: number.nullable(),
   hints: int,
+  retention: z.object({ keys: int, bytes: int, members: z.array(z.object({ node: text, hintBytes: int })) }).optional(),
   divergentPartitions: int,
   catchingUp: int,
   uptimeS: number,

@@ -19,6 +19,7 @@ import { SpentReceipts } from '../../repair/anti-entropy/spent-receipts.ts';
 import { HintedHandoff } from '../../repair/hinted-handoff/hinted-handoff.ts';
 import { OwnershipSteps } from '../../repair/rebalancing/ownership-steps.ts';
 import { Expiry } from '../../replica/expiry/expiry.ts';
+import { OutageEnd } from '../../replica/expiry/outage-end.ts';
 import { ReceiptLimits } from '../../replica/expiry/receipt-limits.ts';
 import type { Calls } from '../../rpc/calls.ts';
 import type { NodeBase } from './membership-layer.ts';
@@ -59,6 +60,14 @@ export function createRepairLayer(
   const stability = new CausalStability({ ...deps, peerClocks });
   const expiry = new Expiry({
     ...deps,
+    retained: replicas.retained,
+    outageEnd: new OutageEnd({
+      retained: replicas.retained,
+      expiryIndex: replicas.expiryIndex,
+      clock: common.clock,
+      ownedPartitions: () => membership.view?.partitionsOf(common.self) ?? [],
+      isStable: (...write) => stability.isStable(...write),
+    }),
     lwwUntil: lwwUntilOf,
     hasTouches: (key) => membership.view?.state.buckets.get(bucketOf(key))?.touchedSince !== undefined,
     confirmView: (done) => void common.confirmView().then(done),

@@ -11,13 +11,17 @@ import type { HintStore } from '../hints/hint-store.ts';
 import { rethrowIfBug } from '../partition/damaged-records.ts';
 import type { DropConditions, Dropped, PartitionReplica } from '../partition/partition-replica.ts';
 import type { DueKey, ExpiryIndex } from './expiry-index.ts';
+import type { OutageEnd } from './outage-end.ts';
 import type { ReceiptLimits } from './receipt-limits.ts';
+import type { RetainedData } from './retained-data.ts';
 
 export interface ExpiryDeps {
   readonly replicas: {
     readonly expiryIndex: ExpiryIndex;
     of(partition: Partition): Pick<PartitionReplica, 'dropExpired'>;
   };
+  readonly retained: Pick<RetainedData, 'countNext' | 'update' | 'release'>;
+  readonly outageEnd: Pick<OutageEnd, 'poll'>;
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   /** Whether the key's bucket has touches (rule latest-touch-wins). */
@@ -129,11 +133,12 @@ export class Expiry {
     const nowMs = this.deps.nowMs();
     if (nowMs === undefined) return false;
     const untilMs = nowMs - CLOCKS_APART_MS;
+    const hasMore = this.deps.retained.countNext(keysMax) || this.deps.outageEnd.poll(untilMs, keysMax);
     // The time may have been set back.
     if (this.sweep !== undefined && this.sweep.untilMs > nowMs) this.sweep = undefined;
     if (this.sweep === undefined || untilMs - this.sweep.untilMs >= POLL_MS) this.beginSweep(untilMs);
     if (this.sweep !== undefined && !this.continueSweep(this.sweep, keysMax)) this.sweep = undefined;
-    return this.sweep !== undefined || this.isConfirming;
+    return this.sweep !== undefined || this.isConfirming || hasMore;
   }
 
   /** An earlier sweep goes on until the read has ended, so a slow leader does not slow down the work on a backlog. */
@@ -175,7 +180,7 @@ export class Expiry {
    */
   private dropAll(keys: readonly DueKey[], sweep: Sweep, attempt: 'first' | 'retry'): number {
     const { untilMs: nowMs } = sweep;
-    const { clock, steadySinceMs } = this.deps;
+    const { clock, steadySinceMs, retained } = this.deps;
     // Each jump of the time restarts the backoff, since the keys only seem to have waited long.
     const steadyMs = clock.monotonicMs() - (steadySinceMs?.() ?? Number.NEGATIVE_INFINITY);
     let wastedMs = 0;
@@ -185,9 +190,15 @@ export class Expiry {
       const begunMs = clock.monotonicMs();
       const { dropped } = this;
       const { blockedSinceMs: sinceMs, hasValue } = this.drop(one, nowMs, this.conditionsOf(one, sweep));
-      if (sinceMs === undefined) continue;
+      if (sinceMs === undefined) {
+        retained.release(one.partition, one.key);
+        continue;
+      }
       if (attempt === 'first' && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
-      else this.expiryIndex.postpone(one, nextRetryMs(sinceMs, nowMs, steadyMs), hasValue);
+      else {
+        this.expiryIndex.postpone(one, nextRetryMs(sinceMs, nowMs, steadyMs), hasValue);
+        retained.update(one.partition, one.key);
+      }
       if (this.dropped === dropped) wastedMs += clock.monotonicMs() - begunMs;
     }
     this.expiryIndex.remove(keys.filter(({ key }) => !left.has(key)));

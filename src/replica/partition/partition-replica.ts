@@ -24,6 +24,7 @@ import { lastTimestamp, reduce, reducedUntil, withoutExpired } from '../../core/
 import { isTombstone } from '../../core/versions/encoded-version.ts';
 import { type IsStable, LWW_FOREVER } from '../../core/versions/kind.ts';
 import type { ExpiryIndex } from '../expiry/expiry-index.ts';
+import type { RetainedData } from '../expiry/retained-data.ts';
 import type { CapacityGuard } from '../writes/capacity-guard.ts';
 import { ContentHash, type SiblingHash } from './content-hash.ts';
 import { DamagedKeys, type DamageTotals, decodeStored } from './damaged-records.ts';
@@ -51,6 +52,7 @@ export interface ReplicaObserver {
 export interface SharedParts {
   readonly containers: StoredContainers;
   readonly expiryIndex: ExpiryIndex;
+  readonly retained: RetainedData;
   readonly capacity: CapacityGuard;
   readonly dotLogs: DotLogs;
   readonly damaged: DamageTotals;
@@ -195,13 +197,14 @@ export class PartitionReplica implements ReplicaKeys {
 
   /** Stores the change, and updates everything that is derived from the keys. */
   private replace(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
-    const { containers, expiryIndex, observer } = this.deps;
+    const { containers, expiryIndex, retained, observer } = this.deps;
     const first = before.siblings[0];
     if (first !== undefined && after.siblings.length === 0) observer?.beforeRemoval(this.partition, key, first);
     const sequence = containers.replace(this.partition, key, before, after, added);
     const changed = difference(before.siblings, after.siblings);
     moveIndex(before.siblings, after.siblings, changed);
     expiryIndex.changed(this.partition, key, before, after, changed);
+    retained.onChanged(this.partition, key, changed.removed, after.siblings);
     this.content.changed(key, before, after, changed);
     this.sync.onChanged(key);
     if (this.damaged.size > 0) this.scan.markRepaired(key);

@@ -11,6 +11,7 @@ import {
 import { compareDots, type Dot } from '../../core/causality/dot.ts';
 import { LONG_LIST } from '../../core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
+import { weightOfSiblings } from '../../core/reduction/weight.ts';
 import { SecondChanceCache } from '../../core/second-chance-cache.ts';
 import { decodeStored } from './damaged-records.ts';
 
@@ -52,7 +53,7 @@ export class StoredContainers {
       return this.store.apply(partition, key, isEmptyContainer(after) ? undefined : encodeContainer(after), dots);
     const ends = known.write(this.out, after);
     const bytes = this.out.view();
-    const revision = this.store.apply(partition, key, bytes, dots);
+    const revision = this.store.apply(partition, key, bytes, dots, weightOfSiblings(key, after.siblings));
     // This overwrites the bytes of `known`, which leaves the cache.
     const buffer = copyInto(known.written?.buffer, bytes);
     this.addToCache(key, new EncodedContainer(after, buffer.subarray(0, bytes.length), ends, { revision, buffer }));

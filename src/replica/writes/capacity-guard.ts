@@ -5,7 +5,7 @@ import { difference, type Siblings } from '../../core/causality/sibling-list.ts'
 import { valueBytesIn } from '../../core/cluster/bucket-properties.ts';
 import { visibleEntries } from '../../core/crdt/crdt-kind.ts';
 import type { ObjectKey } from '../../core/ids.ts';
-import { pagedBytesOf } from '../../core/reduction/weight.ts';
+import { bytesIn, weightOfSiblings } from '../../core/reduction/weight.ts';
 import { isRemoval, isTombstone } from '../../core/versions/encoded-version.ts';
 import { contentBytes, crdtBytes, statsOf, valuesIn } from '../../core/versions/sibling-stats.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
@@ -68,7 +68,8 @@ export class CapacityGuard {
   /** Only for a client's write, at its coordinator. Errors: quota-exceeded, if it adds data. */
   checkQuota(key: ObjectKey, before: Siblings, after: Siblings): void {
     if (!this.quotas?.has(key) || contentBytes(after) <= contentBytes(before)) return;
-    this.quotas.check(key, Math.max(1, countedBytes(after) - countedBytes(before)));
+    const addedBytes = bytesIn(weightOfSiblings(key, after)) - bytesIn(weightOfSiblings(key, before));
+    this.quotas.check(key, Math.max(1, addedBytes));
   }
 
   /**
@@ -136,10 +137,6 @@ export class CapacityGuard {
 const SIBLING_BYTES = 6;
 /** Such a record shares a block with others, so rewriting it takes no more space than deleting it. */
 const SMALL_RECORD_BYTES = 1024;
-
-/** The size that quotas count. A value that spans several records is the only sibling of its key. */
-const countedBytes = (siblings: Siblings): number =>
-  statsOf(siblings).bytes + (siblings[0] === undefined ? 0 : pagedBytesOf(siblings[0].version));
 
 /** The siblings that count towards the limit. Tombstones do not, since no client could see and merge them. */
 export const valueCount = (siblings: Siblings): number =>

@@ -6,6 +6,8 @@ import type { MembershipView } from '../../membership/membership-view.ts';
 export interface QuotaDeps {
   readonly self: NodeId;
   readonly store: Pick<Store, 'counts'>;
+  /** The part of the counts that is expired values, which stay only for lack of a proof. */
+  readonly expiredBytesOf: (partition: Partition, bucket: string) => number;
   readonly currentView: () => MembershipView | undefined;
 }
 
@@ -55,6 +57,11 @@ export class Quotas {
     );
   }
 
+  /** The bytes that count for the bucket's quota in one replica of this node. */
+  bytesOf(partition: Partition, bucket: string, counts = this.deps.store.counts.of(partition, bucket)): number {
+    return Math.max(0, counts.bytes - this.deps.expiredBytesOf(partition, bucket));
+  }
+
   /** The partitions that this node serves, and has exact counts of. */
   localPartitions(): ReadonlySet<Partition> {
     const { self, store, currentView } = this.deps;
@@ -93,14 +100,15 @@ export class Quotas {
   private update(bucket: string, localPartitions: ReadonlySet<Partition>, remoteBytes: number): Size {
     const { counts } = this.deps.store;
     let localBytes = 0;
-    for (const partition of localPartitions) localBytes += counts.of(partition, bucket).bytes;
+    for (const partition of localPartitions) localBytes += this.bytesOf(partition, bucket);
     const size = { localPartitions, localBytes, remoteBytes, isWritten: false };
     this.sizes.set(bucket, size);
     counts.listen(this.onChanged);
     return size;
   }
 
-  private readonly onChanged = (partition: Partition, bucket: string, addedBytes: number): void => {
+  /** The result of {@link Quotas.bytesOf} has changed. */
+  readonly onChanged = (partition: Partition, bucket: string, addedBytes: number): void => {
     const size = this.sizes.get(bucket);
     if (size === undefined || !size.localPartitions.has(partition)) return;
     size.localBytes += addedBytes;

@@ -6,10 +6,10 @@ import type { StateWrite } from '../devices.ts';
 import { bucketRowBounds, bucketRowKey, bucketRowName, type CheckedTable, STALE_COUNTS_KEY } from './state-format.ts';
 
 /**
- * For a large collection, release 0.6.0 counts the bytes of its pages, and this release those of its members. Neither
- * may trust the other's rows, so this one adds an offset to the generation that no real generation reaches.
+ * Releases count differently, and must not trust each other's rows. So each way of counting adds an offset to the
+ * generation that no real generation reaches: none in 0.6.0, and 2 ** 48 in 0.7.0, which counts receipts too.
  */
-const GENERATION_OFFSET = 2 ** 48;
+const GENERATION_OFFSET = 2 ** 49;
 
 /**
  * The records of `StoredCounts` in the state table: the rows, and the list of stale partitions.

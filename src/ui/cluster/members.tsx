@@ -4,11 +4,12 @@ import type { ClusterView, RingView } from '../../admin/api.ts';
 import type { Trouble } from '../../admin/health/findings.ts';
 import type { NodeState, NodesView } from '../../admin/node-states.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
+import { describeRetention } from '../../core/health/retention-text.ts';
 import { bytes, count, digits, seconds } from '../format.ts';
 import { NodeLink } from '../node-link.tsx';
 import { useOneStop } from '../one-stop.ts';
 import { hrefTo } from '../route.ts';
-import { Bar, Missing, Section } from '../shared.tsx';
+import { Bar, Missing, Prose, Section } from '../shared.tsx';
 import { usePoll } from '../use-poll.ts';
 
 export interface MembersProps {
@@ -75,6 +76,11 @@ export function Members({ cluster, ring }: MembersProps): VNode {
           })}
         </tbody>
       </table>
+      {describeRetention(nodes.data?.nodes ?? [], bytes).map((text) => (
+        <p key={text} class="after">
+          <Prose text={text} />
+        </p>
+      ))}
       {leader !== null && (
         <p class="soft after">
           The metadata leader orders changes of members, settings and tokens. Reads and writes have no leader.

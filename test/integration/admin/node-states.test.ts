@@ -22,6 +22,7 @@ it('every member says how it is, or why it does not', async () => {
   };
   const { nodes } = await cluster.settle(api.nodes());
   const well = {
+    retention: { keys: 0, bytes: 0, members: expect.any(Array) },
     ...{ requestsPerS: 0, cpu: null, memoryBytes: null, hints: 0, catchingUp: 0, version: 'unknown' },
     ...{ diskBytes: 2 ** 30, diskFreeBytes: expect.any(Number), uptimeS: expect.any(Number) },
     ...{ objects: expect.any(Number), dataBytes: expect.any(Number), divergentPartitions: expect.any(Number) },

@@ -1,12 +1,14 @@
 import type { Store } from '../../../src/contracts/ports.ts';
-import { decodeContainer, encodeContainer } from '../../../src/core/causality/container.ts';
-import { EMPTY_DOTS } from '../../../src/core/causality/dot-set.ts';
+import { ByteWriter } from '../../../src/core/bytes.ts';
+import { decodeContainer } from '../../../src/core/causality/container.ts';
+import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../../src/core/causality/timestamp.ts';
+import { decodeEntries } from '../../../src/core/crdt/entries.ts';
 import { bucketOf, type Partition, partition as partitionOf } from '../../../src/core/ids.ts';
 import { NO_PAGES } from '../../../src/core/pages/page.ts';
 import { isPageKey } from '../../../src/core/pages/page-keys.ts';
 import { visible } from '../../../src/core/reduction/reduction.ts';
-import { pagedHeadIn } from '../../../src/core/versions/version.ts';
+import { decodeVersion, pagedHeadIn } from '../../../src/core/versions/version.ts';
 import { decodeHead } from '../../../src/features/collections/tree/page-format.ts';
 import type { Simulation } from '../simulation.ts';
 
@@ -64,12 +66,22 @@ function scannedCounts(store: Store, partition: Partition): string | undefined {
     if (isPageKey(key) || visible(siblings, NO_TIMESTAMP, 0).length === 0) continue;
     const bucket = bucketOf(key);
     const { keys = 0, bytes = 0 } = buckets.get(bucket) ?? {};
-    // An empty context takes one byte.
-    const size = Buffer.byteLength(key) + encodeContainer({ siblings, context: EMPTY_DOTS }).length - 1;
+    const size = siblings.reduce((sum, sibling) => sum + dataBytesOf(sibling), Buffer.byteLength(key));
     const head = siblings[0] && pagedHeadIn(siblings[0].version);
     const trees = head === undefined ? [] : decodeHead(head, NO_PAGES).trees;
     const paged = trees.reduce((sum, tree) => sum + tree.bytes + 2 * tree.size, 0);
     buckets.set(bucket, { keys: keys + 1, bytes: bytes + size + paged });
   }
   return JSON.stringify([...buckets].sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+/** Decodes in full what the store only skims. */
+function dataBytesOf(sibling: Sibling): number {
+  const { isTombstone, crdtTag, contentType, meta, value } = decodeVersion(sibling.version);
+  if (isTombstone || crdtTag === 'receipts') return 0;
+  if (crdtTag !== undefined)
+    return decodeEntries([sibling]).entries[0]?.entry.kind === 'expiry' ? 0 : sibling.version.length;
+  const out = new ByteWriter().string(contentType).varint(meta.length);
+  for (const [name, text] of meta) out.string(name).string(text);
+  return out.length + value.length;
 }

@@ -4,6 +4,7 @@ const WITHOUT_MAJORITY = 'test/integration/writes/without-majority.test.ts';
 const STALE_COORDINATOR = 'test/integration/writes/stale-coordinator.test.ts';
 const MISSING_KEYS = 'test/integration/linearizable/missing-keys.test.ts';
 const FULL_DISK = 'test/integration/coordinator/full-disk.test.ts';
+const RETAINED_DATA = 'test/integration/coordinator/retained-data.slow.test.ts';
 const EXPIRY_ENTRY = 'src/core/crdt/expiry-entry.test.ts';
 
 /** Writes while owners are down, or have just returned. */
@@ -127,5 +128,37 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     find: '(this.reserveFound ?? reserve)',
     replace: 'reserve',
     test: FULL_DISK,
+  },
+  {
+    name: 'receipts of increments count for a quota',
+    rule: 'quota-counts-data',
+    file: 'core/versions/encoded-version.js',
+    find: 'return bytes[tagAt] !== RECEIPTS &&',
+    replace: 'return bytes[tagAt] === RECEIPTS ||',
+    test: RETAINED_DATA,
+  },
+  {
+    name: 'receipts of puts count for a quota',
+    rule: 'quota-counts-data',
+    file: 'core/reduction/weight.js',
+    find: 'bodyBytesOf(version) +',
+    replace: 'version.length +',
+    test: RETAINED_DATA,
+  },
+  {
+    name: 'retained expired values count for a quota',
+    rule: 'quota-counts-data',
+    file: 'replica/writes/quotas.js',
+    find: ' - this.deps.expiredBytesOf(partition, bucket)',
+    replace: '',
+    test: RETAINED_DATA,
+  },
+  {
+    name: 'retained keys wait for their next retry after an outage',
+    rule: 'drop-on-proof',
+    file: 'replica/expiry/expiry.js',
+    find: ' || this.deps.outageEnd.poll(untilMs, keysMax)',
+    replace: '',
+    test: RETAINED_DATA,
   },
 ];

@@ -71,7 +71,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
     name: 'replaced pages count for the quota',
     rule: 'bounded-garbage',
     file: 'replica/writes/quotas.js',
-    find: 'localBytes += counts.of(partition, bucket).bytes;',
+    find: 'localBytes += this.bytesOf(partition, bucket);',
     replace: `localBytes += this.deps.store.scan(partition, undefined, Infinity)
       .reduce((sum, { key, object }) => sum + (key.includes(bucket) ? (object?.length ?? 0) : 0), 0);`,
     seedsMax: 30,
