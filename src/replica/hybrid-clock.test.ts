@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { openTestStore, type TestStore } from '../../test/support/storage.ts';
 import { vectorsFolder } from '../../test/support/vectors.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../core/causality/timestamp.ts';
+import { nodeId } from '../core/ids.ts';
 import { HybridClock } from './hybrid-clock.ts';
 
 let disk: TestStore;
@@ -103,4 +104,19 @@ describe.skipIf(folder === undefined)("a hybrid clock against CockroachDB's tabl
     }
     expect(table.rows.length).toBeGreaterThan(5);
   });
+});
+
+it('follows timestamps that are far ahead once most members have reached them, not counting those that join', () => {
+  const [self, a, b, newcomer] = [nodeId('self'), nodeId('a'), nodeId('b'), nodeId('newcomer')];
+  const active = [self, a, b].map((id) => ({ id, state: 'active' as const }));
+  const hlc = new HybridClock(
+    disk.store,
+    () => wallMs,
+    () => [...active, { id: newcomer, state: 'joining' }],
+  );
+  const [ahead, further] = [timestampAt(wallMs + 60_000), timestampAt(wallMs + 120_000)];
+  for (const peer of [a, newcomer]) hlc.observePeer(peer, further);
+  expect(hlc.isAhead).toBe(false);
+  hlc.observePeer(b, ahead);
+  expect(hlc.last).toBe(ahead);
 });

@@ -1,12 +1,15 @@
 import type { Sequence, Store } from '../contracts/ports.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter, timestampAt, timestampMs } from '../core/causality/timestamp.ts';
+import type { Member } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
 
 /** Timestamps are reserved on disk this far ahead: a record for each would double the log. */
 const RESERVED_MS = 250;
 /** A timestamp that is further ahead comes from a broken clock, and must not advance this one. */
 const AHEAD_MS_MAX = 1000;
+/** The step and the interval of {@link HybridClock.advanceTo}. Heartbeats are more frequent, so peers follow each step. */
+const STEP_MS = AHEAD_MS_MAX / 2;
 const RECORD = 'last-stamp';
 
 /**
@@ -20,10 +23,12 @@ export class HybridClock {
   private reserved: Timestamp;
   /** The sequence of the record that reserves timestamps, until that is on disk. */
   private reservation: Sequence = 0;
+  private steppedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     private readonly store: Pick<Store, 'meta' | 'applyMeta' | 'durable'>,
     private readonly nowMs: () => number,
+    private readonly members: () => readonly Pick<Member, 'id' | 'state'>[] = () => [],
   ) {
     const record = store.meta(RECORD);
     this.last = record === undefined ? NO_TIMESTAMP : (new ByteReader(record).varint() as Timestamp);
@@ -63,15 +68,42 @@ export class HybridClock {
     return this.isFarAhead(this.last, NO_TIMESTAMP);
   }
 
+  /**
+   * Brings the clock up to date, and returns whether it has reached `target`. A clock that is ahead stands still until
+   * the time catches up, which can take hours. Repeated calls let it run to `target`, no faster than real time.
+   */
+  advanceTo(target: Timestamp): boolean {
+    if (this.last >= target || this.next(NO_TIMESTAMP) >= target) return true;
+    const nowMs = this.nowMs();
+    if (!this.isAhead || Math.abs(nowMs - this.steppedMs) < STEP_MS) return false;
+    this.steppedMs = nowMs;
+    this.last = Math.min(target, timestampAt(timestampMs(this.last) + STEP_MS)) as Timestamp;
+    return this.last >= target;
+  }
+
   /** The nodes that accept this clock's timestamps, as far as is known. */
   followersAmong(nodes: readonly NodeId[]): readonly NodeId[] {
     return nodes.filter((node) => !this.isFarAhead(this.last, this.lastOfPeers.get(node) ?? this.last));
   }
 
-  /** As {@link HybridClock.observe}, for the clock of another node. */
+  /** As {@link HybridClock.observe}, for the clock of another node. One that is far ahead counts if most are. */
   observePeer(peer: NodeId, timestamp: Timestamp): void {
     this.lastOfPeers.set(peer, timestamp);
     this.observe(timestamp);
+    if (timestamp > this.last) this.followMajority();
+  }
+
+  /**
+   * Advances to the latest timestamp that most members have reached. After their time was set back, they are ahead
+   * together, and so are the stored ballots: a new node would otherwise reject all of them. Members that are joining do
+   * not count, since they may outnumber the others.
+   */
+  private followMajority(): void {
+    const reached = this.members()
+      .filter(({ state }) => state === 'active' || state === 'leaving')
+      .map(({ id }) => this.lastOfPeers.get(id) ?? this.last)
+      .sort((a, b) => a - b);
+    this.last = Math.max(this.last, reached[(reached.length - 1) >> 1] ?? NO_TIMESTAMP) as Timestamp;
   }
 
   /**

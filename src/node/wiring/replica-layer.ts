@@ -74,7 +74,7 @@ export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer
 function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, hooks: Hooks) {
   const { observer, onUnsentDelete, withoutSpent } = hooks;
   const { self, store, currentView, servingState } = common;
-  const hlc = new HybridClock(store, nowMs);
+  const hlc = new HybridClock(store, nowMs, () => currentView()?.state.members ?? []);
   const lwwUntilOf = (key: ObjectKey): Timestamp => {
     const view = currentView();
     return view === undefined ? NO_TIMESTAMP : lwwUntil(view.state, key);

@@ -14,6 +14,22 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     ...COMMON,
   },
   {
+    name: 'a new node does not follow the hybrid clocks of most members',
+    rule: 'monotonic-timestamps',
+    file: 'replica/hybrid-clock.js',
+    find: 'this.followMajority();',
+    replace: ';',
+    test: 'test/integration/linearizable/time-set-back.test.ts',
+  },
+  {
+    name: 'a hybrid clock that is ahead never reaches the floor of its acceptor',
+    rule: 'acceptor-recovery',
+    file: 'replica/hybrid-clock.js',
+    find: '!this.isAhead ||',
+    replace: 'true ||',
+    test: 'test/integration/linearizable/time-set-back.test.ts',
+  },
+  {
     name: 'an owner votes in spite of its promise',
     rule: 'keep-promises',
     file: 'features/linearizable/paxos/acceptor.js',

@@ -312,4 +312,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The simulator took a round of backups for complete while no node knew the members.',
     file: '745722327.json.gz',
   },
+  {
+    name: 'Nodes that had joined after the time was set back rejected all ballots of the others.',
+    file: '1420749464.json.gz',
+  },
 ];

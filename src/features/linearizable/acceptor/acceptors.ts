@@ -4,7 +4,7 @@ import type { Container } from '../../../core/causality/container.ts';
 import type { Actor, Dot } from '../../../core/causality/dot.ts';
 import { type DotSet, dotSetOf } from '../../../core/causality/dot-set.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
-import { NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
+import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
@@ -211,9 +211,8 @@ export class Acceptors {
       throw new StoreError('conflict', 'the bucket does not refuse conflicts, as far as this node knows');
     if (servingState.actorOf(partition) === undefined)
       throw new StoreError('not-ready', servingState.notReadyReason(partition), { retryable: true });
-    const floor = promises.floorOf(partition);
-    // Until its clock has passed the floor, this node would nack every ballot. `next` brings an idle clock up to date.
-    if (floor > hlc.last && floor > hlc.next(NO_TIMESTAMP))
+    // Until its clock has passed the floor, this node would nack every ballot.
+    if (!hlc.advanceTo(promises.floorOf(partition)))
       throw new StoreError('not-ready', 'this node has just started, or fetched its data again', { retryable: true });
   }
 

@@ -106,8 +106,10 @@ class AcceptorRecovery {
     const { self, hlc, servingState } = this.deps;
     for (const [partition, inDoubtUntil] of this.promises.partitionsInDoubt()) {
       const isStable = view.owns(self, partition) && view.transitionOwnersOf(partition).length === 0;
+      if (!isStable || servingState.actorOf(partition) === undefined) continue;
       // A floor in the future must wait: the others would reject all ballots until their clocks have passed it.
-      if (!isStable || servingState.actorOf(partition) === undefined || inDoubtUntil >= hlc.last) continue;
+      if (hlc.isAhead) hlc.advanceTo(inDoubtUntil);
+      if (inDoubtUntil >= hlc.last) continue;
       const others = view.servingOwnersOf(partition).filter(({ id }) => id !== self);
       const round = this.roundFor(partition, view.since(partition), inDoubtUntil);
       const unconfirmed = others.filter(({ id }) => !round.clocks.has(id));
