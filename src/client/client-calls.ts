@@ -12,6 +12,8 @@ import { bytesOf, type EncodedValue } from './stored-value.ts';
 
 /** How much longer than the server's timeout the client waits for the response that reports it. */
 const GRACE_MS = 1000;
+/** How many nodes are asked for a complete result. If these lack parts of it, the cluster probably does. */
+const NODES_MAX = 3;
 
 export interface KeyTarget {
   readonly path: string;
@@ -89,7 +91,44 @@ export class ClientCalls {
     return response;
   }
 
-  send(call: Call): Promise<NodeResponse> {
+  /**
+   * A read whose successful response may have gaps, such as the failed items of a batch. Then other nodes are asked,
+   * within the timeout of the call. Returns the result with the fewest gaps.
+   */
+  async readAll<Result>(
+    call: Call,
+    resultOf: (response: NodeResponse) => Result,
+    gapsIn: (result: Result) => number,
+  ): Promise<Result> {
+    const endMs = performance.now() + this.deadlineOf(call);
+    const asked: string[] = [];
+    const ask = async (): Promise<Result> => {
+      const response = await this.send(call, Math.ceil(endMs - performance.now()));
+      if (response.status !== 200) throw problemOf(response);
+      const result = resultOf(response);
+      asked.push(response.url);
+      if (gapsIn(result) > 0) this.transport.avoid(response);
+      return result;
+    };
+    const hasOtherNode = (): boolean => !asked.includes(this.transport.order.urlsFor(call.use)[0] ?? '');
+    let best = await ask();
+    while (gapsIn(best) > 0 && asked.length < NODES_MAX && performance.now() < endMs && hasOtherNode()) {
+      try {
+        const next = await ask();
+        if (gapsIn(next) < gapsIn(best)) best = next;
+      } catch (error) {
+        if (!(error instanceof ClientError) || error.code === 'aborted') throw error;
+        break;
+      }
+    }
+    return best;
+  }
+
+  private deadlineOf({ timeoutMs }: Call): number {
+    return timeoutMs === undefined ? this.deadlineMs : timeoutMs + GRACE_MS;
+  }
+
+  send(call: Call, deadlineMs = this.deadlineOf(call)): Promise<NodeResponse> {
     const { path, query = {}, headers = {}, use, timeoutMs } = call;
     const isLocal = [query.r, query.pr, query.w, query.pw].includes('local_quorum');
     return this.transport.send({
@@ -98,7 +137,7 @@ export class ClientCalls {
       headers,
       body: call.body,
       timeoutMs,
-      deadlineMs: timeoutMs === undefined ? this.deadlineMs : timeoutMs + GRACE_MS,
+      deadlineMs,
       signal: call.signal,
       use: use && isLocal ? { ...use, isLocal } : use,
       hedgeAs: call.hedgeAs,

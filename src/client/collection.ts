@@ -6,7 +6,7 @@ import type { Credentials } from './requests/credentials.ts';
 import { whenAborted } from './requests/deadline.ts';
 import { linesOf, openStream } from './requests/open-stream.ts';
 import { describedProblem, fieldsOf, jsonOf } from './requests/response.ts';
-import { NODE_FAILED } from './requests/round.ts';
+import { isTimeout, NODE_FAILED } from './requests/round.ts';
 import type { NodeOrder } from './routing/node-order.ts';
 import { encodeValue } from './stored-value.ts';
 
@@ -98,7 +98,7 @@ export class Collection {
         if (!(error instanceof ClientError)) throw error;
         // Only a missing key has an epoch. Without one, the node is of a release that lacks this route.
         if (error.code === 'not-found' && error.problem.epoch !== undefined) return undefined;
-        if (!NODE_FAILED.has(error.code)) throw error;
+        if (!NODE_FAILED.has(error.code) && !isTimeout(error)) throw error;
         nodes.failed(url);
         failure = error;
       }

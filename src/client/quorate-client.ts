@@ -45,12 +45,12 @@ import {
   listedLines,
   listPage,
 } from './many-keys/listing.ts';
-import { linesInOrder, scan } from './many-keys/scan.ts';
+import { linesInOrder, type ScannedPage, scan } from './many-keys/scan.ts';
 import { bucketPath, checkBucketAndKey, collectionPath, keyOfPath, objectPath, typePath } from './object-path.ts';
 import { type Credentials, credentialsOf } from './requests/credentials.ts';
 import { Hedging } from './requests/hedging.ts';
-import { badResponse, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
-import { NODE_FAILED } from './requests/round.ts';
+import { badResponse, type NodeResponse, writeProblemOf } from './requests/response.ts';
+import { isTimeout, NODE_FAILED } from './requests/round.ts';
 import { Transport } from './requests/transport.ts';
 import {
   type Content,
@@ -329,7 +329,7 @@ export class QuorateClient extends ClusterAdmin {
     { r, pr, w, pw, sloppy, timeoutMs, signal, ttl, isFirstAttempt }: SentBatchOptions,
   ): Promise<readonly BatchResult[]> {
     const isRead = items.every(({ op }) => op === 'get');
-    const response = await this.calls.send({
+    const call = {
       method: 'POST',
       path: bucketPath(bucket, 'batch'),
       query: { r, pr, w, pw, sloppy, ttl },
@@ -342,14 +342,12 @@ export class QuorateClient extends ClusterAdmin {
       hedgeAs: isRead ? 'batch-read' : undefined,
       hasIdempotencyKey: items.every(({ op, idempotencyKey }) => op === 'get' || idempotencyKey !== undefined),
       isFirstAttempt: isFirstAttempt && !isRead,
-    });
-    if (response.status !== 200) throw isRead ? problemOf(response) : writeProblemOf(response);
-    const results = batchResults(response, bucket, items);
-    // If the node has failed some items, other nodes are asked first from now on. Not so for an overloaded owner with
-    // ring-aware routing: the others would only forward the items to it.
-    const isNodeFailure = ({ code }: ClientError): boolean =>
-      NODE_FAILED.has(code) && (code !== 'overloaded' || this.router === undefined);
-    if (results.some((one) => one.kind === 'failed' && isNodeFailure(one.error))) this.transport.avoid(response);
+    } as const;
+    const resultsOf = (response: NodeResponse) => this.resultsOfBatch(response, bucket, items);
+    if (isRead) return this.calls.readAll(call, resultsOf, (results) => results.filter(isUnavailable).length);
+    const response = await this.calls.send(call);
+    if (response.status !== 200) throw writeProblemOf(response);
+    const results = resultsOf(response);
     if (response.followsUnknown !== true) return results;
     // That this attempt has not applied a write says nothing about the earlier one.
     return results.map((one) =>
@@ -357,6 +355,18 @@ export class QuorateClient extends ClusterAdmin {
         ? { ...one, error: withOutcome(one.error, 'unknown') }
         : one,
     );
+  }
+
+  /**
+   * If the node has failed some items, other nodes are asked first from now on. Not so for an overloaded owner with
+   * ring-aware routing: the others would only forward the items to it.
+   */
+  private resultsOfBatch(response: NodeResponse, bucket: string, items: readonly SentItem[]): readonly BatchResult[] {
+    const results = batchResults(response, bucket, items);
+    const isNodeFailure = (error: ClientError): boolean =>
+      error.code === 'overloaded' ? this.router === undefined : NODE_FAILED.has(error.code) || isTimeout(error);
+    if (results.some((one) => one.kind === 'failed' && isNodeFailure(one.error))) this.transport.avoid(response);
+    return results;
   }
 
   /** Sends a batch whose keys all have the same preferred owner to that node. */
@@ -380,16 +390,21 @@ export class QuorateClient extends ClusterAdmin {
   /** One page of the keys of a bucket. {@link keys} and {@link entries} iterate over all of them. */
   async list(bucket: string, options: ListOptions = {}): Promise<ListPage> {
     checkOptions(options, 'list');
-    return listPage(await this.listAs(bucket, options), bucket);
+    return this.listAs(bucket, options, 'application/json', (response) => listPage(response, bucket));
   }
 
-  private async listAs(bucket: string, options: ListOptions, accept = 'application/json'): Promise<NodeResponse> {
+  private listAs<Page extends ScannedPage>(
+    bucket: string,
+    options: ListOptions,
+    accept: string,
+    pageOf: (response: NodeResponse) => Page,
+  ): Promise<Page> {
     const { timeoutMs, signal, ...query } = options;
     const use = { bucket, partition: options.partition };
     const call = { path: bucketPath(bucket), query, timeoutMs, signal, headers: { accept }, use };
-    const response = await this.calls.send({ method: 'GET', hedgeAs: 'listing', ...call });
-    if (response.status !== 200) throw problemOf(response);
-    return response;
+    return this.calls.readAll({ method: 'GET', hedgeAs: 'listing', ...call }, pageOf, (page) =>
+      page.complete ? 0 : 1,
+    );
   }
 
   /** All pages of a bucket, unordered, which is faster: several partitions are read in parallel. */
@@ -408,7 +423,7 @@ export class QuorateClient extends ClusterAdmin {
   lines(bucket: string, options: ScanOptions = {}): AsyncGenerator<ListedLines, void> {
     checkOptions(options, 'scan');
     return linesInOrder(
-      async (position) => listedLines(await this.listAs(bucket, { ...options, ...position }, LINES_TYPE)),
+      async (position) => this.listAs(bucket, { ...options, ...position }, LINES_TYPE, listedLines),
       () => this.partitionsToScan(),
     );
   }
@@ -453,6 +468,9 @@ export class QuorateClient extends ClusterAdmin {
 }
 
 const targetOf = (bucket: string, key: string): KeyTarget => ({ path: objectPath(bucket, key), bucket, key });
+
+const isUnavailable = (item: BatchResult): boolean =>
+  item.kind === 'failed' && (item.error.problem.status === 503 || isTimeout(item.error));
 
 /** Whether the write is a retry. It must send its own `Idempotency-Age`, which an item of a batch cannot. */
 const isAlone = ({ firstSentMs }: SentOptions): boolean => firstSentMs !== undefined;

@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises';
 import type { BatchOptions } from '../call-options.ts';
 import { ClientError } from '../client-error.ts';
 import { whenAborted } from '../requests/deadline.ts';
-import { NODE_FAILED } from '../requests/round.ts';
+import { isTimeout, NODE_FAILED } from '../requests/round.ts';
 import type { ReadResult } from '../results.ts';
 import type { FailedResult, SentItem, WrittenResult } from './batch.ts';
 
@@ -150,13 +150,14 @@ export class CallBatcher {
       await this.batchFailed(calls, group, invalidCount, error);
       return [];
     }
+    const hasWrites = calls.some(({ call }) => call.item.op !== 'get');
     const last = new Map(calls.map((waiting) => [waiting.call.item.key, waiting]));
     return calls.flatMap((waiting, index) => {
       const result = results[index];
       if (result === undefined) return [];
       if (result.kind !== 'failed') waiting.resolve(result);
       // A retry after a later write of the same key would undo that.
-      else if (last.get(waiting.call.item.key) !== waiting || !mayRetry(waiting.call, result.error))
+      else if (last.get(waiting.call.item.key) !== waiting || !mayRetry(waiting.call, result.error, hasWrites))
         waiting.reject(result.error);
       else return [{ waiting, error: result.error }];
       return [];
@@ -214,8 +215,10 @@ function optionsOf(calls: readonly Waiting[], { options }: Group): SentBatchOpti
   return { ...others, ...(reads > 0 ? { r, pr } : {}), ...(reads < calls.length ? { w, pw } : {}) };
 }
 
-function mayRetry({ item }: BatchedCall, { code, outcome }: ClientError): boolean {
-  return NODE_FAILED.has(code) && (item.op === 'get' || outcome === 'not_applied');
+/** A batch without writes has been at other nodes already after a timeout. */
+function mayRetry({ item }: BatchedCall, error: ClientError, hasWrites: boolean): boolean {
+  if (item.op === 'get') return NODE_FAILED.has(error.code) || (hasWrites && isTimeout(error));
+  return NODE_FAILED.has(error.code) && error.outcome === 'not_applied';
 }
 
 const hasCapacity = ({ calls, bytes }: Group, more: number): boolean =>

@@ -19,7 +19,7 @@ afterEach(async () => {
 async function aNode(...responses: readonly CannedAnswer[]): Promise<CannedServer> {
   const left = [...responses];
   const server = await CannedServer.start(({ target }) => {
-    if (target === '/healthz' || target === '/readyz') return { status: 200 };
+    if (target === '/healthz' || target.startsWith('/readyz')) return { status: 200 };
     return (left.length > 1 ? left.shift() : left[0]) ?? 'cut';
   });
   servers.push(server);

@@ -47,7 +47,7 @@ class Nodes extends EventEmitter {
         );
       };
       const partitions = [{ partition: 0, owners: this.urls.map((_, i) => `n${i + 1}`) }];
-      if (incoming.url === '/healthz' || incoming.url === '/readyz') this.probes++;
+      if (incoming.url === '/healthz' || incoming.url?.startsWith('/readyz')) this.probes++;
       if (incoming.url?.includes('/warm')) void accept().then(() => succeed({ incoming, outgoing }));
       else if (incoming.url?.includes('/b')) this.held.push({ zone, incoming, outgoing, accept });
       else outgoing.end(JSON.stringify({ epoch: 17, settings, members: this.members, partitions }));
@@ -131,7 +131,7 @@ describe('a read that is late', () => {
 
   it('is not failed by an error of the second node', async () => {
     const { nodes, result, first } = await begun(get);
-    reject(await nodes.request(1), 504, 'quorum-not-met');
+    reject(await nodes.request(1), 409, 'conflict');
     await nodes.silence();
     succeed(first);
     expect(await result).toMatchObject({ kind: 'value' });

@@ -50,6 +50,9 @@ export const NODE_FAILED: ReadonlySet<string> = new Set([
   'quorum-impossible',
 ]);
 
+/** The node's timeout has passed. It may be cut off from its peers, so another one may be in time. */
+export const isTimeout = ({ problem }: ClientError): boolean => problem.status === 504;
+
 /**
  * The pause between two rounds over all nodes. Heartbeats come every 300 ms: by then the nodes know that one is back.
  * The server still has its whole timeout, since the client waits a second longer than that.
@@ -206,7 +209,9 @@ export class Round {
     if (running.isSecond) this.urls.unshift(url);
     else if (problem !== undefined && isNodeFailure(this.request, problem)) this.nodeFailed(running, result, problem);
     else {
-      if (!(result instanceof ClientError)) this.served(result);
+      // Whether a write is retried after its timeout is for the caller to decide.
+      if (problem !== undefined && isTimeout(problem)) this.nodes.order.failed(url);
+      else if (!(result instanceof ClientError)) this.served(result);
       if (problem === undefined)
         return this.finish(this.mayHaveApplied.size > 1 ? afterUnknown(result) : result, undefined);
       if (!isUnknown(this.error) && (!this.isFinal || isUnknown(result))) this.error = result;
@@ -224,8 +229,10 @@ export class Round {
   private nodeFailed(running: Running, result: AttemptResult, problem: ClientError): void {
     this.nodes.order.failed(running.attempt.node.url);
     if (problem.code === 'overloaded') this.pauseMs = overloadPauseMs(this.pauseMs, problem.problem.retryAfterS);
+    if (isTimeout(problem)) this.pauseMs = undefined;
     // Keeps the most informative error: an unknown outcome, then a final error, then any response, then `unreachable`.
-    const isBetter = problem.outcome === 'unknown' || (!this.isFinal && problem.code !== 'unreachable');
+    const isWorse = problem.code === 'unreachable' || (result === problem && !(this.error instanceof ClientError));
+    const isBetter = problem.outcome === 'unknown' || (!this.isFinal && !isWorse);
     if (this.error === undefined || (isBetter && !isUnknown(this.error))) this.error = result;
     // A write that may have been applied is treated as applied.
     if (problem.outcome === 'unknown' && !this.request.isIdempotent) this.isFinal = true;
@@ -285,10 +292,10 @@ export function isUnknown(result: AttemptResult | undefined): boolean {
 }
 
 /** Whether another node may serve what this one has not. */
-function isNodeFailure({ isRead }: NodeRequest, { problem }: ClientError): boolean {
-  const { code, status = 0, outcome } = problem;
+function isNodeFailure({ isRead }: NodeRequest, error: ClientError): boolean {
+  const { code, status = 0, outcome } = error.problem;
   if (NODE_FAILED.has(code)) return true;
-  return status >= 500 && status !== 504 && (isRead || outcome === 'not_applied');
+  return status >= 500 && (isRead || (outcome === 'not_applied' && !isTimeout(error)));
 }
 
 function factsIn({ headers }: NodeResponse): NodeFacts {

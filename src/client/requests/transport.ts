@@ -45,8 +45,9 @@ export class Transport implements RoundNodes {
 
   /**
    * Returns the response, whatever its status. The next node is asked only if the request is idempotent or cannot have
-   * had an effect. If no node served it, all are tried once more after a pause, which overloaded nodes choose; and
-   * repeatedly while the cluster starts. Errors: {@link ClientError} `unreachable`, `no-answer` or `aborted`.
+   * had an effect. If no node served it and none timed out, all are tried once more after a pause, which overloaded
+   * nodes choose; and repeatedly while the cluster starts.
+   * Errors: {@link ClientError} `unreachable`, `no-answer` or `aborted`.
    */
   async send(call: TransportRequest): Promise<NodeResponse> {
     const { deadlineMs, signal, firstSentMs } = call;

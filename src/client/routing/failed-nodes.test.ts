@@ -95,7 +95,13 @@ describe('a node is ready', () => {
     const server = await CannedServer.start(() => response);
     servers.push(server);
     expect(await readyCheck()(`http://${server.address}`)).toBe(isReady);
-    expect(server.requests.map(({ target }) => target)).toEqual(['/readyz']);
+    expect(server.requests.map(({ target }) => target)).toEqual(['/readyz?quorum=true']);
+  });
+
+  it.each([200, 503])('by the plain check, with %i, if its release rejects the parameter', async (status) => {
+    const server = await CannedServer.start(({ target }) => ({ status: target === '/readyz' ? status : 400 }));
+    servers.push(server);
+    expect(await readyCheck()(`http://${server.address}`)).toBe(status === 200);
   });
 
   it('not if nobody listens', async () => {

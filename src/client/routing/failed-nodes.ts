@@ -79,11 +79,17 @@ const checkDelayMs = (relapses: number): number => jitteredBackoffMs(BACKOFF, re
 
 const TIMEOUT_MS = 5000;
 
-/** Checks `/readyz`. Only a server error means no: a proxy may reserve this path. */
+/** Checks that the node is ready, and not cut off. Only a server error means no: a proxy may reserve this path. */
 export function readyCheck(credentials?: Credentials): ReadyCheck {
-  return (url) =>
-    getInBackground(new ConnectionPool(url, credentials), '/readyz', TIMEOUT_MS).then(
-      ({ status }) => status < 500,
-      () => false,
-    );
+  return async (url) => {
+    const statusOf = async (target: string): Promise<number> =>
+      (await getInBackground(new ConnectionPool(url, credentials), target, TIMEOUT_MS)).status;
+    try {
+      const status = await statusOf('/readyz?quorum=true');
+      // Legacy: nodes before 0.8.0 reject the parameter.
+      return (status === 400 ? await statusOf('/readyz') : status) < 500;
+    } catch {
+      return false;
+    }
+  };
 }
