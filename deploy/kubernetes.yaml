@@ -138,6 +138,7 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 360
+          # Without `quorum=true`: once a majority is lost, the Service would have no pods left for `r=1` and `w=1`.
           readinessProbe:
             httpGet: { path: /readyz, port: https, scheme: HTTPS }
             periodSeconds: 2

@@ -81,6 +81,10 @@ export interface StoreApi {
   drain(isDraining: boolean): DrainView;
   /** Undefined when the node is ready, otherwise what is missing, as text. */
   notReady(): string | undefined;
+  /** Whether the node reaches too few others to serve majority quorums now. */
+  readonly isCutOff: boolean;
+  /** Set while no write can succeed here, because the node has started without a majority. */
+  whyNoCoordinator(): string | undefined;
 }
 
 /**

@@ -2,7 +2,7 @@ import { StoreError } from '../contracts/errors.ts';
 import type { PeerSecurity, ProcessPort } from '../contracts/ports.ts';
 import type { KeyApi } from '../coordinator/api.ts';
 import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
-import { requireClientView } from '../coordinator/outdated-view.ts';
+import { requireClientView, whyNoCoordinator } from '../coordinator/outdated-view.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
 import { machineAddresses } from '../core/cluster/announcement.ts';
@@ -152,7 +152,7 @@ export class LocalApi implements StoreApi {
     // A member with weight 0 only votes, and may be far away.
     const owning = members.filter(({ weight }) => weight > 0);
     // The peers that a cut-off node still reaches are usually cut off with it.
-    const { isCutOff } = this.membership.condition;
+    const { isCutOff } = this;
     return (owning.length === 0 ? members : owning).map((member) => {
       const { id, number, rpc, grant: incarnation } = member;
       const isStopping = id === this.deps.self && this.isDraining;
@@ -296,6 +296,14 @@ export class LocalApi implements StoreApi {
 
   notReady(): string | undefined {
     return this.readiness.notReady();
+  }
+
+  whyNoCoordinator(): string | undefined {
+    return whyNoCoordinator(this.deps);
+  }
+
+  get isCutOff(): boolean {
+    return this.membership.isCutOff;
   }
 
   get isDraining(): boolean {

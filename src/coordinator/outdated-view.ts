@@ -20,6 +20,13 @@ export function requireClientView(cluster: ClusterDeps): MembershipView {
 export const isUninformed = ({ servingState, properties, upgradeObstacle }: ClusterDeps): boolean =>
   servingState.isStarting && (!properties.isInformed || upgradeObstacle() !== undefined);
 
+/** Set if this node has started without a metadata leader, and reaches no peer that could coordinate in its place. */
+export function whyNoCoordinator({ servingState, currentView, detector, clock }: ClusterDeps): string | undefined {
+  if (!servingState.isProvisional) return undefined;
+  const members = currentView()?.state.members ?? [];
+  return members.some(({ id }) => detector.mayCoordinate(id, clock.monotonicMs())) ? undefined : NO_INCARNATION;
+}
+
 /**
  * Waits for the result of `whenCurrent`, and returns the request with the rest of its timeout. Errors: not-ready if
  * no time is left, or if the bucket has another `valueBytes` than the front end has checked.

@@ -43,7 +43,7 @@ export interface HttpOptions extends OriginOptions {
   /** Default: this process is never paused. */
   readonly pause?: PauseDetector;
   /** Default: the node does not share its machine's address. */
-  readonly machine?: Pick<SupervisedProcess, 'isSharedPort' | 'isReady' | 'processes' | 'allMetrics'>;
+  readonly machine?: Pick<SupervisedProcess, 'isSharedPort' | 'isReady' | 'hasQuorum' | 'processes' | 'allMetrics'>;
   /** Default: the node has no web UI. */
   readonly page?: UiFiles;
 }

@@ -264,8 +264,13 @@ export class Membership {
     this.heartbeats?.beat();
   }
 
+  get isCutOff(): boolean {
+    const { self, clock } = this.options;
+    return this.view !== undefined && isCutOff(this.view, self, this.detector, clock.monotonicMs());
+  }
+
   get condition(): Condition {
-    const { store, hasHints, self, clock } = this.options;
+    const { store, hasHints } = this.options;
     const { cause, pauseMs } = this.vitals.symptoms;
     return {
       mayCoordinate: this.servingState.mayCoordinate && !this.isDraining,
@@ -276,7 +281,7 @@ export class Membership {
       isCatchingUp: !this.catchUp.isDone,
       awaitsIncarnation: !this.servingState.mayRead,
       lacksQuorums: !this.hasSeenQuorums,
-      isCutOff: this.view !== undefined && isCutOff(this.view, self, this.detector, clock.monotonicMs()),
+      isCutOff: this.isCutOff,
       claimsCompaction: this.compactionTurns.isClaimed,
       slowWritesMs: store.slowWritesMs,
       loopDelayMs: isPausing(cause) ? pauseMs : 0,

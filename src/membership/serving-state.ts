@@ -5,7 +5,8 @@ import { invariant } from '../core/invariant.ts';
 import type { CatchUp } from './joining/catch-up.ts';
 
 /** Why a node does not serve: in its status, at `/readyz` and in errors. */
-export const NO_INCARNATION = 'this node has no grant of the metadata group yet';
+export const NO_INCARNATION =
+  'this node has not reached a majority of the metadata group since its start, so it coordinates no writes, even with w=1';
 export const CATCHING_UP = 'compares its data with other owners, and serves each partition after that';
 
 /**

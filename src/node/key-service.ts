@@ -11,7 +11,7 @@ import type {
   WriteRequest,
   WriteResult,
 } from '../coordinator/api.ts';
-import { afterWait, isUninformed, requireClientView } from '../coordinator/outdated-view.ts';
+import { afterWait, isUninformed, requireClientView, whyNoCoordinator } from '../coordinator/outdated-view.ts';
 import { readEventual } from '../coordinator/read/eventual-reads.ts';
 import { touchEventual } from '../coordinator/write/eventual-touches.ts';
 import { type EventualDeps, writeEventual } from '../coordinator/write/eventual-writes.ts';
@@ -91,9 +91,9 @@ export class KeyService implements KeyApi {
   /** `batchSize`: how many writes share messages with it, itself included. 0 if it is in no batch. */
   private writeNow(request: WriteRequest, batchSize: number): Promise<WriteResult> {
     // Without an incarnation this node would still forward the write, and its coordinator would store it.
-    const obstacle = this.eventual.upgradeObstacle();
+    const obstacle = this.eventual.upgradeObstacle()?.problem ?? whyNoCoordinator(this.eventual);
     if (obstacle !== undefined)
-      return Promise.reject(new StoreError('not-ready', obstacle.problem, { outcome: 'not_applied', retryable: true }));
+      return Promise.reject(new StoreError('not-ready', obstacle, { outcome: 'not_applied', retryable: true }));
     const isLinearizable = this.isLinearizable(request.bucket);
     if (this.isForDeletedBucket(request, isLinearizable)) {
       const details = { outcome: 'not_applied', retryable: false } as const;

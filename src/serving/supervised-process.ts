@@ -11,7 +11,13 @@ export type ProcessMessage =
   /** Shows that the event loop runs. `hasStarted`: the node has opened its data folder, and listens. */
   | { readonly kind: 'heartbeat'; readonly hasStarted: boolean }
   /** `open`: the number of open connections that came from the supervisor. */
-  | { readonly kind: 'state'; readonly isReady: boolean; readonly isFull: boolean; readonly open: number }
+  | {
+      readonly kind: 'state';
+      readonly isReady: boolean;
+      readonly isCutOff: boolean;
+      readonly isFull: boolean;
+      readonly open: number;
+    }
   /** Confirms a connection: the process is about to serve it. */
   | { readonly kind: 'taken'; readonly number: number }
   /** The process accepts no more connections, including those already sent to it. */
@@ -23,8 +29,8 @@ export type ProcessMessage =
 export type SupervisorMessage =
   /** Carries the socket, unless the client has closed it meanwhile. */
   | { readonly kind: 'connection'; readonly number: number }
-  /** Whether any process of the machine is ready. */
-  | { readonly kind: 'machine'; readonly isReady: boolean }
+  /** Whether any process of the machine is ready, and whether one of these is not cut off. */
+  | { readonly kind: 'machine'; readonly isReady: boolean; readonly hasQuorum: boolean }
   /** Requests `own-metrics`. */
   | { readonly kind: 'tell-metrics'; readonly request: number }
   | { readonly kind: 'all-metrics'; readonly request: number; readonly metrics: readonly Metrics[] };
@@ -41,6 +47,7 @@ export interface MachineProcessDeps {
   readonly channel: Channel;
   readonly serve: (socket: Socket) => void;
   readonly isReady: () => boolean;
+  readonly isCutOff: () => boolean;
   readonly isFull: () => boolean;
 }
 
@@ -52,7 +59,7 @@ export class SupervisedProcess {
   private open = 0;
   private isClosed = false;
   private reported = '';
-  private isMachineReady = false;
+  private machine = { isReady: false, hasQuorum: false };
   private lastRequest = 0;
   private readonly requests = new Map<number, (metrics: readonly Metrics[]) => void>();
   private reporting: NodeJS.Timeout | undefined;
@@ -82,7 +89,12 @@ export class SupervisedProcess {
   }
 
   get isReady(): boolean {
-    return this.isMachineReady || this.deps.isReady();
+    return this.machine.isReady || this.deps.isReady();
+  }
+
+  /** Whether the supervisor knows a process that is ready, and not cut off. */
+  get hasQuorum(): boolean {
+    return this.machine.hasQuorum;
   }
 
   /** The Prometheus text of all processes, labelled by `node`. Errors: overloaded, if the supervisor times out. */
@@ -117,7 +129,7 @@ export class SupervisedProcess {
       case 'connection':
         return this.take(message.number, socket);
       case 'machine':
-        this.isMachineReady = message.isReady;
+        this.machine = message;
         return;
       case 'tell-metrics':
         return void this.reportMetrics(message.request);
@@ -156,8 +168,14 @@ export class SupervisedProcess {
   }
 
   private report(): void {
-    const { isReady, isFull } = this.deps;
-    const state: ProcessMessage = { kind: 'state', isReady: isReady(), isFull: isFull(), open: this.open };
+    const { isReady, isCutOff, isFull } = this.deps;
+    const state: ProcessMessage = {
+      kind: 'state',
+      isReady: isReady(),
+      isCutOff: isCutOff(),
+      isFull: isFull(),
+      open: this.open,
+    };
     const text = JSON.stringify(state);
     if (text === this.reported) return;
     this.reported = text;

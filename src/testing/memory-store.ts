@@ -84,6 +84,7 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   };
   readonly requests = new RequestHistory(systemClock);
   isDraining = false;
+  isCutOff = false;
   access: ClusterAccess = UNSECURED;
   private readonly entries = new Map<ObjectKey, Entry>();
   private readonly signal = new ChangeSignal();
@@ -334,6 +335,10 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   drain(isDraining: boolean): admin.DrainView {
     this.isDraining = isDraining;
     return this.draining();
+  }
+
+  whyNoCoordinator(): string | undefined {
+    return undefined;
   }
 
   notReady(): string | undefined {

@@ -4,6 +4,7 @@ import { type Candidate, chooseProcess } from './connection-choice.ts';
 
 const process = (more: Partial<Candidate> = {}): Candidate => ({
   isReady: true,
+  isCutOff: false,
   isSilent: false,
   isFull: false,
   open: 0,
@@ -21,8 +22,10 @@ it('gives a connection to a process that has the fewest', () => {
   );
 });
 
-it('passes over processes that are full, not ready or silent, as long as there are others', () => {
-  const worstFirst = [{ isSilent: true }, { isReady: false }, { isFull: true }, { open: 100 }].map(process);
+it('passes over processes that are full, cut off, not ready or silent, as long as there are others', () => {
+  const worstFirst = [{ isSilent: true }, { isReady: false }, { isCutOff: true }, { isFull: true }, { open: 100 }].map(
+    process,
+  );
   for (const [index, best] of worstFirst.entries()) expect(chooseProcess(worstFirst.slice(0, index + 1))).toBe(best);
   expect(chooseProcess([])).toBeUndefined();
 });

@@ -1,5 +1,6 @@
 export interface Candidate {
   readonly isReady: boolean;
+  readonly isCutOff: boolean;
   readonly isSilent: boolean;
   /** Whether it has reached its limit of connections, including those to its own port. */
   readonly isFull: boolean;
@@ -19,6 +20,7 @@ function preference(a: Candidate, b: Candidate): number {
   return (
     Number(a.isSilent) - Number(b.isSilent) ||
     Number(b.isReady) - Number(a.isReady) ||
+    Number(a.isCutOff) - Number(b.isCutOff) ||
     Number(a.isFull) - Number(b.isFull) ||
     a.open + a.waiting - b.open - b.waiting
   );

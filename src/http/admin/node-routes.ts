@@ -10,9 +10,13 @@ import { allow } from '../middleware/allow.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { DEFAULT_CONTENT_TYPE } from '../response/representations.ts';
 import { timeLeft } from './cluster-change.ts';
-import { accept } from './validation.ts';
+import { accept, parameter } from './validation.ts';
 
 const EXCEPTION = fieldsOnly({ except: z.string() });
+const READY_QUERY = z.object({
+  quorum: parameter((text) => (text === 'true' || text === 'false' ? text === 'true' : undefined), 'true or false'),
+});
+const CUT_OFF = 'this node is cut off from a majority of the nodes';
 
 /** Rejects a command whose client may have stopped waiting for it. Errors: `not-ready`. */
 const inTime = createMiddleware<Environment>((c, next) => {
@@ -29,9 +33,12 @@ const oneNode = createMiddleware<Environment>(({ env: { http, ctx } }, next) => 
 
 export const nodeRoutes = new Hono<Environment>()
   .get('/healthz', allow('nothing'), accept({ body: 'ignored' }), (c) => c.json({ status: 'ok' }))
-  .get('/readyz', allow('nothing'), accept({ body: 'ignored' }), (c) => {
+  .get('/readyz', allow('nothing'), accept({ query: READY_QUERY, body: 'ignored' }), (c) => {
     const { http, ctx } = c.env;
-    const missing = http.addressedMachine(ctx)?.isReady ? undefined : http.notReadyReason();
+    const { quorum = false } = c.req.valid('query');
+    const machine = http.addressedMachine(ctx);
+    if (quorum ? machine?.hasQuorum : machine?.isReady) return c.json({ status: 'ready' });
+    const missing = http.notReadyReason() ?? (quorum && http.api.isCutOff ? CUT_OFF : undefined);
     if (missing !== undefined) throw new StoreError('not-ready', missing);
     return c.json({ status: 'ready' });
   })

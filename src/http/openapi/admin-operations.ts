@@ -34,7 +34,12 @@ const RING = json(z.union([views.RING, views.KEY_PLACEMENT]));
 
 const SUMMARIES: Readonly<Record<string, Summary>> = {
   'GET /healthz': ['node', 'checkAlive', 'Check that the process runs', status('ok')],
-  'GET /readyz': ['node', 'checkReady', 'Check that the node should get requests', status('ready')],
+  'GET /readyz': [
+    'node',
+    'checkReady',
+    'Check that the node should get requests, and with `quorum` that it is not cut off',
+    status('ready'),
+  ],
   'GET /metrics': ['node', 'getMetrics', 'Read the metrics', METRICS],
   'GET /v1/version': ['node', 'getVersion', 'Read the version', json(z.object({ version: z.string() }))],
   'GET /v1/openapi.json': ['node', 'getOpenApi', 'Read this description', json(z.record(z.string(), z.unknown()))],

@@ -387,8 +387,8 @@ it('says that the node is not ready yet, and goes on', async () => {
   const other = await startRedis(new NewStore());
   const early = new TestClient(other.port);
   const pendingReply = '-LOADING this node does not know its cluster yet';
-  expect(await early.ask('GET a', 'SET b 1', 'MGET a b', 'DBSIZE', 'PING')).toBe(
-    lines(pendingReply, pendingReply, pendingReply, pendingReply, '+PONG'),
+  expect(await early.ask('GET a', 'SET b 1', 'MGET a b', 'DBSIZE', 'PING', 'SELECT 0')).toBe(
+    lines(pendingReply, pendingReply, pendingReply, pendingReply, pendingReply, '+OK'),
   );
   early.close();
   await other.server.close();

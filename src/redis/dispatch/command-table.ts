@@ -69,9 +69,11 @@ function subscription(change: 'subscribe' | 'unsubscribe', kind: SubscriptionKin
   return row([change === 'subscribe' ? 1 : 0, ANY], run, 'while-subscribed', 'not-in-multi');
 }
 
+/** Health checks take `PONG` to mean that keys are served. So it fails as `GET` does while the node starts. */
 const ping: Handler = (runner, args, done) => {
-  if (runner.pubsub.isInSubscribedMode) done(['pong', args[0] ?? '']);
-  else runner.runOnSession(() => args[0] ?? new Status('PONG'), args, done);
+  if (runner.pubsub.isInSubscribedMode) return done(['pong', args[0] ?? '']);
+  runner.deps.buckets.checkStarted(runner.session.bucket);
+  runner.runOnSession(() => args[0] ?? new Status('PONG'), args, done);
 };
 
 const serverInfo: Handler = (runner, args, done) => {

@@ -23,9 +23,16 @@ export class Buckets {
   private readonly rejected = new Map<string, { readonly error: StoreError; readonly atMs: number }>();
 
   constructor(
-    private readonly api: Pick<StoreApi, 'buckets' | 'consistency' | 'putBucket' | 'keys'>,
+    private readonly api: Pick<StoreApi, 'buckets' | 'consistency' | 'putBucket' | 'keys' | 'whyNoCoordinator'>,
     private readonly clock: Clock,
   ) {}
+
+  /** Errors: not-ready while the node starts, and for as long as it has not reached a majority since. */
+  checkStarted(bucket: string): void {
+    this.api.consistency(bucket);
+    const reason = this.api.whyNoCoordinator();
+    if (reason !== undefined) throw new StoreError('not-ready', reason);
+  }
 
   isReady(bucket: string): boolean {
     if (!this.ready.has(bucket)) return false;
@@ -65,6 +72,7 @@ export class Buckets {
 
   private async convert(bucket: string): Promise<void> {
     const { api } = this;
+    this.checkStarted(bucket);
     if (!this.isLinearizable(bucket)) await this.create(bucket);
     // Another node may be converting the bucket.
     const notReady = await this.awaitServing(bucket, CREATE_MS);

@@ -76,6 +76,7 @@ describe('bad-parameter', () => {
     ['/v1/buckets/b?r=1', 'r'],
     ['/healthz?deep=true', 'deep'],
     ['/readyz?x', 'x'],
+    ['/readyz?quorum=yes', 'quorum'],
     ['/v1/version?x=1', 'x'],
     ['/metrics?name=x', 'name'],
   ])('GET %s', (path, field) => expect400(path, {}, 'bad-parameter', field));

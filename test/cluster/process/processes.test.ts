@@ -42,6 +42,20 @@ it('the address of a machine leads to all of its processes, for HTTP and for Red
   redis.socket.destroy();
 });
 
+it('the address of a machine fails the check of its quorum while the other machines hang', async () => {
+  const statusOf = async (path: string) => (await send(machines.port, path)).status;
+  const others = ['b', 'b.2', 'c', 'c.2'].map((id) => machines.pidOf(id));
+  await eventually(async () => (await statusOf('/readyz?quorum=true')) === 200);
+  for (const pid of others) process.kill(pid, 'SIGSTOP');
+  try {
+    await eventually(async () => (await statusOf('/readyz?quorum=true')) === 503);
+    expect(await statusOf('/readyz')).toBe(200);
+  } finally {
+    for (const pid of others) process.kill(pid, 'SIGCONT');
+  }
+  await eventually(async () => (await statusOf('/readyz?quorum=true')) === 200);
+});
+
 it('each process announces the address of its machine', async () => {
   for (const id of ['a', 'a.2']) await first.until(new RegExp(`^ready ${id} ${machines.url('a')}$`, 'm'));
 });

@@ -1,6 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { HealthProblem } from '../../../src/admin/health/health.ts';
 import { nodeId } from '../../../src/core/ids.ts';
+import { NO_INCARNATION } from '../../../src/membership/serving-state.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { writeFile } from '../../support/newcomers.ts';
 import { errorOf, put } from '../../support/requests.ts';
@@ -69,9 +70,9 @@ it('a lost majority is named to whoever looks, to the one whose change is refuse
   await cluster.launch('n1');
   await shows(leaderless);
   const { api } = cluster.node('n1');
-  expect(api.notReady()).toBe(`this node has no grant of the metadata group yet: ${problems().join('; ')}`);
+  expect(api.notReady()).toBe(`${NO_INCARNATION}: ${problems().join('; ')}`);
   expect(await cluster.settle(errorOf(api.putSettings({ r: 1 }, 1000)))).toMatchObject({
-    message: `this node has no grant of the metadata group yet: ${leaderless}`,
+    message: `${NO_INCARNATION}: ${leaderless}`,
   });
 });
 

@@ -1,0 +1,93 @@
+/** What the manual tells load balancers to do: the health check, and the configuration of nginx. */
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import { freePorts } from '../../../src/testing/free-ports.ts';
+import { eventually, send } from '../support/http-request.ts';
+import { RealCluster } from '../support/real-cluster.ts';
+
+const hasNginx = spawnSync('nginx', ['-v']).status === 0;
+
+let cluster: RealCluster;
+let nginx: ChildProcess | undefined;
+
+beforeEach(async () => {
+  cluster = await RealCluster.create({ isProxied: true, timeouts: { drainNotice: '0ms' } });
+  await cluster.start();
+  await send(cluster.httpPort('n1'), '/v1/kv/b/k?w=all', { method: 'PUT', body: 'v' });
+});
+afterEach(async () => {
+  nginx?.kill('SIGKILL');
+  await cluster.remove();
+});
+
+const statusOf = async (port: number, path: string) => (await send(port, path).catch(() => undefined))?.status;
+
+/** Starts nginx with the manual's configuration, changed as the manual says for an unsecured cluster. */
+async function startNginx(): Promise<number> {
+  const [port = 0] = await freePorts(1);
+  const { folder } = cluster;
+  const [, documented = ''] = /```nginx\n(.*?)```/s.exec(readFileSync('docs/install.md', 'utf8')) ?? [];
+  const site = documented
+    .replace(/10\.0\.0\.(\d):8081/g, (_, number) => `127.0.0.1:${cluster.httpPort(`n${number}`)}`)
+    .replace('listen 443 ssl', `listen 127.0.0.1:${port}`)
+    .replace('https://quorate', 'http://quorate')
+    .replace(/^\s*proxy_ssl_.*\n/gm, '');
+  const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${folder};`);
+  const file = join(folder, 'nginx.conf');
+  const main = `daemon off; master_process off; pid ${folder}/nginx.pid; events {}`;
+  writeFileSync(file, `${main}\nhttp { access_log off; ${paths.join(' ')}\n${site}}\n`);
+  nginx = spawn('nginx', ['-e', 'stderr', '-p', folder, '-c', file], { stdio: 'ignore' });
+  await eventually(async () => nginx?.exitCode !== null || (await statusOf(port, '/readyz')) === 200);
+  expect(nginx.exitCode).toBeNull();
+  return port;
+}
+
+/** The statuses of the reads that are sent, one after another, until `work` ends. */
+async function readsDuring(port: number, work: Promise<unknown>): Promise<readonly unknown[]> {
+  let isDone = false;
+  const statuses = new Set<unknown>();
+  const reading = (async () => {
+    while (!isDone) statuses.add(await statusOf(port, '/v1/kv/b/k'));
+  })();
+  await work.finally(() => {
+    isDone = true;
+  });
+  await reading;
+  return [...statuses];
+}
+
+it.skipIf(!hasNginx)(
+  'behind nginx, no read fails during a rolling restart, or at a node that is not ready',
+  async () => {
+    const port = await startNginx();
+    for (const id of cluster.ids) {
+      const restarted = cluster.kill([id], 'SIGTERM').then(() => cluster.start([id]));
+      expect(await readsDuring(port, restarted)).toEqual([200]);
+    }
+    const nodes = new Set<unknown>();
+    for (let i = 0; i < 30; i++) nodes.add((await send(port, '/v1/kv/b/k')).headers['quorate-node']);
+    expect([...nodes].sort()).toEqual(cluster.ids);
+
+    await cluster.kill(['n1']);
+    cluster.network.refuse(['n1'], ['n2', 'n3']);
+    cluster.launch('n1');
+    await eventually(async () => (await statusOf(cluster.httpPort('n1'), '/v1/kv/b/k')) === 503);
+    for (let i = 0; i < 6; i++) expect(await statusOf(port, '/v1/kv/b/k')).toBe(200);
+  },
+);
+
+it('a node that is cut off fails the check of its quorum, and a client reads from the others', async () => {
+  const statuses = (path: string) => Promise.all(cluster.ids.map((id) => statusOf(cluster.httpPort(id), path)));
+  cluster.network.cut(['n1'], ['n2', 'n3'], 'held');
+  await expect.poll(() => statuses('/readyz?quorum=true'), { timeout: 20_000 }).toEqual([503, 200, 200]);
+  for (const path of ['/readyz', '/readyz?quorum=false']) expect(await statuses(path)).toEqual([200, 200, 200]);
+
+  const client = new QuorateClient(cluster.ids.map((id) => cluster.url(id)));
+  expect(await client.get('b', 'k', { timeoutMs: 2000 })).toMatchObject({ kind: 'value' });
+
+  cluster.network.heal();
+  await expect.poll(() => statuses('/readyz?quorum=true'), { timeout: 20_000 }).toEqual([200, 200, 200]);
+});
