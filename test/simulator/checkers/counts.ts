@@ -45,6 +45,18 @@ export function checkCounts(simulation: Simulation): void {
 export function checkRecounts(simulation: Simulation): void {
   const missing = simulation.plan.isDense ? undefined : missingRecount(simulation);
   if (missing !== undefined) simulation.violated('counts', missing);
+  if (!simulation.plan.isDense) checkRetained(simulation);
+}
+
+/** The total of retained keys, which a node keeps in memory, equals the number of their records. */
+function checkRetained(simulation: Simulation): void {
+  for (const { id, node, isLost } of simulation.machines) {
+    if (node === undefined || isLost) continue;
+    const { retained } = node.replicas;
+    const records = retained.keysAfter(undefined, Infinity).length;
+    if (records !== retained.keys)
+      simulation.violated('counts', `${id} counts ${retained.keys} retained keys, but has ${records} records`);
+  }
 }
 
 export function missingRecount({ machines }: Simulation): string | undefined {
