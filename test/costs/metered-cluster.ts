@@ -28,6 +28,7 @@ export interface Usage {
   readonly traffic: ReadonlyMap<string, Traffic>;
   /** Of the write-ahead logs. */
   readonly flushes: number;
+  readonly loggedBytes: number;
 }
 
 interface FrameContent {
@@ -43,10 +44,11 @@ const WAIT_MS_MAX = 60_000;
 
 const hashes = await loadHashes();
 
-/** Healthy nodes on virtual time, with production's limits, whose messages and flushes are counted. */
+/** Nodes on virtual time, with production's limits, whose messages and flushes are counted. */
 export class MeteredCluster {
   readonly nodes = new Map<NodeId, Node>();
   private readonly stores: Store[] = [];
+  private readonly crashes = new Map<NodeId, () => void>();
   private readonly world = new World(1);
   private readonly network = new SimulatedNetwork(this.world, { message: this.count.bind(this) });
   /** By caller and id of the call. */
@@ -69,10 +71,23 @@ export class MeteredCluster {
 
   /** Returns what all nodes have used during the task. */
   async meter(task: () => Promise<unknown>): Promise<Usage> {
-    const before = this.flushes;
+    const [flushes, logged] = [this.total('flushes'), this.total('logBytes')];
     this.traffic = new Map();
     await task();
-    return { traffic: structuredClone(this.traffic), flushes: this.flushes - before };
+    const traffic = structuredClone(this.traffic);
+    return { traffic, flushes: this.total('flushes') - flushes, loggedBytes: this.total('logBytes') - logged };
+  }
+
+  get records(): number {
+    return this.stores.reduce((sum, store) => sum + store.metaWithPrefix('').length, this.total('objects'));
+  }
+
+  crash(id: NodeId): void {
+    this.crashes.get(id)?.();
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.world.schedule(ms, LABEL.timer, resolve));
   }
 
   pass(ms: number): Promise<void> {
@@ -87,12 +102,12 @@ export class MeteredCluster {
     };
     promise.then(mark, mark);
     await this.world.run(this.world.nowMs + WAIT_MS_MAX, () => isSettled);
-    invariant(isSettled, 'a healthy cluster makes progress');
+    invariant(isSettled, 'the cluster makes progress');
     return promise;
   }
 
-  private get flushes(): number {
-    return this.stores.reduce((sum, store) => sum + store.stats().flushes, 0);
+  private total(name: 'flushes' | 'logBytes' | 'objects'): number {
+    return this.stores.reduce((sum, store) => sum + store.stats()[name], 0);
   }
 
   private async launch(id: NodeId, address: PeerAddress): Promise<void> {
@@ -110,6 +125,10 @@ export class MeteredCluster {
     const random = randomOf(id);
     const node = createNode(this.config, id, { ...ports, store, transport, random, tokenMacs, onFatal: failed });
     this.stores.push(store);
+    this.crashes.set(id, () => {
+      life.end();
+      this.network.ended(address, /* silently */ false);
+    });
     this.nodes.set(id, node);
     await node.start();
   }
