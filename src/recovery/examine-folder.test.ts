@@ -38,9 +38,9 @@ const hint = (text: string) => hintedWrites(containerOf([dot(text)], dots('1.3.1
 
 function hintsUnder({ retirements }: ClusterState): HintStore {
   const previous = new PreviousIncarnations(test.store, () => retirements);
-  return new HintStore(test.store, test.clock, 1 << 20, test.logger, undefined, (...hint) =>
-    previous.hasStrays(...hint),
-  );
+  return new HintStore(test.store, test.clock, 1 << 20, test.logger, {
+    hasStrays: (...hint) => previous.hasStrays(...hint),
+  });
 }
 
 const keysOf = (at: Partition): number => test.store.scan(at, undefined, 1000).length;

@@ -6,8 +6,7 @@ import { increment } from '../../test/support/crdts.ts';
 import { clientWrite, plainVersions } from '../../test/support/replicas.ts';
 import { openTestStore, type TestStore } from '../../test/support/storage.ts';
 import { decodeContainer, EMPTY_CONTAINER } from '../core/causality/container.ts';
-import { dotSetOf, dotsIn } from '../core/causality/dot-set.ts';
-import { hintedWrites } from '../core/causality/hinted-writes.ts';
+import { dotsIn } from '../core/causality/dot-set.ts';
 import { mergedValues } from '../core/crdt/merged-value.ts';
 import { epoch, type MemberNumber, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
@@ -69,8 +68,8 @@ class Node {
       return { ...address, dots, container: filled };
     }
     if (first === undefined || second === undefined) throw new Error('two owners');
-    const { dots, filled } = this.fallback.storeWrite(operation, first.number, by);
-    if (hasRoom) this.hints.addOptional(second.number, address, hintedWrites(filled, dotSetOf(dots)));
+    const written = this.fallback.storeWrite(operation, first.number, by);
+    if (hasRoom) this.hints.addOptional(second.number, address, written);
     return undefined;
   }
 

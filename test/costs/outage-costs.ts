@@ -36,7 +36,7 @@ const REST_MS = 6000;
 /** So few that the writes of all keys interleave in their clocks. */
 const PARTITIONS = 8;
 const HOT_KEYS = 16;
-const MANY_KEYS = 1000;
+const MANY_KEYS = 250;
 const VALUE = '0123456789';
 const TTL_MS = 500;
 
@@ -97,7 +97,8 @@ export async function countOutageCosts(nodes: number, send: Send, requests: numb
     const sentBytes = [...traffic.values()].reduce((sum, { bytes }) => sum + bytes, 0);
     return { loggedBytes: loggedBytes / count, sentBytes: sentBytes / count, records: cluster.records };
   };
-  await costOf(BEFORE_EARLY);
+  // Until each key has as many receipts as it keeps.
+  await costOf(8 * MANY_KEYS);
   const healthy = await costOf(WINDOW);
   cluster.crash(nodeId(`n${nodes}`));
   await cluster.pass(REST_MS);

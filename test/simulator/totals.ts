@@ -221,6 +221,8 @@ export const REQUIRED_STATES: readonly string[] = [
   'a fallback coordinated a write',
   'a write was acknowledged by fallbacks alone',
   'log: hints delivered',
+  'a hint was extended by a delta',
+  'a hint was pruned',
   'a fallback changed a data type',
   'a removal waited for what it removes',
   'an increment was in two sums',

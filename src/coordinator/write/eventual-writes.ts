@@ -32,7 +32,6 @@ export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly versions: Pick<NewVersions, 'digest'>;
   readonly writeChannels: WriteChannels;
   readonly unique: () => string;
-  readonly isUpgraded: () => boolean;
   readonly counts: WriteCounts;
   readonly touchedBuckets: TouchedBuckets;
 }

@@ -9,8 +9,10 @@
 
 import { StoreError } from '../../contracts/errors.ts';
 import { fill } from '../../core/causality/container.ts';
-import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
+import { actorMember } from '../../core/causality/dot.ts';
+import { type DotSet, EMPTY_DOTS, subtract } from '../../core/causality/dot-set.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
+import type { NodeId } from '../../core/ids.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
@@ -26,6 +28,8 @@ import type { StoreMessage, WriteChannels } from './write-messages.ts';
 
 export interface RefreshDeps extends StoreDeps, ReadDeps {}
 
+type RefreshReason = 'may be behind' | 'wrong type';
+
 /** The share of a write's time that the refresh may take. Another owner, or the error, gets the rest. */
 const REFRESH_SHARE = 3 / 4;
 
@@ -37,22 +41,27 @@ export function storeWhenCurrent(
   timeoutMs: number,
   listener: OutcomeListener<StoreReply>,
 ): void {
-  const reply = concernsCrdt(message.write) && mayBeBehind(deps, message) ? undefined : tryStoring(deps, message);
+  const isBehind = concernsCrdt(message.write) && mayBeBehind(deps, message);
+  const reply = isBehind ? undefined : tryStoring(deps, message);
   if (reply !== undefined) return listener.done(reply);
   const endMs = deps.clock.monotonicMs() + timeoutMs;
   const kept = withOwnValue(message);
-  const store = (): void => {
-    let stored: StoreReply;
-    try {
-      checkInTime(deps, endMs - deps.clock.monotonicMs());
-      stored = storeHere(deps, kept);
-    } catch (error) {
-      return listener.failed(error);
-    }
-    listener.done(stored);
-  };
   const failed = (error: unknown): void => listener.failed(error instanceof StoreError ? notRefreshed(error) : error);
-  void refresh(deps, channels, kept, timeoutMs * REFRESH_SHARE).then(store, failed);
+  const refreshAndStore = (reason: RefreshReason): void => {
+    const store = (): void => {
+      let stored: StoreReply | undefined;
+      try {
+        checkInTime(deps, endMs - deps.clock.monotonicMs());
+        stored = reason === 'wrong type' ? storeHere(deps, kept) : tryStoring(deps, kept);
+      } catch (error) {
+        return listener.failed(error);
+      }
+      if (stored === undefined) refreshAndStore('wrong type');
+      else listener.done(stored);
+    };
+    void refresh(deps, channels, kept, (endMs - deps.clock.monotonicMs()) * REFRESH_SHARE, reason).then(store, failed);
+  };
+  refreshAndStore(isBehind ? 'may be behind' : 'wrong type');
 }
 
 /** After a pause of the process, a write may get here before its timer has run (rule no-late-writes). Errors: Rejection. */
@@ -75,22 +84,31 @@ function tryStoring(deps: RefreshDeps, message: StoreMessage): StoreReply | unde
   }
 }
 
-/**
- * Whether this node is an owner that may lack a write from over a second ago. It lacks none if, for each other owner,
- * it has completed a sync, and has since heard from it without a gap: heartbeats and writes share a connection.
- */
+/** Whether this node is an owner that may lack a write from over a second ago. */
 function mayBeBehind(deps: RefreshDeps, message: StoreMessage): boolean {
-  const { self, clock, detector, replicas } = deps;
   const { view, write, mode } = message;
   if (mode === 'repeat' || !isOwner(deps, message)) return false;
+  return view.servingOwnersOf(write.partition).some(({ id }) => id !== deps.self && !keepsUpWith(deps, write, id));
+}
+
+/**
+ * Whether this node has that owner's writes, except those in flight: it has completed a sync with it, and has since
+ * heard from it without a gap. Heartbeats and writes share a connection.
+ */
+function keepsUpWith({ clock, detector, replicas }: RefreshDeps, { partition }: WriteToStore, owner: NodeId): boolean {
   const nowMs = clock.monotonicMs();
-  const { sync } = replicas.of(write.partition);
-  return view.servingOwnersOf(write.partition).some(({ id }) => {
-    if (id === self) return false;
-    const heardSinceMs = detector.heardSinceMs(id, nowMs, nowMs - SUSPECT_AFTER_MS);
-    const { latestSync, completedSync } = sync.peer(id);
-    const hasSynced = completedSync !== undefined && completedSync === latestSync;
-    return heardSinceMs === undefined || !hasSynced || completedSync.startedMs < heardSinceMs;
+  const heardSinceMs = detector.heardSinceMs(owner, nowMs, nowMs - SUSPECT_AFTER_MS);
+  const { latestSync, completedSync } = replicas.of(partition).sync.peer(owner);
+  const hasSynced = completedSync !== undefined && completedSync === latestSync;
+  return heardSinceMs !== undefined && hasSynced && completedSync.startedMs >= heardSinceMs;
+}
+
+/** Whether one of the writes that this node lacks may be more than in flight. */
+function mayHaveMissed(deps: RefreshDeps, { view, write }: StoreMessage, lacking: DotSet): boolean {
+  const owners = view.servingOwnersOf(write.partition);
+  return lacking.some(({ actor }) => {
+    const coordinator = owners.find(({ number }) => number === actorMember(actor));
+    return coordinator === undefined || coordinator.id === deps.self || !keepsUpWith(deps, write, coordinator.id);
   });
 }
 
@@ -104,6 +122,7 @@ async function refresh(
   channels: WriteChannels,
   message: StoreMessage,
   timeoutMs: number,
+  reason: RefreshReason,
 ): Promise<void> {
   const { clock, replicas, plans } = deps;
   const { view, write, zone } = message;
@@ -115,7 +134,9 @@ async function refresh(
     drive(deps, { machine, channels, timeoutMs, done, failed }),
   );
   const replica = replicas.of(partition);
-  if (known === undefined || isSubset(known, fill(replica.container(key), replica.causalClock).context)) return;
+  const lacking = subtract(known ?? EMPTY_DOTS, fill(replica.container(key), replica.causalClock).context);
+  // A busy partition always has writes in flight. Reading the whole key for those would cost more than the operation.
+  if (reason === 'may be behind' ? !mayHaveMissed(deps, message, lacking) : lacking.length === 0) return;
   const container = await readMerged(
     deps,
     { view, key, zone, quorum: majorityFor(write) },

@@ -1,7 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { Container } from '../../core/causality/container.ts';
-import { addDots, dotSetOf } from '../../core/causality/dot-set.ts';
-import { hintedWrites } from '../../core/causality/hinted-writes.ts';
+import { addDots } from '../../core/causality/dot-set.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
@@ -68,8 +67,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     const { kind } = event.message;
     if (kind !== 'replicate' && kind !== 'hint' && kind !== 'flush') return NO_EFFECTS;
     const contact = this.contactOf(event.from);
-    if (event.kind === 'reply' && event.reply.kind === 'behind')
-      return [{ kind: 'send', to: event.from, message: { kind: 'replicate', request: this.request() } }];
+    if (event.kind === 'reply' && event.reply.kind === 'behind') return [this.wholeValueTo(contact)];
     const effects = event.kind === 'reply' ? this.onAck(contact, event.ms) : this.onFailure(contact, event.reason);
     return kind !== 'flush' && --this.inFlight === 0 ? this.withHints(effects) : effects;
   }
@@ -80,7 +78,9 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     const sends: WriteEffects[number][] = [];
     for (const contact of this.contacts) {
       if (contact === local) continue;
-      sends.push(isOwner(contact) ? { kind: 'send', to: contact.node.id, message } : this.hintTo(contact));
+      sends.push(
+        isOwner(contact) ? { kind: 'send', to: contact.node.id, message } : this.hintTo(contact, written.delta),
+      );
     }
     this.inFlight = sends.length;
     const { durability } = this.task.view.state.settings;
@@ -113,7 +113,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     if (fallback === undefined) return NO_EFFECTS;
     this.contacts = [...this.contacts, fallback];
     this.inFlight++;
-    return [this.hintTo(fallback)];
+    return [this.hintTo(fallback, this.written.delta)];
   }
 
   private fail(when: string): WriteEffects {
@@ -129,17 +129,22 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     const unserved = this.plan.owners.filter((owner) => !this.served.includes(owner));
     if (unserved.length === 0) return effects;
     this.served.push(...unserved);
-    const writes = hintedWrites(this.written.filled, dotSetOf(this.written.sentDots));
+    const { written } = this;
     const address = this.task.write;
     const hints: WriteEffects = unserved.map(({ number: owner }) => {
-      return { kind: 'send', to: this.local.node.id, message: { kind: 'keep', owner, address, writes } };
+      return { kind: 'send', to: this.local.node.id, message: { kind: 'keep', owner, address, written } };
     });
     return [...effects, ...hints];
   }
 
-  private hintTo({ node, owner }: Contact): WriteEffects[number] {
+  private wholeValueTo(contact: Contact): WriteEffects[number] {
+    if (!isOwner(contact)) return this.hintTo(contact, undefined);
+    return { kind: 'send', to: contact.node.id, message: { kind: 'replicate', request: this.request() } };
+  }
+
+  private hintTo({ node, owner }: Contact, delta: Container | undefined): WriteEffects[number] {
     const request = { ...this.request(), target: owner.number };
-    return { kind: 'send', to: node.id, message: { kind: 'hint', request } };
+    return { kind: 'send', to: node.id, message: { kind: 'hint', request, delta } };
   }
 
   /** Has the epoch of this node's view, which may differ from that of the forwarding node (rule staged-handover). */

@@ -1,6 +1,7 @@
 /** How the messages of a write reach this node and others. */
 
 import { messageOf, StoreError } from '../../contracts/errors.ts';
+import { EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { readSummary } from '../../core/contexts/key-summary.ts';
 import { HedgeDelay, WRITES } from '../../core/hedging/hedge-delay.ts';
 import { invariant } from '../../core/invariant.ts';
@@ -74,11 +75,15 @@ const replicateChannel = (deps: StoreDeps): ChannelOf<'replicate'> => ({
       : ACK,
 });
 
-const hintChannel = ({ batched }: StoreDeps): ChannelOf<'hint'> => ({
+const hintChannel = ({ batched, isUpgraded }: StoreDeps): ChannelOf<'hint'> => ({
   local: notToSelf,
-  encode: (out, { request }) => writeHintRequest(out, request),
+  encode(out, { request, delta }) {
+    const isDelta = delta !== undefined && isUpgraded();
+    // A hint has no clock to compare, so the coordinator's is left out.
+    writeHintRequest(out, isDelta ? { ...request, container: delta, deltaClock: EMPTY_DOTS } : request);
+  },
   call: (to, body, timeoutMs, done) => batched.hint.call(to, body, timeoutMs, done),
-  decode: () => ACK,
+  decode: (body) => (body.remaining > 0 ? BEHIND : ACK),
 });
 
 const flushChannel = (deps: StoreDeps): LocalChannelOf<'flush'> => ({
@@ -94,8 +99,8 @@ const flushChannel = (deps: StoreDeps): LocalChannelOf<'flush'> => ({
 });
 
 const keepChannel = ({ hints, currentView }: StoreDeps): LocalChannelOf<'keep'> => ({
-  local({ owner, address, writes }, _, listener) {
-    if (!mayBeDeleted(currentView(), address)) hints.addOptional(owner, address, writes);
+  local({ owner, address, written }, _, listener) {
+    if (!mayBeDeleted(currentView(), address)) hints.addOptional(owner, address, written);
     listener.done(ACK);
   },
 });

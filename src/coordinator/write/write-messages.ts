@@ -4,7 +4,6 @@ import type { Durability, Sequence } from '../../contracts/ports.ts';
 import type { Container } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
-import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
@@ -37,7 +36,8 @@ export type WriteMessage =
   | SummaryMessage
   | StoreMessage
   | { readonly kind: 'replicate'; readonly request: ReplicateRequest }
-  | { readonly kind: 'hint'; readonly request: HintRequest }
+  /** `delta` is sent instead of the request's container, once all members can take one. */
+  | { readonly kind: 'hint'; readonly request: HintRequest; readonly delta: Container | undefined }
   /** Only to this node: waits until its own copy is durable. */
   | { readonly kind: 'flush'; readonly sequence: Sequence; readonly durability: Durability; readonly asOwner: boolean }
   /** Only to this node: keeps the write for an owner that has not acknowledged it, if there is space. */
@@ -45,7 +45,7 @@ export type WriteMessage =
       readonly kind: 'keep';
       readonly owner: MemberNumber;
       readonly address: KeyAddress;
-      readonly writes: HintedWrites;
+      readonly written: LocalWrite;
     };
 
 export interface SummaryMessage {
@@ -80,7 +80,7 @@ export type WriteReply =
   /** Another node has coordinated the write, and its quorum is met. */
   | { readonly kind: 'applied'; readonly applied: AppliedWrite }
   | { readonly kind: 'ack' }
-  /** The owner cannot apply a delta, because it has missed earlier writes to the key. */
+  /** The owner or fallback cannot apply a delta, because it has missed earlier writes to the key. */
   | { readonly kind: 'behind' };
 
 /** This node has stored the write, and has yet to replicate it. */

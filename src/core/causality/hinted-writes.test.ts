@@ -3,15 +3,29 @@ import { describe, expect, it } from 'vitest';
 import { anyContainer, anyDotSet, bytesOf, containerOf, dot, dots, textsOf } from '../../../test/support/causality.ts';
 import { ByteReader, ByteWriter } from '../bytes.ts';
 import { type Container, coordinateWrite, dotsOf, EMPTY_CONTAINER, fill, merge, mergeRemote } from './container.ts';
-import { addDot, type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, isSubset, union } from './dot-set.ts';
-import { type HintedWrites, hintedWrites, mergeHinted, readHinted, sameHinted, writeHinted } from './hinted-writes.ts';
+import { addDot, type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, isSubset, subtract, union } from './dot-set.ts';
+import {
+  deltaOf,
+  type HintedWrites,
+  hintedWrites,
+  mergeHinted,
+  pruned,
+  readHinted,
+  writeHinted,
+} from './hinted-writes.ts';
 
 /** A coordinator's container has the dots that it speaks of in its context. */
 const anyHinted = fc
   .tuple(anyContainer, anyDotSet)
   .map(([{ siblings, context }, named]) => hintedWrites({ siblings, context: union(context, named) }, named));
 
-const expectSame = (a: HintedWrites, b: HintedWrites) => expect(sameHinted(a, b)).toBe(true);
+function encoded(hinted: HintedWrites): Uint8Array {
+  const out = new ByteWriter();
+  writeHinted(out, hinted);
+  return out.copy();
+}
+
+const expectSame = (a: HintedWrites, b: HintedWrites) => expect(encoded(a)).toEqual(encoded(b));
 
 describe('what is kept for an owner', () => {
   it('merges associatively, commutatively and idempotently, containers as replicas do (law 1)', () => {
@@ -48,18 +62,28 @@ describe('what is kept for an owner', () => {
   it('is read back as it was written', () => {
     fc.assert(
       fc.property(anyHinted, (hinted) => {
-        const out = new ByteWriter();
-        writeHinted(out, hinted);
-        expectSame(readHinted(new ByteReader(out.copy())), hinted);
+        expectSame(readHinted(new ByteReader(encoded(hinted))), hinted);
       }),
     );
   });
 
-  it('differs when its dots, its siblings or its context do', () => {
-    const base = hintedWrites(containerOf([dot('1.1.1')]), dots('1.1.1'));
-    expect(sameHinted(base, { ...base, dots: dots('1.1.1', '1.1.2') })).toBe(false);
-    expect(sameHinted(base, { ...base, container: containerOf([], dots('1.1.1')) })).toBe(false);
-    expect(sameHinted(base, { ...base, container: containerOf([dot('1.1.1')], dots('2.1.1')) })).toBe(false);
+  it('is the same with the delta of some writes as with the writes (law 3)', () => {
+    fc.assert(
+      fc.property(anyHinted, anyHinted, (a, b) => {
+        const merged = mergeHinted(a, b);
+        const delta = deltaOf(a, b, merged);
+        expectSame(delta === undefined ? a : mergeHinted(a, delta.writes), merged);
+        expect(deltaOf(merged, b, mergeHinted(merged, b))).toBeUndefined();
+      }),
+    );
+  });
+
+  it('omits only replaced writes that every clock has, and not the latest of an actor (law 4)', () => {
+    const all = dots('1.1.1', '1.1.3', '1.1.5', '1.1.7', '1.1.9', '2.1.4');
+    const hint = hintedWrites(containerOf([dot('1.1.3')], all), all);
+    const { dots: kept, container } = pruned(hint, [all, subtract(all, dots('1.1.5'))]);
+    expect(textsOf(dotsIn(kept))).toEqual(['1.1.3', '1.1.5', '1.1.9', '2.1.4']);
+    expect(container).toBe(hint.container);
   });
 });
 

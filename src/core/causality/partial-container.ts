@@ -23,7 +23,7 @@
 
 import { type Container, fill, versionOf } from './container.ts';
 import type { Dot } from './dot.ts';
-import { addDots, type DotSet, dotSetOf, hasDot, subtract } from './dot-set.ts';
+import { type DotSet, dotSetOf, hasDot, subtract } from './dot-set.ts';
 import type { Sibling } from './sibling-list.ts';
 import { dotsOfSiblings } from './sibling-list.ts';
 import { mayBeLaterCopy } from './touch.ts';
@@ -76,9 +76,15 @@ export function restoreVersions(partial: Container, mine: Container, causalClock
 }
 
 /** Checks that a CRDT operation's delta can be merged alone. `dots` are its own. Errors: MissingVersions. */
-export function checkReplaced({ siblings, context }: Container, dots: readonly Dot[], causalClock: DotSet): void {
-  // It also brings receipts and removals, whose dots the client does not get.
-  const brought = [...dots, ...dotsOfSiblings(siblings)];
-  const unseen = subtract(context, addDots(causalClock, brought));
+export function checkReplaced(delta: Container, dots: readonly Dot[], causalClock: DotSet): void {
+  const unseen = unseenReplaced(delta, dots, causalClock);
   if (unseen.length > 0) throw new MissingVersions(unseen);
+}
+
+export const canMergeDelta = (delta: Container, dots: readonly Dot[], seen: DotSet): boolean =>
+  unseenReplaced(delta, dots, seen).length === 0;
+
+function unseenReplaced({ siblings, context }: Container, dots: readonly Dot[], seen: DotSet): DotSet {
+  // It also brings receipts and removals, whose dots the client does not get.
+  return subtract(subtract(context, seen), dotSetOf([...dots, ...dotsOfSiblings(siblings)]));
 }

@@ -48,6 +48,7 @@ function insertCounter(runs: Runs, counter: number): Runs {
 export function unionRuns(a: Runs, b: Runs): Runs {
   if (includesRuns(a, b)) return a;
   if (includesRuns(b, a)) return b;
+  if (b.length <= FEW_BOUNDS && a.length > FEW_BOUNDS) return withRuns(a, b);
   const merged: number[] = [];
   let i = 0;
   let j = 0;
@@ -60,6 +61,22 @@ export function unionRuns(a: Runs, b: Runs): Runs {
     else merged.push(first, last);
   }
   return merged;
+}
+
+const FEW_BOUNDS = 8;
+
+/** Adds a few runs to many, which are copied instead of merged one by one. */
+function withRuns(many: Runs, few: Runs): Runs {
+  let runs = many;
+  for (let i = 0; i < few.length; i += 2) {
+    const [first = 0, last = 0] = [few[i], few[i + 1]];
+    // The bounds from `from` up to `to` are those of the runs that overlap or touch the new one.
+    const from = boundAt(runs, first - 1) & ~1;
+    const to = (boundAt(runs, last + 2) + 1) & ~1;
+    const joined = [Math.min(first, runs[from] ?? first), Math.max(last, runs[to - 1] ?? last)];
+    runs = runs.toSpliced(from, to - from, ...joined);
+  }
+  return runs;
 }
 
 /** Returns `a` itself if nothing is removed. */

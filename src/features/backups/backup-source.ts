@@ -17,7 +17,7 @@ import { BACKUP, foundersRecord, identityRecord, storedIdentity } from '../../me
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import type { RepairDeps } from '../../repair/repair-deps.ts';
-import { hintKey } from '../../replica/hints/hint-records.ts';
+import { hintKey } from '../../replica/hints/hint-format.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import type { LogRecord, ObjectRecord } from '../../storage/log/log-format.ts';
@@ -146,7 +146,7 @@ export class BackupSource {
 
   /** Sends the hints that exist now, except those that are delivered before they are read. */
   private *hints(since: Epoch): Generator<readonly LogRecord[], void> {
-    const { store, hints } = this.deps;
+    const { hints } = this.deps;
     let changes: MetaChange[] = [];
     let bytes = 0;
     for (const { target, count } of hints.totals()) {
@@ -157,7 +157,7 @@ export class BackupSource {
         // This hint belongs to a new bucket, but a restore would take it for one of the deleted bucket.
         if (bucketsDeletedSince(this.requireView().state, since).has(bucketOf(key))) continue;
         const name = hintKey(target, key);
-        const value = store.meta(name);
+        const value = hints.wholeRecord(target, key);
         changes.push({ key: name, value });
         bytes += value?.length ?? 0;
         if (changes.length < KEYS_PER_STEP && bytes < STEP_BYTES) continue;

@@ -5,7 +5,7 @@ import { decodeContainer } from '../../core/causality/container.ts';
 import { actorIncarnation, type Dot } from '../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import type { Partition } from '../../core/ids.ts';
-import { decodeHint, HINTS } from '../../replica/hints/hint-records.ts';
+import { decodeHint, HINTS } from '../../replica/hints/hint-format.ts';
 import type { Checksum32, StateEntry, StateTable, StateWrite } from '../../storage/devices.ts';
 import type { LogRecord } from '../../storage/log/log-format.ts';
 import {

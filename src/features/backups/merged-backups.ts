@@ -18,7 +18,7 @@ import { isPageKey, ownerKeyOf } from '../../core/pages/page-keys.ts';
 import { withSharedTouches } from '../../core/races/shared-touches.ts';
 import { reduce } from '../../core/reduction/reduction.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
-import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replica/hints/hint-records.ts';
+import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replica/hints/hint-format.ts';
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
 import { clockValue, parseStateKey } from '../../storage/state/state-format.ts';
 import type { Hashes } from '../../system/hash.ts';

@@ -40,7 +40,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       replicas.start();
       await calls.start();
       if (hasAntiEntropy) antiEntropy.start();
-      handoff.start();
+      handoff.start(hasAntiEntropy);
       distances.start();
       expiry.start();
       linearizable.resolver.start();

@@ -33,14 +33,11 @@ export function createReplicaLayer(base: NodeBase, hooks: Hooks) {
   const { store, clock, logger } = common;
   const data = createReplicas(base, hooks);
   const { replicas, versions } = data;
-  const hints = new HintStore(
-    store,
-    clock,
-    config.limits.hintBytes,
-    logger,
-    (...change) => fallback.hintChanged(...change),
-    (partition, dots) => recovery.previous.hasStrays(partition, dots),
-  );
+  const hints = new HintStore(store, clock, config.limits.hintBytes, logger, {
+    changed: (...change) => fallback.hintChanged(...change),
+    hasStrays: (partition, dots) => recovery.previous.hasStrays(partition, dots),
+    isUpgraded: common.isUpgraded,
+  });
   const fallback: Fallback = new Fallback({ store, hints, replicas, versions });
   const recovery: Recovery = new Recovery({
     ...common,

@@ -18,6 +18,7 @@ import { type ReplicateDeps, sendRepair } from '../../replica/messages/replicate
 import type { PacedJob } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import type { RepairDeps } from '../repair-deps.ts';
+import { HintPruning } from './hint-pruning.ts';
 import { OwnerClocks } from './owner-clocks.ts';
 
 export interface DeliverDeps extends ReplicateDeps, RepairDeps<'store' | 'hints' | 'currentView'> {
@@ -58,6 +59,7 @@ interface Target {
  */
 export class HintedHandoff {
   private readonly ownerClocks: OwnerClocks;
+  private pruning: HintPruning | undefined;
   private readonly targets = new Map<MemberNumber, Target>();
   private readonly task: PeriodicTask;
   private readonly job: PacedJob;
@@ -71,7 +73,9 @@ export class HintedHandoff {
     this.task = new PeriodicTask(deps.clock, () => this.poll());
   }
 
-  start(): void {
+  /** Without anti-entropy, only hints can bring a write's dot to its owner, so they must keep all. */
+  start(hasAntiEntropy: boolean): void {
+    if (hasAntiEntropy) this.pruning = new HintPruning(this.deps);
     this.task.runAfter(POLL_MS * this.deps.random.next());
   }
 
@@ -85,6 +89,7 @@ export class HintedHandoff {
     const view = currentView();
     if (view === undefined) return;
     hints.recheck();
+    this.pruning?.prune(view);
     const totals = hints.totals();
     for (const { target } of totals) this.pollTarget(view, target);
     for (const target of this.targets.keys())
@@ -145,7 +150,9 @@ export class HintedHandoff {
     const { hints } = this.deps;
     try {
       const hint = hints.hint(number, key);
-      return hint !== undefined && this.ownerClocks.has(number, hint.partition, hint.dots) && hints.delivered(hint);
+      if (hint === undefined) return false;
+      // Unlike `dots`, the context still has the writes that were pruned.
+      return this.ownerClocks.has(number, hint.partition, hint.container.context) && hints.delivered(hint);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       return false;
@@ -207,7 +214,7 @@ export function nextInFlightMax(current: number, foreground: number): number {
 }
 
 const DELIVERY_MS = 2000;
-/** A hint has a dot for each write of its key. 4,096 take the owner 3 ms; far more would not fit into a frame. */
+/** A hint can have a dot for each write of its key. 4,096 take the owner 3 ms; far more would not fit into a frame. */
 const DOTS_PER_MESSAGE = 4096;
 
 /**

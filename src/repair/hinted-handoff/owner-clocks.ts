@@ -2,7 +2,7 @@ import type { Clock } from '../../contracts/ports.ts';
 import { ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
-import type { MemberNumber, Partition } from '../../core/ids.ts';
+import type { Epoch, MemberNumber, NodeId, Partition } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Calls } from '../../rpc/calls.ts';
 import { readSyncReply, SYNC, writeSyncRequest } from '../anti-entropy/messages/sync.ts';
@@ -32,12 +32,8 @@ export class OwnerClocks {
     if (nowMs < latest.nextMs) return;
     latest.nextMs = nowMs + REFRESH_MS;
     this.replies.set(number, latest);
-    const out = new ByteWriter();
-    const digests = view.partitionsOf(id).map((partition) => ({ partition, digest: NO_DIGEST, content: undefined }));
-    writeSyncRequest(out, { epoch: view.epoch, digests });
-    this.calls.call(id, SYNC, out.view(), CALL_MS, (outcome) => {
-      const reply = outcome.kind === 'reply' ? tryDecode(() => readSyncReply(outcome.body)) : undefined;
-      if (reply !== undefined) latest.clocks = new Map(reply.differing.map((one) => [one.partition, one.causalClock]));
+    durableClocks(this.calls, id, view.epoch, view.partitionsOf(id), (clocks) => {
+      if (clocks !== undefined) latest.clocks = clocks;
     });
   }
 
@@ -50,4 +46,22 @@ export class OwnerClocks {
   forget(owner: MemberNumber): void {
     this.replies.delete(owner);
   }
+}
+
+/** Asks an owner for the clocks that it has on disk. It may omit some. Undefined if it does not reply. */
+export function durableClocks(
+  calls: Calls,
+  owner: NodeId,
+  epoch: Epoch,
+  partitions: readonly Partition[],
+  done: (clocks: ReadonlyMap<Partition, DotSet> | undefined) => void,
+): void {
+  const out = new ByteWriter();
+  const ascending = partitions.toSorted((a, b) => a - b);
+  const digests = ascending.map((partition) => ({ partition, digest: NO_DIGEST, content: undefined }));
+  writeSyncRequest(out, { epoch, digests });
+  calls.call(owner, SYNC, out.view(), CALL_MS, (outcome) => {
+    const reply = outcome.kind === 'reply' ? tryDecode(() => readSyncReply(outcome.body)) : undefined;
+    done(reply && new Map(reply.differing.map((one) => [one.partition, one.causalClock])));
+  });
 }

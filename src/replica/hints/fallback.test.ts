@@ -47,7 +47,9 @@ function open(hintBytes = 100_000): void {
     ownActor: () => undefined,
     onOwnWriteLost: () => {},
   });
-  hints = new HintStore(disk.store, disk.clock, hintBytes, disk.logger, (...change) => fallback.hintChanged(...change));
+  hints = new HintStore(disk.store, disk.clock, hintBytes, disk.logger, {
+    changed: (...change) => fallback.hintChanged(...change),
+  });
   fallback = new Fallback({ store: disk.store, hints, replicas, ...plainVersions() });
 }
 
@@ -101,6 +103,25 @@ describe('a fallback', () => {
     expect([textsOf([minted]), covered]).toEqual([['3.9.1'], dots('1.1.1')]);
     expect(filled.context).toEqual(dots('1.1.1', '3.9.1'));
     expect(containers()).toEqual(['3.9.1']);
+  });
+
+  it('fills a context with its writes to other keys, but not with those from before a delivery', () => {
+    const other = { ...address, key: objectKey('b', 'other') };
+    const putOther = () => fallback.storeWrite(clientWrite(other, 'v'), memberNumber(1), mine).filled.context;
+    put('v');
+    expect(putOther()).toEqual(dots('3.9.1', '3.9.2'));
+    for (const hint of hints.hintsOf(address.key)) hints.delivered(hint);
+    expect(put('w').filled.context).toEqual(dots('3.9.3'));
+  });
+
+  it('takes a delta only into a hint that has seen what it replaces', () => {
+    const deltaOf = (name: string, replaced: string) =>
+      hintFor(1, { dots: [dot(name)], container: containerOf([dot(name)], dots(replaced)), deltaClock: EMPTY_DOTS });
+    expect(fallback.storeHint(deltaOf('1.1.2', '1.1.1'))).toBeUndefined();
+    fallback.storeHint(hintFor(1));
+    expect(fallback.storeHint(deltaOf('1.1.3', '1.1.2'))).toBeUndefined();
+    expect(fallback.storeHint(deltaOf('1.1.2', '1.1.1'))).toBeGreaterThan(0);
+    expect(containers()).toEqual(['1.1.2']);
   });
 
   it('replaces with a context what that covers', () => {
@@ -171,8 +192,7 @@ describe('a fallback that counts', () => {
   };
 
   it('goes on with no sum of which its hints have only an earlier state', () => {
-    const { filled, dots: named } = count('a');
-    hints.addOptional(memberNumber(2), address, hintedWrites(filled, dotSetOf(named)));
+    hints.addOptional(memberNumber(2), address, count('a'));
     count('a');
     expect(deliver()).toEqual({ a: 2 });
     count('b');

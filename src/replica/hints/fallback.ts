@@ -3,16 +3,17 @@ import type { MetaChange, Sequence, Store } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER, fill, merge } from '../../core/causality/container.ts';
 import { type Actor, type Dot, readDot, writeDot } from '../../core/causality/dot.ts';
-import { dotSetOf, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
+import { addDots, type DotSet, dotSetOf, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
+import { type Difference, difference, LONG_LIST, NO_SIBLINGS } from '../../core/causality/sibling-list.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
-import { statsOf } from '../../core/versions/sibling-stats.ts';
+import { arePermanent } from '../../core/reduction/reduction.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
 import { type LocalWrite, type Replicas, repeatedWrite } from '../replicas.ts';
 import type { MayContinue, WriteToStore } from '../writes/client-write.ts';
 import type { NewVersions } from '../writes/new-versions.ts';
 import type { HintRequest } from '../writes/replicated-write.ts';
-import type { HintChanged, HintStore } from './hint-store.ts';
+import type { HintChanged, HintName, HintStore } from './hint-store.ts';
 
 export interface FallbackDeps {
   readonly store: Store;
@@ -38,19 +39,30 @@ export class Fallback {
   /** The key with the latest operation comes last. */
   private readonly series = new Map<ObjectKey, OperationSeries>();
 
+  /**
+   * For each partition, the writes that this process has coordinated since it last removed a hint there. The hints of a
+   * key show all of these that were to it. So, like a clock, they may fill its context, which would otherwise get a gap
+   * for each write to another key. Earlier ones may not: an owner may have them, and this node has forgotten their keys.
+   */
+  private readonly undelivered = new Map<Partition, { readonly dots: DotSet; readonly removed: number }>();
+
   constructor(private readonly deps: FallbackDeps) {}
 
   /**
    * Stores a write as a hint for its unreachable owner. The returned sequence must be durable before this is
-   * acknowledged. Errors: conflict (the views of the owners differ), overloaded (no space), disk-full.
+   * acknowledged. Undefined for a delta if the whole value is needed; nothing was stored. Errors: conflict (the views of the owners differ), overloaded (no space), disk-full.
    */
-  storeHint(request: HintRequest): Sequence {
-    const { target, container, dots } = request;
-    const { ownership, capacity } = this.deps.replicas;
+  storeHint(request: HintRequest): Sequence | undefined {
+    const { target, key, container, dots } = request;
+    const { hints, replicas } = this.deps;
+    const { ownership, capacity } = replicas;
     ownership.check(request, 'fallback');
     ownership.checkOwner(request, target);
     capacity.checkDisk(EMPTY_CONTAINER, container);
-    return this.addHint(target, request, container, dots);
+    if (request.deltaClock === undefined || hints.acceptsDelta(target, key, container, dots))
+      return this.addHint(target, request, container, dots);
+    if (hints.isNearlyFull) throw noSpace();
+    return undefined;
   }
 
   /** The result of a write that the hints have the receipt of. Errors: idempotency-mismatch, storage-failed. */
@@ -83,29 +95,48 @@ export class Fallback {
     const mayContinue: MayContinue = (_, next, sum) => sum.actor === next.actor && sum.counter >= firstCounter;
     const newWrite = versions.make(write, dot, before, EMPTY_DOTS, mayContinue);
     const { covered, dots, visibleDots, sums, timestamp } = newWrite;
-    const filled = fill(newWrite.stored, dotSetOf(dots));
+    const undelivered = addDots(this.undeliveredDots(partition), dots);
+    const filled = fill(newWrite.stored, undelivered);
     if (write.change.kind !== 'delete') replicas.capacity.checkWrite(key, before, filled);
     const last = dots.at(-1) ?? dot;
     const counter = { key: counterKey(partition), value: encodeCounter(last) };
     const sequence = versions.reserveTimestamps(this.addHint(target, write, filled, dots, [counter]));
     replicas.of(partition).ownDots.noteOutsideClock(last);
+    this.undelivered.set(partition, { dots: undelivered, removed: hints.removedIn(partition) });
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
     const sentDots = visibleDots;
     return { dot, dots: visibleDots, sentDots, sums, filled, delta: undefined, covered, timestamp, sequence };
   }
 
-  /** Call it with every change of a hint, so that the expiry index keeps no entries of delivered values for years. */
-  hintChanged: HintChanged = ({ target, partition, key }, before, after) => {
-    const { hints, replicas } = this.deps;
-    if (![before, after].some(({ siblings }) => statsOf(siblings).collectable.length > 0)) return;
+  /** Call it with every change of a hint. */
+  hintChanged: HintChanged = (hint, before, after) => {
+    const changed = difference(before.siblings, after.siblings);
     // A failure is harmless: it only leaves a missing or stale entry.
-    tryStore(() => {
-      const others = hints.hintsOf(key, target).map(({ container }) => container);
-      const containers = [replicas.of(partition).container(key), ...others];
-      const allWith = (hint: Container): Container => unionOfSiblings([...containers, hint]);
-      replicas.expiryIndex.changed(partition, key, allWith(before), allWith(after));
-    });
+    if (!arePermanent(changed.removed) || !arePermanent(changed.added))
+      tryStore(() => this.updateExpiryIndex(hint, before, after, changed));
   };
+
+  /** The index must keep no entries of delivered values for years. They are shared with the replica and other hints. */
+  private updateExpiryIndex(
+    { target, partition, key }: HintName,
+    before: Container,
+    after: Container,
+    changed: Difference,
+  ): void {
+    const { hints, replicas } = this.deps;
+    const others = [replicas.of(partition).container(key), ...hints.hintsOf(key, target).map((one) => one.container)];
+    const allWith = (hint: Container): Container => unionOfSiblings([...others, hint]);
+    if (after.siblings.length < LONG_LIST)
+      return replicas.expiryIndex.changed(partition, key, allWith(before), allWith(after));
+    // Merging large values for each write would cost more than some stale entries do.
+    const removed = others.some(({ siblings }) => siblings.length > 0) ? NO_SIBLINGS : changed.removed;
+    replicas.expiryIndex.changed(partition, key, before, after, { removed, added: changed.added });
+  }
+
+  private undeliveredDots(partition: Partition): DotSet {
+    const known = this.undelivered.get(partition);
+    return known?.removed === this.deps.hints.removedIn(partition) ? known.dots : EMPTY_DOTS;
+  }
 
   private remember(key: ObjectKey, series: OperationSeries): void {
     this.series.delete(key);
@@ -138,10 +169,14 @@ export class Fallback {
   ): Sequence {
     const writes = hintedWrites(container, dotSetOf(dots));
     const sequence = this.deps.hints.add(target, address, writes, 'required', extraChanges);
-    if (sequence !== undefined) return sequence;
-    const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
-    throw new StoreError('overloaded', 'no room for more hints for unreachable nodes', details);
+    if (sequence === undefined) throw noSpace();
+    return sequence;
   }
+}
+
+function noSpace(): StoreError {
+  const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
+  return new StoreError('overloaded', 'no room for more hints for unreachable nodes', details);
 }
 
 /** Merges all siblings, whatever the contexts cover. */

@@ -1,6 +1,7 @@
 /** The messages that a fallback gets in a sloppy quorum. */
 
 import { type ByteReader, ByteWriter } from '../../core/bytes.ts';
+import { runCount } from '../../core/causality/dot-set.ts';
 import { type HintedWrites, readHinted, writeHinted } from '../../core/causality/hinted-writes.ts';
 import { memberNumber } from '../../core/ids.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
@@ -16,6 +17,9 @@ export const KEEP_HINT = defineMethod('hint', 16, { batchId: 9, hasEpoch: true }
 /** Asks a fallback for what its hints hold of a key. The request is that of `READ_KEY`. */
 export const READ_HINT = defineMethod('readHint', 17, { hasEpoch: true });
 
+/** The reply to a delta that the hint cannot take. */
+const NEEDS_WHOLE_VALUE = Uint8Array.of(1);
+
 export interface HintHandlerDeps extends FallbackDeps {
   readonly fallback: Fallback;
   readonly admit: Admit;
@@ -26,6 +30,7 @@ export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDep
     const hint = readHintRequest(body);
     admit('hint', hint);
     const sequence = fallback.storeHint(hint);
+    if (sequence === undefined) return request.reply(NEEDS_WHOLE_VALUE);
     const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
     return request.replyAfter(flush, ACK);
   };
@@ -59,9 +64,14 @@ export function readHintRequest(source: ByteReader): HintRequest {
   return { ...readReplicateRequest(source), target };
 }
 
+const REPLIED_RUNS_MAX = 64;
+
 /** The writes to a key that a fallback keeps as hints. An empty message if there are none. */
 export function writeHintReply(out: ByteWriter, hint: HintedWrites | undefined): void {
-  if (hint !== undefined) writeHinted(out, hint);
+  if (hint === undefined) return;
+  const { dots, container } = hint;
+  // The reader repairs owners that lack one of the dots. The context has them all, and has no gaps for other keys.
+  writeHinted(out, runCount(dots) > REPLIED_RUNS_MAX ? { dots: container.context, container } : hint);
 }
 
 export function readHintReply(source: ByteReader): HintedWrites | undefined {

@@ -1,159 +1,178 @@
-/** The stored records of hints, and the unreadable ones among them. */
-
 import { StoreError } from '../../contracts/errors.ts';
-import type { Clock, Logger, Sequence } from '../../contracts/ports.ts';
-import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
-import { type HintedWrites, readHinted, writeHinted } from '../../core/causality/hinted-writes.ts';
+import type { MetaChange, Sequence, Store } from '../../contracts/ports.ts';
+import { ByteReader } from '../../core/bytes.ts';
+import { type HintDelta, mergeHinted } from '../../core/causality/hinted-writes.ts';
+import { tryRead } from '../partition/damaged-records.ts';
 import {
-  decodedObjectKey,
-  type MemberNumber,
-  memberNumber,
-  type ObjectKey,
-  type Partition,
-  partition as partitionOf,
-} from '../../core/ids.ts';
+  DELTAS,
+  damagedHint,
+  decodeHint,
+  deltaKey,
+  encodeHint,
+  HINTS,
+  type HintHeader,
+  type HintRecord,
+  parseDeltaKey,
+  readHeader,
+} from './hint-format.ts';
 
-/** A `required` hint counts towards a write quorum. An `optional` one does not, and is skipped if space is short. */
-export type HintKind = 'required' | 'optional';
-
-export interface HintHeader {
-  readonly partition: Partition;
-  /** In ms since 1970. */
-  readonly createdMs: number;
-  readonly kind: HintKind;
+/** A hint, and the size of all its records. */
+export interface SizedHint extends HintRecord {
+  readonly bytes: number;
 }
 
-export interface HintRecord extends HintHeader {
-  readonly writes: HintedWrites;
+/** A change of a hint's records that is encoded, but not stored yet. Valid until the next one is prepared. */
+export interface PreparedChange {
+  /** The size of all its records afterwards. */
+  readonly bytes: number;
+  /** Stores the change and `others` in one step. */
+  apply(others?: readonly MetaChange[]): Sequence;
 }
 
-/** `hint/TARGET/OBJECT-KEY -> version u8 | flags u8 | createdMs varint | partition varint | the writes` */
-export const HINTS = 'hint/';
-const VERSION = 1;
-const REQUIRED_FLAG = 1;
-
-export const hintKey = (target: MemberNumber, key: ObjectKey): string => `${HINTS}${target}/${key}`;
-
-export function parseHintKey(name: string): { readonly target: MemberNumber; readonly key: ObjectKey } {
-  const end = name.indexOf('/', HINTS.length);
-  return { target: memberNumber(Number(name.slice(HINTS.length, end))), key: decodedObjectKey(name.slice(end + 1)) };
+/** The deltas that follow a hint's first record. */
+interface Deltas {
+  readonly count: number;
+  readonly bytes: number;
+  /** Each counts with its size, or with that of the versions that it has replaced, if those were larger. */
+  readonly weight: number;
 }
 
-const scratch = new ByteWriter();
+const NO_DELTAS: Deltas = { count: 0, bytes: 0, weight: 0 };
+/** A hint of about this size is rewritten in any case. */
+const SMALL_BYTES = 128;
+const CACHE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Valid until the next call: copy what is kept. */
-export function encodeHint({ partition, createdMs, kind, writes }: HintRecord): Uint8Array {
-  const out = scratch.reset().u8(VERSION);
-  out.u8(kind === 'required' ? REQUIRED_FLAG : 0).varint(Math.max(0, Math.round(createdMs)));
-  writeHinted(out.varint(partition), writes);
-  return out.view();
-}
+/**
+ * Stores hints by their names, at a cost in proportion to each change: a large hint is a record and a log of deltas.
+ *
+ * 1. A hint is the merge of all its records. If one is unreadable or missing, so is the hint.
+ * 2. It is rewritten as one record once its deltas, or the versions that they have replaced, are as large as the first
+ *    record. So its records take about twice its size at most, and a rewrite costs about as much as the deltas did.
+ */
+export class HintRecords {
+  private readonly deltas = new Map<string, Deltas>();
+  /** Hints with deltas, decoded. The one that was changed or decoded last comes last. */
+  private readonly cache = new Map<string, SizedHint>();
+  private cachedBytes = 0;
 
-/** Versions are views into the bytes. Errors: DecodeError. */
-export function decodeHint(bytes: Uint8Array): HintRecord {
-  const source = new ByteReader(bytes);
-  const header = readHeader(source);
-  const writes = readHinted(source);
-  source.end();
-  return { ...header, writes };
-}
-
-/** Errors: DecodeError. */
-export function readHeader(source: ByteReader): HintHeader {
-  const version = source.u8();
-  if (version !== VERSION) throw new DecodeError(`hint version ${version}`);
-  const kind = (source.u8() & REQUIRED_FLAG) === 0 ? 'optional' : 'required';
-  const createdMs = source.varint();
-  return { kind, createdMs, partition: partitionOf(source.varint()) };
-}
-
-/** A hint that cannot be read for this long is damaged: an intermittent disk error has passed by then. */
-const UNREADABLE_MS = 60_000;
-const RECHECK_MS = 1000;
-const RECHECKED_MAX = 100;
-/** Further ones are only counted: a failing disk must not fill the log. */
-const LOGGED_MAX = 100;
-
-export const HINT_SET_ASIDE = 'a hint cannot be read: what it holds for its owner is kept back';
-
-/** Names a hint in one of its states. */
-export interface HintState {
-  readonly target: MemberNumber;
-  readonly key: ObjectKey;
-  /** Changes whenever the hint does. */
-  readonly sequence: Sequence;
-}
-
-/** Unreadable hints. Each may be the only copy of an acknowledged write, so it is logged, counted and retried. */
-export class DamagedHints {
-  /** For each key the targets, with the sequence of the hint's last change. */
-  private readonly keys = new Map<ObjectKey, Map<MemberNumber, Sequence>>();
-  count = 0;
-  private logged = 0;
-  private lastFoundMs = 0;
-  private recheckAtMs = 0;
-
+  /** `mayAppend`: the previous release would overlook deltas. */
   constructor(
-    private readonly clock: Clock,
-    private readonly logger: Logger,
+    private readonly store: Store,
+    private readonly mayAppend: () => boolean,
   ) {}
 
-  /** Whether some were found so recently that they may still become readable. */
-  get mayBeReadLater(): boolean {
-    return this.count > 0 && this.clock.monotonicMs() - this.lastFoundMs < UNREADABLE_MS;
+  /** Visits the hints of earlier processes. Call it first. Errors: storage-failed, if the store cannot be read at all. */
+  load(visit: (name: string, found: (HintHeader & { readonly bytes: number }) | StoreError) => void): void {
+    this.store.visitMeta(DELTAS, (name, value) => {
+      const { hint, number } = parseDeltaKey(name);
+      const { count, bytes } = this.deltasOf(hint);
+      const size = name.length + (value?.length ?? 0);
+      this.deltas.set(hint, { count: Math.max(count, number), bytes: bytes + size, weight: bytes + size });
+    });
+    const orphans = new Set(this.deltas.keys());
+    this.store.visitMeta(HINTS, (name, value) => {
+      orphans.delete(name);
+      if (value === undefined) return visit(name, damagedHint());
+      const header = tryRead(() => readHeader(new ByteReader(value)));
+      visit(
+        name,
+        header instanceof StoreError ? header : { ...header, bytes: value.length + this.deltasOf(name).bytes },
+      );
+    });
+    for (const name of orphans) visit(name, damagedHint());
   }
 
-  has(target: MemberNumber, key: ObjectKey): boolean {
-    return this.keys.get(key)?.has(target) === true;
+  read(name: string): SizedHint | StoreError {
+    return this.cache.get(name) ?? tryRead(() => this.decode(name));
   }
 
-  hasAny(key: ObjectKey): boolean {
-    return this.keys.has(key);
+  /** The hint as one record. Errors: storage-failed. */
+  whole(name: string): Uint8Array | undefined {
+    if (!this.deltas.has(name)) return this.store.meta(name);
+    const hint = this.read(name);
+    if (hint instanceof StoreError) throw hint;
+    return Uint8Array.from(encodeHint(hint));
   }
 
-  note(target: MemberNumber, key: ObjectKey, sequence: Sequence, error: StoreError): void {
-    const targets = this.keys.get(key) ?? new Map<MemberNumber, Sequence>();
-    this.keys.set(key, targets.set(target, sequence));
-    this.count++;
-    this.lastFoundMs = this.clock.monotonicMs();
-    this.recheckAtMs = Math.max(this.recheckAtMs, this.lastFoundMs + RECHECK_MS);
-    if (this.logged++ < LOGGED_MAX)
-      this.logger.error({ record: hintKey(target, key), reason: error.message }, HINT_SET_ASIDE);
+  /** Undefined if the hint is to be rewritten instead. `before` must have been read in this tick. */
+  prepareAppend(name: string, before: SizedHint, { writes, replacedBytes }: HintDelta): PreparedChange | undefined {
+    const earlier = this.deltasOf(name);
+    const spareBytes = before.bytes - earlier.bytes - earlier.weight - SMALL_BYTES;
+    if (replacedBytes >= spareBytes || !this.mayAppend()) return undefined;
+    const key = deltaKey(name, earlier.count + 1);
+    const value = Uint8Array.from(encodeHint({ ...before, writes }));
+    const size = key.length + value.length;
+    if (size > spareBytes) return undefined;
+    const bytes = before.bytes + size;
+    const apply: PreparedChange['apply'] = (others = []) => {
+      const sequence = this.store.applyMeta([{ key, value }, ...others]);
+      this.deltas.set(name, {
+        count: earlier.count + 1,
+        bytes: earlier.bytes + size,
+        weight: earlier.weight + Math.max(size, replacedBytes),
+      });
+      // Decoded again, because the versions of `writes` may be views into a message.
+      this.remember(name, { ...before, writes: mergeHinted(before.writes, decodeHint(value).writes), bytes });
+      return sequence;
+    };
+    return { bytes, apply };
   }
 
-  markRepaired(target: MemberNumber, key: ObjectKey): void {
-    const targets = this.keys.get(key);
-    if (targets?.delete(target) !== true) return;
-    if (targets.size === 0) this.keys.delete(key);
-    this.count--;
-    if (this.logged <= LOGGED_MAX) this.logger.warn({ record: hintKey(target, key) }, 'a hint can be read after all');
+  prepareRewrite(name: string, hint: HintRecord): PreparedChange {
+    const value = encodeHint(hint);
+    return { bytes: value.length, apply: (others) => this.replace(name, value, others) };
   }
 
-  /** Forgets the hints of all keys with this prefix, and returns the names of their records. */
-  takeAll(prefix: ObjectKey): readonly string[] {
-    const taken = [...this.keys].filter(([key]) => key.startsWith(prefix));
-    for (const [key, targets] of taken) {
-      this.keys.delete(key);
-      this.count -= targets.size;
+  remove(name: string): void {
+    this.replace(name, undefined);
+  }
+
+  private replace(name: string, value: Uint8Array | undefined, others: readonly MetaChange[] = []): Sequence {
+    const removals = this.deltaKeysOf(name).map((key) => ({ key, value: undefined }));
+    const sequence = this.store.applyMeta([{ key: name, value }, ...removals, ...others]);
+    this.deltas.delete(name);
+    this.forget(name);
+    return sequence;
+  }
+
+  /** Errors: storage-failed, DecodeError. */
+  private decode(name: string): SizedHint {
+    const first = this.recordAt(name);
+    const record = decodeHint(first);
+    if (!this.deltas.has(name)) return { ...record, bytes: first.length };
+    const deltas = this.deltaKeysOf(name).map((key) => decodeHint(this.recordAt(key)).writes);
+    const writes = deltas.reduce(mergeHinted, record.writes);
+    const hint = { ...record, writes, bytes: first.length + this.deltasOf(name).bytes };
+    this.remember(name, hint);
+    return hint;
+  }
+
+  private recordAt(key: string): Uint8Array {
+    const value = this.store.meta(key);
+    if (value === undefined) throw damagedHint();
+    return value;
+  }
+
+  private deltasOf(name: string): Deltas {
+    return this.deltas.get(name) ?? NO_DELTAS;
+  }
+
+  private deltaKeysOf(name: string): readonly string[] {
+    return Array.from({ length: this.deltasOf(name).count }, (_, index) => deltaKey(name, index + 1));
+  }
+
+  private remember(name: string, hint: SizedHint): void {
+    this.forget(name);
+    for (const oldest of this.cache.keys()) {
+      if (this.cachedBytes + hint.bytes <= CACHE_BYTES_MAX) break;
+      this.forget(oldest);
     }
-    return taken.flatMap(([key, targets]) => Array.from(targets.keys(), (target) => hintKey(target, key)));
+    this.cache.set(name, hint);
+    this.cachedBytes += hint.bytes;
   }
 
-  due(): readonly HintState[] {
-    const nowMs = this.clock.monotonicMs();
-    if (this.count === 0 || nowMs < this.recheckAtMs) return [];
-    this.recheckAtMs = nowMs + RECHECK_MS;
-    const due: HintState[] = [];
-    let left = Math.min(RECHECKED_MAX, this.keys.size);
-    for (const [key, targets] of this.keys) {
-      if (left-- === 0) break;
-      // Moves the key to the end, for round-robin.
-      this.keys.delete(key);
-      this.keys.set(key, targets);
-      for (const [target, sequence] of targets) due.push({ target, key, sequence });
-    }
-    return due;
+  private forget(name: string): void {
+    this.cachedBytes -= this.cache.get(name)?.bytes ?? 0;
+    this.cache.delete(name);
   }
 }
-
-export const damagedHint = (): StoreError => new StoreError('storage-failed', 'a damaged hint');

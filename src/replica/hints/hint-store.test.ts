@@ -2,10 +2,11 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { containerOf, dot, dots, textsOf } from '../../../test/support/causality.ts';
 import { openTestStore, type TestStore } from '../../../test/support/storage.ts';
 import { dotsOf } from '../../core/causality/container.ts';
-import { dotsIn } from '../../core/causality/dot-set.ts';
+import { dotsIn, union } from '../../core/causality/dot-set.ts';
 import { type HintedWrites, hintedWrites } from '../../core/causality/hinted-writes.ts';
 import { epoch, memberNumber, type ObjectKey, objectKey, partition } from '../../core/ids.ts';
-import { HINT_SET_ASIDE } from './hint-records.ts';
+import { HINT_SET_ASIDE } from './damaged-hints.ts';
+import { decodeHint } from './hint-format.ts';
 import { HintStore, type StoredHint } from './hint-store.ts';
 
 const [a, b] = [memberNumber(2), memberNumber(3)];
@@ -108,6 +109,65 @@ describe('the hints of a node', () => {
     expect(hints.add(a, at('other'), write('1.1.2'), 'required')).toBeUndefined();
     expect(hints.delivered(hint)).toBe(false);
     expect(again().count).toBe(1);
+  });
+});
+
+describe('a large hint', () => {
+  const deltas = () => test.store.metaWithPrefix('hint-delta/').map((record) => record.key);
+  const contentOf = (store: HintStore) => ({ ...store.hint(a, key('k')), sequence: 0 });
+  /** Adds a sibling for each counter, as a set does for its members. */
+  const addAll = (store: HintStore, first: number, last: number): void => {
+    for (let counter = first; counter <= last; counter++) store.add(a, at('k'), write(`1.1.${counter}`), 'required');
+  };
+
+  it('logs as much for a late write as for an early one', async () => {
+    const loggedBy = async (first: number, last: number): Promise<number> => {
+      const before = test.store.stats().logBytes;
+      addAll(hints, first, last);
+      await test.store.durable(test.store.lastSequence, 'flush');
+      return (test.store.stats().logBytes - before) / (last - first + 1);
+    };
+    const early = await loggedBy(1, 200);
+    expect(await loggedBy(201, 2000)).toBeLessThan(1.2 * early);
+  });
+
+  it('is the same after a restart, and in a backup, and leaves no record when it is delivered', () => {
+    addAll(hints, 1, 500);
+    hints.add(a, at('k'), write('1.1.501', '1.1.7'), 'required');
+    expect(deltas()).not.toEqual([]);
+    expect(contentOf(again())).toEqual(contentOf(hints));
+    const { container } = decodeHint(hints.wholeRecord(a, key('k')) ?? new Uint8Array()).writes;
+    expect([dotsOf(container), container.siblings.length]).toEqual([dotsOf(mustHold(a, 'k').container), 500]);
+    hints.delivered(mustHold(a, 'k'));
+    expect([test.store.metaWithPrefix('hint'), hints.bytes]).toEqual([[], 0]);
+  });
+
+  it('is rewritten once its values are gone', () => {
+    addAll(hints, 1, 500);
+    const { context } = mustHold(a, 'k').container;
+    hints.add(
+      a,
+      at('k'),
+      hintedWrites({ siblings: [], context: union(context, dots('2.1.1')) }, dots('2.1.1')),
+      'required',
+    );
+    expect(test.store.metaWithPrefix('hint').map(({ value }) => value.length < 50)).toEqual([true]);
+  });
+
+  it.each(['first record', 'first delta'])('is set aside if its %s is lost', (lost) => {
+    addAll(hints, 1, 300);
+    for (let counter = 301; deltas().length < 2; counter++) addAll(hints, counter, counter);
+    const name = lost === 'first record' ? `hint/${a}/${key('k')}` : `hint-delta/1/${a}/${key('k')}`;
+    test.store.applyMeta([{ key: name, value: undefined }]);
+    const restarted = again();
+    expect([restarted.hint(a, key('k')), restarted.damaged.count]).toEqual([undefined, 1]);
+    restarted.discardDamaged(key(''));
+    expect(test.store.metaWithPrefix('hint')).toEqual([]);
+  });
+
+  it('stays one record while the previous release may have to read it', () => {
+    addAll(new HintStore(test.store, test.clock, ROOM, test.logger, { isUpgraded: () => false }), 1, 500);
+    expect(test.store.metaWithPrefix('hint')).toHaveLength(1);
   });
 });
 
@@ -220,7 +280,8 @@ describe('room for hints', () => {
 
   it('is left to those that count: surplus ones take half of it at most', () => {
     const small = new HintStore(test.store, test.clock, 3000, test.logger);
-    for (const name of names) small.addOptional(b, at(name), write('1.1.1'));
+    const missed = { filled: write('1.1.1').container, delta: undefined, sentDots: [dot('1.1.1')] };
+    for (const name of names) small.addOptional(b, at(name), missed);
     expect(small.bytes).toBeGreaterThan(1000);
     expect(small.bytes).toBeLessThanOrEqual(1500);
     expect(small.add(a, at('more'), write('1.1.1'), 'required')).toBeDefined();

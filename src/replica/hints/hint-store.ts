@@ -1,26 +1,24 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { Clock, Logger, MetaChange, Sequence, Store } from '../../contracts/ports.ts';
-import { ByteReader } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.ts';
-import { type DotSet, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
-import { type HintedWrites, mergeHinted, sameHinted } from '../../core/causality/hinted-writes.ts';
+import type { Dot } from '../../core/causality/dot.ts';
+import { type DotSet, dotSetOf, runCount } from '../../core/causality/dot-set.ts';
+import {
+  deltaOf,
+  type HintedWrites,
+  hintedWrites,
+  isScattered,
+  mergeHinted,
+  pruned,
+} from '../../core/causality/hinted-writes.ts';
+import { canMergeDelta } from '../../core/causality/partial-container.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
+import { statsOf } from '../../core/versions/sibling-stats.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
-import { tryRead } from '../partition/damaged-records.ts';
-import {
-  DamagedHints,
-  damagedHint,
-  decodeHint,
-  encodeHint,
-  HINTS,
-  type HintHeader,
-  type HintKind,
-  type HintRecord,
-  hintKey,
-  parseHintKey,
-  readHeader,
-} from './hint-records.ts';
+import { DamagedHints } from './damaged-hints.ts';
+import { damagedHint, type HintHeader, type HintKind, hintKey, parseHintKey } from './hint-format.ts';
+import { HintRecords, type PreparedChange } from './hint-records.ts';
 
 interface HintEntry extends HintHeader {
   /** The space that the hint takes in the store and in memory. */
@@ -37,11 +35,24 @@ export interface StoredHint extends HintEntry, HintedWrites {
   readonly key: ObjectKey;
 }
 
-export type HintChanged = (
-  hint: Pick<StoredHint, 'target' | 'partition' | 'key'>,
-  before: Container,
-  after: Container,
-) => void;
+export type HintName = Pick<StoredHint, 'target' | 'partition' | 'key'>;
+
+export type HintChanged = (hint: HintName, before: Container, after: Container) => void;
+
+/** A write as its coordinator has stored it. */
+export interface MissedWrite {
+  readonly filled: Container;
+  /** Of a CRDT operation. */
+  readonly delta: Container | undefined;
+  readonly sentDots: readonly Dot[];
+}
+
+export interface HintStoreHooks {
+  readonly changed?: HintChanged;
+  readonly hasStrays?: (partition: Partition, dots: DotSet) => boolean;
+  /** Whether every member runs this release. */
+  readonly isUpgraded?: () => boolean;
+}
 
 export interface HintTotals {
   readonly target: MemberNumber;
@@ -63,9 +74,10 @@ interface TargetHints {
 const ENTRY_BYTES = 200;
 /** Optional hints are accepted only while less than this share of the space is used. */
 const OPTIONAL_SHARE = 0.5;
+const NEARLY_FULL_SHARE = 0.01;
 
 /**
- * Hinted handoff (Dynamo 4.6): this node's hints, one merged record for each unreachable owner and key, in the node's
+ * Hinted handoff (Dynamo 4.6): this node's hints, one for each unreachable owner and key, in the node's
  * own store. Only an index is in memory.
  *
  * 1. A hint stays until {@link HintStore.delivered} names the very state that was delivered. Nothing expires.
@@ -80,6 +92,10 @@ const OPTIONAL_SHARE = 0.5;
  */
 export class HintStore {
   private readonly targets = new Map<MemberNumber, TargetHints>();
+  private readonly records: HintRecords;
+  /** Hints with more dots than they need, by the names of their records. */
+  private readonly dueForPruning = new Map<string, HintName>();
+  private readonly removedByPartition = new Map<Partition, number>();
   private isClosed = false;
   private emptiedMs: number;
   readonly damaged: DamagedHints;
@@ -88,6 +104,8 @@ export class HintStore {
   rejected = 0;
   /** The number of hints that were delivered and removed, since the start. */
   removed = 0;
+  /** How often a hint was extended by a delta, and how often one was pruned, since the start. */
+  readonly counts = { appended: 0, pruned: 0 };
 
   /** Loads the hints of earlier processes. Errors: storage-failed, if the store cannot be read at all. */
   constructor(
@@ -95,9 +113,9 @@ export class HintStore {
     private readonly clock: Clock,
     readonly bytesMax: number,
     logger: Logger,
-    private readonly changed: HintChanged = () => {},
-    private readonly hasStrays: (partition: Partition, dots: DotSet) => boolean = () => false,
+    private readonly hooks: HintStoreHooks = {},
   ) {
+    this.records = new HintRecords(store, hooks.isUpgraded ?? (() => true));
     this.emptiedMs = clock.monotonicMs();
     this.damaged = new DamagedHints(clock, logger);
     this.load();
@@ -145,33 +163,83 @@ export class HintStore {
       createdMs: before?.createdMs ?? this.clock.wallMs(),
       kind: before?.kind === 'required' ? before.kind : kind,
     };
-    if (before !== undefined && before.kind === header.kind && sameHinted(before, merged)) return before.sequence;
-    const value = encodeHint({ ...header, writes: merged });
-    if (!this.hasSpace(bytesOf(key, value) - (before?.bytes ?? 0), kind)) {
+    const name = hintKey(target, key);
+    let change: PreparedChange | undefined;
+    if (before?.kind === header.kind) {
+      const delta = deltaOf(before, writes, merged);
+      if (delta === undefined) return before.sequence;
+      const bytes = before.bytes - bytesOf(key, 0);
+      const { dots, container } = before;
+      change = this.records.prepareAppend(name, { ...header, writes: { dots, container }, bytes }, delta);
+    }
+    if (change !== undefined) this.counts.appended++;
+    change ??= this.records.prepareRewrite(name, { ...header, writes: merged });
+    if (!this.hasSpace(bytesOf(key, change.bytes) - (before?.bytes ?? 0), kind)) {
       this.rejected++;
       return undefined;
     }
-    const sequence = this.write(target, key, header, value, extraChanges);
-    this.changed({ target, partition, key }, before?.container ?? EMPTY_CONTAINER, merged.container);
+    const sequence = this.write(target, key, header, change, extraChanges);
+    if (isScattered(merged.dots, merged.container)) this.dueForPruning.set(name, { target, partition, key });
+    this.hooks.changed?.({ target, partition, key }, before?.container ?? EMPTY_CONTAINER, merged.container);
     return sequence;
+  }
+
+  /**
+   * Whether the delta of a CRDT operation, with these dots, can be added in place of the whole value. Each delta leaves
+   * gaps in the hint's context, which only a whole value closes. So that is needed again after about as many deltas as
+   * the value has entries.
+   */
+  acceptsDelta(target: MemberNumber, key: ObjectKey, delta: Container, dots: readonly Dot[]): boolean {
+    const container = this.hint(target, key)?.container;
+    if (container === undefined || isScattered(container.context, container)) return false;
+    return canMergeDelta(delta, dots, container.context);
+  }
+
+  /** Whether it is not worth asking for the whole value of a hint. */
+  get isNearlyFull(): boolean {
+    return !this.hasSpace(NEARLY_FULL_SHARE * this.bytesMax, 'required');
+  }
+
+  /** The hints that {@link HintStore.prune} may shorten, within both limits. The next write makes each due again. */
+  takeDueForPruning(countMax: number, bytesMax: number): readonly HintName[] {
+    const due: HintName[] = [];
+    let bytes = 0;
+    for (const [name, hint] of this.dueForPruning) {
+      if (due.length === countMax || bytes >= bytesMax) break;
+      this.dueForPruning.delete(name);
+      due.push(hint);
+      bytes += this.targets.get(hint.target)?.entries.get(hint.key)?.bytes ?? 0;
+    }
+    return due;
+  }
+
+  /** Omits the dots that owners have on disk, as their `clocks` show, if that is worth rewriting the hint. */
+  prune({ target, key }: HintName, clocks: readonly DotSet[]): void {
+    const hint = this.isClosed ? undefined : this.hint(target, key);
+    if (hint === undefined) return;
+    const shorter = pruned(hint, clocks);
+    const spareRuns = ({ dots, container }: HintedWrites): number => runCount(dots) - container.siblings.length;
+    if (spareRuns(shorter) >= spareRuns(hint) / 2) return;
+    this.rewrite(hint, shorter);
+    this.counts.pruned++;
   }
 
   /**
    * Replaces the siblings of a hint after some have expired. Its dots and context stay, so the owner learns what is
    * gone. The hint must have been read in this tick, or a change since then would be overwritten.
    */
-  reduce({ target, key, dots, container, partition, createdMs, kind }: StoredHint, siblings: readonly Sibling[]): void {
-    if (this.isClosed) return;
-    const header = { partition, createdMs, kind };
-    const value = encodeHint({ ...header, writes: { dots, container: { ...container, siblings } } });
-    this.write(target, key, header, value);
+  reduce(hint: StoredHint, siblings: readonly Sibling[]): void {
+    if (!this.isClosed) this.rewrite(hint, { dots: hint.dots, container: { ...hint.container, siblings } });
   }
 
   /** Stores an optional hint, unless the node is short of any resource. */
-  addOptional(target: MemberNumber, address: KeyAddress, writes: HintedWrites): void {
+  addOptional(target: MemberNumber, address: KeyAddress, { filled, delta, sentDots }: MissedWrite): void {
     try {
-      if (this.store.isBehind || !this.store.hasSpaceFor(0)) this.rejected++;
-      else this.add(target, address, writes, 'optional');
+      const container = delta && this.acceptsDelta(target, address.key, delta, sentDots) ? delta : filled;
+      // A large value is not merged and encoded only to be rejected.
+      const fits = this.hasSpace(statsOf(container.siblings).bytes, 'optional');
+      if (!fits || this.store.isBehind || !this.store.hasSpaceFor(0)) this.rejected++;
+      else this.add(target, address, hintedWrites(container, dotSetOf(sentDots)), 'optional');
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       this.rejected++;
@@ -187,8 +255,8 @@ export class HintStore {
     if (this.damaged.hasAny(key)) throw damagedHint();
     if (hints.length === 0) return undefined;
     for (const hint of hints) this.checkNotStray(hint);
-    const nothing: HintedWrites = { dots: EMPTY_DOTS, container: EMPTY_CONTAINER };
-    return { ...hints.reduce(mergeHinted, nothing), sequence: Math.max(...hints.map(({ sequence }) => sequence)) };
+    const { dots, container } = hints.map((hint): HintedWrites => hint).reduce(mergeHinted);
+    return { dots, container, sequence: Math.max(...hints.map(({ sequence }) => sequence)) };
   }
 
   hintsOf(key: ObjectKey, except?: MemberNumber): readonly StoredHint[] {
@@ -200,7 +268,7 @@ export class HintStore {
   hint(target: MemberNumber, key: ObjectKey): StoredHint | undefined {
     const entry = this.targets.get(target)?.entries.get(key);
     if (entry === undefined) return undefined;
-    const record = this.record(target, key);
+    const record = this.records.read(hintKey(target, key));
     if (!(record instanceof StoreError)) return { target, key, ...entry, ...record.writes };
     this.damaged.note(target, key, entry.sequence, record);
     this.drop(target, key, entry);
@@ -210,18 +278,22 @@ export class HintStore {
   /** Retries hints that were set aside, because the disk may have failed only temporarily. Call it periodically. */
   recheck(): void {
     for (const { target, key, sequence } of this.damaged.due()) {
-      const record = this.record(target, key);
+      const record = this.records.read(hintKey(target, key));
       if (record instanceof StoreError) continue;
       this.damaged.markRepaired(target, key);
       const { writes, bytes, ...header } = record;
-      this.index(target, key, { ...header, bytes, sequence });
+      this.index(target, key, { ...header, bytes: bytesOf(key, bytes), sequence });
     }
+  }
+
+  /** The hint as one record, for a backup. Errors: storage-failed. */
+  wholeRecord(target: MemberNumber, key: ObjectKey): Uint8Array | undefined {
+    return this.records.whole(hintKey(target, key));
   }
 
   /** Removes the unreadable hints of a deleted bucket, whose keys begin with this prefix. */
   discardDamaged(prefix: ObjectKey): void {
-    const records = this.damaged.takeAll(prefix);
-    if (records.length > 0) this.store.applyMeta(records.map((key) => ({ key, value: undefined })));
+    for (const { target, key } of this.damaged.takeAll(prefix)) this.records.remove(hintKey(target, key));
   }
 
   /** Oldest first. */
@@ -246,11 +318,17 @@ export class HintStore {
   delivered({ target, partition, key, sequence, container }: StoredHint): boolean {
     const entry = this.targets.get(target)?.entries.get(key);
     if (this.isClosed || entry === undefined || entry.sequence !== sequence) return false;
-    this.store.applyMeta([{ key: hintKey(target, key), value: undefined }]);
+    this.records.remove(hintKey(target, key));
     this.drop(target, key, entry);
-    this.changed({ target, partition, key }, container, EMPTY_CONTAINER);
+    this.hooks.changed?.({ target, partition, key }, container, EMPTY_CONTAINER);
     this.removed++;
+    this.removedByPartition.set(partition, this.removedIn(partition) + 1);
     return true;
+  }
+
+  /** The number of the partition's hints that were delivered and removed, since the start. */
+  removedIn(partition: Partition): number {
+    return this.removedByPartition.get(partition) ?? 0;
   }
 
   /** Call it before the store is closed: from then on nothing is stored or removed. */
@@ -259,43 +337,36 @@ export class HintStore {
   }
 
   private checkNotStray({ dots, partition }: StoredHint): void {
-    if (this.hasStrays(partition, dots))
+    if (this.hooks.hasStrays?.(partition, dots))
       throw new StoreError('storage-failed', 'a hint has a write that may have been retired as lost');
   }
 
   private load(): void {
     const found: { readonly target: MemberNumber; readonly key: ObjectKey; readonly entry: HintEntry }[] = [];
-    this.store.visitMeta(HINTS, (name, value) => {
+    this.records.load((name, header) => {
       const { target, key } = parseHintKey(name);
-      const header =
-        value === undefined
-          ? damagedHint()
-          : tryRead(() => ({ ...readHeader(new ByteReader(value)), bytes: bytesOf(key, value) }));
       if (header instanceof StoreError) this.damaged.note(target, key, 0, header);
-      else found.push({ target, key, entry: { ...header, sequence: 0 } });
+      else found.push({ target, key, entry: { ...header, bytes: bytesOf(key, header.bytes), sequence: 0 } });
     });
     found.sort((a, b) => a.entry.createdMs - b.entry.createdMs);
     for (const { target, key, entry } of found) this.index(target, key, entry);
+  }
+
+  private rewrite({ target, key, partition, createdMs, kind }: StoredHint, writes: HintedWrites): void {
+    const header = { partition, createdMs, kind };
+    this.write(target, key, header, this.records.prepareRewrite(hintKey(target, key), { ...header, writes }));
   }
 
   private write(
     target: MemberNumber,
     key: ObjectKey,
     header: HintHeader,
-    value: Uint8Array,
-    extraChanges: readonly MetaChange[] = [],
+    change: PreparedChange,
+    extraChanges?: readonly MetaChange[],
   ): Sequence {
-    const bytes = bytesOf(key, value);
-    const sequence = this.store.applyMeta([{ key: hintKey(target, key), value }, ...extraChanges]);
-    this.index(target, key, { ...header, bytes, sequence });
+    const sequence = change.apply(extraChanges);
+    this.index(target, key, { ...header, bytes: bytesOf(key, change.bytes), sequence });
     return sequence;
-  }
-
-  private record(target: MemberNumber, key: ObjectKey): (HintRecord & { readonly bytes: number }) | StoreError {
-    return tryRead(() => {
-      const value = this.store.meta(hintKey(target, key));
-      return value === undefined ? damagedHint() : { ...decodeHint(value), bytes: bytesOf(key, value) };
-    });
   }
 
   private hasSpace(growth: number, kind: HintKind): boolean {
@@ -316,6 +387,7 @@ export class HintStore {
     const hints = this.targets.get(target);
     if (hints?.entries.delete(key) !== true) return;
     hints.expedited.delete(key);
+    this.dueForPruning.delete(hintKey(target, key));
     hints.bytes -= entry.bytes;
     this.bytes -= entry.bytes;
     if (hints.entries.size === 0) this.targets.delete(target);
@@ -323,4 +395,4 @@ export class HintStore {
   }
 }
 
-const bytesOf = (key: ObjectKey, value: Uint8Array): number => ENTRY_BYTES + 2 * key.length + value.length;
+const bytesOf = (key: ObjectKey, recordBytes: number): number => ENTRY_BYTES + 2 * key.length + recordBytes;

@@ -14,8 +14,8 @@ import {
   partition,
 } from '../../../src/core/ids.ts';
 import { readRetirementRequest } from '../../../src/recovery/retirements.ts';
+import { HINTS } from '../../../src/replica/hints/hint-format.ts';
 import { KEEP_HINT, writeHintRequest } from '../../../src/replica/hints/hint-messages.ts';
-import { HINTS } from '../../../src/replica/hints/hint-records.ts';
 import { REPLICATE, writeReplicateRequest } from '../../../src/replica/messages/replicate.ts';
 import type { CallOutcome } from '../../../src/rpc/calls.ts';
 import { containerOf } from '../../support/causality.ts';

@@ -155,6 +155,14 @@ describe('an increment', () => {
     await started.write(started.other, operation('counter', increment(1)));
     expect(await requestsOfIncrement(started)).toEqual([METHOD.summary, METHOD.replicate]);
   });
+
+  it('reads no value for the writes of a running owner that are still in flight', async () => {
+    const started = await startCluster(3);
+    await started.cluster.crash(started.third);
+    started.withholdWrites();
+    await started.write(started.other, put('other key', 'v', { w: 1 }));
+    expect(await requestsOfIncrement(started)).toEqual([METHOD.summary, METHOD.replicate]);
+  });
 });
 
 describe('a removal (removals-keep-expiry)', () => {

@@ -6,10 +6,10 @@ import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import type { Partition } from '../../../src/core/ids.ts';
 import { isLinearizable } from '../../../src/core/versions/encoded-version.ts';
 import { ballotOf, compareBallots } from '../../../src/features/linearizable/paxos/ballot.ts';
-import { decodeHint, HINTS, parseHintKey } from '../../../src/replica/hints/hint-records.ts';
 import type { WriteEvent } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Machine } from '../world/machine.ts';
+import { storedHints } from '../world/stored-hints.ts';
 
 const CHECK_INTERVAL_MS = 200;
 
@@ -37,6 +37,7 @@ export class CopyWatch {
     const state = this.simulation.stateAt(epoch);
     if (event === undefined || events.length > 1 || state === undefined) return;
     this.simulation.tally.judged('copies');
+    this.noteHints();
     const write = { event, required, hosts: this.fewestHosts(state, event.partition, required) };
     // Other nodes may have the write by now, but not yet on disk.
     const by = this.simulation.machines.filter(({ id }) => timings.some(({ node }) => node === id));
@@ -67,6 +68,12 @@ export class CopyWatch {
     return false;
   }
 
+  private noteHints(): void {
+    const { machines, tally } = this.simulation;
+    if (machines.some(({ node }) => node?.hints.counts.appended)) tally.note('a hint was extended by a delta');
+    if (machines.some(({ node }) => node?.hints.counts.pruned)) tally.note('a hint was pruned');
+  }
+
   private report({ event, required, hosts }: Watched, finding: string, holders: readonly Machine[]): void {
     const write = `${event.key}: ${event.name}, acknowledged with w=${required},`;
     this.simulation.violated('copies', `${write} ${finding} [${holders.map(({ id }) => id)}], not ${hosts} hosts`);
@@ -90,11 +97,9 @@ export class CopyWatch {
     return hasLaterBallot(stored, event) || this.hasHint(store, event);
   }
 
-  /** Reads the records, because a node keeps a hint back for a second after a read error. */
+  /** The context has the write's effect even if its dot was pruned. */
   private hasHint(store: Store, { key, dot }: WriteEvent): boolean {
-    return store
-      .metaWithPrefix(HINTS)
-      .some((record) => parseHintKey(record.key).key === key && hasDot(decodeHint(record.value).writes.dots, dot));
+    return hasDot(storedHints(store, key).container.context, dot);
   }
 
   private isOnAllOwners({ event: { partition, dot } }: Watched): boolean {

@@ -16,7 +16,7 @@ import { visible } from '../../../src/core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../../src/core/versions/encoded-version.ts';
 import { headOf } from '../../../src/core/versions/version.ts';
 import { type DueKey, ExpiryIndex } from '../../../src/replica/expiry/expiry-index.ts';
-import { HINTS } from '../../../src/replica/hints/hint-records.ts';
+import { DELTAS, HINTS } from '../../../src/replica/hints/hint-format.ts';
 import type { Simulation } from '../simulation.ts';
 import { isChurned } from '../workloads/churn.ts';
 import { isTyped } from '../workloads/data-types.ts';
@@ -166,6 +166,8 @@ export function checkRemains(simulation: Simulation): void {
   for (const { id, node, store } of simulation.machines) {
     const records = store?.metaWithPrefix(HINTS).length ?? 0;
     const hints = node?.hints.count ?? 0;
+    if (hints === 0 && store?.metaWithPrefix(DELTAS).length)
+      simulation.violated('remains', `${id}: deltas of no hint are stored`);
     if (records !== hints) simulation.violated('remains', `${id}: ${hints} hints are kept, and ${records} stored`);
   }
   for (const partition of partitionsOf(simulation)) {

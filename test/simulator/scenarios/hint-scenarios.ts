@@ -1,6 +1,6 @@
 import type { Fault, Plan } from '../planning/plan.ts';
 import { CALM } from '../world/simulated-network.ts';
-import { type Ask, onFive, outage, plan, read, requests, rounds, tenTimes } from './schedules.ts';
+import { type Ask, crash, onFive, outage, plan, powerCut, read, requests, rounds, tenTimes } from './schedules.ts';
 
 export type Scenarios = readonly (readonly [name: string, plan: Plan])[];
 
@@ -80,6 +80,13 @@ function readAmongStandIns(): Plan {
   return { ...rest, shape: { ...shape, n: 1, owners: [0] } };
 }
 
+/** One owner is down for long, and three keys are written in turns. The others lose their power now and then. */
+function inTurnsDuringOutage(): Plan {
+  const ask = (i: number): Ask => ({ kind: i % 7 === 6 ? 'delete' : 'put', key: i % 3, node: i % 4, level: 3 });
+  const powerCuts = [0, 2, 1, 3].map((node, i) => powerCut(8000 + i * 7000, node));
+  return plan(14, 40_000, requests(0, 38_000, 25, ask), [crash(500, 4, 36_000), ...powerCuts]);
+}
+
 function bothWays(here: readonly number[], there: readonly number[]): (readonly [number, number])[] {
   return here.flatMap((a) => there.flatMap((b) => [[a, b] as const, [b, a] as const]));
 }
@@ -89,6 +96,7 @@ export const HINT_SCENARIOS: Scenarios = [
   ['those who own nothing are cut off from the owners again and again, and write', onFive(whileCutOff(4))],
   ['those who own nothing are cut off with little room for hints', onFive(withHintBytes(3000, whileCutOff(40)))],
   ['what owners missed reaches them by hints alone', byHintsAlone(onFive(writtenOnAndOn()))],
+  ['keys are written in turns while an owner is down', onFive(inTurnsDuringOutage())],
   ['an owner keeps hints for a key that it writes on and on', byHintsAlone(onFive(overwrittenAtOwner()))],
   [
     'an owner writes with those who stand in for all others, and the power fails when a write was answered',

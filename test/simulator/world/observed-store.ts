@@ -8,7 +8,7 @@ import type {
   StoredObject,
   StoreStats,
 } from '../../../src/contracts/ports.ts';
-import { decodeContainer, EMPTY_CONTAINER, merge } from '../../../src/core/causality/container.ts';
+import { decodeContainer, dotsOf, EMPTY_CONTAINER, merge } from '../../../src/core/causality/container.ts';
 import type { Actor, Dot } from '../../../src/core/causality/dot.ts';
 import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import type { DotSet } from '../../../src/core/causality/dot-set.ts';
@@ -16,8 +16,9 @@ import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import { isForwardedName } from '../../../src/core/idempotency/receipts.ts';
 import type { ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { COUNTERS, decodeCounter } from '../../../src/replica/hints/fallback.ts';
-import { decodeHint, HINTS, parseHintKey } from '../../../src/replica/hints/hint-records.ts';
+import { DELTAS, decodeHint } from '../../../src/replica/hints/hint-format.ts';
 import type { ClientWrite } from '../../../src/replica/writes/client-write.ts';
+import { keyOfHintRecord, storedHints } from './stored-hints.ts';
 
 /** A write event as it came into being, at the owner that coordinated it. */
 export interface Minted {
@@ -248,18 +249,19 @@ export class ObservedStore implements Store {
 
   /** A fallback keeps the counter beside the hint that it mints a dot for, and changes it for nothing else. */
   private mintedBy(changes: readonly MetaChange[]) {
-    const hint = changes.find(({ key }) => key.startsWith(HINTS));
+    const [hint] = changes;
     const counter = changes.find(({ key }) => key.startsWith(COUNTERS));
     if (hint?.value === undefined || counter?.value === undefined) return undefined;
     const { partition, writes } = decodeHint(hint.value);
-    const { key } = parseHintKey(hint.key);
-    return { last: decodeCounter(counter.value), partition, key, after: writes.container.siblings };
+    const key = keyOfHintRecord(hint.key);
+    const earlier = hint.key.startsWith(DELTAS) ? this.readable(() => this.keptOf(key)) : [];
+    const after = merge({ siblings: earlier, context: dotsOf({ siblings: earlier }) }, writes.container).siblings;
+    return { last: decodeCounter(counter.value), partition, key, after };
   }
 
   /** What the node's hints hold of a key, for whomever. */
   private keptOf(key: ObjectKey): readonly Sibling[] {
-    const kept = this.inner.metaWithPrefix(HINTS).filter((record) => parseHintKey(record.key).key === key);
-    return kept.map(({ value }) => decodeHint(value).writes.container).reduce(merge, EMPTY_CONTAINER).siblings;
+    return storedHints(this.inner, key).container.siblings;
   }
 
   durable(sequence: Sequence, level: Durability): Promise<void> {
