@@ -18,6 +18,7 @@ import { RealCluster } from '../support/real-cluster.ts';
 import { LinearizableWorkload } from './agreed-workload.ts';
 import { type FaultReport, Findings, outcomeOf, summary } from './fault-report.ts';
 import { FaultRounds, type Faults, keepLogs } from './fault-rounds.ts';
+import { longOutageCommand } from './long-outage.ts';
 import { type FaultKind, Nemesis, PACES } from './nemesis.ts';
 import { EventualWorkload } from './ordinary-workload.ts';
 import { powerCutCommand } from './power-cut-command.ts';
@@ -125,5 +126,6 @@ async function main(): Promise<void> {
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   if (process.argv.includes('--power-cuts')) process.exitCode = await powerCutCommand(process.argv.slice(2));
+  else if (process.argv.includes('--long-outage')) process.exitCode = await longOutageCommand(process.argv.slice(2));
   else await main();
 }
