@@ -38,16 +38,18 @@ export async function afterWait<T extends { readonly bucket: string; readonly ti
 ): Promise<T> {
   const valueBytes = () => currentView()?.state.buckets.get(request.bucket)?.valueBytes ?? Number.POSITIVE_INFINITY;
   const [endMs, checkedBytes] = [clock.monotonicMs() + request.timeoutMs, valueBytes()];
-  await new Promise<void>((resolve) => {
-    const timer = clock.after(request.timeoutMs, resolve);
+  // A timer may fire a moment early, so the time that is left does not tell which came first.
+  const isCurrent = await new Promise<boolean>((resolve) => {
+    const timer = clock.after(request.timeoutMs, () => resolve(false));
     void current.then(() => {
       timer.cancel();
-      resolve();
+      resolve(true);
     });
   });
   const timeoutMs = Math.ceil(endMs - clock.monotonicMs());
   const details = { outcome: 'not_applied', retryable: true } as const;
-  if (timeoutMs < 1) throw new StoreError('not-ready', 'no peer has confirmed the bucket properties in time', details);
+  if (!isCurrent || timeoutMs < 1)
+    throw new StoreError('not-ready', 'no peer has confirmed the bucket properties in time', details);
   if ('change' in request && valueBytes() < checkedBytes)
     throw new StoreError('not-ready', `valueBytes of ${request.bucket} has just been lowered`, details);
   return { ...request, timeoutMs };

@@ -186,6 +186,23 @@ describe('current-view-first', () => {
     await expect(cluster.settle(read, 200)).rejects.toMatchObject({ code: 'not-ready' });
   });
 
+  it('begins no request whose timer has fired early, nor keeps it waiting for its batch', async () => {
+    const { cluster, api, leader, late } = await start({});
+    cluster.cut(leader, late);
+    await cluster.pass(3000);
+    cluster.loses = (from, _to, message) => from === late && isPropertyFetch(message);
+    const { clock } = cluster;
+    const after = clock.after.bind(clock);
+    clock.after = (delayMs, task) => after(delayMs === 100 ? 99 : delayMs, task);
+    const { keys } = api(late);
+    const hasty = put('k', 'v', { w: 1, timeoutMs: 100 });
+    const [batched, patient] = keys.writeAll([hasty, put('other', 'v', PATIENT)]);
+    const outcomes = await cluster.settle(Promise.allSettled([batched, keys.write(hasty)]), 200);
+    const refusal = { reason: { code: 'not-ready', details: { outcome: 'not_applied' } } };
+    expect(outcomes).toMatchObject([refusal, refusal]);
+    await cluster.settle(Promise.resolve(patient));
+  });
+
   it('does not acknowledge a change before a silent member has stopped trusting the leader', async () => {
     const { cluster, api, leader, late } = await start({});
     cluster.pause(late);

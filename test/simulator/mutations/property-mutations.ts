@@ -26,4 +26,11 @@ export const PROPERTY_MUTATIONS: readonly Mutation[] = [
     find: 'this.fetched = reply.later;',
     replace: '',
   },
+  {
+    ...SYNC,
+    name: 'a request whose timer fires early begins under unconfirmed properties',
+    file: 'coordinator/outdated-view.js',
+    find: '!isCurrent || ',
+    replace: '',
+  },
 ];
