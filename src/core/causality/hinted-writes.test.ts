@@ -8,6 +8,7 @@ import {
   deltaOf,
   type HintedWrites,
   hintedWrites,
+  mergeAllHinted,
   mergeHinted,
   pruned,
   readHinted,
@@ -57,6 +58,14 @@ describe('what is kept for an owner', () => {
     const merged = mergeRemote(EMPTY_CONTAINER, EMPTY_DOTS, container, [...dotsIn(named)]);
     expect(textsOf(merged?.added ?? [])).toEqual(['1.1.1', '1.1.2']);
     expect(merged?.stored.context).toEqual(EMPTY_DOTS);
+  });
+
+  it('is the same if many are merged in pairs (law 1)', () => {
+    fc.assert(
+      fc.property(fc.array(anyHinted, { minLength: 1 }), (all) => {
+        expectSame(mergeAllHinted(all), all.reduce(mergeHinted));
+      }),
+    );
   });
 
   it('is read back as it was written', () => {

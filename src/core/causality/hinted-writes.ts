@@ -43,6 +43,13 @@ export function mergeHinted(a: HintedWrites, b: HintedWrites): HintedWrites {
   return { dots: union(a.dots, b.dots), container: merge(a.container, b.container) };
 }
 
+/** Merges one or more in pairs. One after the other, each would copy all that came before it. */
+export function mergeAllHinted(all: readonly HintedWrites[]): HintedWrites {
+  if (all.length <= 2) return all.reduce(mergeHinted);
+  const half = all.length >> 1;
+  return mergeHinted(mergeAllHinted(all.slice(0, half)), mergeAllHinted(all.slice(half)));
+}
+
 /** What some writes add to a hint. */
 export interface HintDelta {
   readonly writes: HintedWrites;

@@ -1,7 +1,7 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { MetaChange, Sequence, Store } from '../../contracts/ports.ts';
 import { ByteReader } from '../../core/bytes.ts';
-import { type HintDelta, mergeHinted } from '../../core/causality/hinted-writes.ts';
+import { type HintDelta, mergeAllHinted, mergeHinted } from '../../core/causality/hinted-writes.ts';
 import { tryRead } from '../partition/damaged-records.ts';
 import {
   DELTAS,
@@ -141,7 +141,7 @@ export class HintRecords {
     const record = decodeHint(first);
     if (!this.deltas.has(name)) return { ...record, bytes: first.length };
     const deltas = this.deltaKeysOf(name).map((key) => decodeHint(this.recordAt(key)).writes);
-    const writes = deltas.reduce(mergeHinted, record.writes);
+    const writes = mergeHinted(record.writes, mergeAllHinted(deltas));
     const hint = { ...record, writes, bytes: first.length + this.deltasOf(name).bytes };
     this.remember(name, hint);
     return hint;

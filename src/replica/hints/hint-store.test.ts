@@ -4,6 +4,7 @@ import { openTestStore, type TestStore } from '../../../test/support/storage.ts'
 import { dotsOf } from '../../core/causality/container.ts';
 import { dotsIn, union } from '../../core/causality/dot-set.ts';
 import { type HintedWrites, hintedWrites } from '../../core/causality/hinted-writes.ts';
+import { onListReplaced } from '../../core/causality/sibling-list.ts';
 import { epoch, memberNumber, type ObjectKey, objectKey, partition } from '../../core/ids.ts';
 import { HINT_SET_ASIDE } from './damaged-hints.ts';
 import { decodeHint } from './hint-format.ts';
@@ -140,6 +141,20 @@ describe('a large hint', () => {
     expect([dotsOf(container), container.siblings.length]).toEqual([dotsOf(mustHold(a, 'k').container), 500]);
     hints.delivered(mustHold(a, 'k'));
     expect([test.store.metaWithPrefix('hint'), hints.bytes]).toEqual([[], 0]);
+  });
+
+  it('is read after a restart without copying its siblings for each delta', () => {
+    addAll(hints, 1, 2000);
+    for (let counter = 2001; counter < 3000 && deltas().length < 100; counter += 20)
+      addAll(hints, counter, counter + 19);
+    expect(deltas().length).toBeGreaterThanOrEqual(100);
+    let copied = 0;
+    onListReplaced((_, after) => {
+      copied += after.length;
+    });
+    const siblings = again().hint(a, key('k'))?.container.siblings ?? [];
+    expect(siblings).toEqual(mustHold(a, 'k').container.siblings);
+    expect(copied).toBeLessThan(10 * siblings.length);
   });
 
   it('is rewritten once its values are gone', () => {
