@@ -87,7 +87,7 @@ export class RetainedData {
 
   /** Records what the key retains now. A damaged key retains nothing. */
   update(partition: Partition, key: ObjectKey): Amount {
-    const amount = tryStore(() => this.amountOf(key, this.deps.siblingsOf(partition, key))) ?? NOTHING;
+    const amount = ifReadable(() => this.amountOf(key, this.deps.siblingsOf(partition, key))) ?? NOTHING;
     this.replace(partition, key, this.read(partition, key), amount);
     return amount;
   }
@@ -105,7 +105,7 @@ export class RetainedData {
     // Most operations on a busy counter replace only what is current, and must not decode all its receipts.
     const nowMs = this.deps.nowMs();
     if (before?.expiredBytes === 0 && removed.every((one) => (dueMsOf(one) ?? Infinity) > nowMs)) return;
-    this.replace(partition, key, before, tryDecode(() => this.amountOf(key, after)) ?? NOTHING);
+    this.replace(partition, key, before, ifReadable(() => this.amountOf(key, after)) ?? NOTHING);
   }
 
   private get isEmpty(): boolean {
@@ -125,7 +125,7 @@ export class RetainedData {
 
   /** Undefined if the record is damaged. */
   private read(partition: Partition, key: ObjectKey): Amount | undefined {
-    return tryStore(() => {
+    return ifReadable(() => {
       const value = this.deps.store.meta(recordOf(partition, key));
       if (value === undefined) return NOTHING;
       const source = new ByteReader(value);
@@ -166,6 +166,8 @@ export class RetainedData {
 }
 
 const out = new ByteWriter();
+
+const ifReadable = <T>(read: () => T): T | undefined => tryStore(() => tryDecode(read));
 
 const hasExpiredValue = (siblings: Siblings, lwwUntil: Timestamp, nowMs: number): boolean =>
   !isAbsent(siblings[0]) && visible(siblings, lwwUntil, nowMs).length === 0;
