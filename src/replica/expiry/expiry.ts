@@ -130,10 +130,12 @@ export class Expiry {
 
   /** Returns true if more than `keysMax` keys may be due. */
   private poll(keysMax: number): boolean {
+    // Counting drops nothing, so it need not wait until this node trusts its time.
+    const isCounting = this.deps.retained.countNext(keysMax);
     const nowMs = this.deps.nowMs();
-    if (nowMs === undefined) return false;
+    if (nowMs === undefined) return isCounting;
     const untilMs = nowMs - CLOCKS_APART_MS;
-    const hasMore = this.deps.retained.countNext(keysMax) || this.deps.outageEnd.poll(untilMs, keysMax);
+    const hasMore = isCounting || this.deps.outageEnd.poll(untilMs, keysMax);
     // The time may have been set back.
     if (this.sweep !== undefined && this.sweep.untilMs > nowMs) this.sweep = undefined;
     if (this.sweep === undefined || untilMs - this.sweep.untilMs >= POLL_MS) this.beginSweep(untilMs);

@@ -106,6 +106,17 @@ describe('what a member that is down retains', () => {
     await expectFreed();
   });
 
+  it('is counted by a node that has restarted without a majority', async () => {
+    await retain();
+    const counted = () => cluster.node('n1').replicas.retained.keys;
+    const before = counted();
+    await cluster.stop('n1');
+    for (const id of ['n2', 'n3']) await cluster.crash(id);
+    await cluster.launch('n1');
+    await cluster.pass(8000);
+    expect([counted(), before > 0]).toEqual([before, true]);
+  });
+
   it('goes within a minute of its replacement', async () => {
     await retain();
     await cluster.settle(api().changes.stage({ kind: 'replace', dead: nodeId('n5'), with: nodeId('n4') }, 5000));
