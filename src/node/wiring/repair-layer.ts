@@ -67,6 +67,10 @@ export function createRepairLayer(
       clock: common.clock,
       ownedPartitions: () => membership.view?.partitionsOf(common.self) ?? [],
       isStable: (...write) => stability.isStable(...write),
+      isAnyMemberDown: () =>
+        membership.view?.state.members.some(
+          ({ id }) => id !== common.self && !common.detector.isUp(id, common.clock.monotonicMs()),
+        ) === true,
     }),
     lwwUntil: lwwUntilOf,
     hasTouches: (key) => membership.view?.state.buckets.get(bucketOf(key))?.touchedSince !== undefined,

@@ -16,7 +16,7 @@ const paced = (clock: Pacer['clock']) => ({ clock, pacer: new Pacer(clock) });
 
 const IDLE_NODE = {
   hasTouches: () => true,
-  outageEnd: { poll: () => false },
+  outageEnd: { poll: () => false, isAwaited: false },
   retained: { countNext: () => false, update: () => ({ bytes: 0, expiredBytes: 0 }), release: () => {} },
   confirmView: (done: (isConfirmed: boolean) => void) => done(true),
   receiptLimits: { enforce: () => undefined },

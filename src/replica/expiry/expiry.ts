@@ -21,7 +21,7 @@ export interface ExpiryDeps {
     of(partition: Partition): Pick<PartitionReplica, 'dropExpired'>;
   };
   readonly retained: Pick<RetainedData, 'countNext' | 'update' | 'release'>;
-  readonly outageEnd: Pick<OutageEnd, 'poll'>;
+  readonly outageEnd: Pick<OutageEnd, 'poll' | 'isAwaited'>;
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   /** Whether the key's bucket has touches (rule latest-touch-wins). */
@@ -76,6 +76,24 @@ function nextRetryMs(sinceMs: number, nowMs: number, steadyMs: number): number {
   const waitedMs = nowMs - sinceMs;
   const doublings = Math.floor(Math.log2(Math.max(1, Math.min(waitedMs, steadyMs) / 2 / RETRY_MS_MIN)));
   const stepMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** doublings);
+  return Math.ceil(sinceMs + stepMs * (Math.floor(waitedMs / stepMs) + 1));
+}
+
+const OUTAGE_RETRY_MS_MIN = 40_000;
+const OUTAGE_RETRY_MS_MAX = 86_400_000;
+const OUTAGE_BACKOFF = 8;
+
+/**
+ * As {@link nextRetryMs}, for a tombstone that the end of the outage will make due. Its retries are only a safeguard.
+ * At the usual pace they would make each minute of an outage more expensive than the one before.
+ */
+function nextRetryInOutageMs(sinceMs: number, nowMs: number, steadyMs: number): number {
+  const waitedMs = nowMs - sinceMs;
+  const steadilyWaitedMs = Math.min(waitedMs, steadyMs);
+  if (steadilyWaitedMs < OUTAGE_RETRY_MS_MIN) return nextRetryMs(sinceMs, nowMs, steadyMs);
+  let stepMs = OUTAGE_RETRY_MS_MIN;
+  while (stepMs <= steadilyWaitedMs && stepMs < OUTAGE_RETRY_MS_MAX) stepMs *= OUTAGE_BACKOFF;
+  stepMs = Math.min(stepMs, OUTAGE_RETRY_MS_MAX);
   return Math.ceil(sinceMs + stepMs * (Math.floor(waitedMs / stepMs) + 1));
 }
 
@@ -185,6 +203,7 @@ export class Expiry {
     const { clock, steadySinceMs, retained } = this.deps;
     // Each jump of the time restarts the backoff, since the keys only seem to have waited long.
     const steadyMs = clock.monotonicMs() - (steadySinceMs?.() ?? Number.NEGATIVE_INFINITY);
+    const isInOutage = keys.length > 0 && this.deps.outageEnd.isAwaited;
     let wastedMs = 0;
     const left = new Set<ObjectKey>();
     // A large set may be due once for each member, and each check takes milliseconds.
@@ -198,8 +217,9 @@ export class Expiry {
       }
       if (attempt === 'first' && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
       else {
-        this.expiryIndex.postpone(one, nextRetryMs(sinceMs, nowMs, steadyMs), hasValue);
-        retained.update(one.partition, one.key);
+        const isRetained = retained.update(one.partition, one.key).bytes > 0;
+        const nextMs = isInOutage && isRetained && !hasValue ? nextRetryInOutageMs : nextRetryMs;
+        this.expiryIndex.postpone(one, nextMs(sinceMs, nowMs, steadyMs), hasValue);
       }
       if (this.dropped === dropped) wastedMs += clock.monotonicMs() - begunMs;
     }

@@ -10,6 +10,7 @@ export interface OutageEndDeps {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly ownedPartitions: () => readonly Partition[];
   readonly isStable: (partition: Partition, timestamp: Timestamp) => boolean;
+  readonly isAnyMemberDown: () => boolean;
 }
 
 const PROBE_MS = 5000;
@@ -17,7 +18,7 @@ const PROBE_MS = 5000;
 const STABLE_AGE_MS = 15_000;
 
 /**
- * Makes the retained keys due again once an outage has ended. Their next retry may be an hour away, and an operator
+ * Makes the retained keys due again once an outage has ended. Their next retry may be hours away, and an operator
  * who has replaced a node to free space should not wait for that.
  */
 export class OutageEnd {
@@ -27,6 +28,11 @@ export class OutageEnd {
   private pass: { readonly last: RetainedKey | undefined } | undefined;
 
   constructor(private readonly deps: OutageEndDeps) {}
+
+  /** Whether a member is down, and the retained keys will be made due when stability returns. */
+  get isAwaited(): boolean {
+    return !this.wasStable && this.deps.isAnyMemberDown();
+  }
 
   /** Makes up to `limit` keys due at `dueMs`. Returns whether more are left. Errors: storage-failed. */
   poll(dueMs: number, limit: number): boolean {

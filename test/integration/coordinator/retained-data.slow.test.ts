@@ -100,6 +100,14 @@ describe('what a member that is down retains', () => {
     }
   }
 
+  it('costs no more retries as the outage goes on', async () => {
+    await retain();
+    const retries = () => running().flatMap((id) => cluster.store(id).metaAfter('kept/', 'kept/', 100));
+    const before = retries();
+    await cluster.pass(700_000);
+    expect([retries(), before.length > 0]).toEqual([before, true]);
+  });
+
   it('goes within a minute of its return', async () => {
     await retain();
     await cluster.start(['n5']);
