@@ -104,9 +104,9 @@ export interface ClusterChanges {
   transfers(): Promise<TransfersView>;
 }
 
-/** Values expire only if `ttl` is set, or if their write specified a TTL. */
-export type EffectiveProperties = Required<Omit<BucketProperties, 'ttl' | 'quotaBytes'>> &
-  Pick<BucketProperties, 'ttl' | 'quotaBytes'> &
+/** Values expire only if `ttl` is set, or if their write specified a TTL. Quorums are sloppy unless `sloppy` is false. */
+export type EffectiveProperties = Required<Pick<BucketProperties, 'r' | 'w' | 'conflict' | 'valueBytes'>> &
+  BucketProperties &
   DeletionView;
 
 /** Both fields are present only while the bucket is being deleted. */

@@ -15,7 +15,16 @@ export type BucketChanges = {
     | undefined;
 };
 
-const PROPERTIES = namesOf<BucketProperties>()('r', 'w', 'conflict', 'ttl', 'valueBytes', 'quotaBytes');
+const PROPERTIES = namesOf<BucketProperties>()(
+  'r',
+  'w',
+  'writeR',
+  'sloppy',
+  'conflict',
+  'ttl',
+  'valueBytes',
+  'quotaBytes',
+);
 
 /** One bucket as a whole: its properties, its counts, and its deletion. */
 export class Bucket {

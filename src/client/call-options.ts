@@ -55,8 +55,8 @@ export interface CallOptions extends SignalOption {
   /** The server's timeout, 1..60 000. Default: the server's own. */
   readonly timeoutMs?: number | undefined;
   /**
-   * False: only owners count (strict quorum). Default true: other nodes act as fallbacks for unreachable owners (sloppy
-   * quorum).
+   * False: only owners count (strict quorum). True: other nodes act as fallbacks for unreachable owners (sloppy
+   * quorum). Default: the bucket's property, then the cluster's setting, then true.
    */
   readonly sloppy?: boolean | undefined;
 }

@@ -40,7 +40,7 @@ export interface GetRequest {
   /** Default: the bucket's, else the cluster's. */
   readonly r?: QuorumLevel | undefined;
   readonly pr?: QuorumLevel | undefined;
-  /** Whether fallbacks may replace unreachable owners (sloppy quorum). Default: true. */
+  /** Whether fallbacks may replace unreachable owners (sloppy quorum). Default: the bucket's. */
   readonly sloppy?: boolean | undefined;
   /** Returns only this sibling, or nothing if it does not exist or no longer exists. */
   readonly dot?: Dot | undefined;
@@ -196,7 +196,7 @@ export interface WriteRequest {
   readonly r?: QuorumLevel | undefined;
   readonly w?: QuorumLevel | undefined;
   readonly pw?: QuorumLevel | undefined;
-  /** Whether fallbacks may replace unreachable owners (sloppy quorum). Default: true. */
+  /** Whether fallbacks may replace unreachable owners (sloppy quorum). Default: the bucket's. */
   readonly sloppy?: boolean | undefined;
   /** Returns what the coordinating replica holds after the write. */
   readonly returnValue: boolean;

@@ -15,7 +15,7 @@ import { StoreError } from '../contracts/errors.ts';
 import { type Clock, sleep } from '../contracts/ports.ts';
 import { type ByteReader, ByteWriter } from '../core/bytes.ts';
 import type { BucketRecord } from '../core/cluster/bucket-properties.ts';
-import type { ClusterSettings, ClusterState } from '../core/cluster/cluster-state.ts';
+import { type ClusterState, type QuorumDefaults, quorumDefaults } from '../core/cluster/cluster-state.ts';
 import { type Epoch, epoch as epochOf, type NodeId } from '../core/ids.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { defineMethod } from '../rpc/method.ts';
@@ -38,7 +38,7 @@ const FETCH_MS = 1000;
 const POLL_MS = 50;
 
 /** The part of the cluster state that requests depend on, as of an epoch. */
-interface Properties extends Pick<ClusterState, 'epoch' | 'buckets'>, Pick<ClusterSettings, 'r' | 'w'> {}
+interface Properties extends Pick<ClusterState, 'epoch' | 'buckets'>, QuorumDefaults {}
 
 /** `later` is trusted like a Raft snapshot. It is absent unless the peer has a later epoch. */
 const propertiesReply = z.object({
@@ -49,6 +49,7 @@ const propertiesReply = z.object({
       buckets: z.array(z.tuple([z.string(), z.custom<BucketRecord>()])).transform((all) => new Map(all)),
       r: z.custom<Properties['r']>(),
       w: z.custom<Properties['w']>(),
+      sloppy: z.boolean().exactOptional(),
     })
     .optional(),
 });
@@ -104,8 +105,11 @@ export class PropertySync {
   overlay(state: ClusterState): ClusterState {
     if (this.fetched !== undefined && this.fetched.epoch <= state.epoch) this.fetched = undefined;
     if (this.fetched === undefined) return state;
-    const { buckets, r, w } = this.fetched;
-    return { ...state, buckets, settings: { ...state.settings, r, w } };
+    return {
+      ...state,
+      buckets: this.fetched.buckets,
+      settings: { ...state.settings, ...quorumDefaults(this.fetched) },
+    };
   }
 
   serve(calls: Calls): void {
@@ -254,8 +258,7 @@ export class PropertySync {
     const { epoch } = this;
     const [state, isStarting] = [this.deps.state(), this.deps.isStarting()];
     if (state === undefined || body.varint() >= epoch) return pack({ isStarting });
-    const { r, w } = state.settings;
-    return pack({ isStarting, later: { epoch, buckets: [...state.buckets], r, w } });
+    return pack({ isStarting, later: { epoch, buckets: [...state.buckets], ...quorumDefaults(state.settings) } });
   }
 }
 

@@ -17,7 +17,7 @@ import {
   UNSECURED,
 } from '../core/cluster/access.ts';
 import { type BucketProperties, type Consistency, UNLIMITED } from '../core/cluster/bucket-properties.ts';
-import type { ClusterSettings } from '../core/cluster/cluster-state.ts';
+import { type ClusterSettings, quorumDefaults } from '../core/cluster/cluster-state.ts';
 import { isUnchanged } from '../core/condition.ts';
 import {
   bucketOf,
@@ -271,8 +271,12 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   }
 
   bucket(bucket: string): admin.EffectiveProperties {
-    const { r, w } = this.settings;
-    return { r, w, conflict: 'siblings', valueBytes: VALUE_BYTES_MAX, ...this.properties.get(bucket) };
+    return {
+      ...quorumDefaults(this.settings),
+      conflict: 'siblings',
+      valueBytes: VALUE_BYTES_MAX,
+      ...this.properties.get(bucket),
+    };
   }
 
   async putBucket(bucket: string, properties: BucketProperties): Promise<void> {

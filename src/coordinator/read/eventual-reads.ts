@@ -4,6 +4,7 @@ import { StoreError } from '../../contracts/errors.ts';
 import { type Container, dotsOf } from '../../core/causality/container.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, without } from '../../core/causality/dot-set.ts';
+import { isSloppyBucket } from '../../core/cluster/bucket-properties.ts';
 import { objectKey } from '../../core/ids.ts';
 import type { GetRequest, GetResult, SiblingView } from '../api.ts';
 import { type CoordinatorDeps, localZone } from '../coordinator-deps.ts';
@@ -67,7 +68,8 @@ class ClientRead implements DrivenRequest<ReadMessage, ReadReply, ReadOutcome, R
     private readonly resolve: (result: GetResult) => void,
     readonly failed: (error: unknown) => void,
   ) {
-    this.read = planRead(deps, targetOf(deps, request), request.sloppy ?? true);
+    const target = targetOf(deps, request);
+    this.read = planRead(deps, target, request.sloppy ?? isSloppyBucket(target.view.state, request.bucket));
     this.machine = new ReadMachine(this.read);
     this.channels = deps.readChannels;
     this.timeoutMs = request.timeoutMs;

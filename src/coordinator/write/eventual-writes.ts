@@ -2,7 +2,7 @@
 
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
-import { lwwUntil, UNLIMITED } from '../../core/cluster/bucket-properties.ts';
+import { isSloppyBucket, lwwUntil, UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import { NO_FACTS } from '../../core/contexts/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/contexts/context-token.ts';
 import { onlyRemoves } from '../../core/crdt/operation.ts';
@@ -112,7 +112,7 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
     key,
     w: quorum.total,
     pw: quorum.owners,
-    sloppy: request.sloppy ?? true,
+    sloppy: request.sloppy ?? isSloppyBucket(view.state, bucket),
     returnValue,
     context: opened?.context,
     change,

@@ -377,8 +377,8 @@ function creationProblem({ members, ownership, settings, n }: CreateCommand): st
 /** The lowest N during a change of it: quorums must be possible before and after. */
 const leastN = ({ n, target }: ClusterState): number => Math.min(n, target?.n ?? n);
 
-function levelProblem(levels: Pick<BucketProperties, 'r' | 'w'>, n: number): string | undefined {
-  for (const name of ['r', 'w'] as const) {
+function levelProblem(levels: Pick<BucketProperties, 'r' | 'w' | 'writeR'>, n: number): string | undefined {
+  for (const name of ['r', 'w', 'writeR'] as const) {
     const level = levels[name];
     if (level !== undefined && !isWithin(level, n)) return `${name}: expected at most n = ${n}, got ${level}`;
   }

@@ -6,6 +6,10 @@ import { LWW_FOREVER } from '../versions/kind.ts';
 export interface BucketProperties {
   readonly r?: QuorumLevel;
   readonly w?: QuorumLevel;
+  /** The default `r` of writes without a context. Without it, they read from a majority. */
+  readonly writeR?: QuorumLevel;
+  /** Whether fallbacks may replace unreachable owners. False makes quorums strict. */
+  readonly sloppy?: boolean;
   /** Concurrent writes stay as siblings, the last write wins (LWW), or the bucket is linearizable (`refuse`). */
   readonly conflict?: 'siblings' | 'lww' | 'refuse';
   /** The default TTL of values, such as `30d`. */
@@ -54,6 +58,14 @@ export function consistencyOf({ buckets, deletions }: BucketStates, bucket: stri
   const record = buckets.size === 0 ? undefined : buckets.get(bucket);
   if (record?.conflict !== 'refuse') return 'eventual';
   return record.isClosed === undefined ? 'linearizable' : 'converting';
+}
+
+/** Whether the bucket's requests use sloppy quorums, unless they say otherwise. */
+export function isSloppyBucket(
+  { buckets, settings }: Pick<BucketStates, 'buckets'> & { readonly settings: Pick<BucketProperties, 'sloppy'> },
+  bucket: string,
+): boolean {
+  return buckets.get(bucket)?.sloppy ?? settings.sloppy ?? true;
 }
 
 /** The timestamp up to which the key's bucket is LWW. */

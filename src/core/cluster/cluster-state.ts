@@ -137,7 +137,16 @@ export const STARTS_KEPT = 16;
 export interface ClusterSettings {
   readonly r: QuorumLevel;
   readonly w: QuorumLevel;
+  /** Whether fallbacks may replace unreachable owners. Absent until it is set, which means true. */
+  readonly sloppy?: boolean;
   readonly durability: 'flush' | 'os';
+}
+
+/** The settings that a bucket's properties override. */
+export type QuorumDefaults = Pick<ClusterSettings, 'r' | 'w' | 'sloppy'>;
+
+export function quorumDefaults({ r, w, sloppy }: QuorumDefaults): QuorumDefaults {
+  return { r, w, ...(sloppy !== undefined && { sloppy }) };
 }
 
 export interface PartitionOwners {

@@ -8,6 +8,7 @@ import {
   consistencyOf,
   propertiesIn,
 } from '../../core/cluster/bucket-properties.ts';
+import { quorumDefaults } from '../../core/cluster/cluster-state.ts';
 import { decodedObjectKey, keyOf, type NodeId, objectKey } from '../../core/ids.ts';
 import type { Membership } from '../../membership/membership.ts';
 import { checkNotDeleting, mayBeDeleted } from '../../replica/deleted-buckets.ts';
@@ -42,11 +43,15 @@ export class Buckets {
   /** The bucket's own properties, with those of the cluster and this node as defaults. */
   effectiveProperties(bucket: string) {
     const { state } = requireClientView(this.deps);
-    const { r, w } = state.settings;
+    const defaults = {
+      ...quorumDefaults(state.settings),
+      conflict: 'siblings',
+      valueBytes: this.deps.valueBytes,
+    } as const;
     const own = propertiesIn(state.buckets.get(bucket));
     const waitsFor = deletionWaitsFor(state, bucket);
     const deletion = waitsFor && ({ deleting: true, waitsFor } as const);
-    return { r, w, conflict: 'siblings', valueBytes: this.deps.valueBytes, ...own, ...deletion } as const;
+    return { ...defaults, ...own, ...deletion };
   }
 
   put(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {

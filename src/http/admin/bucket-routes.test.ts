@@ -75,6 +75,8 @@ const BAD: readonly (readonly [body: string, code: string, field: string | undef
   ['{"valueBytes":0}', 'bad-body', 'valueBytes'],
   ['{"valueBytes":1048577}', 'bad-body', 'valueBytes'],
   ['{"valueBytes":"1MiB"}', 'bad-body', 'valueBytes'],
+  ['{"writeR":0}', 'bad-body', 'writeR'],
+  ['{"sloppy":"false"}', 'bad-body', 'sloppy'],
   ['{"quotaBytes":0}', 'bad-body', 'quotaBytes'],
   ['{"quotaBytes":"1GiB"}', 'bad-body', 'quotaBytes'],
   ['{"conflict":"latest"}', 'bad-body', 'conflict'],
@@ -119,7 +121,7 @@ test.each([
     'PUT',
     '/v1/buckets/b',
     '{"ttll":"1h"}',
-    'ttll: there is no such field: expected r, w, conflict, ttl, valueBytes, quotaBytes',
+    'ttll: there is no such field: expected r, w, writeR, sloppy, conflict, ttl, valueBytes, quotaBytes',
   ],
   ['POST', '/v1/types/set/b/k', '{"ad":["x"]}', 'ad: there is no such field: expected add, remove'],
   [

@@ -17,6 +17,8 @@ function propertiesSchema(n: number, valueBytesMax: number) {
   return fieldsOnly({
     r: quorumLevel(n).exactOptional(),
     w: quorumLevel(n).exactOptional(),
+    writeR: quorumLevel(n).exactOptional(),
+    sloppy: z.boolean({ error: 'expected true or false' }).exactOptional(),
     conflict: z
       .enum(CONFLICT_NAMES, { error: 'expected siblings, lww or linearizable' })
       .transform(canonicalConflict)

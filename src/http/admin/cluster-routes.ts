@@ -24,8 +24,9 @@ function settingsSchema(n: number) {
   return fieldsOnly({
     r: quorumLevel(n).exactOptional(),
     w: quorumLevel(n).exactOptional(),
+    sloppy: z.boolean({ error: 'expected true or false' }).exactOptional(),
     durability: z.enum(['flush', 'os']).exactOptional(),
-  }).refine((settings) => Object.keys(settings).length > 0, { error: 'names no setting: r, w or durability' });
+  }).refine((settings) => Object.keys(settings).length > 0, { error: 'names no setting: r, w, sloppy or durability' });
 }
 
 const NODE = z.string({ error: 'expected the id of a node' }).transform(nodeId);

@@ -21,7 +21,9 @@ const timeout = text(`The deadline: ${TIMEOUT_FORMS}.`).regex(/^[1-9][0-9]{0,4}(
 const prefix = text('Only keys that begin with this text.');
 
 const everyRequest = {
-  sloppy: flag('Whether fallbacks may replace unreachable owners. Default: true.'),
+  sloppy: flag(
+    "Whether fallbacks may replace unreachable owners. Default: the bucket's, then the cluster's, then true.",
+  ),
   timeout,
   explain: z
     .literal(true)

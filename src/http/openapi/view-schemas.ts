@@ -44,6 +44,8 @@ export const QUORUM_LEVEL = schemaOf<QuorumLevel>()('QuorumLevel', z.union([int.
 const properties = z.object({
   r: QUORUM_LEVEL,
   w: QUORUM_LEVEL,
+  writeR: QUORUM_LEVEL.optional(),
+  sloppy: z.boolean().optional(),
   conflict: z.enum(['siblings', 'lww', 'refuse']),
   ttl: text.optional(),
   valueBytes: int,
@@ -106,7 +108,12 @@ export const CLUSTER = objectOf<ClusterView>()('ClusterView', {
   leader: text.nullable(),
   n: int,
   partitions: int,
-  settings: z.object({ r: QUORUM_LEVEL, w: QUORUM_LEVEL, durability: z.enum(['flush', 'os']) }),
+  settings: z.object({
+    r: QUORUM_LEVEL,
+    w: QUORUM_LEVEL,
+    sloppy: z.boolean().optional(),
+    durability: z.enum(['flush', 'os']),
+  }),
   localQuorums: z.literal(true).optional(),
   members: z.array(MEMBER),
   staged: STAGED_CHANGES,

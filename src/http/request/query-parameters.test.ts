@@ -38,15 +38,14 @@ describe('parameters', () => {
   });
 
   test('left out are left to the bucket and the node', async () => {
-    expect(await asked('GET', '')).toEqual({ bucket: 'b', key: 'k', timeoutMs: 1234, sloppy: true });
-    expect(await asked('GET', '?')).toEqual({ bucket: 'b', key: 'k', timeoutMs: 1234, sloppy: true });
+    expect(await asked('GET', '')).toEqual({ bucket: 'b', key: 'k', timeoutMs: 1234 });
+    expect(await asked('GET', '?')).toEqual({ bucket: 'b', key: 'k', timeoutMs: 1234 });
     expect(await asked('DELETE', '')).toEqual({
       bucket: 'b',
       key: 'k',
       timeoutMs: 1234,
       change: DELETE,
       context: undefined,
-      sloppy: true,
       returnValue: false,
     });
   });

@@ -23,7 +23,7 @@ export function readParameters(query: string | undefined) {
 const readOf = (given: ReadonlyMap<string, string>) => ({
   r: level('r', given.get('r'), 1),
   pr: level('pr', given.get('pr'), 0),
-  sloppy: parseBoolean('sloppy', given.get('sloppy') ?? 'true'),
+  sloppy: sloppyOf(given.get('sloppy')),
   dot: dotOf(given.get('dot')),
   explain: explainOf(given.get('explain')),
   timeoutMs: timeoutOf(given.get('timeout')),
@@ -36,7 +36,7 @@ export function writeParameters(query: string | undefined, method: 'PUT' | 'POST
 const writeOf = (given: ReadonlyMap<string, string>) => ({
   w: level('w', given.get('w'), 1),
   pw: level('pw', given.get('pw'), 0),
-  sloppy: parseBoolean('sloppy', given.get('sloppy') ?? 'true'),
+  sloppy: sloppyOf(given.get('sloppy')),
   returnValue: parseBoolean('returnvalue', given.get('returnvalue') ?? 'false'),
   explain: explainOf(given.get('explain')),
   timeoutMs: timeoutOf(given.get('timeout')),
@@ -140,6 +140,10 @@ function dotOf(text: string | undefined): Dot | undefined {
 function explainOf(text: string | undefined): true | undefined {
   if (text === undefined || text === 'true') return text && true;
   throw badParameter('explain', 'is true');
+}
+
+function sloppyOf(text: string | undefined): boolean | undefined {
+  return text === undefined ? undefined : parseBoolean('sloppy', text);
 }
 
 export function parseBoolean(name: string, text: string): boolean {

@@ -28,11 +28,13 @@ const positive = z.int().min(1);
 const member = positive.max(2 ** 20 - 1);
 const port = positive.max(65_535);
 const level = z.union([positive.max(64), z.enum(LEVEL_WORDS)]);
-const settings = z.strictObject({ r: level, w: level, durability: z.enum(['flush', 'os']) });
+const sloppy = z.boolean().exactOptional();
+const settings = z.strictObject({ r: level, w: level, sloppy, durability: z.enum(['flush', 'os']) });
 /** Settings that do not change must be absent. An explicit `undefined` would overwrite the current value. */
 const changed = z.strictObject({
   r: level.exactOptional(),
   w: level.exactOptional(),
+  sloppy,
   durability: settings.shape.durability.exactOptional(),
 });
 const addresses = z.strictObject({ host: text, http: port, rpc: port });
@@ -99,6 +101,8 @@ const command = z.discriminatedUnion('kind', [
     properties: z.strictObject({
       r: level.exactOptional(),
       w: level.exactOptional(),
+      writeR: level.exactOptional(),
+      sloppy,
       conflict: z.enum(['siblings', 'lww', 'refuse']).exactOptional(),
       ttl: text.exactOptional(),
       valueBytes: natural.exactOptional(),
@@ -150,10 +154,18 @@ export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = 
 /**
  * The first protocol version whose nodes can read the command; 0 if the previous release reads it too. It is proposed
  * only once all members know that version, because a node that cannot read an entry of the log stops. Each kind that
- * the schema above gains needs an entry in {@link NEW_COMMANDS}, and each new field a condition here.
+ * the schema above gains needs an entry in {@link NEW_COMMANDS}, and each new field one in {@link newFieldIn}.
  */
 export function readableFrom(command: Command): number {
-  return NEW_COMMANDS[command.kind] ?? 0;
+  return newFieldIn(command) === undefined ? (NEW_COMMANDS[command.kind] ?? 0) : NEW_FIELDS_FROM;
+}
+
+const NEW_FIELDS_FROM = 19;
+
+/** A setting or bucket property in the command that the previous release cannot read. */
+export function newFieldIn(command: Command): string | undefined {
+  const fields = command.kind === 'bucket' ? command.properties : 'settings' in command ? command.settings : {};
+  return ['writeR', 'sloppy'].find((name) => name in fields);
 }
 
 export function encodeCommand(value: Command): Uint8Array {
