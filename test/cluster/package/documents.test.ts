@@ -1,25 +1,18 @@
 /**
  * Every `sh` block of docs/, pasted page by page into a shell beside the packaged cluster, and what it must print.
  * `shell` blocks are for other machines, or do not end: they are tried by hand before a release.
- * The README kills a node, so `first-minute.test.ts` runs it on a cluster of its own.
+ * The README and the tour kill nodes, so `first-minute.test.ts` and `tour.test.ts` run them on clusters of their own.
  */
-import { spawn, spawnSync } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
-import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Program } from '../../support/child-process.ts';
-import { type Command, isPromised, stepsOf } from '../../tidy/document-rules.ts';
+import { type Command, stepsOf } from '../../tidy/document-rules.ts';
 import { documents } from '../../tidy/project-files.ts';
+import { install, PAGE_MS, paste } from '../support/pasted-commands.ts';
 
-const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-const BIN = 'node_modules/.bin';
-/** Comes between the output of two blocks, and is part of neither. */
-const MARK = '--- next block ---';
-/** Some pages start several nodes, one after another. */
-const PAGE_MS = 300_000;
 /** What not every machine has. */
 const OPTIONAL = ['python3', 'go', 'java', 'redis-cli'];
 
@@ -27,7 +20,7 @@ const OPTIONAL = ['python3', 'go', 'java', 'redis-cli'];
 const KILLS = 'docs/recovery.md';
 
 const pages = documents()
-  .filter(({ path }) => path !== 'README.md')
+  .filter(({ path }) => path !== 'README.md' && path !== 'docs/tour.md')
   .map(({ path, text }) => ({ path, ...stepsOf(text) }))
   .filter(({ commands }) => commands.length > 0)
   .sort((a, b) => Number(a.path === KILLS) - Number(b.path === KILLS));
@@ -75,12 +68,13 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-it('docs/examples/live.mjs shows what is written', () => paste([{ code: FOLLOWS, output: 'today/1 It rains' }]));
+it('docs/examples/live.mjs shows what is written', () =>
+  paste([{ code: FOLLOWS, output: 'today/1 It rains' }], folder));
 
 describe.each(pages)('$path', ({ path, commands }) => {
   const plain = commands.filter((command) => programOf(command) === undefined);
 
-  it('does what it says when its commands are pasted', { timeout: PAGE_MS }, () => paste(plain));
+  it('does what it says when its commands are pasted', { timeout: PAGE_MS }, () => paste(plain, folder));
 
   if (ALSO_CLOSED.includes(path))
     it('also does so in a closed cluster', { timeout: PAGE_MS }, () => paste(plain, closed));
@@ -88,53 +82,12 @@ describe.each(pages)('$path', ({ path, commands }) => {
   for (const command of commands) {
     const program = programOf(command);
     if (program === undefined) continue;
-    it.skipIf(spawnSync(program, ['--help']).error !== undefined)(`does so with ${program}`, () => paste([command]));
+    it.skipIf(spawnSync(program, ['--help']).error !== undefined)(`does so with ${program}`, () =>
+      paste([command], folder),
+    );
   }
 });
 
 function programOf({ code }: Command): string | undefined {
   return OPTIONAL.find((program) => code.startsWith(`${program} `));
-}
-
-/**
- * In one shell, so that a later block has the variables and functions of those before it. Ends at the first command
- * that fails.
- */
-async function paste(commands: readonly Command[], cwd = folder): Promise<void> {
-  const script = commands.map(({ code }) => `${code}\necho; echo '${MARK}'\n`).join('');
-  const shell = spawn('bash', ['-eo', 'pipefail', '-c', script], {
-    cwd,
-    env: { ...process.env, PATH: `${join(cwd, BIN)}:${process.env.PATH}` },
-    stdio: ['ignore', 'pipe', 'pipe'],
-    detached: true,
-  });
-  const [stdout, stderr] = await Promise.all([text(shell.stdout), text(shell.stderr)]);
-  endGroup(shell.pid);
-  const outputs = stdout.split(`${MARK}\n`);
-  commands.forEach(({ code, output }, i) => {
-    const said = `${code}\nprinted:\n${outputs[i]}\n${stderr}`;
-    expect(outputs.length, `failed in:\n${said}`).toBeGreaterThan(i + 1);
-    if (output !== undefined) expect(isPromised(output, outputs[i] ?? ''), said).toBe(true);
-  });
-}
-
-/** What the page leaves running, such as a node in the background. */
-function endGroup(pid = 0): void {
-  try {
-    process.kill(-pid, 'SIGKILL');
-  } catch {
-    // Nothing is left of it.
-  }
-}
-
-/** What `npm install` of this package leaves in a folder. */
-function install(folder: string): void {
-  const main = join(ROOT, 'dist/src/main.js');
-  chmodSync(main, 0o755);
-  mkdirSync(join(folder, BIN), { recursive: true });
-  symlinkSync(main, join(folder, BIN, 'quorate'));
-  symlinkSync(ROOT, join(folder, 'node_modules/quorate'));
-  // The real npx takes longer than most commands that it runs. `installed-package.test.ts` uses it.
-  const npx = '#!/bin/sh\nprogram=$1; shift\nexec "$(dirname "$0")/$program" "$@"\n';
-  writeFileSync(join(folder, BIN, 'npx'), npx, { mode: 0o755 });
 }
