@@ -69,6 +69,12 @@ export interface ReadOptions extends CallOptions {
 }
 
 export interface DeleteOptions extends CallOptions {
+  /**
+   * The write's parameter `r`: without a `context`, it replaces only what so many replicas have. With a number or `one`,
+   * the client adds no idempotency key, and does not retry. Writes ignore the option `r`, so that they can share their
+   * options with reads.
+   */
+  readonly writeR?: QuorumLevel | undefined;
   readonly w?: QuorumLevel | undefined;
   readonly pw?: QuorumLevel | undefined;
   /**
@@ -115,7 +121,9 @@ export function expiryIn(options: Pick<PutOptions, 'expires'>): string | undefin
 }
 
 /** The options of `touch`. Without `ttl` and `expires`, the bucket's `ttl` applies. */
-export interface TouchOptions extends Omit<DeleteOptions, 'context' | 'idempotencyKey'>, Pick<PutOptions, 'ttl'> {
+export interface TouchOptions
+  extends Omit<DeleteOptions, 'context' | 'idempotencyKey' | 'writeR'>,
+    Pick<PutOptions, 'ttl'> {
   /** Instead of `ttl`: a `Date`, a time as text, or `never`. */
   readonly expires?: Date | string | undefined;
   /** The quorum of the read that finds the values, in buckets that are not linearizable. */
@@ -125,7 +133,7 @@ export interface TouchOptions extends Omit<DeleteOptions, 'context' | 'idempoten
 /** The options of the read and the write of an update. */
 export interface UpdateOptions
   extends Omit<ReadOptions, 'dot'>,
-    Omit<PutOptions, 'context' | 'idempotencyKey' | 'ifMatch' | 'ifAbsent'> {
+    Omit<PutOptions, 'context' | 'idempotencyKey' | 'ifMatch' | 'ifAbsent' | 'writeR'> {
   /**
    * Keeps the expiry and `meta` of the value: of siblings, the latest expiry and all metadata. `ttl`, `expires` and the
    * entries of `meta` take precedence. Default false: like a put, the update replaces both.
@@ -207,6 +215,7 @@ const OPTIONS = {
     ...OF_WRITE,
     'ifMatch',
     'ifAbsent',
+    'writeR',
     'keep',
     ...EVERY_CALL,
   ),
@@ -276,10 +285,13 @@ const UNSUPPORTED = {
   read: [['ifMatch', 'ifAbsent'], 'a read has no condition'],
   write: [['dot'], 'a write cannot select one sibling'],
   update: [
-    ['context', 'ifMatch', 'ifAbsent', 'idempotencyKey', 'dot'],
+    ['context', 'ifMatch', 'ifAbsent', 'idempotencyKey', 'dot', 'writeR'],
     'update sets its own for each attempt: use put',
   ],
-  batch: [['context', 'ifMatch', 'ifAbsent', 'idempotencyKey', 'dot'], 'it cannot apply to all items of a batch'],
+  batch: [
+    ['context', 'ifMatch', 'ifAbsent', 'idempotencyKey', 'dot', 'writeR'],
+    'it cannot apply to all items of a batch',
+  ],
 } as const;
 
 /** Checks the options of a call on keys. Errors: those of {@link checkOptions} and {@link checkConditions}. */

@@ -71,13 +71,13 @@ export class ClientCalls {
     const contentType = options.contentType ?? bytes?.contentType;
     const use = { bucket, key, prefersFirstOwner: prefersFirstOwner ?? (!context || isOfLinearizable(context)) };
     const headers = writeHeaders({ context, ifMatch, ifAbsent, idempotencyKey, contentType, meta });
-    const r = method === 'PATCH' ? options.r : undefined;
+    const r = method === 'PATCH' ? options.r : options.writeR;
     const returnvalue = returnsValue || undefined;
     const ofValue = { r, w, pw, sloppy, ttl: options.ttl, expires: expiryIn(options), returnvalue };
     const response = await this.send({
       method,
       path,
-      query: method === 'DELETE' ? { w, pw, sloppy } : ofValue,
+      query: method === 'DELETE' ? { r, w, pw, sloppy } : ofValue,
       timeoutMs,
       signal,
       headers,
@@ -208,6 +208,9 @@ export interface WriteId {
   /** No node can have applied it. Never with a key of the program's own, which an earlier call may have had too. */
   readonly isFirstAttempt: boolean;
 }
+
+/** Whether the write may read less than a majority. Nodes could then not recognise a retry, so they reject its key. */
+export const mayReadMinority = ({ writeR }: PutOptions): boolean => typeof writeR === 'number' || writeR === 'one';
 
 /** Retries a write while it may have been applied. The nodes recognise it by its key, and apply it once. */
 export async function writeOnce<Result>(

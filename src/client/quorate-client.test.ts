@@ -218,6 +218,33 @@ describe('writes', () => {
   });
 });
 
+describe('the r of a write', () => {
+  it('is the option writeR, since programs share r with their reads', async () => {
+    const { client, server } = await clientOf({ status: 204, headers: FACTS });
+    const shared = { r: 1, w: 2 };
+    await client.put('b', 'k', 'v', shared);
+    await client.put('b', 'k', 'v', { writeR: 1 });
+    await client.delete('b', 'k', { writeR: 'all' });
+    expect(server.requests.map(({ target }) => target)).toEqual([
+      '/v1/kv/b/k?w=2',
+      '/v1/kv/b/k?r=1',
+      '/v1/kv/b/k?r=all',
+    ]);
+  });
+
+  it.each([
+    ['put', (client: QuorateClient) => client.put('b', 'k', 'v', { writeR: 1 })],
+    ['removal', (client: QuorateClient) => client.set('b', 'k').remove('a', { writeR: 'one' })],
+  ])('below a majority makes a %s go once, without an idempotency key', async (_, write) => {
+    const server = await answering('cut');
+    const error = await failure(write(new QuorateClient([server.address], { retryWrites: true })));
+    expect([error.outcome, server.requests.map(({ headers }) => headers['idempotency-key'])]).toEqual([
+      'unknown',
+      [undefined],
+    ]);
+  });
+});
+
 describe('errors', () => {
   it('carry the problem document and read as one line', async () => {
     const quorum = {

@@ -16,7 +16,15 @@ import {
   type TouchOptions,
   type UpdateOptions,
 } from './call-options.ts';
-import { ClientCalls, type KeyTarget, queryString, type SentOptions, type WriteId, writeOnce } from './client-calls.ts';
+import {
+  ClientCalls,
+  type KeyTarget,
+  mayReadMinority,
+  queryString,
+  type SentOptions,
+  type WriteId,
+  writeOnce,
+} from './client-calls.ts';
 import { ClientError, undefinedOn, withOutcome } from './client-error.ts';
 import { ClusterAdmin } from './cluster-admin.ts';
 import { Collection } from './collection.ts';
@@ -258,9 +266,9 @@ export class QuorateClient extends ClusterAdmin {
         checkCall(options, 'write');
         const encoded = encodeValue({ json: operation });
         const callOptions = { ...options, contentType: undefined, meta: undefined };
-        const alone = async (name: WriteId): Promise<ReadResult> =>
+        const alone = async (name: Partial<WriteId>): Promise<ReadResult> =>
           readResult(await this.calls.write('POST', target, { ...callOptions, ...name }, encoded, returnsValue), path);
-        const send = async (name: WriteId): Promise<ReadResult> => {
+        const send = async (name: Partial<WriteId>): Promise<ReadResult> => {
           // Writes in a batch return no value.
           if (this.batcher === undefined || returnsValue || isAlone(name)) return alone(name);
           // The same as in a single request, whose operation is JSON.
@@ -269,7 +277,8 @@ export class QuorateClient extends ClusterAdmin {
           const written = await this.batchWrite(bucket, item, { ...options, ...name }, () => alone(name));
           return withoutContent({ kind: 'missing', ...written }, path);
         };
-        return writeOnce(send, options.idempotencyKey);
+        const isKeyed = (options.idempotencyKey ?? undefined) !== undefined;
+        return isKeyed || !mayReadMinority(options) ? writeOnce(send, options.idempotencyKey) : send({});
       },
     };
   }
@@ -281,7 +290,10 @@ export class QuorateClient extends ClusterAdmin {
 
   /** Retries a write while its outcome is unknown, if its options or the client's call for that. */
   private withRetries<Result>(options: PutOptions, send: (options: SentOptions) => Promise<Result>): Promise<Result> {
-    const isRetried = this.retryWrites || isConditional(options) || (options.idempotencyKey ?? undefined) !== undefined;
+    const isRetried =
+      (this.retryWrites && !mayReadMinority(options)) ||
+      isConditional(options) ||
+      (options.idempotencyKey ?? undefined) !== undefined;
     if (!isRetried) return send(options);
     return writeOnce((name) => send({ ...options, ...name }), options.idempotencyKey);
   }

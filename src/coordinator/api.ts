@@ -192,7 +192,9 @@ export interface WriteRequest {
   readonly readIn?: Epoch | undefined;
   /** The `Causal-Context` token as the client sent it; undefined for a blind write. */
   readonly context: string | undefined;
-  /** For the read that precedes a touch in an eventual bucket. */
+  /** The node has just generated the key, so there is nothing to replace. */
+  readonly isNewKey?: boolean | undefined;
+  /** For the read that precedes a touch, or a write without a context. Default for the latter: the bucket's `writeR`. */
   readonly r?: QuorumLevel | undefined;
   readonly w?: QuorumLevel | undefined;
   readonly pw?: QuorumLevel | undefined;

@@ -15,6 +15,7 @@ import { afterWait, isUninformed, requireClientView, whyNoCoordinator } from '..
 import { readEventual } from '../coordinator/read/eventual-reads.ts';
 import { touchEventual } from '../coordinator/write/eventual-touches.ts';
 import { type EventualDeps, writeEventual } from '../coordinator/write/eventual-writes.ts';
+import { requireMajorityRead } from '../coordinator/write/read-level.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { objectKey } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
@@ -100,8 +101,14 @@ export class KeyService implements KeyApi {
       return Promise.reject(new StoreError('conflict', `${request.bucket} was deleted meanwhile`, details));
     }
     if (request.change.kind === 'touch') return this.touch(request);
-    if (isLinearizable) return writeLinearizable(this.linearizable, request, batchSize);
-    return writeEventual(this.eventual, request, batchSize);
+    if (!isLinearizable) return writeEventual(this.eventual, request, batchSize);
+    if (request.r !== undefined) return this.writeLinearizableWithR(request, batchSize);
+    return writeLinearizable(this.linearizable, request, batchSize);
+  }
+
+  private async writeLinearizableWithR(request: WriteRequest, batchSize: number): Promise<WriteResult> {
+    requireMajorityRead(requireClientView(this.eventual), request, `${request.bucket} is linearizable`);
+    return writeLinearizable(this.linearizable, request, batchSize);
   }
 
   private writeAllNow(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {

@@ -117,7 +117,11 @@ export class Client {
     }
     if (outcome === 'not applied') return false;
     const expiry = expiryOf(write, bucket, sentMs, outcome === 'unknown' ? sentMs + PATIENCE_MS : doneMs);
-    reference.apply(write, { outcome, expiry, period });
+    reference.apply(write, {
+      outcome: outcome === 'exact' && write.readsOne ? 'read one owner' : outcome,
+      expiry,
+      period,
+    });
     return isAcknowledged;
   }
 

@@ -33,8 +33,8 @@ export interface Write {
 
 /** One request for a write that may have been applied. */
 export interface Attempt {
-  /** `exact`: acknowledged without fallbacks. */
-  readonly outcome: 'exact' | 'owner and fallbacks' | 'only fallbacks' | 'unknown';
+  /** `exact`: acknowledged without fallbacks. `read one owner`: the same, with `r=1`. */
+  readonly outcome: 'exact' | 'read one owner' | 'owner and fallbacks' | 'only fallbacks' | 'unknown';
   /** The new expiry of the whole key. Undefined: it stays. */
   readonly expiry: Expiry | undefined;
   readonly period: Period;
@@ -73,7 +73,7 @@ export class Reference {
     const own = this.entries.filter((entry) => entry.write === write && !this.applied.has(write));
     this.change(write, isRetry ? { ...attempt, outcome: 'unknown' } : attempt);
     const isAcknowledged = outcome !== 'unknown' && !this.applied.has(write);
-    const acknowledged = outcome === 'exact' ? STORED.majority : STORED.somewhere;
+    const acknowledged = outcome === 'exact' || outcome === 'read one owner' ? STORED.majority : STORED.somewhere;
     const stored = isAcknowledged ? acknowledged : STORED.perhaps;
     for (const entry of own) entry.stored = Math.max(entry.stored, stored);
     if (own.length === 0) {
@@ -155,7 +155,8 @@ export class Reference {
     const hasSeen = (entry: Entry): boolean => outcome === 'exact' && entry.stored >= STORED.majority;
     this.entries = this.entries.filter((entry) => !(removes(entry) && hasSeen(entry)));
     for (const entry of this.entries) {
-      const isReplaced = removes(entry) && outcome === 'owner and fallbacks' && entry.stored === STORED.allOwners;
+      const hasReadOwner = outcome === 'owner and fallbacks' || outcome === 'read one owner';
+      const isReplaced = removes(entry) && hasReadOwner && entry.stored === STORED.allOwners;
       const mayBeGone = removes(entry) || (expiry !== undefined && mayBeExpired(entry, period));
       if (isReplaced) entry.removed = 'eventually';
       else if (mayBeGone && entry.removed === 'no') entry.removed = 'perhaps';

@@ -29,7 +29,14 @@ export interface WriteRequest extends HttpRequest, Write {
   readonly ttl: number | 'default' | 'keep';
   /** Whether the write is applied only if the key exists (true), or only if it does not (false). */
   readonly needsKey?: boolean;
+  readonly readsOne?: true;
 }
+
+export const withReadOfOne = (write: WriteRequest): WriteRequest => ({
+  ...write,
+  target: `${write.target}${write.target.includes('?') ? '&' : '?'}r=1`,
+  readsOne: true,
+});
 
 /** Every put adds this item, and only a delete removes it: whichever puts have lost a race, the key has a value. */
 export const HAS_VALUE: Item = { field: 'key', value: 'exists' };

@@ -1,7 +1,7 @@
 import type { Dice } from '../simulator/world/chance.ts';
 import type { Machine } from '../simulator/world/machine.ts';
 import { Bucket, type Client, Key } from './client.ts';
-import { drawProperties, drawWrite, type KeyType, type Mix, type WriteRequest } from './requests.ts';
+import { drawProperties, drawWrite, type KeyType, type Mix, type WriteRequest, withReadOfOne } from './requests.ts';
 
 /** A key remembers "the last 8 other writes" (docs/http.md). CRDTs and linearizable keys remember 10 minutes. */
 const LATER_WRITES_MAX = 7;
@@ -28,6 +28,7 @@ export class Workload {
   private readonly mix: Mix;
   private readonly keyedShare: number;
   private readonly propertiesShare: number;
+  private readonly readsOneShare: number;
   private ids = 0;
 
   constructor(
@@ -50,6 +51,7 @@ export class Workload {
     this.mix = { deletes: dice.pick([0.1, 0.2, 0.4]), expiries: dice.pick([0, 0.3, 0.7]) };
     this.keyedShare = dice.pick([0, 0.4, 0.9]);
     this.propertiesShare = dice.pick([0, 0, 0.03, 0.1]);
+    this.readsOneShare = dice.pick([0, 0, 0, 0.3]);
   }
 
   async step(): Promise<void> {
@@ -86,6 +88,8 @@ export class Workload {
     const isOrdinaryTouch = drawn.method === 'PATCH' && !isLinearizable(key.bucket);
     const headers = [...(drawn.headers ?? []), ...(context && !isOrdinaryTouch ? [`Causal-Context: ${context}`] : [])];
     const write = { ...drawn, headers };
+    if (!isOrdinaryTouch && !isLinearizable(key.bucket) && dice.chance(this.readsOneShare))
+      return void (await this.send(node, key, withReadOfOne(write), []));
     if (isOrdinaryTouch || !dice.chance(this.keyedShare)) return void (await this.send(node, key, write, []));
     const keyed = { write, id, position: this.writes.get(key) ?? 0, sentMs: this.client.nowMs };
     this.keyed.set(key, [...(this.keyed.get(key) ?? []), keyed]);

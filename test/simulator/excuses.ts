@@ -7,7 +7,7 @@ export const EXCUSES = {
   'no majority had the delete': 'Once a majority of the owners has a delete',
   'no majority had the put': 'A put that no majority has yet can beat a later one',
   'no majority had the first attempt': 'Once a majority of the owners has a put or delete with an `Idempotency-Key`',
-  'the write read no majority': 'if one of them could read no majority',
+  'the write read no majority': 'if one of them has read no majority',
   'the retry read no majority': 'a delete or an `lww` write counts as new',
   'the write read only its zone': 'if they use `local_quorum` in different zones',
   'the retry read only its zone': 'With `local_quorum`, only the owners in the zone of the retry count',

@@ -75,7 +75,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
         const { prefix, yes, ...call } = options;
         if ((key === undefined) === (prefix === undefined)) return command.error('expected either KEY or --prefix');
         if (key !== undefined) return write(call, (client, requested) => client.delete(bucket, key, requested));
-        const ofOneKey = ['context', 'ifMatch', 'idempotencyKey', 'timeout', 'showContext', 'json'] as const;
+        const ofOneKey = ['r', 'context', 'ifMatch', 'idempotencyKey', 'timeout', 'showContext', 'json'] as const;
         const given = ofOneKey.find((name) => call[name] !== undefined);
         const flag = command.options.find((option) => option.attributeName() === given)?.long;
         if (flag !== undefined) return command.error(`${flag} works for one key, not for a prefix`);
@@ -114,13 +114,18 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .action(exitWith(load));
 }
 
-interface DeleteOptions extends PutOptions, KeyOptions {
+interface DeleteOptions extends PutOptions, KeyOptions, Pick<ReadOptions, 'r'> {
   readonly prefix?: string;
   readonly yes?: true;
 }
 
 function withWrite(command: Command): Command {
   return withQuorum(withOutput(command))
+    .option(
+      '--r <level>',
+      'without --context: replace only what so many replicas have; default: a majority',
+      levelFrom(1),
+    )
     .option('--context <token>', 'replace only the versions that the read with this context returned')
     .option('--idempotency-key <name>', 'a name for this write: retries with the same name are applied once');
 }
@@ -158,11 +163,11 @@ async function touch(bucket: string, key: string, options: TouchOptions & KeyOpt
 
 /** `send` returns undefined if the key does not exist. */
 async function write(
-  { url, json, showContext, timeout, ...call }: PutOptions & KeyOptions,
+  { url, json, showContext, timeout, r, ...call }: PutOptions & KeyOptions & Pick<ReadOptions, 'r'>,
   send: (client: QuorateClient, call: PutOptions) => Promise<WriteResult | undefined>,
 ): Promise<number> {
   try {
-    const result = await send(clientOf({ url }), { ...call, timeoutMs: timeout });
+    const result = await send(clientOf({ url }), { ...call, ...(r && { writeR: r }), timeoutMs: timeout });
     if (result === undefined) return EXIT.notFound;
     const { facts, ...written } = result;
     if (showContext) say(`context: ${written.context}`);

@@ -18,7 +18,7 @@ interface CrdtOptions
 export function addCrdtCommands(program: Command, exitWith: ExitWith): void {
   const add = (type: CrdtType, description: string, options: (command: Command) => Command): void => {
     options(remote(program, type, description).arguments('<bucket> <key>'))
-      .option('--r <level>', 'replicas that must respond to a read', levelFrom(1))
+      .option('--r <level>', 'replicas that must respond to a read, or whose elements a removal removes', levelFrom(1))
       .option('--w <level>', 'replicas that must acknowledge a change', levelFrom(1))
       .option('--ttl <duration>', 'with a change: the whole value expires after this time, such as 30m or 7d', ttl)
       .option('--expires <time>', 'instead of --ttl: never, or a time such as 2030-01-31T12:00:00Z')
@@ -29,8 +29,7 @@ export function addCrdtCommands(program: Command, exitWith: ExitWith): void {
           const { url, r, timeout, w, ttl, expires, idempotencyKey, ...operation } = options;
           const ofChange = { w, ttl, expires, idempotencyKey };
           const isChange = Object.keys(operation).length > 0;
-          if (isChange && r !== undefined) return command.error('--r applies only to reads');
-          if (isChange) return change(type, bucket, key, operation, { url, timeout, ...ofChange });
+          if (isChange) return change(type, bucket, key, operation, { url, timeout, r, ...ofChange });
           if (Object.values(ofChange).every((value) => value === undefined))
             return read(type, bucket, key, { url, r, timeout });
           return command.error('--w, --ttl, --expires and --idempotency-key apply only to changes');
@@ -63,10 +62,14 @@ async function change(
   bucket: string,
   key: string,
   operation: object,
-  { url, timeout, ...options }: CrdtOptions,
+  { url, timeout, r, ...options }: CrdtOptions,
 ): Promise<number> {
   const merged = clientOf({ url }).merged(type, bucket, key);
-  const result = await merged.operate(operation, { ...options, timeoutMs: timeout }, /* returnsValue */ true);
+  const result = await merged.operate(
+    operation,
+    { ...options, writeR: r, timeoutMs: timeout },
+    /* returnsValue */ true,
+  );
   return show(result.kind === 'value' ? result.text() : CRDT_RULES[type].empty);
 }
 

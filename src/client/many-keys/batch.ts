@@ -28,7 +28,10 @@ import { bytesOf, type EncodedBytes, encodeValue, hasBytes, type StoredValue } f
 export type BatchItem =
   | { readonly op: 'get'; readonly key: string }
   | ({ readonly op: 'put'; readonly key: string; readonly value: StoredValue } & VersionOptions)
-  | ({ readonly op: 'delete'; readonly key: string } & Pick<PutOptions, 'context' | 'ifMatch' | 'idempotencyKey'>)
+  | ({ readonly op: 'delete'; readonly key: string } & Pick<
+      PutOptions,
+      'context' | 'ifMatch' | 'idempotencyKey' | 'writeR'
+    >)
   | (CrdtOperation & { readonly op: 'update'; readonly key: string } & Omit<
         VersionOptions,
         'contentType' | 'meta' | 'ifMatch' | 'ifAbsent'
@@ -42,7 +45,7 @@ interface CrdtOperation {
 
 type VersionOptions = Pick<
   PutOptions,
-  'context' | 'ifMatch' | 'ifAbsent' | 'idempotencyKey' | 'contentType' | 'meta' | 'ttl' | 'expires'
+  'context' | 'ifMatch' | 'ifAbsent' | 'idempotencyKey' | 'contentType' | 'meta' | 'ttl' | 'expires' | 'writeR'
 >;
 
 /**
@@ -99,6 +102,7 @@ const ITEM_FIELDS = namesOf<BatchItem>()(
   'meta',
   'ttl',
   'expires',
+  'writeR',
 );
 
 const OPS = Object.keys({ get: true, put: true, delete: true, update: true } satisfies Record<BatchItem['op'], true>);
@@ -143,7 +147,7 @@ export function putItem(key: string, { body: value, contentType }: EncodedBytes,
 }
 
 const writeFields = (options: VersionOptions) =>
-  definedFields({ ...sentConditions(options), idempotencyKey: options.idempotencyKey });
+  definedFields({ ...sentConditions(options), idempotencyKey: options.idempotencyKey, r: options.writeR });
 
 export const batchBody = (items: readonly SentItem[]): Uint8Array => packDocument({ items });
 

@@ -2,6 +2,7 @@
 
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
+import { EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { isSloppyBucket, lwwUntil, UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import { NO_FACTS } from '../../core/contexts/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/contexts/context-token.ts';
@@ -23,6 +24,7 @@ import { requireQuorum } from '../routing/request-plan.ts';
 import { visibleSiblings } from '../visible-siblings.ts';
 import { explainWrite } from './explain-write.ts';
 import { rankOf } from './read-before-write.ts';
+import { readLevelOf } from './read-level.ts';
 import type { StoreDeps } from './store-here.ts';
 import type { TouchedBuckets } from './touched-buckets.ts';
 import { WriteMachine } from './write-machine.ts';
@@ -37,7 +39,7 @@ export interface EventualDeps extends ReadDeps, StoreDeps {
 }
 
 export interface WriteCounts {
-  /** Writes that went on without the summaries of a majority. */
+  /** Writes that wanted the summaries of a majority, and went on without. */
   unchecked: number;
   /** Forwards to a further coordinator, because the others were slow. */
   hedged: number;
@@ -114,7 +116,7 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
     pw: quorum.owners,
     sloppy: request.sloppy ?? isSloppyBucket(view.state, bucket),
     returnValue,
-    context: opened?.context,
+    context: opened?.context ?? (request.isNewKey && !isLww ? EMPTY_DOTS : undefined),
     change,
     ttlMs:
       change.kind === 'operate' && onlyRemoves(change.operation) ? ttlOfRemoval(deps, request) : ttlMsOf(view, request),
@@ -130,7 +132,8 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
   const isBatched = batchSize > 0 && !returnValue;
   const zone = localZone(deps, view);
   const isFirstAttempt = request.ageMs === 0;
-  return { write, view, zone, isBatched, batchSize, isLww, isFirstAttempt, readAt: opened?.timestamp, timeoutMs };
+  const r = readLevelOf(view, request);
+  return { write, view, zone, isBatched, batchSize, isLww, r, isFirstAttempt, readAt: opened?.timestamp, timeoutMs };
 }
 
 /**

@@ -128,7 +128,7 @@ async function refresh(
   const { view, write, zone } = message;
   const { partition, key } = write;
   const endMs = clock.monotonicMs() + timeoutMs;
-  const task = { write, zone, isLww: lwwUntil(view.state, key) === LWW_FOREVER };
+  const task = { write, zone, r: undefined, isLww: lwwUntil(view.state, key) === LWW_FOREVER };
   const machine = new SummaryMachine(task, () => plans.plan(view, partition, write.sloppy));
   const known = await new Promise<DotSet | undefined>((done, failed) =>
     drive(deps, { machine, channels, timeoutMs, done, failed }),
@@ -139,7 +139,7 @@ async function refresh(
   if (reason === 'may be behind' ? !mayHaveMissed(deps, message, lacking) : lacking.length === 0) return;
   const container = await readMerged(
     deps,
-    { view, key, zone, quorum: majorityFor(write) },
+    { view, key, zone, quorum: majorityFor(write.w) },
     Math.max(1, endMs - clock.monotonicMs()),
   );
   // The read has repaired this replica, unless hedges have completed it without this node.

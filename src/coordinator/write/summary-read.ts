@@ -3,22 +3,25 @@ import type { Member } from '../../core/cluster/cluster-state.ts';
 import { type KeySummary, mergeSummaries } from '../../core/contexts/key-summary.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
-import { type Quorum, type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
+import { type Quorum, type QuorumLevel, type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { type Effect, NO_EFFECTS } from '../driver/machine.ts';
 import { type Contact, isOwner, type RequestPlan } from '../routing/request-plan.ts';
 import { asSeenBy, isRetryDestructive, mayBeRetry, needsOwner, purposeOf } from './read-before-write.ts';
 import type { SummaryMessage, WriteMessage, WriteTask } from './write-messages.ts';
 
-export type SummaryTask = Pick<WriteTask, 'write' | 'zone' | 'isLww'>;
+export type SummaryTask = Pick<WriteTask, 'write' | 'zone' | 'isLww' | 'r'>;
 
 type Effects = readonly Effect<WriteMessage, never>[];
 
 const MAJORITY = { total: 'quorum', owners: 0 } as const;
 const LOCAL_MAJORITY = { total: 'local_quorum', owners: 0 } as const;
 
-export const majorityFor = ({ w }: WriteTask['write']): Quorum => (w === 'local_quorum' ? LOCAL_MAJORITY : MAJORITY);
+export const majorityFor = (level: QuorumLevel): Quorum => (level === 'local_quorum' ? LOCAL_MAJORITY : MAJORITY);
 
-/** `minority`: no majority is in reach, but the owners that are up have replied, and the write can meet its quorum. */
+/**
+ * `minority`: the write has asked for no more, or no majority is in reach, but the owners that are up have replied, and
+ * the write can meet its quorum.
+ */
 type SummaryOutcome = 'pending' | 'majority' | 'minority' | 'failed';
 
 interface Queried {
@@ -29,12 +32,15 @@ interface Queried {
 
 /** Chooses the nodes whose summaries a write reads, and decides when it has enough. */
 export class SummaryRead {
-  /** A majority of these owners makes the read complete. */
-  readonly majority: QuorumRequirement<Member>;
-  /** The write's own quorum. Without a majority, the nodes that can meet it are read instead. */
+  /** The owners whose replies make the read complete: a majority, or fewer if the write's `r` says so. */
+  readonly wanted: QuorumRequirement<Member>;
+  readonly wantsMinority: boolean;
+  /** The write's `r`, or else its own quorum. Without the wanted owners, the nodes that can meet it are read instead. */
   private readonly quorum: readonly QuorumRequirement<Member>[];
-  /** A write that goes to more than a majority reads as many, so that `w=all` replaces even what `w=1` has written. */
+  /** If that is more than a majority, as many are read, so that `w=all` replaces even what `w=1` has written. */
   private readonly exceedsMajority: boolean;
+  /** The write's `r`, which is never lowered to fit (rule exact-quorums). */
+  private readonly ofRead: readonly QuorumRequirement<Member>[];
   private merged: KeySummary | undefined;
   private readonly queried: Queried[] = [];
   /** To owners. */
@@ -46,13 +52,22 @@ export class SummaryRead {
     private readonly task: SummaryTask,
     private plan: RequestPlan,
   ) {
-    const { write, zone } = task;
+    const { write, zone, r } = task;
     const { epoch, partition, key, change, idempotencyKey: name } = write;
-    const [majority] = plan.requirementsOf(majorityFor(write), zone);
+    const ofRead = r === undefined ? [] : plan.requirementsOf({ total: r, owners: 0 }, zone);
+    // A retry must meet the nodes that have its first attempt, whatever its `r`.
+    const followsWrite = r === undefined || name !== undefined;
+    const [majority] = plan.requirementsOf(majorityFor(followsWrite ? write.w : r), zone);
     invariant(majority !== undefined, 'a majority is one requirement');
-    this.majority = majority;
-    this.quorum = plan.requirementsOf({ total: write.w, owners: write.pw }, zone);
-    this.exceedsMajority = exceeds(this.quorum, majority);
+    const fewer = ofRead.find(
+      ({ of, total }) => !followsWrite && of.length === majority.of.length && total < majority.total,
+    );
+    this.wanted = fewer ?? majority;
+    this.wantsMinority = fewer !== undefined;
+    const ofWrite = followsWrite ? plan.requirementsOf({ total: write.w, owners: write.pw }, zone) : [];
+    this.quorum = ofRead.length === 0 ? ofWrite : [...ofWrite, ...ofRead];
+    this.exceedsMajority = exceeds(ofWrite, majority) || exceeds(ofRead, majority);
+    this.ofRead = ofRead;
     this.message = {
       kind: 'summary',
       request: { epoch, partition, key, purpose: purposeOf(change), name, ofHints: false },
@@ -72,19 +87,19 @@ export class SummaryRead {
 
   /** Returns the nodes to query now, which count as pending from here on. */
   next(): Effects {
-    const { of, total } = this.majority;
+    const { of, total } = this.wanted;
     const wantsMajority = this.wantsMajority();
     const majorityOnly = wantsMajority && !this.exceedsMajority;
     // Summaries are small, so the first hedge asks all other owners.
-    let wanted = majorityOnly && this.hedges === 0 ? total - this.count(of, 'complete', 'pending') : Infinity;
-    if (wanted <= 0) return NO_EFFECTS;
+    let missing = majorityOnly && this.hedges === 0 ? total - this.count(of, 'complete', 'pending') : Infinity;
+    if (missing <= 0) return NO_EFFECTS;
     const sends = [];
     for (const contact of this.plan.contacts) {
       const counts = !wantsMajority || (majorityOnly ? of.includes(contact.node) : isOwner(contact));
       if (!counts || this.isLost(contact) || this.find(contact.node.id) !== undefined) continue;
       this.queried.push({ contact, state: 'pending', reason: '' });
       sends.push({ kind: 'send', to: contact.node.id, message: this.messageTo(contact) } as const);
-      if (--wanted === 0) break;
+      if (--missing === 0) break;
     }
     return sends;
   }
@@ -115,15 +130,21 @@ export class SummaryRead {
   }
 
   outcome(): SummaryOutcome {
-    const { of, total } = this.majority;
-    if (this.count(of, 'complete') >= total)
-      return this.exceedsMajority && this.awaitsQuorum() ? 'pending' : 'majority';
+    const { of, total } = this.wanted;
+    if (this.count(of, 'complete') >= total) return this.outcomeWithWanted();
     if (this.wantsMajority()) return 'pending';
     const [responders, awaited] = [this.responders(), this.awaited()];
     if (!this.meetsQuorum([...responders, ...awaited])) return 'failed';
     if (!this.meetsQuorum(responders) || this.awaitsOwner()) return 'pending';
     if (this.hasReadOwner || !needsOwner(this.task.write, this.task.isLww)) return 'minority';
     return awaited.some(isOwner) ? 'pending' : 'failed';
+  }
+
+  private outcomeWithWanted(): SummaryOutcome {
+    if (this.wantsMinority) return 'minority';
+    if (!this.exceedsMajority) return 'majority';
+    if (this.awaitsQuorum()) return 'pending';
+    return this.meetsQuorum(this.responders(), this.ofRead) ? 'majority' : 'failed';
   }
 
   /** How many other nodes have replied. */
@@ -146,7 +167,7 @@ export class SummaryRead {
   }
 
   /**
-   * A client with `w=1` has chosen latency, so its write waits for a majority only for one hedge delay. A possible retry
+   * A client with `w=1` or `r=1` has chosen latency, so its write waits for a majority only for one hedge delay. A possible retry
    * waits longer, because it could undo later writes.
    */
   private get isMajorityOptional(): boolean {
@@ -177,7 +198,7 @@ export class SummaryRead {
   }
 
   private wantsMajority(): boolean {
-    const { of, total } = this.majority;
+    const { of, total } = this.wanted;
     if (this.hedges > 0 && this.isMajorityOptional) return false;
     let possible = this.count(of, 'complete');
     for (const contact of this.plan.contacts) if (of.includes(contact.node) && this.mayReply(contact)) possible++;
@@ -198,8 +219,8 @@ export class SummaryRead {
     return isOwner(contact) && (contact.status === 'down' || (contact.status === 'suspect' && this.hedges > 0));
   }
 
-  private meetsQuorum(contacts: readonly Contact[]): boolean {
-    return this.quorum.every(({ of, total, owners }) => {
+  private meetsQuorum(contacts: readonly Contact[], quorum = this.quorum): boolean {
+    return quorum.every(({ of, total, owners }) => {
       const served = of.filter((owner) => contacts.some((contact) => contact.owner === owner));
       const direct = of.filter((owner) => contacts.some(({ node }) => node === owner));
       return served.length >= total && direct.length >= owners;

@@ -59,6 +59,7 @@ class Put {
         isFirstAttempt: false,
         batchSize: 0,
         isLww,
+        r: undefined,
         readAt: undefined,
         timeoutMs: 2000,
       },

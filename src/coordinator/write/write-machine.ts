@@ -52,7 +52,8 @@ const ENDED: State = { name: 'ended' };
  * ```
  *
  * - `reading`: a write that replaces values which its client has not read takes its context and timestamp from a
- *   majority's summaries, as in ABD (rule read-before-write). A summary with its receipt shows that it is a retry.
+ *   majority's summaries, as in ABD, or from as many as its `r` says (rule read-before-write). A summary with its receipt
+ *   shows that it is a retry.
  * - `confirming`: a write with an `Idempotency-Key` reads once more, for its receipt alone (rule idempotent-retries).
  *   Its first attempt may have reached a majority between two replies, and the later reply may show a write that has
  *   followed that attempt. Stored again, the retry would replace that write.
@@ -69,7 +70,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private needsConfirmation = false;
   /** An LWW write took so long to travel that its timestamp was too old. One owner stamps it on arrival instead. */
   private isStampedByOwner = false;
-  /** For metrics only: the write went on without the summaries of a majority. */
+  /** For metrics only: the write wanted the summaries of a majority, and went on without. */
   isUnchecked = false;
   hedges = 0;
 
@@ -172,7 +173,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    */
   private onMajority(read: SummaryRead): WriteEffects {
     const { write, view, zone, isLww } = this.task;
-    const { summary, majority } = read;
+    const { summary, wanted: majority } = read;
     this.adopt(summary, majority.of.length === view.servingOwnersOf(write.partition).length ? ALL_ZONES : zone);
     this.needsConfirmation = mayBeRetry(write, isLww) && majority.total > 1;
     return this.needsConfirmation && read.remoteReplies(this.queries.self) > 1 ? this.confirm() : this.store('final');
@@ -187,13 +188,13 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    * The write gets a new timestamp, because the replies may have aged while it waited in vain for a majority. A first
    * attempt ranks by those replies, so that it loses to a retry that has overtaken it, and to what has replaced that.
    */
-  private onMinority({ summary }: SummaryRead): WriteEffects {
+  private onMinority({ summary, wantsMinority }: SummaryRead): WriteEffects {
     const timestamp = this.queries.summaries.timestampAfter(this.write.key, summary.timestamp);
     this.adopt({ ...summary, timestamp }, undefined);
     const { isFirstAttempt, isLww, write } = this.task;
     if (isFirstAttempt && !isLww && write.change.kind === 'put' && write.context === undefined)
       this.write = withFields(this.write, { rank: summary.timestamp });
-    this.isUnchecked = true;
+    this.isUnchecked = !wantsMinority;
     return this.store('final');
   }
 

@@ -9,6 +9,7 @@ import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
 import type { SumState } from '../../core/crdt/sum-states.ts';
 import type { MemberNumber } from '../../core/ids.ts';
+import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import type { ReplyTally } from '../../core/quorum/reply-tally.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { KeyAddress } from '../../replica/messages/key-address.ts';
@@ -25,6 +26,8 @@ export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' 
   /** How many writes its batch has; 0 if it is in none. */
   readonly batchSize: number;
   readonly isLww: boolean;
+  /** The quorum of the read before the write, if the client or the bucket has chosen one. */
+  readonly r: QuorumLevel | undefined;
   /** The client has marked the write: no earlier attempt with its `Idempotency-Key` can have been applied. */
   readonly isFirstAttempt: boolean;
   /** The timestamp in the client's `Causal-Context`. */

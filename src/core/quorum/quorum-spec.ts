@@ -113,6 +113,10 @@ export function requiredBy(requirements: readonly QuorumRequirement<unknown>[]):
 
 export const isByZone = (level: QuorumLevel): level is ZoneLevel => level === 'local_quorum' || level === 'each_quorum';
 
+/** Levels by zone are majorities of their own. */
+export const isBelowMajority = (level: QuorumLevel, n: number): boolean =>
+  !isByZone(level) && countOf(level, n) < majorityOf(n);
+
 export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 
 function expected(least: number, n: number, level: QuorumLevel): string {

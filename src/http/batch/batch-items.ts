@@ -4,6 +4,7 @@ import { bufferOf, isWellFormed } from '../../core/bytes.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { encodeOperation } from '../../core/crdt/operation.ts';
 import { DELETE, type KeyChange, type Operate } from '../../core/key-change.ts';
+import { LEVEL_NAMES, parseLevel, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { CRDT_TYPES } from '../../core/versions/version.ts';
 import { headerBytes } from '../../encoding/header-text.ts';
 import { decodeBase64 } from '../../encoding/json-value.ts';
@@ -29,6 +30,8 @@ export interface BatchItem {
   readonly headers: RequestHeaders;
   /** Undefined for a read. */
   readonly change: KeyChange | undefined;
+  /** Of a write. The batch's `r` applies only to reads. */
+  readonly r?: QuorumLevel | undefined;
   /** Default: the batch's. */
   readonly ttlMs?: number | undefined;
   /** Set if the value is above the bucket's limit: the field that has it. See {@link checkOversized}. */
@@ -46,7 +49,7 @@ export function itemLimits(http: HttpContext, bucket: string): ItemLimits {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const DELETE_FIELDS: readonly string[] = ['op', 'key', 'context', 'ifMatch', 'ifNoneMatch', 'idempotencyKey'];
+const DELETE_FIELDS: readonly string[] = ['op', 'key', 'context', 'ifMatch', 'ifNoneMatch', 'idempotencyKey', 'r'];
 const FIELDS: Readonly<Record<string, readonly string[]>> = {
   get: ['op', 'key'],
   delete: DELETE_FIELDS,
@@ -73,12 +76,14 @@ export function readItem(sent: unknown, limits: ItemLimits): BatchItem {
   checkKey(key);
   if (op === 'get') return { key, headers: NO_HEADERS, change: undefined };
   const headers = headersOf(fields);
-  if (op === 'delete') return { key, headers, change: DELETE };
-  if (op === 'update') return { key, headers, change: operationIn(fields, limits.operation), ttlMs: expiryIn(fields) };
+  const r = levelIn(fields);
+  if (op === 'delete') return { key, headers, r, change: DELETE };
+  if (op === 'update')
+    return { key, headers, r, change: operationIn(fields, limits.operation), ttlMs: expiryIn(fields) };
   const change = putOf(headers, valueIn(fields));
   const field = fields.value === undefined ? 'valueBase64' : 'value';
   const oversized = change.value.length > limits.value ? field : undefined;
-  return { key, headers, change, ttlMs: expiryIn(fields), oversized };
+  return { key, headers, r, change, ttlMs: expiryIn(fields), oversized };
 }
 
 /** Accepts the item if the key's current value is no smaller. Errors: `value-too-large`. */
@@ -181,6 +186,14 @@ function operationIn({ type: sent, operation: steps }: Fields, bytesMax: number)
   const isSmall = type === 'counter' || encodeOperation(operation).length <= bytesMax;
   if (isSmall) return { kind: 'operate', operation };
   throw new StoreError('value-too-large', `the operation is over ${bytesMax} bytes`, { field: 'operation' });
+}
+
+function levelIn({ r }: Fields): QuorumLevel | undefined {
+  if (r === undefined) return undefined;
+  const level =
+    typeof r === 'number' || (typeof r === 'string' && !/^\d/.test(r)) ? parseLevel(String(r), 1) : undefined;
+  if (level === undefined) throw badField('r', `expected a number from 1 up, ${LEVEL_NAMES}`);
+  return level;
 }
 
 function expiryIn(fields: Fields): number | undefined {

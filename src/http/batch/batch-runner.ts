@@ -140,7 +140,18 @@ class RunningItem implements Work {
     } else {
       const { causalContext: context, idempotencyKey } = headers;
       const returnValue = parameters.returnValue && change.kind !== 'delete';
-      const options = { w, pw, sloppy, ttlMs, idempotencyKey, ageMs, returnValue, explain, traceparent };
+      const options = {
+        r: this.item.r,
+        w,
+        pw,
+        sloppy,
+        ttlMs,
+        idempotencyKey,
+        ageMs,
+        returnValue,
+        explain,
+        traceparent,
+      };
       this.runner.write(this, { bucket, key, timeoutMs, change, condition, context, ...options });
     }
   }

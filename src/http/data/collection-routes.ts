@@ -13,7 +13,7 @@ import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
 import { batchBytesMax } from '../http-limits.ts';
 import { allow, type KeyRight } from '../middleware/allow.ts';
-import { badParameter, writeParameters } from '../request/query-parameters.ts';
+import { pieceParameters } from '../request/query-parameters.ts';
 import { badBody, collectBody, parseJson, tooManyValues } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
@@ -101,8 +101,7 @@ async function write(http: HttpContext, ctx: RequestContext): Promise<void> {
   if (writePiece === undefined) throw new StoreError('not-supported', 'this node cannot write collections');
   const address = addressOf(ctx);
   const { headers } = ctx;
-  const parameters = writeParameters(ctx.query, 'POST');
-  if (parameters.returnValue) throw badParameter('returnvalue', 'is unknown here');
+  const parameters = pieceParameters(ctx.query);
   checkWriteHeaders(headers);
   rejectMeta(headers, 'piece');
   if (typeOfPlain(headers.contentType ?? '') === 'string') {

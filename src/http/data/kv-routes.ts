@@ -80,7 +80,7 @@ async function touch(http: HttpContext, ctx: RequestContext): Promise<void> {
     if (value !== undefined) throw badHeader(field, `${field}: expected none, since PATCH changes only the expiry`);
   const condition = writeCondition(http, address.bucket, ctx.headers);
   const request = writeRequest(http, ctx, address, parameters, TOUCH, condition);
-  respondToWrite(http, ctx, await http.api.keys.write({ ...request, r: parameters.r }));
+  respondToWrite(http, ctx, await http.api.keys.write(request));
 }
 
 async function create(http: HttpContext, ctx: RequestContext): Promise<void> {
@@ -94,7 +94,9 @@ async function create(http: HttpContext, ctx: RequestContext): Promise<void> {
   const key = idempotencyKey === undefined ? serverKey(clock, random) : idempotentKey(idempotencyKey);
   const address = { bucket, key };
   const request = writeRequest(http, ctx, address, parameters, change, condition);
-  respondToWrite(http, ctx, await http.api.keys.write(request), kvPath(address));
+  // A retry gets the key of its first attempt, which may have been written since.
+  const isNewKey = idempotencyKey === undefined;
+  respondToWrite(http, ctx, await http.api.keys.write({ ...request, isNewKey }), kvPath(address));
 }
 
 /** Crockford's base 32, in ascending order of bytes: keys sort like their numbers. */
@@ -134,7 +136,7 @@ export function writeRequest(
   change: KeyChange,
   condition: Condition | undefined,
 ): WriteRequest {
-  const { w, pw, sloppy, returnValue, explain, ttlMs } = parameters;
+  const { r, w, pw, sloppy, returnValue, explain, ttlMs } = parameters;
   const { headers } = ctx;
   const timeoutMs = http.timeLeft(ctx, parameters.timeoutMs ?? defaultTimeoutMs(http, ctx.heldBytes));
   const { causalContext: context, idempotencyKey } = headers;
@@ -147,6 +149,7 @@ export function writeRequest(
     change,
     condition,
     context,
+    r,
     w,
     pw,
     sloppy,

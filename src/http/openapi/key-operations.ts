@@ -234,7 +234,7 @@ const BATCHES: Operation = {
   summary: 'Run many operations in one request',
   description: 'A batch is not a transaction: each item succeeds or fails by itself, and needs its own right.',
   right: 'token',
-  query: { ...READ_QUERY, ...PUT_QUERY },
+  query: { ...PUT_QUERY, ...READ_QUERY },
   headers: { ...RETRY_AGE_HEADERS, ...TRACE_HEADERS },
   body: { [JSON_TYPE]: BATCH, [LINES_TYPE]: BATCH_ITEM, [MESSAGE_PACK_TYPE]: BYTES },
   responses: {

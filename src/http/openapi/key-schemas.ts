@@ -5,6 +5,7 @@ import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import { CONTENT_TYPES } from '../../features/collections/types/json-form.ts';
 import { BATCH_ITEMS_MAX } from '../http-limits.ts';
 import { EXPLANATION } from './explanation-schemas.ts';
+import { QUORUM_LEVEL } from './view-schemas.ts';
 
 const text = z.string();
 const texts = z.array(text);
@@ -150,6 +151,7 @@ const write = {
   ifMatch: text.optional(),
   ifNoneMatch: text.optional(),
   idempotencyKey: text.optional(),
+  r: QUORUM_LEVEL.optional().describe("As the parameter of a single write. The batch's `r` applies only to its gets."),
 };
 const expiry = { ttl: text.optional(), expires: text.optional() };
 

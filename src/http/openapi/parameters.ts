@@ -36,19 +36,27 @@ export const READ_QUERY = {
   ...everyRequest,
 };
 
-export const DELETE_QUERY = {
+const WRITE_QUERY = {
   w: QUORUM_LEVEL.describe("The replicas that must store the write. Default: the bucket's."),
   pw: ownersLevel.describe('How many of `w` must be owners, not fallbacks. Default: 0.'),
   ...everyRequest,
 };
 
+export const DELETE_QUERY = {
+  r: QUORUM_LEVEL.describe(
+    "Without a context: the replicas whose values the write replaces. Default: the bucket's `writeR`, or else a majority.",
+  ),
+  ...WRITE_QUERY,
+};
+
 export const EXPIRING_QUERY = {
-  ...DELETE_QUERY,
+  ...WRITE_QUERY,
   ttl: text(`The value expires after this time: ${TTL_FORMS}.`).regex(/^[1-9][0-9]*[smhd]$/),
   expires: text('Instead of `ttl`: a time with its zone, such as `2031-05-01T12:00:00Z`, or `never`.'),
 };
 
 export const PUT_QUERY = {
+  ...DELETE_QUERY,
   ...EXPIRING_QUERY,
   returnvalue: flag('Respond like a read, with the value after the write.'),
 };

@@ -73,6 +73,23 @@ describe('parameters', () => {
     expect(await asked('PUT', '?sloppy=true')).toMatchObject({ sloppy: true });
   });
 
+  test("of a write have an r, which in a batch is the item's own", async () => {
+    for (const method of ['PUT', 'DELETE']) expect(await asked(method, '?r=1')).toMatchObject({ r: 1 });
+    const rOfItem = async (more: object) => {
+      const body = JSON.stringify({ items: [{ op: 'delete', key: 'k', ...more }] });
+      const response = await http.request('POST', '/v1/batch/b?r=2', ['Content-Type: application/json'], body);
+      return response.status === 200 ? store.asked?.r : response.json();
+    };
+    expect([await rOfItem({}), await rOfItem({ r: 1 }), await rOfItem({ r: 'all' })]).toEqual([undefined, 1, 'all']);
+    expect(await rOfItem({ r: 0 })).toMatchObject({ code: 'bad-body', field: 'items.0.r' });
+  });
+
+  test('of a POST say that its key is new, unless it may be a retry', async () => {
+    expect(await asked('POST', '?')).toMatchObject({ isNewKey: true });
+    await http.request('POST', '/v1/kv/b', ['Idempotency-Key: a'], 'x');
+    expect(store.asked).toMatchObject({ isNewKey: false });
+  });
+
   test('may be percent-encoded', async () => {
     expect(await asked('GET', '?%72=%32')).toMatchObject({ r: 2 });
   });
@@ -103,7 +120,7 @@ const BAD: readonly (readonly [method: string, query: string, field: string])[] 
   ['GET', '?__proto__=1', '__proto__'],
   ['GET', '?w=1', 'w'],
   ['HEAD', '?pw=1', 'pw'],
-  ['PUT', '?r=1', 'r'],
+  ['PUT', '?r=0', 'r'],
   ['DELETE', '?pr=1', 'pr'],
   ['GET', '?returnvalue=true', 'returnvalue'],
   ['DELETE', '?returnvalue=true', 'returnvalue'],

@@ -9,8 +9,9 @@ import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import { decodeQueryText } from './request-target.ts';
 
 const READ_NAMES = ['r', 'pr', 'sloppy', 'timeout', 'dot', 'explain'];
-const DELETE_NAMES = ['w', 'pw', 'sloppy', 'timeout', 'explain'];
+const DELETE_NAMES = ['r', 'w', 'pw', 'sloppy', 'timeout', 'explain'];
 const PUT_NAMES = [...DELETE_NAMES, 'ttl', 'expires', 'returnvalue'];
+const PIECE_NAMES = PUT_NAMES.filter((name) => name !== 'r' && name !== 'returnvalue');
 const TOUCH_NAMES = ['ttl', 'expires', 'r', 'w', 'pw', 'sloppy', 'timeout'];
 const BATCH_NAMES = ['r', 'pr', 'w', 'pw', 'sloppy', 'timeout', 'ttl', 'expires', 'returnvalue', 'explain'];
 const LIST_NAMES = ['prefix', 'start', 'end', 'reverse', 'limit', 'cursor', 'values', 'partition', 'r', 'timeout'];
@@ -34,6 +35,7 @@ export function writeParameters(query: string | undefined, method: 'PUT' | 'POST
 }
 
 const writeOf = (given: ReadonlyMap<string, string>) => ({
+  r: level('r', given.get('r'), 1),
   w: level('w', given.get('w'), 1),
   pw: level('pw', given.get('pw'), 0),
   sloppy: sloppyOf(given.get('sloppy')),
@@ -43,9 +45,12 @@ const writeOf = (given: ReadonlyMap<string, string>) => ({
   ttlMs: expiryOf(given.get('ttl'), given.get('expires')),
 });
 
+export function pieceParameters(query: string | undefined) {
+  return writeOf(readQuery(query, PIECE_NAMES));
+}
+
 export function touchParameters(query: string | undefined) {
-  const given = readQuery(query, TOUCH_NAMES);
-  return { ...writeOf(given), r: level('r', given.get('r'), 1) };
+  return writeOf(readQuery(query, TOUCH_NAMES));
 }
 
 export function batchParameters(query: string | undefined) {

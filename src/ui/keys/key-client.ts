@@ -56,15 +56,16 @@ export interface Address {
 
 /**
  * Writes the current value again, or a new text if there is none, and returns the explanation of the request. `query`:
- * the quorum. Errors: those of a write, and an Error unless the key has a single plain value.
+ * the quorum. With `r`, the write has no context. Errors: those of a write, and an Error unless the key has a single plain value.
  */
-export async function writeAgain({ bucket, key }: Address, query: string): Promise<unknown> {
+export async function writeAgain({ bucket, key }: Address, query: string, r?: number): Promise<unknown> {
   const seen = await readKey(bucket, key);
   const [only] = seen.versions;
   if (seen.versions.length > 1) throw new Error('The key has several values: merge them first.');
   if (only?.type !== undefined) throw new Error(`The key is a ${only.type}: choose one with a plain value.`);
   const draft = only === undefined ? { ...EMPTY, value: new Date().toISOString() } : draftOf(only);
-  const item = { op: 'put', key, idempotencyKey: newName(), ...fieldsOf(draft), ...conditionOf(seen) };
+  const replaces = r === undefined ? { idempotencyKey: newName(), ...conditionOf(seen) } : { r };
+  const item = { op: 'put', key, ...fieldsOf(draft), ...replaces };
   return (await operate(bucket, item, [], `?${query}&explain=true`)).explain;
 }
 

@@ -38,7 +38,7 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
     const document = await response.json();
     return response.status === 404 ? document.explain : document;
   };
-  const write = (): Promise<unknown> => writeAgain({ bucket, key }, `w=${w}&sloppy=${isSloppy}`);
+  const write = (r?: number): Promise<unknown> => writeAgain({ bucket, key }, `w=${w}&sloppy=${isSloppy}`, r);
   return (
     <div class="explorer">
       <Section title="One request" note="see which nodes it asks, and when they respond">
@@ -57,11 +57,18 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
           <button type="button" class="main" disabled={isBusy} onClick={() => explain(read)}>
             Read with r={r}
           </button>
-          <button type="button" disabled={isBusy} onClick={() => explain(write)}>
+          <button type="button" disabled={isBusy} onClick={() => explain(() => write())}>
             Write with w={w}
           </button>
+          <button type="button" disabled={isBusy} onClick={() => explain(() => write(r))}>
+            Overwrite with r={r}, w={w}
+          </button>
         </div>
-        <p class="soft">A write keeps the key’s value. If the key does not exist, it stores the current time.</p>
+        <p class="soft">
+          A write keeps the key’s value. If the key does not exist, it stores the current time. An overwrite sends no
+          context: it first reads r replicas, and replaces what they have, even a value that another client has just
+          written.
+        </p>
         <Outcome error={error} />
         {explanation !== undefined && <Timeline explanation={explanation} />}
       </Section>

@@ -188,8 +188,9 @@ class RaceChecker {
   /** An owner among three has told a majority the timestamp of its put by reading, whoever stores the put. */
   private tellsTimestamp(write: RacingWrite): boolean {
     const { shape } = this.simulation.plan;
-    const { kind } = write.operation;
-    if (shape.n !== 3 || this.race.isLww || kind !== 'put' || this.isLocal(write) || isKeyed(write)) return false;
+    const { kind, readsOne } = write.operation;
+    if (readsOne || shape.n !== 3 || this.race.isLww || kind !== 'put' || this.isLocal(write) || isKeyed(write))
+      return false;
     return isLastingPut(write) && write.attempts.every(({ isAtOwner }) => isAtOwner) && this.outagesBefore(write) === 0;
   }
 
@@ -203,6 +204,7 @@ class RaceChecker {
 
   private whyUnchecked(write: RacingWrite): Excuse | undefined {
     if (write.copies.length > 0 && write.copies.every((dot) => this.isChecked(dot))) return undefined;
+    if (write.operation.readsOne && !isKeyed(write)) return 'the write read no majority';
     if (this.isLocal(write)) return 'the write read only its zone';
     return this.readsMajority(write) ? undefined : 'the write read no majority';
   }
@@ -227,9 +229,9 @@ class RaceChecker {
 
   /** Whether no attempt can have been stored without reading a majority of all owners. */
   private readsMajority(write: RacingWrite): boolean {
-    const { kind, level, sloppy } = write.operation;
+    const { kind, level, sloppy, readsOne } = write.operation;
     const { nodes, n } = this.simulation.plan.shape;
-    if (level === 'one' && !isKeyed(write)) return false;
+    if ((level === 'one' || readsOne) && !isKeyed(write)) return false;
     const outages = this.outagesBefore(write);
     if (level === 'one' || (sloppy && nodes !== n)) return outages === 0;
     // An owner with a partial summary counts for `w`, but not for the majority, which others may then be too few for.

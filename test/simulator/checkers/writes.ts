@@ -210,7 +210,9 @@ function acknowledged({ history, machines }: Simulation, key: ObjectKey): readon
     if (event !== undefined && (history.wasOwnerless(event) || history.isLost(event))) return [];
     const { level, sloppy } = operation;
     const isStrict = level !== 'local_quorum' && (sloppy === false || machines.length === answer.n);
-    const hasRead = event?.write?.majorityZone === ALL_ZONES || (isStrict && answer.required > answer.n / 2);
+    const hasRead =
+      event?.write?.majorityZone === ALL_ZONES ||
+      (isStrict && operation.readLevel === undefined && answer.required > answer.n / 2);
     return [{ request, answer, hasRead }];
   });
 }

@@ -24,6 +24,7 @@ import { RETIREMENT_MUTATIONS } from './retirement-mutations.ts';
 import { SETTINGS_MUTATIONS } from './settings-mutations.ts';
 import { STORAGE_MUTATIONS } from './storage-mutations.ts';
 import { VERSION_MUTATIONS } from './version-mutations.ts';
+import { WRITE_QUORUM_MUTATIONS } from './write-quorum-mutations.ts';
 
 /** Every way in which the product is broken on purpose. */
 export const MUTATIONS: readonly Mutation[] = [
@@ -34,6 +35,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...RECEIPT_MUTATIONS,
   ...PROPERTY_MUTATIONS,
   ...HINT_MUTATIONS,
+  ...WRITE_QUORUM_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...MEMBERSHIP_MUTATIONS,
   ...OWNERSHIP_MUTATIONS,

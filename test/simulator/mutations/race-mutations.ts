@@ -46,10 +46,10 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'an owner reads its own copy again after the others have replied',
     rule: 'read-before-write',
     file: 'coordinator/write/write-machine.js',
-    find: 'const { summary, majority } = read;',
+    find: 'const { summary, wanted: majority } = read;',
     replace: `const { self } = this.queries;
         if (view.owns(self, write.partition)) read.replied(self, this.queries.summaries.of(read.message.request));
-        const { summary, majority } = read;`,
+        const { summary, wanted: majority } = read;`,
     checkers: ['lost'],
     seedsMax: 1,
     scenario: 'a summary is late, while a retry is acknowledged and a later put follows',

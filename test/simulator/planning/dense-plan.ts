@@ -99,6 +99,7 @@ interface Habits {
   readonly deletes: number;
   readonly expiry: number;
   readonly sloppy: number;
+  readonly readsOne: number;
   readonly levels: readonly QuorumLevel[];
 }
 
@@ -111,6 +112,7 @@ function drawHabits(dice: Dice, losesFolder: boolean): Habits {
     deletes: dice.pick([0, 0.25, 0.45]),
     expiry: dice.pick([0, 0, 0, 0.4]),
     sloppy: losesFolder ? 0 : dice.pick([0, 0.5, 1]),
+    readsOne: dice.pick([0, 0, 0, 0.5]),
     levels: dice.pick<readonly QuorumLevel[]>([
       ['quorum'],
       ['quorum'],
@@ -140,6 +142,7 @@ function drawRace(
     level: dice.pick(habits.levels),
     sloppy: dice.chance(habits.sloppy),
     timeoutMs: dice.chance(0.05) ? dice.whole(2, 60) : 1000,
+    ...(dice.chance(habits.readsOne) && { readsOne: true }),
     ...(dice.chance(follows) && { follows: true }),
     ...(!dice.chance(habits.blind) && { context: dice.pick(['fresh', 'earlier'] as const) }),
     ...(dice.chance(habits.expiry) && { ttlMs: dice.whole(1, spanMs) }),

@@ -46,6 +46,7 @@ it('everything that a request may have is drawn now and then', () => {
   const all: Record<keyof Required<Asks>, true> = {
     ...{ timeoutMs: true, level: true, owners: true, sloppy: true, ttlMs: true, variant: true, explain: true },
     ...{
+      readLevel: true,
       context: true,
       condition: true,
       isDescribed: true,

@@ -19,6 +19,8 @@ export interface Asks {
   readonly timeoutMs: number;
   /** `r` of a read, `w` of a write. Left out: the default. */
   readonly level?: QuorumLevel;
+  /** `r` of a write. */
+  readonly readLevel?: QuorumLevel;
   /** `pr` or `pw`. */
   readonly owners?: CountLevel;
   /** False: only owners count. */
@@ -113,8 +115,9 @@ const LONG_TTL_MS = 1_800_000;
  */
 export const REQUEST_PARAMETERS: Readonly<Record<string, Parameter>> = {
   r: {
-    drawn: 'left out, every number and word; now and then 0, or more than there are nodes, which must be refused',
-    draw: (drawing) => (drawing.isRead ? drawLevel(drawing) : {}),
+    drawn:
+      'left out, every number and word; now and then 0, or more than there are nodes, which must be refused; one, quorum or all in some writes',
+    draw: (drawing) => (drawing.isRead ? drawLevel(drawing) : drawReadLevel(drawing)),
   },
   w: {
     drawn: 'as r',
@@ -220,6 +223,11 @@ function drawLevel({ bucket, isRead, n, nodes, dice, manners }: Drawing): Partia
   return { level: dice.pick<QuorumLevel>(['one', 'quorum', 'all', dice.whole(1, n), 'local_quorum', 'each_quorum']) };
 }
 
+function drawReadLevel({ bucket, dice, manners }: Drawing): Partial<Asks> {
+  if (manners.isPlain || (bucket !== 'siblings' && bucket !== 'types') || !dice.chance(0.3)) return {};
+  return { readLevel: dice.pick<QuorumLevel>([1, 'one', 'quorum', 'all']) };
+}
+
 function drawOwners({ bucket, n, dice, manners }: Drawing): Partial<Asks> {
   if (bucket === 'refuse' || !dice.chance(0.2)) return {};
   return { owners: manners.isPlain ? 1 : dice.pick<CountLevel>([1, 'one', 'quorum', dice.whole(0, n)]) };
@@ -266,8 +274,9 @@ export function lifeMsOf({ ttlMs, expires, again = [] }: Partial<Asks>, nowMs: n
 
 /** Those of a write. */
 export function parametersOfWrite(asks: Partial<Asks>): Partial<WriteRequest> & Pick<WriteRequest, 'returnValue'> {
-  const { level, owners, sloppy, explain, variant } = asks;
-  return { w: level, pw: owners, sloppy, explain, returnValue: variant === 'returnvalue' };
+  const { level, readLevel, again, owners, sloppy, explain, variant } = asks;
+  const r = again === undefined ? readLevel : undefined;
+  return { r, w: level, pw: owners, sloppy, explain, returnValue: variant === 'returnvalue' };
 }
 
 /** A request of which others have to know when they are drawn. */

@@ -41,6 +41,8 @@ export interface RacingOperation {
    */
   readonly context?: 'fresh' | 'earlier' | number;
   readonly ttlMs?: number;
+  /** The write has `r=1`, unless it has an `Idempotency-Key`. */
+  readonly readsOne?: true;
   /** Sent so long after the first attempt, whatever has become of that. Left out: no `Idempotency-Key`. */
   readonly retries?: readonly { readonly node: number; readonly afterMs: number }[];
 }
@@ -180,7 +182,7 @@ export class RacingClients implements Workload {
   private attempt(race: Race, write: RacingWrite, node: number): void {
     const machine = this.simulation.machine(node);
     if (machine.node?.membership.view === undefined) return;
-    const { id, kind, level, sloppy, ttlMs, retries, timeoutMs } = write.operation;
+    const { id, kind, level, sloppy, ttlMs, retries, readsOne, timeoutMs } = write.operation;
     const isAtOwner = this.simulation.owns(machine.id, race.partition);
     const attempt: Attempt = { machine, life: machine.lifeNumber, isAtOwner, endedMs: NEVER, isNotApplied: false };
     write.attempts.push(attempt);
@@ -194,6 +196,7 @@ export class RacingClients implements Workload {
       idempotencyKey: retries && String(id),
       ageMs: write.attempts.length === 1 && id % 2 === 0 ? 0 : undefined,
       ttlMs: kind === 'put' ? ttlMs : undefined,
+      r: readsOne && !retries ? 1 : undefined,
       w: level,
       sloppy,
       returnValue: false,
@@ -266,11 +269,12 @@ function describeMinted({ dot, write, version, replaced, asFallback }: Minted, k
   return `${what} is stored${asFallback ? ' by a fallback' : ''} as ${formatDot(dot)} over [${replaced.map(formatDot)}]: ${head}`;
 }
 
-export function describeWrite({ operation: { id, kind, level, sloppy, retries, ttlMs }, token }: RacingWrite): string {
+export function describeWrite({ operation, token }: RacingWrite): string {
+  const { id, kind, level, sloppy, retries, readsOne, ttlMs } = operation;
   const traits = [
     token === undefined ? 'blind' : `after [${token.shown.map(({ operation }) => operation.id)}]`,
     `w=${level}`,
-    retries && 'keyed',
+    retries ? 'keyed' : readsOne && 'r=1',
     sloppy && 'sloppy',
     kind === 'put' && ttlMs !== undefined && 'expires',
   ];

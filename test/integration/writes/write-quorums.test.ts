@@ -1,0 +1,148 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { WriteRequest } from '../../../src/coordinator/api.ts';
+import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
+import type { Step } from '../../../src/core/crdt/operation.ts';
+import { add, remove as removal } from '../../support/crdts.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
+
+const REPAIRS: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare, METHOD.hint];
+
+let cluster: InProcessCluster;
+let [first, second, third, outsider] = ['', '', '', ''];
+
+const write = (node: string, request: WriteRequest) => cluster.settle(cluster.node(node).api.keys.write(request));
+async function read(): Promise<readonly string[]> {
+  cluster.loses = () => false;
+  return valuesOf(await cluster.settle(cluster.node(second).api.keys.get(get('k', { r: 'all' })))).toSorted();
+}
+const configure = (properties: BucketProperties) =>
+  cluster.settle(cluster.node(first).api.putBucket('b', properties, 5000));
+const ofSet = (step: Step, more: Partial<WriteRequest>) =>
+  put('k', '', { change: { kind: 'operate', operation: { type: 'set', steps: [step] } }, ...more });
+
+/** The nodes that the write reads. */
+async function readBy(node: string, request: WriteRequest): Promise<readonly string[]> {
+  const { explanation } = await write(node, { ...request, explain: true });
+  return explanation?.read.map((one) => one.node) ?? [];
+}
+
+/** Writes while the first owner gets no writes and no repairs. */
+async function writeBehindFirst(request: WriteRequest): Promise<void> {
+  cluster.loses = (_, to, message) =>
+    REPAIRS.includes(requestMethod(message)) || (to === first && requestMethod(message) === METHOD.replicate);
+  await write(second, request);
+}
+
+beforeEach(async () => {
+  cluster = new InProcessCluster({ nodes: 5, partitions: 1, zones: 5 });
+  await cluster.start();
+  await cluster.pass(4000);
+  [first = '', second = '', third = '', outsider = ''] = cluster.node('n1').api.ringOf('b', 'k').preferenceList;
+});
+
+describe('a write with r=1 (read-before-write)', () => {
+  it('reads one owner: its own replica, if it has one', async () => {
+    expect(await readBy(third, put('k', 'a', { r: 1 }))).toEqual([third]);
+    expect(await readBy(outsider, remove('k', { r: 1 }))).toHaveLength(1);
+    expect(await readBy(third, ofSet(removal('a'), { r: 1 }))).toEqual([third]);
+  });
+
+  it('needs no other node with w=1, even while none replies', async () => {
+    cluster.loses = () => true;
+    const beforeMs = cluster.clock.monotonicMs();
+    await write(first, put('k', 'a', { r: 1, w: 1 }));
+    expect(cluster.clock.monotonicMs() - beforeMs, 'virtual time, below any hedge delay').toBeLessThan(10);
+  });
+
+  it('erases only what it has read', async () => {
+    await write(second, put('k', 'seen', { w: 'all' }));
+    await writeBehindFirst(put('k', 'unseen'));
+    await write(first, put('k', 'new', { r: 1 }));
+    expect(await read()).toEqual(['new', 'unseen']);
+  });
+
+  it('leaves the elements that a removal has not read', async () => {
+    await write(second, ofSet(add('a'), { w: 'all' }));
+    await write(first, ofSet(removal('a'), { r: 1 }));
+    await writeBehindFirst(ofSet(add('b'), {}));
+    await write(first, ofSet(removal('b'), { r: 1 }));
+    expect(await read()).toEqual(['["b"]']);
+  });
+
+  it('keeps all puts that race', async () => {
+    await cluster.settle(
+      Promise.all([first, second].map((id) => cluster.node(id).api.keys.write(put('k', id, { r: 1 })))),
+    );
+    await cluster.pass(3000);
+    expect(await read()).toEqual([first, second].toSorted());
+  });
+
+  it('leaves one value after sequential writes with r + w > n', async () => {
+    for (const node of [first, outsider, second, third]) await write(node, put('k', node, { r: 1, w: 3 }));
+    expect(await read()).toEqual([third]);
+  });
+
+  it('is served with two of five nodes down, and at an owner that has just returned', async () => {
+    await write(first, put('k', 'old', { w: 'all' }));
+    for (const id of [second, third]) await cluster.crash(id);
+    await cluster.pass(2000);
+    await write(outsider, put('k', 'during', { r: 1 }));
+    await cluster.start([second, third]);
+    await write(third, put('k', 'after', { r: 1 }));
+    await cluster.pass(5000);
+    expect([['after'], ['after', 'during']]).toContainEqual(await read());
+  });
+});
+
+describe('a write with r=all', () => {
+  it('replaces what only one owner has, and fails while one is down', async () => {
+    expect((await readBy(first, put('k', 'a', { r: 'all' }))).toSorted()).toEqual([first, second, third].toSorted());
+    await cluster.crash(third);
+    await cluster.pass(2000);
+    const { code, details } = await cluster.settle(
+      errorOf(cluster.node(first).api.keys.write(put('k', 'b', { r: 'all' }))),
+    );
+    expect([code, details.outcome]).toEqual(['quorum-impossible', 'not_applied']);
+  });
+});
+
+describe('the default r of writes', () => {
+  it("is a majority, whatever the bucket's r", async () => {
+    await configure({ r: 1 });
+    expect(await readBy(first, put('k', 'a'))).toHaveLength(2);
+  });
+
+  it("is the bucket's writeR, unless the request has an r or an Idempotency-Key", async () => {
+    await configure({ writeR: 1 });
+    expect(await readBy(first, put('k', 'a'))).toEqual([first]);
+    expect(await readBy(first, put('k', 'b', { r: 'quorum' }))).toHaveLength(2);
+    expect(await readBy(first, put('k', 'c', { idempotencyKey: 'c' }))).toHaveLength(2);
+  });
+
+  it('does not apply to a key that the node has just generated, which is not read', async () => {
+    expect(await readBy(outsider, put('k', 'a', { isNewKey: true }))).toEqual([]);
+    expect(await read()).toEqual(['a']);
+  });
+});
+
+describe('an r below a majority is refused', () => {
+  it.each([
+    ['with an Idempotency-Key', {}, { idempotencyKey: 'a' }, 'Idempotency-Key'],
+    ['in a linearizable bucket', { conflict: 'refuse' }, {}, 'linearizable'],
+  ] as const)('%s', async (_, properties, more, reason) => {
+    await configure({ ...properties, writeR: 1 });
+    await cluster.pass(3000);
+    const error = await cluster.settle(errorOf(cluster.node(first).api.keys.write(put('k', 'a', { r: 1, ...more }))));
+    expect([error.code, error.details.field, error.message]).toEqual([
+      'bad-parameter',
+      'r',
+      expect.stringContaining(reason),
+    ]);
+    await write(first, put('k', 'b', { r: 2, ...more }));
+    await write(first, put('other', 'c', more));
+    expect(await read()).toEqual(['b']);
+  });
+});
