@@ -93,10 +93,11 @@ export class QuorumPredictions {
     if (!model.hasEnoughSamples)
       return { facts: { ...head, runs: 0, rows: [], waitsFor: lacking(view, reports) }, simulation };
     while (simulation.proceed(Math.ceil(OUTCOMES_AT_ONCE / model.n ** 2))) await sleep(deps.clock, 0);
-    return { facts: { ...head, runs: simulation.runs, rows: await this.rowsOf(simulation), waitsFor: [] }, simulation };
+    const rows = await this.rowsOf(simulation, members.length);
+    return { facts: { ...head, runs: simulation.runs, rows, waitsFor: [] }, simulation };
   }
 
-  private async rowsOf(simulation: QuorumSimulation): Promise<readonly QuorumRow[]> {
+  private async rowsOf(simulation: QuorumSimulation, nodes: number): Promise<readonly QuorumRow[]> {
     const { n } = simulation;
     const reads: Percentiles[] = [];
     const writes: Percentiles[] = [];
@@ -112,7 +113,8 @@ export class QuorumPredictions {
         const setting = { r: i + 1, w: j + 1 };
         const survives = { reads: n - setting.r, writes: n - setting.w };
         const stale = AFTER_MS.map((afterMs) => readsAfter(simulation, setting, afterMs));
-        rows.push({ ...setting, read, write, survives, stale });
+        const mustBeStrict = nodes > n && setting.r + setting.w > n;
+        rows.push({ ...setting, ...(mustBeStrict && { sloppy: false }), read, write, survives, stale });
         await sleep(this.deps.clock, 0);
       }
     }

@@ -58,7 +58,16 @@ export interface QuorumAim {
 export interface QuorumSetting {
   readonly r: number;
   readonly w: number;
+  /** Present if `r + w > n` and there are more nodes than `n`: such quorums overlap only if they are strict. */
+  readonly sloppy?: false;
 }
+
+/** The setting as query parameters would name it. */
+export const settingWords = ({ r, w, sloppy }: QuorumSetting): readonly string[] => [
+  `r=${r}`,
+  `w=${w}`,
+  ...(sloppy === false ? ['sloppy=false'] : []),
+];
 
 /**
  * The setting that meets the aim and waits for the fewest owners, `r + w`; among equals, the one with the lowest
@@ -74,7 +83,7 @@ export function cheapest(rows: readonly QuorumRow[], aim: QuorumAim): QuorumSett
     Math.min(row.survives.reads, row.survives.writes) >= survives;
   const latencyMs = ({ read, write }: QuorumRow): number => read.p99Ms + write.p99Ms;
   const [best] = rows.filter(meets).sort((a, b) => a.r + a.w - b.r - b.w || latencyMs(a) - latencyMs(b));
-  return best === undefined ? null : { r: best.r, w: best.w };
+  return best === undefined ? null : { r: best.r, w: best.w, ...(best.sloppy === false && { sloppy: false }) };
 }
 
 interface AimField {

@@ -34,6 +34,13 @@ it('shows a row for each r and w', async () => {
   ]);
 });
 
+it('recommends strict quorums where the cluster needs them', async () => {
+  const best = { r: 1, w: 2, sloppy: false };
+  const rows = [{ ...row(1, 2, 0), ...best }];
+  const { text } = await against({ ...KNOWN, rows, aim: { stale: 0 }, best }, '--stale', '0');
+  expect(text).toMatch(/ --sloppy false`\ncheapest that meets that: r=1 w=2 sloppy=false\n$/);
+});
+
 it('sends the aim, and names the setting that meets it', async () => {
   const aim = ['--stale', '0.001', '--after', '10ms', '--reads', '0.5ms', '--survives', '0'];
   const { text, asked } = await against({ ...KNOWN, aim: { stale: 0.001 }, best: { r: 1, w: 2 } }, ...aim);

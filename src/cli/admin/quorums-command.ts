@@ -1,5 +1,11 @@
 import type { Command } from 'commander';
-import { AIM_FIELDS, type QuorumAim, type QuorumRow, type QuorumsView } from '../../admin/quorums-view.ts';
+import {
+  AIM_FIELDS,
+  type QuorumAim,
+  type QuorumRow,
+  type QuorumsView,
+  settingWords,
+} from '../../admin/quorums-view.ts';
 import type { ExitWith } from '../exit-codes.ts';
 import { expecting } from '../option-values.ts';
 import { clientOf, remote, show, type UrlOptions } from '../remote-command.ts';
@@ -33,6 +39,8 @@ async function quorums(options: QuorumsOptions): Promise<number> {
   return show(await clientOf(options).quorums(aim), options.json, describe);
 }
 
+const STRICT =
+  'with more nodes than n, 0 stale reads needs sloppy=false, in each request or with `quorate bucket NAME --sloppy false`\n';
 const MEASURE = 'to measure each r and w now, run `quorate bench quorums`; with `--url URL` it loads this cluster\n';
 
 function describe({ rows, waitsFor, aim, best, samples, runs }: QuorumsView): string {
@@ -47,8 +55,9 @@ function describe({ rows, waitsFor, aim, best, samples, runs }: QuorumsView): st
     const shares = stale.map(({ probability }) => percentage(row, probability, runs));
     return [r, w, ...times, Math.min(survives.reads, survives.writes), ...shares];
   });
-  const wanted = best === null ? 'no setting meets that\n' : `cheapest that meets that: r=${best?.r} w=${best?.w}\n`;
-  return `${table([head, ...lines])}from ${samples} latencies of this cluster\n${aim === undefined ? '' : wanted}`;
+  const wanted = best ? `cheapest that meets that: ${settingWords(best).join(' ')}\n` : 'no setting meets that\n';
+  const strict = rows.some(({ sloppy }) => sloppy === false) ? STRICT : '';
+  return `${table([head, ...lines])}from ${samples} latencies of this cluster\n${strict}${aim === undefined ? '' : wanted}`;
 }
 
 const milliseconds = (ms: number): string => (ms < 10 ? ms.toFixed(2) : ms.toFixed(0));

@@ -220,6 +220,7 @@ const PERCENTILES = schemaOf<Percentiles>()('Percentiles', z.object({ p50Ms: num
 const QUORUM_ROW = objectOf<QuorumRow>()('QuorumRow', {
   r: int,
   w: int,
+  sloppy: z.literal(false).optional(),
   read: PERCENTILES,
   write: PERCENTILES,
   survives: z.object({ reads: int, writes: int }),
@@ -238,7 +239,10 @@ export const QUORUMS = objectOf<QuorumsView>()('QuorumsView', {
     .object({ stale: number, afterMs: number, readsMs: number, writesMs: number, survives: int })
     .partial()
     .optional(),
-  best: z.object({ r: int, w: int }).nullable().optional(),
+  best: z
+    .object({ r: int, w: int, sloppy: z.literal(false).optional() })
+    .nullable()
+    .optional(),
 });
 
 const latencies = z.array(number.nullable());

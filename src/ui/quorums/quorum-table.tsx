@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { QuorumRow, QuorumsView } from '../../admin/quorums-view.ts';
+import { type QuorumRow, type QuorumsView, settingWords } from '../../admin/quorums-view.ts';
 import { count, ms, percent } from '../format.ts';
 import { useOneStop } from '../one-stop.ts';
 import { Missing, Section, Select } from '../shared.tsx';
@@ -55,7 +55,9 @@ export function QuorumTable({ r, w, choose }: QuorumTableProps): VNode {
       <Matrix data={data} r={r} w={w} choose={choose} />
       <AimForm n={data.n} aim={aim} change={setAim} />
       {query !== '' && asked.data !== undefined && (
-        <p role="status">{best ? `The cheapest is r=${best.r}, w=${best.w}.` : 'No setting meets these targets.'}</p>
+        <p role="status">
+          {best ? `The cheapest is ${settingWords(best).join(', ')}.` : 'No setting meets these targets.'}
+        </p>
       )}
     </Section>
   );
@@ -137,11 +139,11 @@ interface StaleProps {
 }
 
 /** By the time since the write. Without overlapping quorums, a simulation without stale reads proves nothing. */
-function Stale({ row: { r, w, stale }, of: { n, runs } }: StaleProps): VNode {
+function Stale({ row: { r, w, sloppy, stale }, of: { n, runs } }: StaleProps): VNode {
   if (r + w > n)
     return (
       <>
-        <span>No stale reads</span>
+        <span>No stale reads{sloppy === false && ' with sloppy=false'}</span>
         <small>r + w &gt; {n}: the quorums overlap</small>
       </>
     );

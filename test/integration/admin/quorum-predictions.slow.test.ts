@@ -29,7 +29,8 @@ describe('the quorums of a cluster', () => {
     expect(runs).toBe(20_000);
     expect(samples).toBeGreaterThan(1000);
     expect(rows.map(({ r, w }) => `${r}${w}`)).toEqual(['11', '12', '13', '21', '22', '23', '31', '32', '33']);
-    for (const { r, w, stale, survives } of rows) {
+    for (const { r, w, sloppy, stale, survives } of rows) {
+      expect(sloppy).toBeUndefined();
       expect(survives).toEqual({ reads: 3 - r, writes: 3 - w });
       expect(stale.map(({ afterMs }) => afterMs)).toEqual([0, 10, 100, 1000]);
       if (r + w > 3) expect(stale.every(({ probability }) => probability === 0)).toBe(true);
@@ -55,6 +56,10 @@ describe('the cheapest quorums', () => {
   });
   const rows = [row(1, 1, 0.2), row(1, 2, 0.1, 1, 5), row(2, 1, 0.1), row(2, 2, 0), row(1, 3, 0, 1, 9), row(3, 1, 0)];
 
+  it('are strict if their row is', () => {
+    expect(cheapest([{ ...row(1, 3, 0), sloppy: false }], { stale: 0 })).toEqual({ r: 1, w: 3, sloppy: false });
+  });
+
   it.each<[QuorumAim, string | undefined]>([
     [{}, '11'],
     [{ stale: 0.1 }, '21'],
@@ -67,4 +72,14 @@ describe('the cheapest quorums', () => {
     const best = cheapest(rows, aim);
     expect(best === null ? undefined : `${best.r}${best.w}`).toBe(expected);
   });
+});
+
+it('overlapping quorums are recommended as strict ones on more nodes than n', async () => {
+  const cluster = new InProcessCluster({ nodes: 4 });
+  await cluster.start();
+  const { api } = cluster.node('n1');
+  await cluster.settle(Promise.all(Array.from({ length: 1000 }, (_, i) => api.keys.write(put(`${i}`, 'x')))));
+  const { rows } = await cluster.settle(api.quorums({}));
+  const strict = rows.filter(({ sloppy }) => sloppy === false).map(({ r, w }) => `${r}${w}`);
+  expect(strict).toEqual(['13', '22', '23', '31', '32', '33']);
 });
