@@ -15,12 +15,18 @@ export type AdminOperation = AdminRequest & { readonly atMs: number; readonly no
 export function withAdministration(plan: Plan): Plan {
   const { seed, shape, healMs } = plan;
   const dice = new Dice(seedOf(seed, 'cluster-settings'));
+  const sloppyDice = new Dice(seedOf(seed, 'cluster-settings') + 1);
   let atMs = 0;
   const adminOperations = Array.from({ length: dice.whole(10, 30) }, (_, id) => {
     atMs = id > 0 && dice.chance(0.5) ? atMs + dice.skewed(0, 50) : 0.9 * healMs * dice.next();
-    return { ...drawRequest(dice, plan, id), atMs, node: dice.whole(0, shape.nodes - 1) };
+    return { ...withSloppy(sloppyDice, drawRequest(dice, plan, id)), atMs, node: dice.whole(0, shape.nodes - 1) };
   });
   return { ...plan, shape: { ...shape, announces: dice.chance(0.5) }, adminOperations };
+}
+
+function withSloppy(dice: Dice, request: AdminRequest): AdminRequest {
+  if (request.kind !== 'settings' || dice.chance(0.4)) return request;
+  return { ...request, settings: { ...request.settings, sloppy: dice.chance(0.4) } };
 }
 
 /** Settings never get weaker than the plan's, on which the other workloads and the fault injector rely. */

@@ -1,5 +1,5 @@
 import type { GetResult, QuorumReport } from '../../../../src/coordinator/api.ts';
-import { bucketOf, keyOf } from '../../../../src/core/ids.ts';
+import { bucketOf, type Epoch, epoch, keyOf } from '../../../../src/core/ids.ts';
 import type { QuorumLevel } from '../../../../src/core/quorum/quorum-spec.ts';
 import { changeTo, put } from '../../../support/requests.ts';
 import type { Simulation } from '../../simulation.ts';
@@ -72,7 +72,9 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
       },
       (read, call) => {
         const request = { call, isCutOff: () => wasCutOff || this.isCutOff(node) };
-        const verdict = this.historyOf(bucket).verdictOn(request, ({ r }) => this.hasLevel(read.quorum, r));
+        const verdict = this.historyOf(bucket).verdictOn(request, ({ r, sloppy }) =>
+          this.hasQuorum(read.quorum, r, sloppy),
+        );
         if (quorums === 'bucket') this.judge(call.name, verdict);
         onDone(read);
       },
@@ -96,7 +98,9 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
       },
       ({ quorum }, done) => {
         wasCutOff ||= this.isCutOff(node);
-        const verdict = this.historyOf(bucket).verdictOn({ call: done, isCutOff }, ({ w }) => this.hasLevel(quorum, w));
+        const verdict = this.historyOf(bucket).verdictOn({ call: done, isCutOff }, ({ w, sloppy }) =>
+          this.hasQuorum(quorum, w, sloppy),
+        );
         if (quorums === 'bucket') this.judge(done.name, verdict);
       },
     );
@@ -125,6 +129,21 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
       !simulation.network.isCut(peer.id, own.id);
     const informed = simulation.members.filter((peer) => voters.includes(peer.id) && epochOf(peer) >= latest);
     return epochOf(own) < latest && !informed.some(isReached);
+  }
+
+  private hasQuorum(report: QuorumReport, level: QuorumLevel | undefined, sloppy: boolean | undefined): Verdict {
+    if (sloppy ?? this.mayBeSloppy(report.epoch)) return this.hasLevel(report, level);
+    if (report.fallbacks > 0) return { broken: `counts ${report.fallbacks} fallbacks, and the bucket is strict` };
+    return this.hasLevel(report, level) ?? 'kept';
+  }
+
+  /** By the cluster's setting. A node may have fetched that of any later epoch than its view's. */
+  private mayBeSloppy(since: Epoch): boolean {
+    const { simulation } = this;
+    const latest = Math.max(since, simulation.clusterState?.epoch ?? 0);
+    for (let at: number = since; at <= latest; at++)
+      if (simulation.stateAt(epoch(at))?.settings.sloppy !== false) return true;
+    return false;
   }
 
   /** While `n` changes, it differs between partitions. */

@@ -37,7 +37,10 @@ export type PropertyOperation = Change | Update;
 export function withPropertyChanges(plan: Plan): Plan {
   const dice = new Dice(seedOf(plan.seed, 'bucket-settings'));
   const buckets = Array.from({ length: dice.whole(2, 5) }, (_, number) => `properties-${number}`);
-  const changes = buckets.flatMap((bucket) => drawChanges(dice, plan, bucket));
+  const quorumDice = new Dice(seedOf(plan.seed, 'bucket-settings') + 2);
+  const changes = buckets
+    .flatMap((bucket) => drawChanges(dice, plan, bucket))
+    .map((change) => withSloppy(quorumDice, change));
   const updates: Update[] = [];
   for (let id = dice.whole(60, 140); id > 0; id--) updates.push(drawUpdate(dice, plan, buckets, id, updates.at(-1)));
   return {
@@ -87,6 +90,10 @@ function drawChanges(dice: Dice, { shape, healMs }: Plan, bucket: string): reado
       ...(dice.chance(0.15) && { valueBytes: dice.whole(5, 6) }),
     },
   }));
+}
+
+function withSloppy(dice: Dice, change: Change): Change {
+  return dice.chance(0.5) ? change : { ...change, properties: { ...change.properties, sloppy: dice.chance(0.3) } };
 }
 
 /** Each key gets a few updates in a row. More of them would replace the values whose loss is to be noticed. */
