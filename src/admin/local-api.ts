@@ -111,7 +111,7 @@ export class LocalApi implements StoreApi {
     const { cluster, epoch, n, settings, staged } = state;
     const access = this.access();
     const shared = sharedMachines(view);
-    const isLocal = [...state.buckets.values()].some(({ r, w }) => r === 'local_quorum' || w === 'local_quorum');
+    const isLocal = [...state.buckets.values()].some(({ r, w, writeR }) => [r, w, writeR].includes('local_quorum'));
     const findings = findingsOf(this.context);
     const troubleOf = (id: NodeId) => {
       const trouble = findings.about(id);

@@ -31,6 +31,7 @@ export const RECORDED_SETTINGS = [
   'replication.n',
   'replication.r',
   'replication.w',
+  'replication.sloppy',
   'durability',
 ] as const;
 type RecordedSetting = (typeof RECORDED_SETTINGS)[number];
@@ -92,6 +93,8 @@ export const REPLICATION_SCHEMA = z.strictObject(
     r: field<QuorumLevel>(LEVEL, level, 'quorum'),
     /** The write quorum: how many replicas must acknowledge a write, unless the bucket or the request overrides it. */
     w: field<QuorumLevel>(LEVEL, level, 'quorum'),
+    /** Whether fallbacks may replace unreachable owners, unless the bucket or the request overrides it. */
+    sloppy: field('expected true or false', trueOrFalse, true),
   },
   MAPPING,
 );

@@ -22,6 +22,7 @@ export function effectiveSettings(config: ClusterConfig, environment: Environmen
       n: recorded('replication.n', replication.n),
       r: recorded('replication.r', replication.r),
       w: recorded('replication.w', replication.w),
+      sloppy: recorded('replication.sloppy', replication.sloppy),
     },
     durability: recorded('durability', durability),
     nodes: nodes.filter(({ id, group }) => group === undefined || group.id === id).map(entryOf),

@@ -32,6 +32,13 @@ describe('what cluster.yaml says beside the cluster’s record', () => {
     ]);
   });
 
+  it('counts a cluster without the setting sloppy as sloppy', () => {
+    expect(differences({ replication: { sloppy: true } })).toEqual([]);
+    expect(differences({ replication: { sloppy: false } })).toEqual([
+      expect.stringMatching(/^replication.sloppy is true in this cluster, .* once every member runs 0.8.0 or later$/),
+    ]);
+  });
+
   it('has the zone and the weight of the node itself', () => {
     expect(differences({ nodes: [{ ...FIRST, zone: 'b', weight: 2 }, { ...SECOND, zone: 'c' }, NODES[2]] })).toEqual([
       "n1's zone is z1 in this cluster, not b as the configuration says: to change it, run `quorate zone n1 b`",

@@ -12,7 +12,7 @@ import { type ClusterConfig, NODE_SCHEMA } from './cluster-config.ts';
  */
 export function recordDifferences(config: ClusterConfig, self: NodeId, state: ClusterState): readonly string[] {
   const { durability, given, nodes, replication } = config;
-  const { n, r, w } = replication;
+  const { n, r, w, sloppy } = replication;
   const { settings, members, target } = state;
   const differences: string[] = [];
   const compare = (setting: string, file: unknown, record: unknown, change: string): void => {
@@ -25,6 +25,10 @@ export function recordDifferences(config: ClusterConfig, self: NodeId, state: Cl
     compare('replication.n', n, target?.n ?? state.n, `run \`quorate replication --n ${n}\``);
   if (given.has('replication.r')) compare('replication.r', r, settings.r, settingsChange({ r }));
   if (given.has('replication.w')) compare('replication.w', w, settings.w, settingsChange({ w }));
+  if (given.has('replication.sloppy')) {
+    const change = `${settingsChange({ sloppy })}, once every member runs 0.8.0 or later`;
+    compare('replication.sloppy', sloppy, settings.sloppy ?? true, change);
+  }
   if (given.has('durability')) compare('durability', durability, settings.durability, settingsChange({ durability }));
   const own = nodes.find(({ id }) => id === self);
   const member = members.find(({ id }) => id === self);

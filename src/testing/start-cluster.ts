@@ -17,7 +17,12 @@ export interface TestClusterOptions {
 /** Settings as in cluster.yaml, with the same defaults unless stated. */
 export interface TestClusterSettings {
   /** `n` defaults to the number of nodes, at most 3. */
-  readonly replication?: { readonly n?: number; readonly r?: CountLevel; readonly w?: CountLevel };
+  readonly replication?: {
+    readonly n?: number;
+    readonly r?: CountLevel;
+    readonly w?: CountLevel;
+    readonly sloppy?: boolean;
+  };
   readonly partitions?: number;
   readonly durability?: 'flush' | 'os';
   readonly limits?: { readonly [Name in keyof typeof LIMIT_SETTINGS]?: number | string };

@@ -40,8 +40,14 @@ export function count(amount: number, one: string, many = `${one}s`): string {
   return `${amount.toLocaleString('en')} ${amount === 1 ? one : many}`;
 }
 
-export function propertyWords({ conflict, ttl }: BucketProperties): string {
-  const words = [conflict === 'lww' && 'last write wins', conflict === 'refuse' && 'linearizable', ttl && `ttl ${ttl}`];
+export function propertyWords({ conflict, ttl, sloppy, writeR }: BucketProperties): string {
+  const words = [
+    conflict === 'lww' && 'last write wins',
+    conflict === 'refuse' && 'linearizable',
+    ttl && `ttl ${ttl}`,
+    sloppy !== undefined && (sloppy ? 'sloppy quorums' : 'strict quorums'),
+    writeR && `writes read with r=${writeR}`,
+  ];
   return words.filter((word) => typeof word === 'string').join(', ');
 }
 

@@ -275,7 +275,7 @@ export function configOf(count: number, n: number, partitions: number, zones: nu
   return {
     cluster: 'test',
     partitions,
-    replication: { n, r: 'quorum', w: 'quorum' },
+    replication: { n, r: 'quorum', w: 'quorum', sloppy: true },
     durability: 'flush',
     nodes,
     join: [],

@@ -23,6 +23,8 @@ export interface DefaultQuorum {
   readonly level: QuorumLevel;
   /** Linearizable buckets need a majority of the owners, and have no fallbacks. */
   readonly isLinearizable: boolean;
+  /** Whether fallbacks count for it. */
+  readonly isSloppy: boolean;
   /** Whether it is the cluster's own, and not only that of some buckets. */
   readonly isOwn: boolean;
 }
@@ -85,7 +87,7 @@ export class Availability {
 
   /** `isOptimistic`: assumes that members which lack the data of some partitions have that of these. */
   private isServed(
-    { kind, level, isLinearizable }: DefaultQuorum,
+    { kind, level, isLinearizable, isSloppy }: DefaultQuorum,
     group: Group,
     { lost, isOptimistic = false }: { readonly lost?: Member; readonly isOptimistic?: boolean } = {},
   ): boolean {
@@ -115,7 +117,7 @@ export class Availability {
       const isOfOne = requiredBy(requirementsOf({ total: level, owners: 0 }, others, zone)) < 2;
       return others.length === 0 || isOfOne || has(level, others, (owner) => can(owner, 'stores'));
     }
-    const replaced = this.substitutions(group, lost).map(({ owner }) => owner);
+    const replaced = isSloppy ? this.substitutions(group, lost).map(({ owner }) => owner) : [];
     const canBegin = readers.some(
       (owner) => can(owner, 'coordinates') || (replaced.includes(owner) && !can(owner, 'isThere')),
     );
@@ -154,11 +156,13 @@ function findGroups(view: MembershipView): readonly Group[] {
 /** Without duplicates, however many buckets have the same quorum. */
 function defaultQuorums({ settings, buckets }: ClusterState): readonly DefaultQuorum[] {
   const found = new Map<string, DefaultQuorum>();
-  const add = ({ r = settings.r, w = settings.w, conflict }: BucketRecord, { isOwn = false } = {}): void => {
+  const add = (record: BucketRecord, { isOwn = false } = {}): void => {
+    const { r = settings.r, w = settings.w, sloppy = settings.sloppy ?? true, conflict } = record;
     const isLinearizable = conflict === 'refuse';
     for (const [kind, level] of [['reads', r] as const, ['writes', w] as const]) {
-      const name = `${kind} ${level} ${isLinearizable}`;
-      if (!found.has(name)) found.set(name, { kind, level, isLinearizable, isOwn });
+      const isSloppy = sloppy && kind === 'writes' && !isLinearizable;
+      const name = `${kind} ${level} ${isLinearizable} ${isSloppy}`;
+      if (!found.has(name)) found.set(name, { kind, level, isLinearizable, isSloppy, isOwn });
     }
   };
   add(settings, { isOwn: true });

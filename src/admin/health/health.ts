@@ -147,5 +147,7 @@ function failure(own: readonly { readonly quorum: DefaultQuorum; readonly share:
 }
 
 /** Does not name the buckets, because the reader may have no right to see them. */
-const inBuckets = ({ kind, level, isLinearizable }: DefaultQuorum): string =>
-  `${kind} in buckets ${isLinearizable ? 'that are linearizable' : `with ${kind === 'reads' ? 'r' : 'w'}=${level}`}`;
+function inBuckets({ kind, level, isLinearizable, isSloppy }: DefaultQuorum): string {
+  if (isLinearizable) return `${kind} in buckets that are linearizable`;
+  return `${kind} in buckets with ${kind === 'reads' ? `r=${level}` : `w=${level}${isSloppy ? '' : ' and sloppy=false'}`}`;
+}

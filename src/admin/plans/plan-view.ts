@@ -146,10 +146,10 @@ function nodeWarnings(change: StagedChange, seen: SeenMembers): readonly PlanWar
 }
 
 function quorumWarnings(state: ClusterState, n: number): readonly PlanWarning[] {
-  return unfitQuorums(state, n).map(({ bucket, r, w, problem }) => {
+  return unfitQuorums(state, n).map(({ bucket, r, w, writeR, problem }) => {
     const whose = bucket === undefined ? "the cluster's settings" : `bucket ${bucket}`;
     const named = bucket === undefined ? {} : { bucket };
-    const levels = `${whose}: r=${r} w=${w}`;
+    const levels = `${whose}: r=${r} w=${w}${writeR === undefined ? '' : ` writeR=${writeR}`}`;
     const found =
       problem === 'above-n'
         ? blocker('quorum-above-n', `${levels} does not fit n=${n}: change that first`)

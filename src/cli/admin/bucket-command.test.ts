@@ -44,7 +44,7 @@ describe('quorate bucket', () => {
     const { code, text, own } = await bucket('');
     expect([code, own]).toEqual([0, []]);
     expect(text).toBe(
-      'r            quorum\nw            quorum\nttl          none\nconflict     siblings\nvalue-bytes  1MiB\n',
+      'r            quorum\nw            quorum\nsloppy       true\nttl          none\nconflict     siblings\nvalue-bytes  1MiB\n',
     );
   });
 
@@ -52,6 +52,12 @@ describe('quorate bucket', () => {
     const { text, own } = await bucket('--ttl 12h --conflict lww --r 1', '--value-bytes 64KiB --r default --json');
     expect(own).toEqual([{ bucket: 'sessions', properties: { ttl: '12h', conflict: 'lww', valueBytes: 65_536 } }]);
     expect(JSON.parse(text)).toEqual({ r: 'quorum', w: 'quorum', ttl: '12h', conflict: 'lww', valueBytes: 65_536 });
+  });
+
+  it('sets the read quorum of writes and strict quorums, which a later change of another property keeps', async () => {
+    const { text, own } = await bucket('--write-r 1 --sloppy false', '--ttl 1h');
+    expect(own).toEqual([{ bucket: 'sessions', properties: { writeR: 1, sloppy: false, ttl: '1h' } }]);
+    expect(text).toContain('write-r      1\nsloppy       false\n');
   });
 
   it.each(['linearizable', 'refuse'])('stores and shows --conflict %s as refuse', async (name) => {

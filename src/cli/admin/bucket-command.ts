@@ -5,7 +5,7 @@ import { formatBytes, parseBytes } from '../../config/units.ts';
 import { FatalError } from '../../contracts/errors.ts';
 import { CONFLICT_NAMES } from '../../core/cluster/bucket-properties.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
-import { expecting, levelFrom, ttl } from '../option-values.ts';
+import { expecting, levelFrom, trueOrFalse, ttl } from '../option-values.ts';
 import { clientOf, remote, show } from '../remote-command.ts';
 import { table } from '../terminal.ts';
 import { type DeleteBucketOptions, deleteBucket } from './delete-bucket.ts';
@@ -24,6 +24,8 @@ export function addBucket(program: Command, exitWith: ExitWith): void {
     .argument('<bucket>')
     .option('--r <level>', 'replicas that must respond to a read', orDefault(levelFrom(1)))
     .option('--w <level>', 'replicas that must acknowledge a write', orDefault(levelFrom(1)))
+    .option('--write-r <level>', 'replicas that a write without a context reads first', orDefault(levelFrom(1)))
+    .option('--sloppy <boolean>', 'whether fallbacks may replace unreachable owners', orDefault(trueOrFalse))
     .option('--ttl <duration>', 'default time after which values expire, such as 30m or 7d', orDefault(ttl))
     .option(
       '--conflict <rule>',
@@ -50,11 +52,14 @@ async function bucket(name: string, options: BucketOptions): Promise<number> {
   return show(await properties.properties(), json, describe);
 }
 
-function describe({ r, w, ttl, conflict, valueBytes, quotaBytes, waitsFor }: EffectiveProperties): string {
+function describe(properties: EffectiveProperties): string {
+  const { r, w, writeR, sloppy = true, ttl, conflict, valueBytes, quotaBytes, waitsFor } = properties;
   if (waitsFor !== undefined) return `the bucket is being deleted, and waits for ${waitsFor.join(', ')}\n`;
   return table([
     ['r', r],
     ['w', w],
+    ...(writeR === undefined ? [] : [['write-r', writeR]]),
+    ['sloppy', String(sloppy)],
     ['ttl', ttl ?? 'none'],
     ['conflict', conflict],
     ['value-bytes', formatBytes(valueBytes)],

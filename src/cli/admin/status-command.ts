@@ -151,7 +151,7 @@ function describe(
     ['epoch', epoch],
     ['leader', leader ?? 'none'],
     ['partitions', partitions],
-    ['replication', `n=${n} r=${settings.r} w=${settings.w}`],
+    ['replication', `n=${n} r=${settings.r} w=${settings.w}${settings.sloppy === false ? ' sloppy=false' : ''}`],
     ['durability', settings.durability],
     ...(access === undefined ? [] : [['access', access.closed ? 'closed' : 'open']]),
   ]);

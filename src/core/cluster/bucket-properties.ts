@@ -60,7 +60,7 @@ export function consistencyOf({ buckets, deletions }: BucketStates, bucket: stri
   return record.isClosed === undefined ? 'linearizable' : 'converting';
 }
 
-/** Whether the bucket's requests use sloppy quorums, unless they say otherwise. */
+/** Whether the bucket's requests use sloppy quorums, unless they say otherwise (rule strict-buckets). */
 export function isSloppyBucket(
   { buckets, settings }: Pick<BucketStates, 'buckets'> & { readonly settings: Pick<BucketProperties, 'sloppy'> },
   bucket: string,

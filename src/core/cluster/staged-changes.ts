@@ -60,6 +60,8 @@ export interface UnfitQuorums {
   readonly bucket: string | undefined;
   readonly r: QuorumLevel;
   readonly w: QuorumLevel;
+  /** Present only if it exceeds `n`. */
+  readonly writeR?: QuorumLevel;
   readonly problem: 'above-n' | 'apart';
 }
 
@@ -68,9 +70,11 @@ export function unfitQuorums(
   { settings, buckets, n: before }: Pick<ClusterState, 'settings' | 'buckets' | 'n'>,
   n: number,
 ): readonly UnfitQuorums[] {
-  const own = [...buckets].filter(([, { r, w }]) => r !== undefined || w !== undefined);
+  const own = [...buckets].filter(([, { r, w, writeR }]) => (r ?? w ?? writeR) !== undefined);
   return [[undefined, settings] as const, ...own].flatMap(([bucket, levels]): readonly UnfitQuorums[] => {
     const { r = settings.r, w = settings.w } = levels;
+    const writeR = bucket === undefined ? undefined : buckets.get(bucket)?.writeR;
+    if (writeR !== undefined && !isWithin(writeR, n)) return [{ bucket, r, w, writeR, problem: 'above-n' }];
     const isAbove = [levels.r, levels.w].some((level) => level !== undefined && !isWithin(level, n));
     if (isAbove) return [{ bucket, r, w, problem: 'above-n' }];
     return overlap(r, w, before) && !overlap(r, w, n) ? [{ bucket, r, w, problem: 'apart' }] : [];

@@ -155,7 +155,9 @@ export class DataFolder {
     if (this.isUpgraded) return;
     const own = state.members.find(({ number }) => number === this.number);
     if (own === undefined || own.protocol < PROTOCOL_VERSION || upgradeObstacle(state) !== undefined) return;
-    this.raiseTo(membersBefore(state, PROTOCOL_VERSION).length === 0 ? UPGRADED_FORMAT : FORMAT);
+    // A cluster that was created with `sloppy` does not wait for its last founder: 0.7.0 would ignore it in a snapshot.
+    const isDue = membersBefore(state, PROTOCOL_VERSION).length === 0 || state.settings.sloppy !== undefined;
+    this.raiseTo(isDue ? UPGRADED_FORMAT : FORMAT);
   }
 
   /** Call it before a message of an upgraded node is read. A folder without a cluster gets no data, and stays free. */

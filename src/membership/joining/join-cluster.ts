@@ -189,8 +189,11 @@ function requireAgreement(
     );
   }
   if (reply.kind === 'new' && own.file !== '' && reply.file !== own.file) {
+    const release = config.replication.sloppy
+      ? ''
+      : ', and `sloppy: false` needs release 0.8.0 or later on all of them';
     throw new FatalError(
-      `the configuration differs from that of ${peer}: cluster, partitions, n and the list of nodes must be the same on all nodes when the cluster is created`,
+      `the configuration differs from that of ${peer}: cluster, partitions, n, sloppy and the list of nodes must be the same on all nodes when the cluster is created${release}`,
       2,
     );
   }
@@ -301,14 +304,15 @@ export function creationCommand(
   const owning = located
     .map(({ member, machine }) => ({ ...member, ...locationOf({ ...member, machine }) }))
     .filter(({ weight }) => weight > 0);
-  const { n, r, w } = config.replication;
+  const { n, r, w, sloppy } = config.replication;
   return {
     kind: 'create',
     cluster: config.cluster,
     clusterId,
     secret: random.bytes(SECRET_BYTES),
     n,
-    settings: { r, w, durability: config.durability },
+    // The default is left out, so that founders with release 0.7.0 can read the command.
+    settings: { r, w, ...(!sloppy && { sloppy }), durability: config.durability },
     members,
     ownership: planOwnership({ members: owning, partitions: config.partitions, n }),
     ...(config.secret !== undefined && { isClosed: true }),

@@ -5,14 +5,18 @@ import { useEffect, useState } from 'preact/hooks';
 import type { BucketsView, EffectiveProperties } from '../../admin/api.ts';
 import { formatBytes, parseBytes } from '../../config/units.ts';
 import type { BucketUsage } from '../../coordinator/api.ts';
+import type { BucketProperties } from '../../core/cluster/bucket-properties.ts';
+import { LEVEL_NAMES, parseLevel } from '../../core/quorum/quorum-spec.ts';
 import { getJson, request, sendJson } from '../api.ts';
 import { bytes, count } from '../format.ts';
-import { Form, Missing, Outcome, Text, takeFocus } from '../shared.tsx';
+import { Form, Missing, Outcome, Select, Text, takeFocus } from '../shared.tsx';
 import { useAction, usePoll } from '../use-poll.ts';
 
 export interface BucketPanelProps {
   readonly bucket: string;
   readonly usage: BucketUsage | undefined;
+  /** The bucket's own. */
+  readonly properties: BucketProperties | undefined;
   readonly changed: () => void;
 }
 
@@ -20,8 +24,15 @@ const pathOf = (bucket: string): string => `/v1/buckets/${encodeURIComponent(buc
 /** Shorter than the browser's own timeout, whatever the node's default is. */
 const CHANGE_QUERY = '?timeout=5s';
 
-/** Sets the quota of a bucket, or deletes it. */
-export function BucketPanel({ bucket, usage, changed }: BucketPanelProps): VNode {
+/** A PUT replaces all properties, so the others are read just before it. An undefined one is removed. */
+async function changeProperties(bucket: string, changes: object): Promise<void> {
+  const { buckets } = await getJson<BucketsView>('/v1/buckets');
+  const own = buckets.find((one) => one.bucket === bucket)?.properties;
+  await sendJson('PUT', `${pathOf(bucket)}${CHANGE_QUERY}`, { ...own, ...changes });
+}
+
+/** Sets the quota or the quorums of a bucket, or deletes it. */
+export function BucketPanel({ bucket, usage, properties = {}, changed }: BucketPanelProps): VNode {
   const [hasDeletionBegun, setDeletionBegun] = useState(false);
   const { data, error, refresh } = usePoll<EffectiveProperties>(hasDeletionBegun ? undefined : pathOf(bucket));
   // Somebody else may have begun it, or this page before it was reloaded.
@@ -40,6 +51,7 @@ export function BucketPanel({ bucket, usage, changed }: BucketPanelProps): VNode
       {data !== undefined && (
         <div class="columns">
           <QuotaForm bucket={bucket} quotaBytes={data.quotaBytes} saved={saved} />
+          <QuorumsForm bucket={bucket} properties={properties} saved={saved} />
           <DeleteForm bucket={bucket} usage={usage} begun={() => setDeletionBegun(true)} />
         </div>
       )}
@@ -67,10 +79,7 @@ function QuotaForm({ bucket, quotaBytes, saved }: QuotaFormProps): VNode {
     const size = text.replaceAll(' ', '');
     const wanted = parseBytes(size);
     if (size !== '' && !wanted) throw new Error('quota: expected a size above 0, such as 500MiB or 2GiB, or nothing');
-    // A PUT replaces all properties, so the others are read just before it.
-    const { buckets } = await getJson<BucketsView>('/v1/buckets');
-    const own = buckets.find((one) => one.bucket === bucket)?.properties;
-    await sendJson('PUT', `${pathOf(bucket)}${CHANGE_QUERY}`, { ...own, quotaBytes: wanted });
+    await changeProperties(bucket, { quotaBytes: wanted });
     saved();
   };
   return (
@@ -90,7 +99,56 @@ function QuotaForm({ bucket, quotaBytes, saved }: QuotaFormProps): VNode {
   );
 }
 
-function DeleteForm({ bucket, usage, begun }: Omit<BucketPanelProps, 'changed'> & { readonly begun: () => void }) {
+interface QuorumsFormProps {
+  readonly bucket: string;
+  readonly properties: BucketProperties;
+  readonly saved: () => void;
+}
+
+const SLOPPY_OPTIONS = [
+  ['', 'as the cluster'],
+  ['true', 'yes (sloppy)'],
+  ['false', 'no (strict)'],
+] as const;
+
+function QuorumsForm({ bucket, properties, saved }: QuorumsFormProps): VNode {
+  const [typed, setTyped] = useState<{ readonly sloppy?: string; readonly writeR?: string }>({});
+  const { sloppy = String(properties.sloppy ?? ''), writeR = String(properties.writeR ?? '') } = typed;
+  const { isBusy, error, run } = useAction();
+  const save = async (): Promise<void> => {
+    const level = parseLevel(writeR, 1);
+    if (writeR !== '' && level === undefined) throw new Error(`r of writes: expected a number, ${LEVEL_NAMES}`);
+    await changeProperties(bucket, {
+      ...('sloppy' in typed && { sloppy: sloppy === '' ? undefined : sloppy === 'true' }),
+      ...('writeR' in typed && { writeR: level }),
+    });
+    saved();
+  };
+  return (
+    <Form onSubmit={() => run(save)}>
+      <p>Defaults for the bucket’s requests. A write without a context first reads r owners, by default a majority.</p>
+      <div class="row">
+        <Select
+          label="Use fallbacks"
+          value={sloppy}
+          options={SLOPPY_OPTIONS}
+          onChoose={(sloppy) => setTyped({ ...typed, sloppy })}
+        />
+        <Text label="r of writes" value={writeR} onInput={(writeR) => setTyped({ ...typed, writeR })} />
+        <button type="submit" disabled={isBusy || Object.keys(typed).length === 0}>
+          Set the quorums
+        </button>
+      </div>
+      <Outcome error={error} />
+    </Form>
+  );
+}
+
+function DeleteForm({
+  bucket,
+  usage,
+  begun,
+}: Pick<BucketPanelProps, 'bucket' | 'usage'> & { readonly begun: () => void }) {
   const [typed, setTyped] = useState('');
   const { isBusy, error, run } = useAction();
   const remove = async (): Promise<void> => {
@@ -119,7 +177,7 @@ function DeleteForm({ bucket, usage, begun }: Omit<BucketPanelProps, 'changed'> 
 }
 
 /** Follows a deletion that has begun. It polls for itself, so that no response from before counts as its end. */
-function Deletion({ bucket, changed }: Omit<BucketPanelProps, 'usage'>): VNode {
+function Deletion({ bucket, changed }: Pick<BucketPanelProps, 'bucket' | 'changed'>): VNode {
   const { data, error } = usePoll<EffectiveProperties>(pathOf(bucket));
   const isDone = data !== undefined && data.deleting !== true;
   useEffect(changed, [isDone]);

@@ -26,9 +26,12 @@ export function BucketsPage(): VNode {
   const { data, error, refresh } = usePoll<BucketsView>(`/v1/buckets${query}`, EVERY_MS);
   if (data === undefined) return <Missing error={error} />;
   const usage = data.usage?.find(({ bucket }) => bucket === chosen);
+  const properties = data.buckets.find(({ bucket }) => bucket === chosen)?.properties;
   return (
     <>
-      {chosen !== undefined && <BucketPanel key={chosen} bucket={chosen} usage={usage} changed={refresh} />}
+      {chosen !== undefined && (
+        <BucketPanel key={chosen} bucket={chosen} usage={usage} properties={properties} changed={refresh} />
+      )}
       <Section title="Buckets" note="sizes are those of one replica">
         <BucketTable view={data} after={after} />
         <Notes view={data} />

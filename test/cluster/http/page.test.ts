@@ -191,7 +191,7 @@ describe.skipIf(!hasBrowser)('the page', () => {
     await button('Write with w=3').waitFor();
     await page.getByRole('button', { name: /^r=1, w=1: Stale reads, by time since the write/ }).waitFor();
     await page.getByLabel('Owners that may be down').selectOption('1');
-    await page.getByText(/^The cheapest is r=\d, w=\d\.$/).waitFor();
+    await page.getByText(/^The cheapest is r=\d, w=\d(, sloppy=false)?\.$/).waitFor();
 
     await page.setViewportSize({ width: 360, height: 780 });
     for (const cell of await page.locator('.matrix th, .matrix button').all()) {
@@ -230,6 +230,12 @@ describe.skipIf(!hasBrowser)('the page', () => {
     await button('Set the quota').click();
     await row.getByText(/% of 2\sMiB/).waitFor();
     expect(await properties()).toMatchObject({ quotaBytes: 2 << 20, ttl: '1d' });
+
+    await page.getByLabel('Use fallbacks').selectOption('false');
+    await page.getByLabel('r of writes').fill('1');
+    await button('Set the quorums').click();
+    await row.getByText('strict quorums, writes read with r=1').waitFor();
+    expect(await properties()).toMatchObject({ quotaBytes: 2 << 20, sloppy: false, writeR: 1 });
 
     await page.getByLabel('Type the bucket’s name').fill('scratc');
     expect(await button('Delete the bucket').isDisabled()).toBe(true);

@@ -6,6 +6,8 @@ const SYNC = {
   test: 'test/integration/membership/property-sync.test.ts',
 };
 
+const STRICT = { rule: 'strict-buckets', test: 'test/integration/buckets/strict-buckets.test.ts' };
+
 /** Requests after a change of bucket properties. */
 export const PROPERTY_MUTATIONS: readonly Mutation[] = [
   {
@@ -32,5 +34,19 @@ export const PROPERTY_MUTATIONS: readonly Mutation[] = [
     file: 'coordinator/outdated-view.js',
     find: '!isCurrent || ',
     replace: '',
+  },
+  {
+    ...STRICT,
+    name: 'a write counts fallbacks in a strict bucket',
+    file: 'coordinator/write/eventual-writes.js',
+    find: 'isSloppyBucket(view.state, bucket)',
+    replace: 'true',
+  },
+  {
+    ...STRICT,
+    name: 'a read counts fallbacks in a strict bucket',
+    file: 'coordinator/read/eventual-reads.js',
+    find: 'isSloppyBucket(target.view.state, request.bucket)',
+    replace: 'true',
   },
 ];

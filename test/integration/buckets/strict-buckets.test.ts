@@ -1,0 +1,145 @@
+/** The bucket properties `sloppy` and `writeR`, and the cluster's setting `sloppy`. */
+
+import { describe, expect, it } from 'vitest';
+import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
+import { PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { put, remove } from '../../support/requests.ts';
+import { startWithBucket, touch } from '../../support/touches.ts';
+
+const PREVIOUS_RELEASE = { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION_MIN, release: '0.7.0' };
+const INCREMENT = {
+  kind: 'operate',
+  operation: { type: 'counter', steps: [{ kind: 'increment', field: '', by: 1 }] },
+} as const;
+
+/** Five nodes, of which two owners of the key `k` are down. Their fallbacks have a hint for it. */
+async function withOneOwner(properties: BucketProperties, sloppy?: boolean) {
+  const started = await startWithBucket(properties, { nodes: 5 });
+  const { cluster, api, write } = started;
+  if (sloppy !== undefined) await cluster.settle(api('n1').putSettings({ sloppy }, 5000));
+  const [owner = '', ...down] = api('n1').ringOf('b', 'k').owners;
+  for (const node of down) await cluster.crash(node);
+  await cluster.pass(4000);
+  await write(put('k', 'v', { w: 'all', sloppy: true }), owner);
+  return { ...started, owner };
+}
+
+/** Starts nothing. The nodes that are named have `sloppy: false` in their files. */
+function withStrictFiles(nodes: number, strict: readonly string[]): InProcessCluster {
+  const cluster = new InProcessCluster({ nodes });
+  const { config } = cluster;
+  for (const id of strict)
+    cluster.configs.set(id, { ...config, replication: { ...config.replication, sloppy: false } });
+  return cluster;
+}
+
+describe('a request with two of three owners down', () => {
+  it.each([
+    { setting: undefined, property: undefined, sloppy: undefined, succeeds: true },
+    { setting: undefined, property: false, sloppy: undefined, succeeds: false },
+    { setting: false, property: undefined, sloppy: undefined, succeeds: false },
+    { setting: false, property: true, sloppy: undefined, succeeds: true },
+    { setting: false, property: false, sloppy: true, succeeds: true },
+    { setting: true, property: true, sloppy: false, succeeds: false },
+  ])('follows its own $sloppy, the bucket’s $property, the cluster’s $setting', async (row) => {
+    const { setting, property, sloppy, succeeds } = row;
+    const { write, read, owner } = await withOneOwner(property === undefined ? {} : { sloppy: property }, setting);
+    const requests = {
+      get: () => read('k', owner, { sloppy }),
+      touch: () => write(touch('k', 60_000, { sloppy }), owner),
+      put: () => write(put('k', 'w', { sloppy }), owner),
+      delete: () => write(remove('k', { sloppy }), owner),
+      increment: () => write(put('k', '', { change: INCREMENT, sloppy }), owner),
+    };
+    for (const [name, request] of Object.entries(requests)) {
+      const outcome = await request().then(
+        ({ quorum }) => quorum.fallbacks > 0,
+        ({ code }) => code.replace(/-(impossible|not-met)$/, ' missed'),
+      );
+      expect(outcome, name).toBe(succeeds || 'quorum missed');
+    }
+  });
+
+  it('follows its bucket in a batch', async () => {
+    const { cluster, api, owner } = await withOneOwner({ sloppy: false });
+    const writes = api(owner).keys.writeAll([put('k', 'strict'), put('k', 'sloppy', { sloppy: true })]);
+    const outcomes = await cluster.settle(Promise.allSettled(writes));
+    expect(outcomes.map(({ status }) => status)).toEqual(['rejected', 'fulfilled']);
+  });
+});
+
+it('the health of the cluster counts no fallbacks for a strict bucket', async () => {
+  const { cluster, api } = await startWithBucket({ w: 'all' }, { nodes: 5, partitions: 8 });
+  await cluster.crash('n5');
+  await cluster.pass(4000);
+  expect(JSON.stringify(api('n1').health())).not.toContain('except');
+  await cluster.settle(api('n1').putBucket('b', { w: 'all', sloppy: false }, 5000));
+  expect(JSON.stringify(api('n1').health())).toContain('except writes in buckets with w=all and sloppy=false');
+});
+
+describe('the properties', () => {
+  it('survive a restart of all nodes, and go with their bucket', async () => {
+    const { cluster, api } = await startWithBucket({ sloppy: true, writeR: 1 });
+    await cluster.settle(api('n1').putSettings({ sloppy: false }, 5000));
+    for (const id of cluster.ids) await cluster.crash(id);
+    await cluster.start();
+    expect(api('n2').bucket('b')).toMatchObject({ sloppy: true, writeR: 1 });
+    await cluster.settle(api('n2').deleteBucket('b', 10_000));
+    expect(api('n2').bucket('b').sloppy).toBe(false);
+    expect(api('n2').bucket('b').writeR).toBeUndefined();
+  });
+
+  it('keep writeR within n', async () => {
+    const { cluster, api } = await startWithBucket({ writeR: 3 });
+    await expect(cluster.settle(api('n1').putBucket('b', { writeR: 4 }, 5000))).rejects.toThrow(
+      'writeR: expected at most',
+    );
+    const lowering = cluster.settle(api('n1').changes.stage({ kind: 'replication', n: 2 }, 5000));
+    await expect(lowering).rejects.toThrow('writeR=3 does not fit n=2');
+  });
+});
+
+describe('beside the previous release', () => {
+  it('they are refused, with the reason, until the last member is upgraded', async () => {
+    const cluster = new InProcessCluster();
+    cluster.versions.set('n3', PREVIOUS_RELEASE);
+    await cluster.start();
+    await cluster.pass(1000);
+    const { api } = cluster.node('n1');
+    const changes = [
+      ['writeR', () => api.putBucket('a', { writeR: 1 }, 5000)],
+      ['sloppy', () => api.putBucket('b', { sloppy: false }, 5000)],
+      ['sloppy', () => api.putBucket('c', { sloppy: true, conflict: 'refuse' }, 5000)],
+      ['sloppy', () => api.putSettings({ sloppy: false }, 5000)],
+    ] as const;
+    for (const [name, change] of changes)
+      await expect(cluster.settle(change())).rejects.toMatchObject({
+        code: 'conflict',
+        message: `${name} needs all members to run the release of n1: start n3 with it first`,
+      });
+    expect(api.buckets()).toEqual([]);
+    await cluster.stop('n3');
+    cluster.versions.delete('n3');
+    await cluster.start(['n3']);
+    await cluster.pass(3000);
+    for (const [, change] of changes) await cluster.settle(change());
+    expect(cluster.node('n3').api.bucket('a')).toMatchObject({ writeR: 1, sloppy: false });
+  });
+
+  it('no cluster is created with `sloppy: false`', async () => {
+    const cluster = withStrictFiles(3, ['n1', 'n2']);
+    cluster.versions.set('n3', PREVIOUS_RELEASE);
+    for (const id of cluster.ids) await cluster.launch(id);
+    await cluster.until(() => cluster.fatal.has('n1'), 'n1 to end');
+    expect(cluster.fatal.get('n1')?.message).toContain('`sloppy: false` needs release 0.8.0 or later');
+  });
+
+  it('a cluster that was created with `sloppy: false` is upgraded before its last founder starts', async () => {
+    const voters = ['n1', 'n2', 'n3', 'n4', 'n5'];
+    const cluster = withStrictFiles(6, voters);
+    await cluster.start(voters);
+    expect(cluster.node('n1').api.bucket('b').sloppy).toBe(false);
+    expect(cluster.node('n1').membership.folder.isUpgraded).toBe(true);
+  });
+});
