@@ -9,19 +9,23 @@ import type { Latency, QuorumsReport, Row } from './report.ts';
 import {
   adviceTable,
   figuresTable,
-  LEGEND,
+  isAlwaysFresh,
   latencyText,
+  legendTable,
   METHOD,
   notesOn,
+  settingText,
   setupText,
+  staleShare,
   staleText,
-  USAGE,
+  successText,
+  usageText,
 } from './text.ts';
 
 const TITLE = 'What r and w cost, and what they buy';
 const TOP = 100;
 const ROW_HEIGHT = 26;
-const BAR_WIDTH = 70;
+const BAR_WIDTH = 38;
 
 interface Column {
   readonly x: number;
@@ -29,42 +33,51 @@ interface Column {
   /** `share`: of the longest bar. */
   readonly bar?: { readonly slot: number; share(row: Row): number };
   text(row: Row): string;
+  /** Whether the text has the colour of a warning. */
+  warns?(row: Row): boolean;
 }
 
-function columnsOf({ rows, n }: QuorumsReport): readonly Column[] {
-  const slowestMs = Math.max(...rows.flatMap((row) => [row.read.p50Ms, row.blindWrite.p50Ms, row.contextWrite.p50Ms]));
+function columnsOf({ rows, n, down }: QuorumsReport): readonly Column[] {
+  const latencies = rows.flatMap((row) => [row.read, row.blindWrite, row.r1Write, row.contextWrite]);
+  const hasSloppy = rows.some(({ sloppy }) => sloppy);
+  const slowestMs = Math.max(...latencies.map(({ p50Ms }) => p50Ms));
   const latency = (x: number, title: string, slot: number, of: (row: Row) => Latency): Column => ({
     x,
     head: [title, 'p50 / p99 in ms'],
     bar: { slot, share: (row) => of(row).p50Ms / slowestMs },
     text: (row) => latencyText(of(row)),
   });
-  const staleShare = ({ staleReads, read }: Row): number => staleReads / Math.max(1, read.requests);
+  const tolerance: readonly Column[] = [
+    { x: 714, head: ['May be down', 'read / write'], text: ({ r, w }) => `${n - r} / ${n - w}` },
+    { x: 812, head: ['Survives', 'lost disks'], text: ({ w }) => `${w - 1}` },
+  ];
+  const success: Column = { x: 740, head: ['Succeed', 'read / write'], text: successText };
   return [
-    { x: 14, head: ['', ''], text: ({ r, w }) => `r=${r} w=${w}` },
-    latency(90, 'Read', 0, (row) => row.read),
+    { x: 14, head: ['', ''], text: (row) => `${settingText(row)}${hasSloppy && !row.sloppy ? ' strict' : ''}` },
+    latency(hasSloppy ? 130 : 104, 'Read', 0, (row) => row.read),
     latency(226, 'Write', 2, (row) => row.blindWrite),
-    latency(388, 'Write with a context', 2, (row) => row.contextWrite),
+    latency(350, 'Write with r=1', 2, (row) => row.r1Write),
+    latency(464, 'With a context', 2, (row) => row.contextWrite),
     {
-      x: 548,
+      x: 578,
       head: ['Stale reads', 'just after the write'],
       bar: { slot: 1, share: staleShare },
       text: (row) => staleText(row, n).replace(/:.*/, ''),
+      warns: (row) => row.staleReads > 0 || !isAlwaysFresh(row, n),
     },
-    { x: 706, head: ['May be down', 'read / write'], text: ({ r, w }) => `${n - r} / ${n - w}` },
-    { x: 808, head: ['Survives', 'lost disks'], text: ({ w }) => `${w - 1}` },
+    ...(down > 0 ? [success] : tolerance),
   ];
 }
 
 export function quorumsPlot(report: QuorumsReport): string {
-  const { rows, n } = report;
+  const { rows, n, nodes } = report;
   const columns = columnsOf(report);
   const heads = columns.map(
     ({ x, head: [title, unit] }) =>
       html`<text class="title" x="${x}" y="${TOP - 24}">${title}</text><text class="soft" x="${x}" y="${TOP - 9}">${unit}</text>`,
   );
   const lines = rows.map((row, i) => {
-    const isDefault = row.r === majorityOf(n) && row.w === majorityOf(n);
+    const isDefault = row.r === majorityOf(n) && row.w === majorityOf(n) && row.sloppy === nodes > n;
     const shade = isDefault
       ? html`<rect class="shade" x="8" width="${SVG_WIDTH - 16}" height="${ROW_HEIGHT}"/>`
       : undefined;
@@ -74,14 +87,16 @@ export function quorumsPlot(report: QuorumsReport): string {
   const bottom = TOP + rows.length * ROW_HEIGHT;
   const body = html`<text class="soft" x="14" y="45">${setupText(report)}</text>
 ${heads}
-${lines}<text class="soft" x="14" y="${bottom + 20}">The default is bold. Bars show p50. A write without a context first asks a majority what it replaces, even with w=1.</text>`;
-  return svgPlot(TITLE, bottom + 34, body);
+${lines}<text class="soft" x="14" y="${bottom + 20}">The default is bold. Bars show p50. A plain write first asks a majority what it replaces; with r=1, it asks one owner.</text>
+<text class="soft" x="14" y="${bottom + 36}">With more nodes than replicas, "never" needs strict quorums (sloppy=false).</text>`;
+  return svgPlot(TITLE, bottom + 50, body, '.warns{fill:currentColor}');
 }
 
-function cell({ x, bar, text }: Column, row: Row, isBold: boolean): Markup {
+function cell({ x, bar, text, warns }: Column, row: Row, isBold: boolean): Markup {
   const width = Math.ceil(BAR_WIDTH * (bar?.share(row) || 0));
   const rect = width > 0 ? html`<rect class="s${bar?.slot}" x="${x}" y="7" width="${width}" height="12"/>` : undefined;
-  return html`${rect}<text${isBold ? html` class="title"` : undefined} x="${rect ? x + width + 5 : x}" y="17.5">${text(row)}</text>`;
+  const classes = [isBold && 'title', warns?.(row) && 'warns s1'].filter(Boolean).join(' ');
+  return html`${rect}<text${classes ? html` class="${classes}"` : undefined} x="${rect ? x + width + 5 : x}" y="17.5">${text(row)}</text>`;
 }
 
 export function quorumsPage(report: QuorumsReport): string {
@@ -91,8 +106,8 @@ export function quorumsPage(report: QuorumsReport): string {
   const body = html`<main>
 <header><h1>Quorate's quorums</h1>${[METHOD, ...notesOn(report)].map(paragraph)}</header>
 <div class="scroll">${{ markup: quorumsPlot(report) }}</div>
-<section><h2>Which to choose</h2>${dataTable(adviceTable(report))}${paragraph(USAGE)}</section>
-<section><h2>All figures</h2>${dataTable(figuresTable(report))}${dataTable(LEGEND)}${paragraph(originText(report))}</section>
+<section><h2>Which to choose</h2>${dataTable(adviceTable(report))}${paragraph(usageText(report))}</section>
+<section><h2>All figures</h2>${dataTable(figuresTable(report))}${dataTable(legendTable(report))}${paragraph(originText(report))}</section>
 </main>`;
   return htmlPage(TITLE, style, body);
 }

@@ -7,19 +7,26 @@ import { CONNECTION, type Failure, type HttpAnswer, type HttpRequest } from '../
 export interface Setting {
   readonly r: number;
   readonly w: number;
+  readonly sloppy: boolean;
   /** Between the acknowledgement and the read. */
   readonly pauseMs?: number;
 }
 
-/** A write, and the read after it. */
+/** How a write learns what it replaces: from a majority, from one replica (`r=1`), or from its context. */
+export type WriteKind = 'blindWrite' | 'r1Write' | 'contextWrite';
+
+/** A write, and the read after it. Each has its latency in ms, or the reason why it failed. */
 export interface Trial {
-  /** The write had no context, so its coordinator first read from a majority. */
-  readonly isBlind: boolean;
-  readonly writeMs: number;
+  readonly kind: WriteKind;
+  readonly write: number | Failure;
   readonly pausedMs: number;
-  readonly readMs: number;
-  readonly isStale: boolean;
+  readonly read: number | Failure;
+  /** Undefined unless both have succeeded. */
+  readonly isStale: boolean | undefined;
 }
+
+export const failuresOf = ({ write, read }: Trial): readonly Failure[] =>
+  [write, read].filter((outcome) => typeof outcome === 'string');
 
 /** A key rests for this many trials, so that its last write has normally reached all replicas before the next one. */
 const RESTING_KEYS = 300;
@@ -30,73 +37,94 @@ type Connection = Awaited<ReturnType<typeof connectHttp>>;
 /**
  * Overwrites a key through a random node, and reads it through a random node once the write is acknowledged. Each value
  * is unique, and no two trials use a key at the same time, so a read is stale exactly if it lacks that value.
+ *
+ * A key whose write has failed is still read, and used again. Otherwise only keys with all their owners up would remain.
  */
 export class Probe {
   private readonly resting: { readonly key: string; readonly context: string | undefined }[] = [];
-  private readonly idle: readonly Connection[][];
+  private readonly idle = new Map<string, Connection[]>();
   private readonly inFlight = new Set<Promise<unknown>>();
+  private kinds: readonly WriteKind[] = ['contextWrite', 'blindWrite', 'r1Write'];
   private trials = 0;
   private isClosed = false;
 
+  /** `urls` returns the nodes that are up. */
   constructor(
-    private readonly urls: readonly string[],
+    private readonly urls: () => readonly string[],
     private readonly bucket: string,
-  ) {
-    this.idle = urls.map(() => []);
-  }
+  ) {}
 
-  async trial({ r, w, pauseMs = 0 }: Setting): Promise<Trial | Failure> {
+  async trial({ r, w, sloppy, pauseMs = 0 }: Setting): Promise<Trial> {
     const rested = this.resting.length < RESTING_KEYS ? undefined : this.resting.shift();
     const [key, value] = [rested?.key ?? randomUUID(), randomUUID().padEnd(VALUE_BYTES, '.')];
-    const context = this.trials++ % 2 === 0 ? rested?.context : undefined;
+    const next = this.kinds[this.trials++ % this.kinds.length];
+    const context = next === 'contextWrite' ? rested?.context : undefined;
+    const kind = next === 'r1Write' ? next : context === undefined ? 'blindWrite' : 'contextWrite';
     const headers = context === undefined ? {} : { 'Causal-Context': context };
-    const write = await this.send({ method: 'PUT', path: this.pathOf(key, `w=${w}`), headers, body: value });
-    if (typeof write === 'string') return write;
-    if (!isSuccess(write)) return `${write.status}`;
+    const path = this.pathOf(key, `w=${w}&sloppy=${sloppy}${kind === 'r1Write' ? '&r=1' : ''}`);
+    const write = await this.send({ method: 'PUT', path, headers, body: value }, isSuccess);
     const ackedMs = performance.now();
     if (pauseMs > 0) await pause(pauseMs);
     const pausedMs = performance.now() - ackedMs;
-    const read = await this.read(key, r);
-    this.resting.push({ key, context: /^causal-context: *(\S+)/im.exec(write.head)?.[1] });
-    if (typeof read === 'string') return read;
-    if (![200, 300, 404].includes(read.status)) return `${read.status}`;
-    const isStale = !read.body.includes(value);
-    return { isBlind: context === undefined, writeMs: write.ms, pausedMs, readMs: read.ms, isStale };
+    const read = await this.read(key, r, sloppy);
+    const isAcked = typeof write !== 'string';
+    this.resting.push({ key, context: isAcked ? /^causal-context: *(\S+)/im.exec(write.head)?.[1] : rested?.context });
+    const isStale = isAcked && typeof read !== 'string' ? !read.body.includes(value) : undefined;
+    return { kind, write: outcomeOf(write), pausedMs, read: outcomeOf(read), isStale };
   }
 
-  read(key: string, r: number): Promise<Timed | Failure> {
-    return this.send({ method: 'GET', path: this.pathOf(key, `r=${r}`) });
+  read(key: string, r: number, sloppy = false): Promise<Timed | Failure> {
+    const path = this.pathOf(key, `r=${r}&sloppy=${sloppy}`);
+    return this.send({ method: 'GET', path }, ({ status }) => [200, 300, 404].includes(status));
+  }
+
+  /** Leaves out the writes with `r=1` if a node refuses one, as those of older releases do. */
+  async skipRefusedWrites(): Promise<void> {
+    const request = { method: 'PUT', path: this.pathOf('first', 'r=1'), body: '.' } as const;
+    for (const url of this.urls())
+      if (typeof (await this.send(request, isSuccess, url)) === 'string') this.kinds = ['contextWrite', 'blindWrite'];
   }
 
   /** Waits for the requests in flight, which could create a deleted bucket again. Later trials never end. */
   async close(): Promise<void> {
     this.isClosed = true;
     await Promise.all(this.inFlight);
-    for (const connection of this.idle.flat()) connection.close();
+    for (const connection of [...this.idle.values()].flat()) connection.close();
   }
 
-  /** Quorums are strict, because with fallbacks `r + w > n` guarantees nothing. */
-  private pathOf(key: string, quorum: string): string {
-    return `/v1/kv/${this.bucket}/${key}?${quorum}&sloppy=false`;
+  private pathOf(key: string, query: string): string {
+    return `/v1/kv/${this.bucket}/${key}?${query}`;
   }
 
-  private send(request: HttpRequest): Promise<Timed | Failure> {
+  private async send(
+    request: HttpRequest,
+    isServed: (answer: HttpAnswer) => boolean,
+    url = anyOf(this.urls()),
+  ): Promise<Timed | Failure> {
     if (this.isClosed) return new Promise(() => {});
-    const response = this.sendTo(Math.floor(Math.random() * this.urls.length), request);
-    this.inFlight.add(response);
-    return response.finally(() => this.inFlight.delete(response));
+    const sent = this.sendTo(url, request);
+    this.inFlight.add(sent);
+    const response = await sent.finally(() => this.inFlight.delete(sent));
+    return typeof response === 'string' || isServed(response) ? response : `${response.status}`;
   }
 
-  private async sendTo(node: number, request: HttpRequest): Promise<Timed | Failure> {
-    let connection = this.idle[node]?.pop();
-    if (!connection?.isOpen()) connection = await connectHttp(this.urls[node] ?? '', TIMEOUT_MS).catch(() => undefined);
+  private async sendTo(url: string, request: HttpRequest): Promise<Timed | Failure> {
+    const idle = this.idle.get(url) ?? [];
+    this.idle.set(url, idle);
+    let connection = idle.pop();
+    if (!connection?.isOpen()) connection = await connectHttp(url, TIMEOUT_MS).catch(() => undefined);
     if (connection === undefined) return CONNECTION;
     const startMs = performance.now();
     const response = await connection.ask(request);
-    this.idle[node]?.push(connection);
+    idle.push(connection);
     return typeof response === 'string' ? response : { ...response, ms: performance.now() - startMs };
   }
 }
+
+const anyOf = (urls: readonly string[]): string => urls[Math.floor(Math.random() * urls.length)] ?? '';
+
+const outcomeOf = (response: Timed | Failure): number | Failure =>
+  typeof response === 'string' ? response : response.ms;
 
 interface Timed extends HttpAnswer {
   readonly ms: number;

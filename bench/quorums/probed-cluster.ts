@@ -7,7 +7,7 @@ import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { credentialsOf } from '../../src/client/requests/credentials.ts';
 import { fetchRing } from '../../src/client/routing/ring-router.ts';
 import { messageOf } from '../../src/contracts/errors.ts';
-import type { LocalClusterOptions } from '../../src/testing/local-cluster.ts';
+import type { LocalCluster, LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { accessTo } from '../cluster/operator.ts';
 import { RELAY_HOST, Relay } from '../cluster/relay.ts';
 import type { Side } from '../command/runner.ts';
@@ -15,6 +15,7 @@ import { ownTarget, runningTarget, type Target } from '../command/target.ts';
 import { HALF_AND_HALF } from '../load/operations.ts';
 import { liveLine } from '../report/table.ts';
 import { Probe, type Setting, type Trial } from './probe.ts';
+import { settingText } from './text.ts';
 
 export interface ProbedCluster extends Target {
   readonly probe: Probe;
@@ -34,7 +35,7 @@ export async function ownCluster(options: LocalClusterOptions, delayMs?: () => n
     relay.close();
     throw error;
   });
-  const probe = new Probe(target.addresses(), 'quorums');
+  const probe = new Probe(target.addresses, 'quorums');
   const stop = async (): Promise<void> => {
     await Promise.all([probe.close(), target.stop()]).finally(() => relay.close());
   };
@@ -52,7 +53,7 @@ export async function runningCluster(named: readonly string[]): Promise<ProbedCl
   const found = named.length === 1 ? (await fetchRing(named, credentialsOf(access), true)).urls : [];
   const target = await runningTarget(found.length > 1 ? found : named);
   const bucket = `bench-quorums-${randomBytes(4).toString('hex')}`;
-  const probe = new Probe(target.addresses(), bucket);
+  const probe = new Probe(target.addresses, bucket);
   const remove = async (): Promise<void> => {
     await probe.close();
     try {
@@ -68,19 +69,35 @@ export async function runningCluster(named: readonly string[]): Promise<ProbedCl
   const stopListening = onStopSignal((signal) => void stop().then(() => process.kill(process.pid, signal)));
   liveLine('');
   process.stdout.write(`Writing to the new bucket ${bucket}, which is deleted in the end.\n`);
+  await probe.skipRefusedWrites();
   return { ...target, probe, members: members.length, stop };
 }
 
-/** One operation of this side is a trial, so two requests. `record` gets none of the runner's warm-up. */
+/** Kills the last nodes, and resolves once all others see them as down. */
+export async function killLast(cluster: LocalCluster, count: number): Promise<void> {
+  const lost = cluster.ids.slice(cluster.ids.length - count);
+  await cluster.kill(lost);
+  for (const id of cluster.running) {
+    await cluster.untilSeen(
+      id,
+      (members) => members.every((member) => !lost.includes(member.id) || member.seenAs === 'down'),
+      `${id} sees ${lost.join(', ')} as down`,
+    );
+  }
+}
+
+/**
+ * One operation of this side is a trial, so two requests. `record` gets none of the runner's warm-up, and judges the
+ * failures.
+ */
 export function sideOf(target: ProbedCluster, setting: Setting, record?: (trial: Trial) => unknown): Side {
   let isMeasured = false;
   return {
     target,
     mix: HALF_AND_HALF,
-    workload: `r=${setting.r} w=${setting.w}`,
+    workload: settingText(setting),
     async call() {
       const trial = await target.probe.trial(setting);
-      if (typeof trial === 'string') return trial;
       if (isMeasured) await record?.(trial);
       return undefined;
     },

@@ -6,21 +6,28 @@ const amount = z.number().nonnegative();
 const whole = z.int().nonnegative();
 const positive = z.int().positive();
 
-/** Of all rounds together. Only trials whose write and read both succeeded count. */
+/** Of all rounds together. Only requests that succeeded count. */
 const latency = z.object({ requests: whole, p50Ms: amount, p99Ms: amount });
 
 const row = z.object({
   r: positive,
   w: positive,
-  /** Reads and writes of all rounds. The medians of two rows could come from a slow and a fast round. */
+  sloppy: z.boolean().default(false),
+  /** Successful reads and writes of all rounds. The medians of two rows could come from a slow and a fast round. */
   requestsPerS: amount,
   /** The signs for the `warnings` that concern this rate. */
   marks: z.string(),
   read: latency,
   blindWrite: latency,
+  /** With `r=1`. Older reports have none. */
+  r1Write: latency.default({ requests: 0, p50Ms: 0, p99Ms: 0 }),
   contextWrite: latency,
-  /** Out of `read.requests`. */
+  /** The reads that followed an acknowledged write. In older reports, all did. */
+  checkedReads: whole.optional(),
+  /** Out of `checkedReads`. */
   staleReads: whole,
+  failedReads: whole.default(0),
+  failedWrites: whole.default(0),
   /** By HTTP status, or by what came instead. */
   errors: z.record(z.string(), whole),
 });
@@ -33,6 +40,8 @@ export const quorumsReport = z.object({
   /** Of the nodes, with the commit if the benchmark has started them. */
   version: z.string(),
   nodes: positive,
+  /** How many of them were killed before the measurement. */
+  down: whole.default(0),
   /** The number of addresses to which requests were sent. */
   urls: positive,
   n: positive,
@@ -40,6 +49,8 @@ export const quorumsReport = z.object({
   /** Added to each message between nodes. Absent for a running cluster. */
   delay: z.object({ ms: amount, jitterPercent: amount }).optional(),
   clients: positive,
+  /** How long each row was measured, in all rounds together. */
+  rowSeconds: amount.optional(),
   rows: z.array(row).min(1),
   warnings: z.array(z.string()),
 });

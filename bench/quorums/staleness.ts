@@ -7,7 +7,7 @@ import { machineText } from '../report/method.ts';
 import { formatTable } from '../report/table.ts';
 import { count, digits } from '../report/units.ts';
 import { median, quantile } from '../statistics.ts';
-import { type Setting, VALUE_BYTES } from './probe.ts';
+import { failuresOf, type Setting, VALUE_BYTES } from './probe.ts';
 import { jittered, ownCluster, type ProbedCluster, sideOf } from './probed-cluster.ts';
 
 interface StalenessOptions {
@@ -45,10 +45,10 @@ async function staleness({ delay, jitter, reads, connections }: StalenessOptions
   const pace = { seconds: 1, requests: reads, repetitions: 1, warmupRequests: 0 };
   await withRunner({ ...pace, keys: 1, value: VALUE_BYTES, connections }, async (runner) => {
     const cluster = await runner.open(ownCluster({}, () => jittered(delay, jitter)));
-    const warmUp = { ...sideOf(cluster, { r: 1, w: 1 }), connections: 8 };
+    const warmUp = { ...sideOf(cluster, { r: 1, w: 1, sloppy: false }), connections: 8 };
     await runner.run([warmUp], { warmupRequests: 400, repetitions: 0 });
     for (const { r, w, pause } of SETTINGS)
-      rows.push(await comparison(runner, cluster, { r, w, pauseMs: pause * delay }));
+      rows.push(await comparison(runner, cluster, { r, w, sloppy: false, pauseMs: pause * delay }));
   });
   const setup = `${delay} ms between nodes, ${jitter} % more or less, ${count(reads)} reads for each line, ${connections} clients`;
   process.stdout.write(`${machineText(where)}\n${setup}\n\n${formatTable({ rows, words: 0 })}`);
@@ -59,15 +59,17 @@ async function comparison(runner: Runner, cluster: ProbedCluster, setting: Setti
   const { r, w } = setting;
   const afterMs: number[] = [];
   let stale = 0;
-  const side = sideOf(cluster, setting, async ({ isStale, pausedMs }) => {
+  const failures = new Set<string>();
+  const side = sideOf(cluster, setting, async (trial) => {
+    const { isStale, pausedMs } = trial;
+    for (const why of failuresOf(trial)) failures.add(why);
     // For the nodes, the pause is longer by a round trip to the client, which takes about as long as a local read.
     const local = await cluster.probe.read('missing', 1);
     afterMs.push(pausedMs + (typeof local === 'string' ? 0 : local.ms));
     if (isStale) stale++;
   });
-  const [series] = await runner.run([side]);
-  const failures = Object.keys(series?.median.errors ?? {});
-  if (failures.length > 0) throw new Error(`requests with r=${r} and w=${w} failed: ${failures.join(', ')}`);
+  await runner.run([side]);
+  if (failures.size > 0) throw new Error(`requests with r=${r} and w=${w} failed: ${[...failures].join(', ')}`);
   const client = new QuorateClient(cluster.addresses());
   let predicted = 0;
   for (let i = 0; i < 10; i++) {

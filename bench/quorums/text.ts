@@ -3,15 +3,22 @@
 import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
 import { machineText, originText } from '../report/method.ts';
 import { formatTable, markdownTable, markdownText, printable, type Table } from '../report/table.ts';
-import { count, digits, NOT_MEASURED, plural, smallPercent } from '../report/units.ts';
-import { VALUE_BYTES } from './probe.ts';
+import { count, digits, duration, NOT_MEASURED, plural, smallPercent } from '../report/units.ts';
+import { type Setting, VALUE_BYTES } from './probe.ts';
 import type { Latency, QuorumsReport, Row } from './report.ts';
 
-export function setupText({ nodes, n, durability, delay, clients }: QuorumsReport): string {
+export function setupText({ nodes, down, n, durability, delay, clients, rowSeconds }: QuorumsReport): string {
   const added = delay?.ms ? `${digits(delay.ms)} ms ± ${delay.jitterPercent} % each way` : 'no delay';
   const network = delay === undefined ? 'of a running cluster' : `on one machine, ${added} between them`;
-  return `${plural(nodes, 'node')} ${network}; n=${n}, durability ${durability}, ${plural(clients, 'client')}`;
+  const killed = down > 0 ? `, ${down} of them down,` : '';
+  const length =
+    rowSeconds === undefined
+      ? ''
+      : `, ${rowSeconds < 60 ? `${digits(rowSeconds)} s` : duration(rowSeconds)} for each row`;
+  return `${plural(nodes, 'node')}${killed} ${network}; n=${n}, durability ${durability}, ${plural(clients, 'client')}${length}`;
 }
+
+export const settingText = ({ r, w, sloppy }: Setting): string => `r=${r} w=${w}${sloppy ? ' sloppy' : ''}`;
 
 export const METHOD = `Each client writes ${VALUE_BYTES} bytes through a random node, then immediately reads them through a random node.`;
 
@@ -24,86 +31,160 @@ export function latencyText({ requests, p50Ms, p99Ms }: Latency): string {
   return `${text(p50Ms)} / ${requests < P99_REQUESTS_MIN ? NOT_MEASURED : text(p99Ms)}`;
 }
 
-/** A stale read is shown even where the quorums should have prevented it. */
-export function staleText({ r, w, staleReads, read: { requests } }: Row, n: number): string {
-  if (staleReads > 0) return `${smallPercent(staleReads / requests)} of ${count(requests)}`;
-  return `${r + w > n ? 'never: ' : ''}0 of ${count(requests)}`;
+/** Fallbacks count for a sloppy quorum, so two of them need not overlap, whatever their size. */
+export const isAlwaysFresh = ({ r, w, sloppy }: Setting, n: number): boolean => r + w > n && !sloppy;
+
+const checkedReadsOf = (row: Row): number => row.checkedReads ?? row.read.requests;
+
+export const staleShare = (row: Row): number => row.staleReads / Math.max(1, checkedReadsOf(row));
+
+/** A stale read is shown even where the quorums should have prevented it, and a zero only where they do. */
+export function staleText(row: Row, n: number): string {
+  const reads = count(checkedReadsOf(row));
+  if (row.staleReads > 0) return `${smallPercent(staleShare(row))} of ${reads}`;
+  return isAlwaysFresh(row, n) ? `never: 0 of ${reads}` : 'possible, not seen';
 }
 
-/** The head of each column has two lines. */
-const HEADS = [
-  ['', 'r'],
-  ['', 'w'],
-  ['requests', 'a second'],
-  ['read ms', 'p50 / p99'],
-  ['write ms', 'p50 / p99'],
-  ['with context', 'p50 / p99'],
-  ['stale', 'reads'],
-  ['may be down', 'read / write'],
-  ['survives', 'lost disks'],
-] as const;
-
-function cellsOf({ rows, n }: QuorumsReport): Table['rows'] {
-  return rows.map((row) => [
-    `${row.r}`,
-    `${row.w}`,
-    `${row.marks}${count(row.requestsPerS)}`,
-    ...[row.read, row.blindWrite, row.contextWrite].map(latencyText),
-    staleText(row, n),
-    `${n - row.r} / ${n - row.w}`,
-    `${row.w - 1}`,
-  ]);
+/** The shares of reads and of writes. They are rounded down, so that 100 % means all. */
+export function successText({ read, blindWrite, r1Write, contextWrite, failedReads, failedWrites }: Row): string {
+  const share = (succeeded: number, failed: number): string =>
+    succeeded + failed === 0 ? NOT_MEASURED : `${Math.floor((100 * succeeded) / (succeeded + failed))} %`;
+  const writes = blindWrite.requests + r1Write.requests + contextWrite.requests;
+  return `${share(read.requests, failedReads)} / ${share(writes, failedWrites)}`;
 }
 
-export const figuresTable = (report: QuorumsReport): Table => ({
-  rows: [HEADS.map((lines) => lines.join('\n').trim()), ...cellsOf(report)],
-  words: 2,
-});
+interface Column {
+  /** Two lines. */
+  readonly head: readonly [string, string];
+  readonly meaning?: string;
+  cell(row: Row): string;
+}
 
-export const LEGEND: Table = {
-  rows: [
-    ['column', 'meaning'],
-    ['requests', 'of these clients, which wait for each response: not the capacity of the cluster'],
-    ['write', 'a plain PUT. It first asks a majority what it replaces, even with w=1'],
-    ['with context', 'a PUT with a Causal-Context waits only for w replicas, as a plain PUT does under lww'],
-    ['stale', 'missed the write just acknowledged. Only "never" (r + w > n) is a guarantee'],
-    ['may be down', "how many of a key's nodes can fail while reads / writes continue (n - r, n - w)"],
-    ['survives', 'how many disks can be lost without losing an acknowledged write (w - 1)'],
-  ],
-  words: 2,
-};
+/** The columns that name a row. */
+function settingColumns({ rows }: QuorumsReport): readonly Column[] {
+  const quorum: Column = {
+    head: ['', 'quorum'],
+    meaning: 'strict (sloppy=false) counts only owners; sloppy, the default, also counts fallbacks',
+    cell: ({ sloppy }) => (sloppy ? 'sloppy' : 'strict'),
+  };
+  return [
+    { head: ['', 'r'], cell: ({ r }) => `${r}` },
+    { head: ['', 'w'], cell: ({ w }) => `${w}` },
+    ...(rows.some(({ sloppy }) => sloppy) ? [quorum] : []),
+  ];
+}
 
-/** Follows from `n` alone. Where two needs lead to one setting, the first is shown. */
-export function adviceTable({ n }: QuorumsReport): Table {
+function columnsOf(report: QuorumsReport): readonly Column[] {
+  const { n, down } = report;
+  const succeed: Column = {
+    head: ['succeed', 'read / write'],
+    meaning: 'the share of reads / writes that succeeded. Rates and latencies count only those',
+    cell: successText,
+  };
+  const mayBeDown: Column = {
+    head: ['may be down', 'read / write'],
+    meaning: "how many of a key's owners can fail while reads / writes continue, without fallbacks (n - r, n - w)",
+    cell: ({ r, w }) => `${n - r} / ${n - w}`,
+  };
+  return [
+    ...settingColumns(report),
+    {
+      head: ['requests', 'a second'],
+      meaning: 'of these clients, which wait for each response: not the capacity of the cluster',
+      cell: (row) => `${row.marks}${count(row.requestsPerS)}`,
+    },
+    { head: ['read ms', 'p50 / p99'], cell: (row) => latencyText(row.read) },
+    {
+      head: ['write ms', 'p50 / p99'],
+      meaning: 'a plain PUT. It first asks a majority what it replaces, even with w=1',
+      cell: (row) => latencyText(row.blindWrite),
+    },
+    {
+      head: ['write, r=1', 'p50 / p99'],
+      meaning: 'a PUT with ?r=1 asks only one owner what it replaces. If that one is stale, a sibling stays',
+      cell: (row) => latencyText(row.r1Write),
+    },
+    {
+      head: ['with context', 'p50 / p99'],
+      meaning: 'a PUT with a Causal-Context waits only for w replicas, as a plain PUT does under lww',
+      cell: (row) => latencyText(row.contextWrite),
+    },
+    {
+      head: ['stale', 'reads'],
+      meaning: 'missed the write just acknowledged. Only "never" (r + w > n, without fallbacks) is a guarantee',
+      cell: (row) => staleText(row, n),
+    },
+    down > 0 ? succeed : mayBeDown,
+    {
+      head: ['survives', 'lost disks'],
+      meaning: 'how many disks can be lost without losing an acknowledged write (w - 1)',
+      cell: ({ w }) => `${w - 1}`,
+    },
+  ];
+}
+
+/** `heads` returns the first rows. */
+function tableOf(report: QuorumsReport, heads: (columns: readonly Column[]) => Table['rows']): Table {
+  const columns = columnsOf(report);
+  const cells = report.rows.map((row) => columns.map(({ cell }) => cell(row)));
+  return { rows: [...heads(columns), ...cells], words: settingColumns(report).length };
+}
+
+export const figuresTable = (report: QuorumsReport): Table =>
+  tableOf(report, (columns) => [columns.map(({ head }) => head.join('\n').trim())]);
+
+export function legendTable(report: QuorumsReport): Table {
+  const rows = columnsOf(report).flatMap(({ head, meaning }) => (meaning ? [[head[0] || head[1], meaning]] : []));
+  return { rows: [['column', 'meaning'], ...rows], words: 2 };
+}
+
+/** Follows from `n` and the number of nodes alone. Where two needs lead to one setting, the first is shown. */
+export function adviceTable({ n, nodes }: QuorumsReport): Table {
   const majority = majorityOf(n);
   const spare = n > majority ? `, even with ${plural(n - majority, 'node')} down` : '';
+  const [strict, whose] = nodes > n ? [' sloppy=false', 'of the owners'] : ['', '(the default)'];
   const rows = [
-    [`fresh reads and safe writes${spare}`, `r=${majority} w=${majority}`, 'both wait for a majority (the default)'],
-    ['the fastest fresh reads', `r=1 w=${n}`, 'writes fail while a node is down'],
+    [
+      `fresh reads and safe writes${spare}`,
+      `r=${majority} w=${majority}${strict}`,
+      `both wait for a majority ${whose}`,
+    ],
+    ['the fastest fresh reads', `r=1 w=${n}${strict}`, 'writes fail while an owner is down'],
     ['the fastest reads, and safe writes', `r=1 w=${majority}`, 'reads can be stale'],
     ['the lowest latency, or service from a single node', 'r=1 w=1', 'stale reads; a lost disk can lose writes'],
   ].filter(([, setting], i, all) => all.findIndex((row) => row[1] === setting) === i);
   return { rows: [['you need', 'choose', 'the price'], ...rows], words: 3 };
 }
 
-export const USAGE = 'Set them for a request with `?r=1` or `?w=2`, or with `quorate bucket NAME --r 1 --w 2`.';
+export function usageText({ n, nodes }: QuorumsReport): string {
+  const [query, option] = nodes > n ? ['&sloppy=false', ' --sloppy false'] : ['', ''];
+  return `Set them for a request with \`?r=2${query}\` or \`?w=2${query}\`, or with \`quorate bucket NAME --r 2 --w 2${option}\`.`;
+}
 
-/** What makes the figures invalid. */
-export function problemsOf({ rows, n }: QuorumsReport): readonly string[] {
-  return rows.flatMap(({ r, w, errors, staleReads }) => {
-    const problems = Object.entries(errors).map(([why, times]) => `${plural(times, 'request')} failed (${why})`);
-    if (r + w > n && staleReads > 0) problems.push(`${plural(staleReads, 'stale read')}, although r + w > n`);
-    return problems.length === 0 ? [] : [`r=${r} w=${w}: ${problems.join(', ')}`];
+/** What makes the figures invalid. A quorum that lacks its owners is refused with 503, which is a result. */
+export function problemsOf({ rows, n, down }: QuorumsReport): readonly string[] {
+  return rows.flatMap((row) => {
+    const { r, w, errors, staleReads } = row;
+    const mayLackOwners = Math.max(r, w) > n - down;
+    const problems = Object.entries(errors)
+      .filter(([why]) => !(mayLackOwners && why === '503'))
+      .map(([why, times]) => `${plural(times, 'request')} failed (${why})`);
+    if (isAlwaysFresh(row, n) && staleReads > 0)
+      problems.push(`${plural(staleReads, 'stale read')}, although r + w > n`);
+    return problems.length === 0 ? [] : [`${settingText(row)}: ${problems.join(', ')}`];
   });
 }
 
 export function notesOn(report: QuorumsReport): readonly string[] {
-  const { nodes, urls, n, delay, durability, warnings } = report;
+  const { nodes, down, urls, n, delay, durability, rows, warnings } = report;
   const notes = [
     delay?.ms === 0 && 'Quorums differ more over a network: try `--delay 1` for zones, or `--delay 20` for regions.',
-    urls < nodes &&
+    urls < nodes - down &&
       `Requests went to ${plural(urls, 'URL')} of ${nodes} nodes, which can hide stale reads: repeat \`--url\`.`,
-    nodes > n && 'Requests had `sloppy=false`. Without it, more nodes may be down, but any read can then be stale.',
+    nodes > n &&
+      'Sloppy reads can be stale even if r + w > n: an owner that returns lacks the writes that fallbacks took for it.',
+    rows.every(({ r1Write }) => r1Write.requests === 0) &&
+      'Writes with `r=1` were not measured: the nodes refused them.',
     durability !== 'flush' && 'These nodes acknowledge before they flush, so a power cut counts as a lost disk.',
   ];
   return [...problemsOf(report), ...warnings, ...notes.filter((note) => note !== false)];
@@ -111,13 +192,13 @@ export function notesOn(report: QuorumsReport): readonly string[] {
 
 export function formatQuorums(report: QuorumsReport): string {
   const lines = (...texts: readonly string[]): string => texts.map((text) => `${printable(text)}\n`).join('');
-  const heads = [HEADS.map(([upper]) => upper), HEADS.map(([, lower]) => lower)];
+  const legend = legendTable(report);
   return [
     lines(machineText(report.machine), setupText(report), METHOD),
-    formatTable({ rows: [...heads, ...cellsOf(report)], words: 2 }),
-    formatTable({ ...LEGEND, rows: LEGEND.rows.slice(1) }),
+    formatTable(tableOf(report, (columns) => [columns.map(({ head }) => head[0]), columns.map(({ head }) => head[1])])),
+    formatTable({ ...legend, rows: legend.rows.slice(1) }),
     formatTable(adviceTable(report)),
-    lines(USAGE, ...notesOn(report)),
+    lines(usageText(report), ...notesOn(report)),
   ].join('\n');
 }
 

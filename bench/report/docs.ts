@@ -17,7 +17,7 @@ import { percent } from './units.ts';
 import { invalidity, tallyOf } from './validity.ts';
 
 /** A page has at most one generated section of each name. */
-type SectionName = 'bench' | 'bad-node' | 'quorums' | PublishedPart;
+type SectionName = 'bench' | 'bad-node' | 'quorums' | 'quorums-down' | PublishedPart;
 
 export const markersOf = (name: SectionName) => [`<!-- ${name}:begin -->`, `<!-- ${name}:end -->`] as const;
 
@@ -70,13 +70,15 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
   await update(figures, badNode, badNodeSection(reports, linkTo(badNode)), 'bad-node');
   await update(readme, badNode, badNodeHeadline(reports), 'bad-node');
   await draw(PLOT_FILE, badNode, badNodePlot(reports));
-  const quorums = join(dirname(results), 'quorums.json');
-  if (existsSync(quorums)) {
-    const found = parseAs(quorumsReport, await readFile(quorums, 'utf8'), quorums);
-    expectNoReason(quorums, reasonToDistrust(found.machine) ?? problemsOf(found)[0]);
-    await update(figures, quorums, quorumsSection(found, linkTo(quorums)), 'quorums');
-    await update(readme, quorums, QUORUMS_IMAGE, 'quorums');
-    await draw('quorums.svg', quorums, quorumsPlot(found));
+  for (const name of ['quorums', 'quorums-down'] as const) {
+    const file = join(dirname(results), `${name}.json`);
+    if (!existsSync(file)) continue;
+    const found = parseAs(quorumsReport, await readFile(file, 'utf8'), file);
+    expectNoReason(file, reasonToDistrust(found.machine) ?? problemsOf(found)[0]);
+    await update(figures, file, quorumsSection(found, linkTo(file)), name);
+    if (name !== 'quorums') continue;
+    await update(readme, file, QUORUMS_IMAGE, name);
+    await draw('quorums.svg', file, quorumsPlot(found));
   }
   return code;
 }

@@ -27,10 +27,23 @@ describe('the benchmark of quorums', { timeout: 240_000 }, () => {
     const briefly = ['--nodes', '2', '--seconds', '1', '--warmup-requests', '0', '--connections', '16'];
     const { rows } = await measure(...briefly, '--delay', '50ms', '--data', folder, '--html', page);
     expect(rows.map(({ staleReads }) => staleReads > 0)).toEqual([true, false, false, false]);
-    for (const { blindWrite, contextWrite } of rows)
-      expect([blindWrite.requests, contextWrite.requests]).not.toContain(0);
+    for (const { blindWrite, r1Write, contextWrite } of rows)
+      expect([blindWrite.requests, r1Write.requests, contextWrite.requests]).not.toContain(0);
     expect(readFileSync(page, 'utf8').match(/<g /g)).toHaveLength(4);
     expect(readdirSync(folder)).toEqual(['page.html', 'report.json']);
+  });
+
+  it('measures strict and sloppy quorums while a node is down', async () => {
+    const briefly = ['--seconds', '0.5', '--warmup-requests', '0', '--connections', '16'];
+    const { rows, urls } = await measure(...briefly, '--nodes', '3', '--n', '2', '--down', '1');
+    expect(urls).toBe(2);
+    const failing = rows.filter(({ failedWrites }) => failedWrites > 0);
+    expect(failing).toMatchObject([1, 2].map((r) => ({ r, w: 2, sloppy: false })));
+    expect(rows.filter(({ sloppy }) => sloppy)).toHaveLength(4);
+    for (const { r, sloppy, failedReads, checkedReads } of rows) {
+      expect(checkedReads).toBeGreaterThan(0);
+      if (!sloppy) expect(failedReads > 0).toBe(r === 2);
+    }
   });
 
   it('finds all nodes of a running cluster, needs them, and deletes its bucket even after Ctrl-C', async () => {
@@ -53,12 +66,14 @@ describe('the benchmark of quorums', { timeout: 240_000 }, () => {
       await cluster.untilSeen('n1', (members) => members.some(({ seenAs }) => seenAs === 'down'), 'n3 is down');
       expect(await start(...url).finish()).toMatchObject({ code: 1, stderr: expect.stringContaining('Down: n3') });
       expect((await start(...url, '--delay', '5').finish()).stderr).toContain('--delay applies only to nodes that');
+      expect((await start(...url, '--down', '1').finish()).stderr).toContain('--down applies only to nodes that');
     });
   });
 
   it.each([
     [['--delay', '1s'], 'from 0 to 100'],
     [['--n', '4'], '--n 4 is more than --nodes 3'],
+    [['--down', '3'], '--down 3 leaves none of --nodes 3'],
     [['--html', join(folder, 'missing', 'page.html')], 'ENOENT'],
   ])('rejects %j before it starts a node', async (options, message) => {
     const { code, stdout, stderr } = await start(...options).finish();
