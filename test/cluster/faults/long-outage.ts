@@ -8,6 +8,7 @@ import { metric, metricsOf } from '../../../bench/cluster/metrics.ts';
 import { readings } from '../../../bench/cluster/process-meter.ts';
 import { type Outcome, recorded } from '../../../bench/report/long-runs.ts';
 import { RealCluster } from '../support/real-cluster.ts';
+import { keepLogs } from './fault-rounds.ts';
 import { MixedLoad } from './mixed-load.ts';
 
 const DOWN = 'n5';
@@ -36,6 +37,7 @@ export async function longOutageCommand(args: string[]): Promise<number> {
 
 async function runLongOutage(outageMs: number, rate: number): Promise<Outcome> {
   const cluster = await RealCluster.create({ nodes: 5, n: 3 });
+  let isKept = true;
   try {
     await cluster.start();
     const running = cluster.ids.filter((id) => id !== DOWN);
@@ -59,9 +61,11 @@ async function runLongOutage(outageMs: number, rate: number): Promise<Outcome> {
     if (!(await returnsAndFrees(cluster))) failures.push(`still retained: ${describe(await retained(cluster))}`);
     failures.push(...(await load.stop()));
     say(`${load.sent} requests, ${load.failed} failed`);
+    isKept = failures.length > 0;
     return { operations: load.sent, faults: 1, failures };
   } finally {
-    await cluster.remove();
+    if (isKept) keepLogs(cluster, say);
+    await cluster.remove(isKept);
   }
 }
 
