@@ -39,7 +39,7 @@ export class SummaryRead {
   private readonly quorum: readonly QuorumRequirement<Member>[];
   /** If that is more than a majority, as many are read, so that `w=all` replaces even what `w=1` has written. */
   private readonly exceedsMajority: boolean;
-  /** The write's `r`, which is never lowered to fit (rule exact-quorums). */
+  /** The write's `r`, which is never lowered to fit (rule exact-quorums). Fallbacks count for it, as in a read. */
   private readonly ofRead: readonly QuorumRequirement<Member>[];
   private merged: KeySummary | undefined;
   private readonly queried: Queried[] = [];
@@ -93,9 +93,10 @@ export class SummaryRead {
     // Summaries are small, so the first hedge asks all other owners.
     let missing = majorityOnly && this.hedges === 0 ? total - this.count(of, 'complete', 'pending') : Infinity;
     if (missing <= 0) return NO_EFFECTS;
+    const asksFallbacks = this.ofRead.length > 0;
     const sends = [];
     for (const contact of this.plan.contacts) {
-      const counts = !wantsMajority || (majorityOnly ? of.includes(contact.node) : isOwner(contact));
+      const counts = !wantsMajority || (majorityOnly ? of.includes(contact.node) : asksFallbacks || isOwner(contact));
       if (!counts || this.isLost(contact) || this.find(contact.node.id) !== undefined) continue;
       this.queried.push({ contact, state: 'pending', reason: '' });
       sends.push({ kind: 'send', to: contact.node.id, message: this.messageTo(contact) } as const);
@@ -144,7 +145,9 @@ export class SummaryRead {
     if (this.wantsMinority) return 'minority';
     if (!this.exceedsMajority) return 'majority';
     if (this.awaitsQuorum()) return 'pending';
-    return this.meetsQuorum(this.responders(), this.ofRead) ? 'majority' : 'failed';
+    const responders = this.responders();
+    if (this.meetsQuorum(responders, this.ofRead)) return 'majority';
+    return this.meetsQuorum([...responders, ...this.awaited()], this.ofRead) ? 'pending' : 'failed';
   }
 
   /** How many other nodes have replied. */
@@ -167,8 +170,8 @@ export class SummaryRead {
   }
 
   /**
-   * A client with `w=1` or `r=1` has chosen latency, so its write waits for a majority only for one hedge delay. A possible retry
-   * waits longer, because it could undo later writes.
+   * A client with `w=1` or `r=1` has chosen latency, so its write waits for a majority only for one hedge delay. A
+   * possible retry waits longer, because it could undo later writes.
    */
   private get isMajorityOptional(): boolean {
     return requiredBy(this.quorum) === 1 && !mayBeRetry(this.task.write, this.task.isLww);

@@ -98,12 +98,27 @@ describe('a write with r=1 (read-before-write)', () => {
 });
 
 describe('a write with r=all', () => {
-  it('replaces what only one owner has, and fails while one is down', async () => {
-    expect((await readBy(first, put('k', 'a', { r: 'all' }))).toSorted()).toEqual([first, second, third].toSorted());
-    await cluster.crash(third);
+  async function crash(...nodes: readonly string[]): Promise<void> {
+    for (const id of nodes) await cluster.crash(id);
     await cluster.pass(2000);
+  }
+
+  it('reads every owner', async () => {
+    expect((await readBy(first, put('k', 'a', { r: 'all' }))).toSorted()).toEqual([first, second, third].toSorted());
+  });
+
+  it.each([1, 2])('reads fallbacks for %i owners that are down, as a read does', async (down) => {
+    await crash(...[second, third].slice(0, down));
+    await write(first, put('k', 'a'));
+    expect(valuesOf(await cluster.settle(cluster.node(first).api.keys.get(get('k', { r: 'all' }))))).toEqual(['a']);
+    expect(await readBy(first, put('k', 'b', { r: 'all' }))).toHaveLength(3);
+    expect(await readBy(first, put('k', 'c', { r: 'all', idempotencyKey: 'c' }))).toContain(outsider);
+  });
+
+  it('fails while an owner is down, if its quorum is strict', async () => {
+    await crash(third);
     const { code, details } = await cluster.settle(
-      errorOf(cluster.node(first).api.keys.write(put('k', 'b', { r: 'all' }))),
+      errorOf(cluster.node(first).api.keys.write(put('k', 'b', { r: 'all', sloppy: false }))),
     );
     expect([code, details.outcome]).toEqual(['quorum-impossible', 'not_applied']);
   });
