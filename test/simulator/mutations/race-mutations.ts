@@ -37,7 +37,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     rule: 'read-before-write',
     file: 'coordinator/write/summary-read.js',
     find: 'LOCAL_MAJORITY : MAJORITY',
-    replace: 'LOCAL_MAJORITY : { ...MAJORITY, total: w }',
+    replace: 'LOCAL_MAJORITY : { ...MAJORITY, total: level }',
     checkers: ['lost', 'empty'],
     seedsMax: 1,
     scenario: 'an owner that hears nothing gets a put with w=1, after a put by a fast clock',
