@@ -10,7 +10,7 @@ describe('options', () => {
     [{ timeout: 5 }, 'there is no option "timeout": did you mean "timeoutMs"?'],
     [
       { lease: '1h' },
-      'there is no option "lease": expected r, pr, dot, w, pw, context, idempotencyKey, contentType, meta, ttl, expires, ifMatch, ifAbsent, keep, timeoutMs, sloppy, signal',
+      'there is no option "lease": expected r, pr, dot, w, pw, context, idempotencyKey, contentType, meta, ttl, expires, ifMatch, ifAbsent, writeR, keep, timeoutMs, sloppy, signal',
     ],
     [{ timeoutMs: '250' }, 'timeoutMs: expected whole milliseconds from 1 to 2000000000, not 250'],
     [null, 'expected an object, not null'],
