@@ -38,7 +38,7 @@ const BAD_PARAMETERS: readonly (readonly [parameter: string, methods: readonly s
   ['dot=x', ['GET']],
   ['w=2', ['GET', 'HEAD']],
   ['pw=1', ['GET']],
-  ['r=2', ['PUT', 'DELETE', 'POST']],
+  ['r=4', ['PUT', 'DELETE', 'POST']],
   ['pr=1', ['PUT']],
   ['dot=1.2.3', ['PUT', 'DELETE']],
   ['returnvalue=true', ['GET', 'DELETE']],
