@@ -71,7 +71,8 @@ async function flipInBranch(change: 'lower' | 'higher'): Promise<number> {
   const tens = change === 'lower' ? [4, 5, 6, 7] : [0, 1, 2, 3];
   for (const i of all.filter((one) => one > 600 && tens.includes(Math.floor(one / 10) % 10))) {
     const stateKey = objectStateKey(p1, name(i));
-    const inLeaves = placesOf(bytes, Buffer.concat([stateKey, value(i)]));
+    // The free space of a leaf may hold an earlier copy of the record, with only the start of its value.
+    const inLeaves = placesOf(bytes, Buffer.concat([stateKey, value(i).subarray(0, 1)]));
     const inBranches = placesOf(bytes, stateKey).filter((at) => !inLeaves.includes(at));
     for (const at of inBranches) await flipAt(at + stateKey.length - 4, 2);
     if (inBranches.length > 0) return i;
