@@ -45,7 +45,7 @@ const RETAINED = 'retained/';
 
 /**
  * Counts the data that stays only for lack of a proof: tombstones, receipts and expired values that the sweep has had
- * to postpone. A healthy cluster has none, and pays one comparison for each write.
+ * to postpone. A healthy cluster has little, and pays one comparison for each write.
  *
  * An outage may leave millions of such keys, so their amounts are records in the store, and only the totals are in
  * memory. These are rebuilt after each start, by a pass that checks each record against its key: a crash, a restore or

@@ -78,7 +78,7 @@ const NEARLY_FULL_SHARE = 0.01;
 
 /**
  * Hinted handoff (Dynamo 4.6): this node's hints, one for each unreachable owner and key, in the node's
- * own store. Only an index is in memory.
+ * own store. Memory holds an index, and a bounded cache of large hints.
  *
  * 1. A hint stays until {@link HintStore.delivered} names the very state that was delivered. Nothing expires.
  * 2. At the limit of `bytesMax` new hints are rejected, and none is dropped (rule hints-never-expire).
