@@ -1,3 +1,4 @@
+import { BUCKET_NAME, isBucket } from '../core/bucket-name.ts';
 import { isWellFormed } from '../core/bytes.ts';
 import type { CrdtType } from '../core/versions/version.ts';
 import { badArgument, type ClientError } from './client-error.ts';
@@ -32,9 +33,8 @@ export function bucketPath(bucket: string, route: 'kv' | 'batch' | 'changes' = '
 }
 
 function checkBucket(bucket: string): void {
-  if (typeof bucket !== 'string' || !/^[A-Za-z0-9._-]{1,64}$/.test(bucket) || bucket === '.' || bucket === '..') {
-    throw rejection('bad-bucket', 'a bucket has 1..64 letters, digits, ".", "_" or "-", and is not "." or ".."');
-  }
+  if (typeof bucket !== 'string' || !isBucket(bucket))
+    throw rejection('bad-bucket', `a bucket is ${BUCKET_NAME.expected}`);
 }
 
 /** The inverse of {@link objectPath}. Undefined if it is not a path in `bucket`. */

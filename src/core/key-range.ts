@@ -13,7 +13,7 @@ export interface KeyBounds {
   readonly end?: string | undefined;
 }
 
-/** All keys of all buckets, whose names are of ASCII letters, digits and `.`, `_`, `-`. */
+/** All keys of all buckets, whose names are of ASCII letters, digits and `.`, `_`, `-`, `~`. */
 export const ALL_KEYS: KeyRange = { from: decodedObjectKey(''), to: decodedObjectKey('\x7f') };
 
 export function keyRange(bucket: string, { prefix = '', start = '', end }: KeyBounds): KeyRange {

@@ -1,10 +1,6 @@
 import { StoreError } from '../contracts/errors.ts';
 import { KEY_BYTES_MAX } from '../core/ids.ts';
 
-export function isBucket(text: string): boolean {
-  return /^[A-Za-z0-9._-]{1,64}$/.test(text) && text !== '.' && text !== '..';
-}
-
 /** Errors: `bad-key`, `key-too-long`. */
 export function checkKey(key: string): void {
   if (key === '') throw badKey('the key is empty');

@@ -9,10 +9,10 @@ import {
   type KeyScope,
   parseScope,
 } from '../../core/access/access-rules.ts';
+import { isBucket } from '../../core/bucket-name.ts';
 import type { AccessToken } from '../../core/cluster/access.ts';
 import { KEY_BYTES_MAX } from '../../core/ids.ts';
 import { newToken } from '../../serving/guard.ts';
-import { isBucket } from '../../serving/names.ts';
 import type { Environment } from '../environment.ts';
 import { allow } from '../middleware/allow.ts';
 import { fieldsOnly } from '../request/request-body.ts';

@@ -1,5 +1,6 @@
 /** The parameters and headers of the routes of keys. A test compares the parameters with the hand-written parsers. */
 import { z } from 'zod';
+import { BUCKET_NAME } from '../../core/bucket-name.ts';
 import { TTL_FORMS } from '../../core/cluster/bucket-properties.ts';
 import { KEY_BYTES_MAX } from '../../core/ids.ts';
 import { CONTEXT_CHARS_MAX, IDEMPOTENCY_KEY_BYTES_MAX } from '../http-limits.ts';
@@ -11,7 +12,9 @@ const text = (description: string) => z.string().describe(description);
 const flag = (description: string) => z.boolean().describe(description);
 
 export const PATH_PARAMETERS: Schemas = {
-  bucket: text('The name of a bucket, other than `.` and `..`.').regex(/^[A-Za-z0-9._-]{1,64}$/),
+  bucket: text('The name of a bucket, other than `.` and `..`. A `~` marks one with partition keys.')
+    .max(BUCKET_NAME.lengthMax)
+    .regex(BUCKET_NAME.pattern),
   key: text(`1 to ${KEY_BYTES_MAX} bytes of UTF-8. It may contain slashes, encoded or not.`).min(1),
   name: text('The name of a token.'),
 };

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { StoreError } from '../../contracts/errors.ts';
-import { badKey, checkKey, isBucket } from '../../serving/names.ts';
+import { BUCKET_NAME, isBucket } from '../../core/bucket-name.ts';
+import { badKey, checkKey } from '../../serving/names.ts';
 
 export interface ObjectAddress {
   readonly bucket: string;
@@ -62,7 +63,7 @@ export function decodeBucket(raw: string): string {
 /** Errors: `bad-bucket`. */
 export function checkBucket(bucket: string | undefined): string {
   if (bucket === undefined || !isBucket(bucket)) {
-    throw new StoreError('bad-bucket', 'a bucket is 1-64 of A-Z a-z 0-9 . _ -, and not . or ..', { field: 'bucket' });
+    throw new StoreError('bad-bucket', `a bucket is ${BUCKET_NAME.expected}`, { field: 'bucket' });
   }
   return bucket;
 }

@@ -1,6 +1,6 @@
+import { isBucket } from '../../core/bucket-name.ts';
 import type { AuthState } from '../../serving/guard.ts';
 import type { Caller } from '../../serving/internal-clients.ts';
-import { isBucket } from '../../serving/names.ts';
 import { CommandError } from '../commands/command-error.ts';
 import type { RespVersion } from '../protocol/reply.ts';
 
@@ -63,7 +63,9 @@ export class Session {
     this.user = user === '' ? DEFAULT_USER : user;
     if (this.allBuckets.every(isBucket)) return;
     this.user = before;
-    throw new CommandError('ERR the user name selects the bucket: expected 1-61 characters of A-Z a-z 0-9 . _ -');
+    throw new CommandError(
+      'ERR the user name selects the bucket: expected 1-61 characters of A-Z a-z 0-9 . _ -, with at most one ~ between them',
+    );
   }
 
   select(text: string | undefined): void {
