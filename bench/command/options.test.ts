@@ -73,7 +73,7 @@ describe('the options of the benchmark', () => {
   it('describe one workload, which replaces the parts', async () => {
     expect(await parsed('--quick', '--r', '1', '--w', 'all')).toMatchObject({ part: ['workload'], r: 1, w: 'all' });
     expect(await parsed('--reads', '0')).toMatchObject({ part: ['workload'], reads: 0 });
-    expect((await parsed('--workload', 'e')).workload?.name).toBe('YCSB E');
+    expect(await parsed('--workload', 'e')).toMatchObject({ workload: { name: 'YCSB E' } });
   });
 
   it('name peers', async () => {
@@ -112,6 +112,9 @@ describe('the options of the benchmark', () => {
     [['--workload', 'a', '--reads', '5'], 'cannot be used with'],
     [['--r', '1', '--part', 'ycsb'], 'cannot be used with'],
     [['--workload', 'e', '--peer', 'redis=a:1'], '--peer redis cannot do'],
+    [['--workload', 'timeline', '--peer', 'etcd=http://a:1'], 'needs partition keys, which --peer etcd lacks'],
+    [['--workload', 'timeline', '--keys', '19'], 'expected --keys 20 or more'],
+    [['--workload', 'timeline', '--value', '32769'], 'expected --value 32768 or less'],
     [['--sizes', '9,12,16'], 'at most 32 nodes'],
     [['fast'], 'too many arguments'],
   ])('%j are refused', async (args, message) => {

@@ -2,6 +2,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import type { Durability } from '../../src/contracts/ports.ts';
 import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
 import { type Mix, YCSB } from '../load/operations.ts';
+import { TIMELINE_VALUES } from '../load/timeline.ts';
 import { type Distribution, GENERATORS, type GeneratorName } from '../report/bench-report.ts';
 import { httpAddress, type Peer, parsePeer } from '../stores/peer.ts';
 import { canScan } from '../stores/store.ts';
@@ -21,7 +22,7 @@ export interface BenchOptions extends RunnerOptions {
   readonly w?: Quorum;
   /** In percent. */
   readonly reads?: number;
-  readonly workload?: Mix;
+  readonly workload?: Mix | 'timeline';
   readonly distribution?: Distribution;
   readonly conflict?: 'siblings' | 'lww' | 'linearizable' | 'refuse';
   /** Of the open loop, a second; left out, a quarter, half and three quarters of what the closed loop reached. */
@@ -52,6 +53,8 @@ const QUICK = { keys: 5000, seconds: 1, warmupRequests: 5000 } satisfies Partial
 const SIZES_NODES_MAX = 32;
 /** One is killed, the others must reach their quorums. */
 const OUTAGE_NODES_MIN = 3;
+/** A response ends after about 1 MiB of values, and must hold all those of a timeline's read. */
+const TIMELINE_VALUE_BYTES_MAX = 32_768;
 
 /** Options that several commands have: flags, help and parser. */
 const LOAD_OPTIONS = {
@@ -89,7 +92,11 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     option('--r <quorum>', 'replicas for a read: a number, one, quorum (default) or all', quorum),
     option('--w <quorum>', 'replicas for a write, likewise', quorum),
     option('--reads <percent>', 'share of reads; the rest are writes (default: 50)', whole(0, 100)),
-    option('--workload <letter>', 'a YCSB workload, a to f', ycsb).conflicts('reads'),
+    option(
+      '--workload <name>',
+      'a YCSB workload, a to f, or timeline: append to rooms, read their latest values',
+      mixOf,
+    ),
     new Option('--distribution <name>', 'of the keys').choices(['uniform', 'zipfian', 'latest']),
     new Option('--conflict <kind>', 'of the bucket').choices(['siblings', 'lww', 'linearizable', 'refuse']),
   ];
@@ -160,10 +167,9 @@ export const replicasOf = (n: number, asked: Quorum = 'quorum'): number =>
 
 /** Says why the workload cannot be measured with `n` replicas, if so. */
 export function workloadProblem(options: BenchOptions, n: number | undefined): string | undefined {
-  const { workload, peer, conflict } = options;
-  const unable = workload?.scan ? peer.find(({ store }) => !canScan(store)) : undefined;
-  if (unable !== undefined) return `--workload e scans ranges of keys, which --peer ${unable.store.name} cannot do`;
-  if (n === undefined) return undefined;
+  const { workload, conflict } = options;
+  const problem = workload === 'timeline' ? timelineProblem(options) : workload && ycsbProblem(workload, options);
+  if (problem !== undefined || n === undefined) return problem;
   const least = conflict === 'linearizable' || conflict === 'refuse' ? replicasOf(n) : 1;
   for (const name of ['r', 'w'] as const) {
     const [replicas, given] = [replicasOf(n, options[name]), `--${name} ${options[name]}`];
@@ -175,15 +181,30 @@ export function workloadProblem(options: BenchOptions, n: number | undefined): s
   return undefined;
 }
 
+function ycsbProblem({ scan }: Mix, { reads, peer }: BenchOptions): string | undefined {
+  if (reads !== undefined) return '--reads cannot be used with a YCSB workload';
+  const unable = scan > 0 ? peer.find(({ store }) => !canScan(store)) : undefined;
+  return unable && `--workload e scans ranges of keys, which --peer ${unable.store.name} cannot do`;
+}
+
+function timelineProblem({ peer: [peer], keys, value }: BenchOptions): string | undefined {
+  if (peer !== undefined) return `--workload timeline needs partition keys, which --peer ${peer.store.name} lacks`;
+  const reason = `--workload timeline reads ${TIMELINE_VALUES} values in one request`;
+  if (keys < TIMELINE_VALUES) return `${reason}: expected --keys ${TIMELINE_VALUES} or more`;
+  if (value > TIMELINE_VALUE_BYTES_MAX) return `${reason}: expected --value ${TIMELINE_VALUE_BYTES_MAX} or less`;
+  return undefined;
+}
+
 function quorum(text: string): Quorum {
   if (text === 'one' || text === 'quorum' || text === 'all') return text;
   if (/^[1-9]\d?$/.test(text)) return Number(text);
   throw new InvalidArgumentError('Expected a number of replicas, one, quorum or all.');
 }
 
-function ycsb(letter: string): Mix {
-  const mix = YCSB.find(({ name }) => name === `YCSB ${letter.toUpperCase()}`);
-  if (mix === undefined) throw new InvalidArgumentError('Expected a letter from a to f.');
+function mixOf(text: string): Mix | 'timeline' {
+  if (text === 'timeline') return text;
+  const mix = YCSB.find(({ name }) => name === `YCSB ${text.toUpperCase()}`);
+  if (mix === undefined) throw new InvalidArgumentError('Expected a letter from a to f, or timeline.');
   return mix;
 }
 

@@ -1,5 +1,5 @@
 import { ProcessMeter } from '../cluster/process-meter.ts';
-import { fill } from '../load/fill.ts';
+import { type FillOptions, fill } from '../load/fill.ts';
 import { generatorOf, type Load } from '../load/measure.ts';
 import type { Mix } from '../load/operations.ts';
 import { Recorder } from '../load/recorder.ts';
@@ -101,9 +101,10 @@ export class Runner {
   }
 
   /** Writes every key once, and waits until the store has finished the background work for them. */
-  async fill(target: Target, { keys = this.options.keys, valueBytes = this.options.value } = {}): Promise<void> {
+  async fill(target: Target, changes: Partial<FillOptions> = {}): Promise<void> {
     const { store, addresses } = target;
-    const load = { store, addresses: addresses(), connections: FILL_CONNECTIONS, keys, valueBytes };
+    const { keys = this.options.keys, valueBytes = this.options.value } = changes;
+    const load = { store, addresses: addresses(), connections: FILL_CONNECTIONS, keys, valueBytes, ...changes };
     await fill(load, (written) => this.say(`filling ${target.info.name}: ${count(written)} of ${count(keys)} keys`));
     await target.settled?.();
   }

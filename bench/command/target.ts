@@ -5,10 +5,11 @@ import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-
 import { listeningPids } from '../cluster/listening-pids.ts';
 import { settledMetrics } from '../cluster/metrics.ts';
 import { accessTo } from '../cluster/operator.ts';
+import { filledKey, TIMELINE_VALUES } from '../load/timeline.ts';
 import type { TargetInfo } from '../report/bench-report.ts';
 import { plural } from '../report/units.ts';
 import type { Peer } from '../stores/peer.ts';
-import { BUCKET, quorate, quorateAt, redisAddress, refusing } from '../stores/quorate.ts';
+import { BUCKET, quorate, quorateAt, redisAddress, refusing, timelineStore } from '../stores/quorate.ts';
 import { redis } from '../stores/redis.ts';
 import type { Store } from '../stores/store.ts';
 
@@ -85,11 +86,27 @@ export function toldApart<T extends Target>(target: T, others: readonly Target[]
   return { ...target, info: { ...target.info, name } };
 }
 
+type Conflict = 'siblings' | 'lww' | 'refuse';
+
 /** Returns the same cluster with a bucket of this kind, which it creates. */
-export async function inBucket(target: Target, conflict: 'siblings' | 'lww' | 'refuse'): Promise<Target> {
+export async function inBucket(target: Target, conflict: Conflict): Promise<Target> {
   const [bucket, n, urls] = [`${BUCKET}-${conflict}`, target.store.reads.length, target.addresses()];
   await new QuorateClient(urls, accessTo(urls)).bucket(bucket).configure({ conflict });
   return { ...target, store: conflict === 'refuse' ? refusing(n, bucket) : quorate(n, bucket) };
+}
+
+/** Returns the same cluster with a bucket that has partition keys. Rejects with the reason if it is refused. */
+export async function inTimeline(target: Target, conflict?: Conflict): Promise<Target> {
+  const bucket = `${BUCKET}${conflict ? `-${conflict}` : ''}~room`;
+  const client = new QuorateClient(target.addresses(), accessTo(target.addresses()));
+  try {
+    if (conflict) await client.bucket(bucket).configure({ conflict });
+    await client.put(bucket, filledKey(0, TIMELINE_VALUES), '');
+  } catch (cause) {
+    const problem = `--workload timeline needs a bucket with partition keys, but cannot write to ${bucket}`;
+    throw new Error(`${problem}: ${messageOf(cause)}`, { cause });
+  }
+  return { ...target, store: timelineStore(target.store.reads.length, bucket) };
 }
 
 /** Returns the same cluster as Redis clients see one of its buckets. */

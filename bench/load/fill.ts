@@ -3,7 +3,7 @@ import type { Operation } from '../stores/store.ts';
 import { type Load, measure } from './measure.ts';
 import { keyName, PUT } from './operations.ts';
 
-interface FillOptions extends Omit<Load, 'mix'> {
+export interface FillOptions extends Omit<Load, 'mix'> {
   /** Default: an update of key-i. */
   readonly operationOf?: (i: number) => Operation;
 }

@@ -1,6 +1,7 @@
 import type { Distribution } from '../report/bench-report.ts';
 import type { Operation, OperationKind } from '../stores/store.ts';
 import { hash, type KeyChooser, latest, scrambledZipfian, uniform } from './key-chooser.ts';
+import { appendedKey, roomOf, TIMELINE_VALUES } from './timeline.ts';
 
 /** Which operations a workload is made of: shares of one. An insert is of a new key. */
 export interface Mix {
@@ -11,6 +12,8 @@ export interface Mix {
   readonly scan: number;
   readonly readModifyWrite: number;
   readonly distribution: Distribution;
+  /** A scan reads the latest values of a room, and an insert appends to one. */
+  readonly isTimeline?: true;
 }
 
 const NONE = { read: 0, update: 0, insert: 0, scan: 0, readModifyWrite: 0, distribution: 'uniform' } as const;
@@ -23,6 +26,11 @@ export const READ_MODIFY_WRITE: Mix = { ...NONE, name: 'read-modify-write', read
 
 export function readsAndWrites(readPercent: number): Mix {
   return { ...NONE, name: `${readPercent} % reads`, read: readPercent / 100, update: 1 - readPercent / 100 };
+}
+
+export function timeline(readPercent: number): Mix {
+  const { name, read: scan, update: insert } = readsAndWrites(readPercent);
+  return { ...NONE, name: `timeline, ${name}`, scan, insert, isTimeline: true };
 }
 
 /** Cooper et al., "Benchmarking cloud serving systems with YCSB", SoCC 2010, table 2; F is from its distribution. */
@@ -46,7 +54,7 @@ export type OperationSource = ReturnType<typeof operationSource>;
 
 /** Draws operations for all connections of a run. `keys`: so many were written before. */
 export function operationSource(
-  { read, update, insert, scan }: Mix,
+  { read, update, insert, scan, isTimeline }: Mix,
   distribution: Distribution,
   keys: number,
   random: () => number,
@@ -77,6 +85,8 @@ export function operationSource(
     next(): DrawnOperation {
       const kind = nextKind();
       const number = kind === 'insert' ? nextInsert++ : choose();
+      if (isTimeline && kind === 'scan') return { kind, number, limit: TIMELINE_VALUES, key: roomOf(number, keys) };
+      if (isTimeline) return { kind, number, key: appendedKey(number, keys, tag) };
       const limit = kind === 'scan' ? 1 + Math.floor(random() * SCAN_KEYS_MAX) : undefined;
       return { kind, number, limit, key: nameOf(number) };
     },

@@ -4,11 +4,12 @@ import type { LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { memoryTarget } from '../command/memory-target.ts';
 import { type BenchOptions, OWN_PARTS, type Part, replicasOf, workloadProblem } from '../command/options.ts';
 import type { Runner, Side } from '../command/runner.ts';
-import { inBucket, ownTarget, peerTarget, runningTarget, type Target } from '../command/target.ts';
-import { GET, HALF_AND_HALF, PUT, READ_MODIFY_WRITE, readsAndWrites, YCSB } from '../load/operations.ts';
+import { inBucket, inTimeline, ownTarget, peerTarget, runningTarget, type Target } from '../command/target.ts';
+import { GET, HALF_AND_HALF, PUT, READ_MODIFY_WRITE, readsAndWrites, timeline, YCSB } from '../load/operations.ts';
+import { filledKey } from '../load/timeline.ts';
 import type { Series } from '../report/bench-report.ts';
 import { ringAware } from '../stores/ring-aware.ts';
-import { canScan, type Way, wayOf, wayWith } from '../stores/store.ts';
+import { canScan, type Operation, type Way, wayOf, wayWith } from '../stores/store.ts';
 import { measureCosts } from './costs.ts';
 
 type OwnPart = (typeof OWN_PARTS)[number];
@@ -19,14 +20,14 @@ export async function runParts(runner: Runner, options: BenchOptions): Promise<v
   const shared = options.part.filter((part) => !isOwn(part));
   await runner.scope(async () => {
     if (shared.length === 0) return;
-    const { url, conflict } = options;
+    const { url } = options;
     const cluster = await runner.open(url.length > 0 ? runningTarget(url) : ownTarget(clusterOf(options)));
     const problem = workloadProblem(options, cluster.store.reads.length);
     if (problem !== undefined) throw new Error(problem);
-    const target = conflict ? await inBucket(cluster, conflict === 'linearizable' ? 'refuse' : conflict) : cluster;
     const others = shared.includes('main') || shared.includes('open-loop') ? [await runner.open(memoryTarget())] : [];
     for (const peer of options.peer) others.push(await runner.open(peerTarget(peer)));
-    for (const one of [target, ...others]) await runner.fill(one);
+    const target = await filledBucket(runner, options, cluster);
+    for (const one of others) await runner.fill(one);
     for (const part of shared) {
       runner.section = part;
       await SHARED[part](runner, options, target, others);
@@ -36,6 +37,19 @@ export async function runParts(runner: Runner, options: BenchOptions): Promise<v
     if (part !== 'costs') runner.section = part;
     await runner.scope(() => OWN[part](runner, options));
   }
+}
+
+/** Returns the cluster with the bucket that the options ask for, once its keys are written. */
+async function filledBucket(runner: Runner, options: BenchOptions, cluster: Target): Promise<Target> {
+  const conflict = options.conflict === 'linearizable' ? 'refuse' : options.conflict;
+  if (options.workload === 'timeline') {
+    const target = await inTimeline(cluster, conflict);
+    await runner.fill(target, { operationOf: (i): Operation => ({ kind: 'update', key: filledKey(i, options.keys) }) });
+    return target;
+  }
+  const target = conflict ? await inBucket(cluster, conflict) : cluster;
+  await runner.fill(target);
+  return target;
 }
 
 /** A PUT by a majority, and GETs by a majority and of one copy. */
@@ -51,17 +65,21 @@ const clusterOf = ({ nodes, n, durability, data: folder }: BenchOptions) => ({ n
 
 /** Parts that measure the cluster in question, and the stores that it is compared with. */
 const SHARED: Readonly<Record<Exclude<Part, OwnPart>, SharedPart>> = {
-  workload(runner, { r, w, reads = 50, workload, distribution, conflict, rate }, target, others) {
-    const mix = workload ?? readsAndWrites(reads);
+  async workload(runner, { r, w, reads = 50, workload, distribution, conflict, rate }, target, others) {
+    const mix = workload === 'timeline' ? timeline(reads) : (workload ?? readsAndWrites(reads));
     const wayFor = ({ store }: Target, ways: 'reads' | 'writes', asked: typeof r): Way => {
       const own = wayWith(target.store[ways], replicasOf(target.store.reads.length, asked));
       return store === target.store ? own : wayOf(store[ways], asked === 1 || asked === 'one' ? 'one' : 'quorum');
     };
-    const sides = [target, ...others].map((one) => ({
+    const name = conflict ? `${mix.name}, ${conflict}` : mix.name;
+    const sideOf = (one: Target): Side => ({
       ...{ target: one, mix, read: wayFor(one, 'reads', r), write: wayFor(one, 'writes', w) },
-      workload: conflict ? `${mix.name}, ${conflict}` : mix.name,
+      workload: name,
       distribution: distribution ?? mix.distribution,
-    }));
+    });
+    const sides = [target, ...others].map(sideOf);
+    const store = mix.isTimeline && (await ringAware(target.store, target.addresses()));
+    if (store) sides.push({ ...sideOf(target), store, workload: `${name}, ring-aware` });
     return runner.run(rate === undefined ? sides : sides.map((side) => at(side, rate)));
   },
 

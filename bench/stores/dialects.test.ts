@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { CONSUL } from './consul.ts';
 import { ETCD } from './etcd.ts';
-import { quorate } from './quorate.ts';
+import { quorate, timelineStore } from './quorate.ts';
 import { type HttpAnswer, type HttpDialect, newValue, type Store, type Way } from './store.ts';
 
 const value = newValue(Buffer.from('bar'));
@@ -58,6 +58,26 @@ describe('quorate', () => {
       undefined,
     ]);
     expect([404, 503, 504].map((status) => dialect.failureOf('read', answer(status)))).toEqual(['404', '503', '504']);
+  });
+});
+
+describe('a timeline in quorate', () => {
+  const store = timelineStore(3, 'bench~room');
+  const dialect = dialectOf(store);
+
+  it('is read from the end of a room', () => {
+    expect(dialect.scan?.('room-7/', 20, wayOf(store.reads, 'GET r=2')).path).toBe(
+      '/v1/kv/bench~room?prefix=room-7/&reverse=true&limit=20&values=true&r=2',
+    );
+  });
+
+  it.each([
+    [20, true, undefined],
+    [19, true, 'too-few-values'],
+    [20, false, 'incomplete'],
+  ])('judges a listing of %i values, complete: %s, as %s', (length, complete, failure) => {
+    const items = Array.from({ length }, (_, i) => ({ key: `room-7/${i}`, siblings: [{ value: 'YmFy' }] }));
+    expect(dialect.failureOf('scan', answer(200, JSON.stringify({ items, complete })))).toBe(failure);
   });
 });
 

@@ -23,13 +23,13 @@ export async function ringAware(store: Store, addresses: readonly string[]): Pro
       const opened = await Promise.allSettled(opening);
       const sessions = new Map(opened.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : [])));
       if (sessions.size === 0) throw new Error(`no connection to any of ${ring.urls.join(', ')}`);
-      return ringAwareSession(sessions, router);
+      return ringAwareSession(sessions, router, store.bucket ?? BUCKET);
     },
   };
 }
 
 /** One operation at a time, with a connection to each node. It goes on with the others when one breaks. */
-function ringAwareSession(sessions: ReadonlyMap<string, Session>, router: RingRouter): Session {
+function ringAwareSession(sessions: ReadonlyMap<string, Session>, router: RingRouter, bucket: string): Session {
   return {
     get isOpen() {
       return [...sessions.values()].some(({ isOpen }) => isOpen);
@@ -37,7 +37,7 @@ function ringAwareSession(sessions: ReadonlyMap<string, Session>, router: RingRo
     async run(operation) {
       const { kind, key } = operation;
       const prefersFirstOwner = kind === 'update' || kind === 'insert';
-      for (const url of router.urlsFor({ bucket: BUCKET, key, prefersFirstOwner })) {
+      for (const url of router.urlsFor({ bucket, key, prefersFirstOwner })) {
         const session = sessions.get(url);
         if (session?.isOpen) return session.run(operation);
       }

@@ -13,6 +13,8 @@ export interface Store {
   readonly writes: readonly Way[];
   /** Undefined where the store is not asked over HTTP. */
   readonly dialect: HttpDialect | undefined;
+  /** Quorate's bucket. */
+  readonly bucket?: string;
   /** Its sessions ask whichever member owns the key. */
   readonly isRingAware?: true;
   /**
@@ -61,7 +63,7 @@ export interface HttpDialect {
   /** `ttlS` and {@link delete}: of stores that churn is measured with. */
   write(key: string, value: Value, way: Way, ttlS?: number): HttpRequest;
   delete?(key: string, way: Way): HttpRequest;
-  /** Reads `limit` keys with their values, in order, from `key` on. */
+  /** Reads `limit` keys with their values, in order, from `key` on. In a timeline, the last with the prefix `key`. */
   scan?(key: string, limit: number, way: Way): HttpRequest;
   /** A read whose answer tells what {@link writeAfter} needs. */
   readBeforeWrite(key: string, way: Way): HttpRequest;

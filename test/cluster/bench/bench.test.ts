@@ -114,6 +114,31 @@ describe('the benchmark', { timeout: 240_000 }, () => {
     expect(series[0]?.median.reads ?? series[0]?.median.writes).toBeDefined();
   });
 
+  it('appends to the rooms of a timeline and reads their latest values, also with ring-aware clients', async () => {
+    const { urls } = await sharedCluster();
+    const cluster = urls.flatMap((url) => ['--url', url]);
+    // Each connection sends at least one request, so even a busy machine gets both reads and appends.
+    const { series } = await report('timeline', '--workload', 'timeline', '--connections', '32', ...cluster);
+    expect(series.map(({ workload }) => workload)).toEqual([
+      'timeline, 50 % reads',
+      'timeline, 50 % reads, ring-aware',
+    ]);
+    for (const { median } of series) {
+      expect(median.errors).toEqual({});
+      expect([median.reads, median.writes]).not.toContain(undefined);
+    }
+    const latest = await fetch(`${urls[0]}/v1/kv/bench~room?prefix=room-0/&reverse=true&limit=1`);
+    expect(await latest.json()).toMatchObject({ keys: [expect.stringMatching(/^room-0\/[1-9]\d{12}-/)] });
+  });
+
+  it('says that a timeline needs partition keys if the cluster refuses its bucket', async () => {
+    const { url, close } = await fakeNode((path) => (path.startsWith('/v1/kv/') ? 400 : 200));
+    const { code, stderr } = await run(...SMALL, '--url', url, '--workload', 'timeline');
+    close();
+    expect(code).toBe(1);
+    expect(stderr).toMatch(/^quorate bench: --workload timeline needs a bucket with partition keys, .*400.*\n$/);
+  });
+
   it('prints and stores its figures, but calls them invalid, if requests have failed', async () => {
     const { url, close } = await fakeNode((path) => (path.endsWith('?w=3') ? 503 : 200));
     const file = join(folder, 'invalid.json');
