@@ -51,6 +51,7 @@ import {
   type ListedLines,
   type ListPage,
   listedLines,
+  listedPartitionKey,
   listPage,
 } from './many-keys/listing.ts';
 import { linesInOrder, type ScannedPage, scan } from './many-keys/scan.ts';
@@ -412,8 +413,9 @@ export class QuorateClient extends ClusterAdmin {
     pageOf: (response: NodeResponse) => Page,
   ): Promise<Page> {
     const { timeoutMs, signal, ...query } = options;
-    const use = { bucket, partition: options.partition };
-    const call = { path: bucketPath(bucket), query, timeoutMs, signal, headers: { accept }, use };
+    const path = bucketPath(bucket);
+    const use = { bucket, key: listedPartitionKey(bucket, options), partition: options.partition };
+    const call = { path, query, timeoutMs, signal, headers: { accept }, use };
     return this.calls.readAll({ method: 'GET', hedgeAs: 'listing', ...call }, pageOf, (page) =>
       page.complete ? 0 : 1,
     );
@@ -424,7 +426,7 @@ export class QuorateClient extends ClusterAdmin {
     checkOptions(options, 'scan');
     return scan(
       (position) => this.list(bucket, { ...options, ...position }),
-      () => this.partitionsToScan(),
+      () => this.partitionsToScan(bucket, options),
     );
   }
 
@@ -436,12 +438,12 @@ export class QuorateClient extends ClusterAdmin {
     checkOptions(options, 'scan');
     return linesInOrder(
       async (position) => this.listAs(bucket, { ...options, ...position }, LINES_TYPE, listedLines),
-      () => this.partitionsToScan(),
+      () => this.partitionsToScan(bucket, options),
     );
   }
 
-  private async partitionsToScan(): Promise<number> {
-    return (await this.cluster()).partitions;
+  private async partitionsToScan(bucket: string, options: ScanOptions): Promise<number> {
+    return listedPartitionKey(bucket, options) !== undefined ? 1 : (await this.cluster()).partitions;
   }
 
   /** All keys of a bucket, fetched on demand: `for await (const key of client.keys('users', { prefix: 'a' }))`. */

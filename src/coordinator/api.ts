@@ -11,7 +11,7 @@ import type { KeyChange, Update, Updated } from '../core/key-change.ts';
 import type { KeyBounds } from '../core/key-range.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import type { CrdtType } from '../core/versions/version.ts';
-import type { ReadExplanation, WriteExplanation } from './explanation.ts';
+import type { ListExplanation, ReadExplanation, WriteExplanation } from './explanation.ts';
 
 export interface KeyApi {
   /** Errors: bad-parameter, not-ready, quorum-impossible, deadline-exceeded, overloaded, storage-failed. */
@@ -77,6 +77,7 @@ export interface ListKeysRequest extends KeyBounds {
   readonly partition?: number | undefined;
   /** How many owners of each partition must reply. Default: see {@link ListKeysResult.isDegraded}. */
   readonly r?: CountLevel | undefined;
+  readonly explain?: boolean | undefined;
   readonly timeoutMs: number;
 }
 
@@ -91,6 +92,8 @@ export interface ListKeysResult {
    * owner of each partition. This is set if it had fewer than it tried for.
    */
   readonly isDegraded?: boolean | undefined;
+  /** Set with `explain`. */
+  readonly explanation?: ListExplanation | undefined;
 }
 
 export interface ListedEntry {

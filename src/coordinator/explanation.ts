@@ -84,6 +84,16 @@ export interface WrittenReplica {
   readonly failed?: string;
 }
 
+export interface ListExplanation {
+  readonly kind: 'list';
+  readonly coordinator: NodeId;
+  readonly epoch: Epoch;
+  /** How many partitions were asked. */
+  readonly partitions: number;
+  /** The owners whose replies have counted. */
+  readonly responded: readonly NodeId[];
+}
+
 export function roundedMs(ms: number): number {
   return Math.round(ms * 1000) / 1000;
 }

@@ -4,7 +4,7 @@ import type { RequestKind, RequestOutcome } from '../admin/request-history.ts';
 import type { Environment } from './environment.ts';
 import type { HttpContext } from './http-context.ts';
 import type { RequestContext } from './request/request-context.ts';
-import { BATCH_PREFIX, COLLECTIONS_PREFIX, KV_PREFIX, namesKey, TYPES_PREFIX } from './request/request-target.ts';
+import { BATCH_PREFIX, COLLECTIONS_PREFIX, KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
 import { onError } from './response/error-response.ts';
 
 /** Passes a request to the application. Every request ends in {@link finish}, once. */
@@ -36,11 +36,11 @@ function finish(http: HttpContext, ctx: RequestContext): void {
   ctx.connection.next();
 }
 
-/** For the statistics. Listings and streams do not count. Batches count by item, unless all of it is rejected. */
+/** For the statistics. Feeds and reads of collections do not count. Batches count by item, unless all of it is rejected. */
 function kindOf({ method, path }: RequestContext, status: number): RequestKind | undefined {
   if (path.startsWith(KV_PREFIX) || path.startsWith(TYPES_PREFIX)) {
     if (method === 'PUT' || method === 'DELETE' || method === 'POST' || method === 'PATCH') return 'writes';
-    return (method === 'GET' || method === 'HEAD') && namesKey(path) ? 'reads' : undefined;
+    return method === 'GET' || method === 'HEAD' ? 'reads' : undefined;
   }
   if (path.startsWith(COLLECTIONS_PREFIX)) return method === 'PUT' || method === 'POST' ? 'writes' : undefined;
   return path.startsWith(BATCH_PREFIX) && isStoreFailure(status) ? 'writes' : undefined;

@@ -1,3 +1,6 @@
+import { keyOf } from '../../core/ids.ts';
+import { type KeyBounds, keyRange } from '../../core/key-range.ts';
+import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
 import type { ListOptions } from '../call-options.ts';
 import { ClientError } from '../client-error.ts';
 import { contextOf } from '../conditions.ts';
@@ -35,6 +38,12 @@ export interface ListedLines {
   readonly cursor?: string;
   readonly complete: boolean;
   readonly degraded?: true;
+}
+
+/** Set if the listing stays within one partition key. */
+export function listedPartitionKey(bucket: string, bounds: KeyBounds): string | undefined {
+  const partitionKey = sharedPartitionKey(keyRange(bucket, bounds));
+  return partitionKey && keyOf(partitionKey);
 }
 
 export const NEWLINE = 0x0a;

@@ -17,7 +17,7 @@ export const PAGES_MAX = 8;
  * Yields all pages of a bucket, from several partitions in parallel: in no particular order, but the keys of each
  * partition are ordered. A bucket that fits into one page takes one request.
  *
- * `partitions`: their number.
+ * `partitions`: how many can have keys of the listing, which is all or one.
  */
 export async function* scan<Page extends ScannedPage>(
   list: (position: ScanPosition) => Promise<Page>,
@@ -52,8 +52,9 @@ export async function* scan<Page extends ScannedPage>(
   }
 }
 
-/** Where the rest of each partition begins. */
+/** Where the rest of each partition begins. If the keys lie in only one, the node knows which. */
 export function positionsAfter(cursor: string, partitions: number): ScanPosition[] {
+  if (partitions === 1) return [{ cursor }];
   return Array.from({ length: partitions }, (_, i) => ({ partition: i, cursor }));
 }
 

@@ -60,6 +60,22 @@ describe('a client that knows the ring', () => {
     expect(nodes.map(asked)).toEqual([1, 2, 6]);
   });
 
+  it('sends listings of one partition key to its owners, and scans it without asking each partition', async () => {
+    const page = (cursor: string | null) => ({
+      status: 200,
+      body: JSON.stringify({ keys: [], cursor, complete: true }),
+    });
+    const serve: Serve = ({ method, target }) => (method === 'GET' ? page(/cursor/.test(target) ? null : 'C') : SERVED);
+    const { nodes, client } = await aCluster(['n3'], serve);
+    await learned(client, nodes);
+    await client.list('m~room', { prefix: 'r' });
+    await client.list('m~room', { start: 'r/1', end: 'r/2' });
+    expect(nodes.map(asked)).toEqual([1, 0, 1]);
+    for await (const { complete } of client.scan('m~room', { prefix: 'r/' })) expect(complete).toBe(true);
+    const scanned = nodes[2]?.requests.slice(1).map(({ target }) => target.split('?')[1]);
+    expect(scanned).toEqual(['prefix=r%2F', 'prefix=r%2F&cursor=C']);
+  });
+
   it('sends writes with the empty context of a linearizable bucket to the first owner', async () => {
     const { nodes, client } = await aCluster(['n3', 'n2']);
     await learned(client, nodes);

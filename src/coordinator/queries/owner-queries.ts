@@ -1,7 +1,7 @@
 /** Queries about many partitions, for listings, counts and change feeds. */
 
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
-import { HedgeDelay, type HedgePolicy } from '../../core/hedging/hedge-delay.ts';
+import { HedgeDelay, type HedgePolicy, READS } from '../../core/hedging/hedge-delay.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
@@ -61,13 +61,13 @@ export class OwnerQueries {
     question: OwnerQuestion<Query, Request, Reply>,
   ): Promise<void> {
     const { self, clock } = this.deps;
-    const { timeoutMs } = question;
+    const { timeoutMs, isSmall = false } = question;
     if (timeoutMs < 1) return;
     let hasEnded = false;
     const late = await new Promise<readonly NodeId[]>((done, failed) =>
       drive<QueryCall<Query>, Reply, readonly NodeId[]>(this.deps, {
         machine: new QueryMachine(self, question, this.currentOrder()),
-        channels: ({ batch }) => this.channelOf(method, question.requestFor(batch), () => hasEnded),
+        channels: ({ batch }) => this.channelOf(method, question.requestFor(batch), isSmall, () => hasEnded),
         timeoutMs,
         done,
         failed,
@@ -96,11 +96,12 @@ export class OwnerQueries {
   private channelOf<Request, Reply>(
     method: OwnerMethod<Request, Reply>,
     request: Request,
+    isSmall: boolean,
     hasEnded: () => boolean,
   ): Channel<unknown, Reply> {
     const { deps } = this;
-    const work = method.workOf(request);
-    const hedge = this.hedgeDelays.get(work) ?? new HedgeDelay(QUERIES);
+    const work = `${method.workOf(request)}${isSmall ? ', small' : ''}`;
+    const hedge = this.hedgeDelays.get(work) ?? new HedgeDelay(isSmall ? READS : QUERIES);
     this.hedgeDelays.set(work, hedge);
     return {
       get hedge() {

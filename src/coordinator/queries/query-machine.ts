@@ -12,6 +12,8 @@ export interface PartitionQuery {
 export interface Question<Query extends PartitionQuery, Reply> {
   readonly queries: readonly Query[];
   readonly timeoutMs: number;
+  /** It is about as much work as a read. So it is hedged as soon, also if the late reply is this node's own. */
+  readonly isSmall?: boolean;
   /** Lowers `missing` of the queries that the reply settles. */
   accept(owner: NodeId, batch: readonly Query[], reply: Reply): void;
   /** Gets the replies that come after the end. */
@@ -71,7 +73,7 @@ export class QueryMachine<Query extends PartitionQuery, Reply>
   }
 
   private markLate(): void {
-    for (const call of this.inFlight) call.isLate ||= call.to !== this.self || this.timer === 'for-self';
+    for (const call of this.inFlight) call.isLate ||= this.isHedged(call) || this.timer === 'for-self';
     this.timer = undefined;
     this.hedges++;
   }
@@ -109,16 +111,20 @@ export class QueryMachine<Query extends PartitionQuery, Reply>
   }
 
   private nextTimer(sent: readonly QueryCall<Query>[], awaited: readonly QueryCall<Query>[]): Effects<Query> {
-    const message = sent.find(({ to }) => to !== this.self);
+    const message = sent.find((call) => this.isHedged(call));
     if (message !== undefined) {
       this.timer = 'for-peers';
       return [{ kind: 'hedge', message, earlier: this.hedges }];
     }
     const timely = awaited.filter(({ isLate }) => !isLate);
-    if (this.timer === 'for-self' || timely.length === 0 || timely.some(({ to }) => to !== this.self))
+    if (this.timer === 'for-self' || timely.length === 0 || timely.some((call) => this.isHedged(call)))
       return NO_EFFECTS;
     this.timer = 'for-self';
     return [{ kind: 'wait', ms: this.question.timeoutMs / OWN_TIME_DIVISOR }];
+  }
+
+  private isHedged({ to }: QueryCall<Query>): boolean {
+    return to !== this.self || this.question.isSmall === true;
   }
 
   private end(): Effects<Query> {

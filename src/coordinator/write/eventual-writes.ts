@@ -98,8 +98,8 @@ export function runWrite(deps: EventualDeps, request: WriteRequest, task: WriteT
 
 /** Errors: not-ready, wrong-type, not-supported, bad-parameter, bad-context. */
 export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
-  const view = requireClientView(deps);
   const { bucket, change, returnValue, timeoutMs } = request;
+  const view = requireClientView(deps, bucket);
   if (change.kind === 'update') {
     const detail = `${bucket} is not linearizable: set its property conflict to refuse before its first use`;
     throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });

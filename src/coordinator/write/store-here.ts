@@ -38,8 +38,6 @@ import type { StoreMessage, WriteReply } from './write-messages.ts';
 export interface StoreDeps extends CoordinatorDeps {
   readonly fallback: Fallback;
   readonly summaries: KeySummaries;
-  /** Whether every member runs this release. */
-  readonly isUpgraded: () => boolean;
 }
 
 export type StoreReply = Extract<WriteReply, { kind: 'stored' | 'summary' }>;

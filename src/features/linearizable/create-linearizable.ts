@@ -22,9 +22,7 @@ import { AGREE, linearizableHandler } from './requests/forwarded-tasks.ts';
 import { Proposers } from './requests/proposers.ts';
 import type { CollectionValues, LinearizableDeps } from './requests/requests.ts';
 
-interface Deps
-  extends CoordinatorDeps,
-    Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate' | 'isUpgraded'> {
+interface Deps extends CoordinatorDeps, Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate'> {
   readonly logger: Logger;
   readonly checksum32: (bytes: Uint8Array) => number;
   readonly onFatal: (error: Error) => void;

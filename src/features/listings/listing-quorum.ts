@@ -15,7 +15,7 @@ export type ListingQuorum =
 export class PartitionTally implements PartitionQuery {
   readonly owners: readonly NodeId[];
   missing: number;
-  private readonly responded = new Set<NodeId>();
+  readonly responded = new Set<NodeId>();
   private readonly requirements: readonly QuorumRequirement<Member>[];
 
   constructor(

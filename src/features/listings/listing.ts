@@ -2,6 +2,7 @@ import { StoreError, tryStore } from '../../contracts/errors.ts';
 import { endsWithin } from '../../contracts/ports.ts';
 import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult } from '../../coordinator/api.ts';
 import { type CoordinatorDeps, localZone, requireView } from '../../coordinator/coordinator-deps.ts';
+import type { ListExplanation } from '../../coordinator/explanation.ts';
 import { missedConversion, requireClientView } from '../../coordinator/outdated-view.ts';
 import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { requireQuorum } from '../../coordinator/routing/request-plan.ts';
@@ -16,6 +17,7 @@ import { type KeyPage, mergePages } from '../../core/key-page.ts';
 import { ALL_KEYS, type KeyRange, keyRange } from '../../core/key-range.ts';
 import { groupedBy } from '../../core/lists.ts';
 import { type QuorumLevel, resolveLevel } from '../../core/quorum/quorum-spec.ts';
+import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
 import { pagedHeadIn } from '../../core/versions/version.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
@@ -25,6 +27,7 @@ import { openListCursor, sealListCursor } from './cursors.ts';
 import { type ListingQuorum, PartitionTally } from './listing-quorum.ts';
 import {
   fetchPage,
+  isSmallPage,
   LIST_KEYS,
   type Listed,
   type ListedKey,
@@ -55,13 +58,13 @@ export async function listKeys(
   request: ListKeysRequest,
 ): Promise<ListKeysResult> {
   const { bucket, cursor, limit, values } = request;
-  const view = requireClientView(deps);
+  const view = requireClientView(deps, bucket);
   const macOf = deps.tokenMac(view);
   const order = keyOrder(request.reverse);
   const whole = keyRange(bucket, request);
   const range = cursor === undefined ? whole : order.rest(whole, openListCursor(bucket, cursor, order, macOf));
   checkNotDeleting(view.state, bucket);
-  const search = new KeySearch(deps, view, request);
+  const search = new KeySearch(deps, view, request, sharedPartitionKey(whole));
   const { quorum, isEventual } = search;
   const { entries, next, isComplete } = await search.find(range, limit);
   const needsPages = (entry: ListedKey): boolean => values === true && !isEventual && hasPagedValue(entry);
@@ -79,6 +82,7 @@ export async function listKeys(
     cursor: next && sealListCursor(bucket, next, order, macOf),
     isComplete: isComplete && (hasReadAll || !isRequired),
     ...(!isRequired && (search.isDegraded || !hasReadAll) && { isDegraded: true }),
+    ...(request.explain === true && { explanation: search.explain(view) }),
   };
 }
 
@@ -174,6 +178,8 @@ class KeySearch {
   readonly quorum: ListingQuorum;
   readonly isEventual: boolean;
   private readonly partitions: readonly Partition[];
+  private readonly isSmall: boolean;
+  private readonly responded = new Set<NodeId>();
   private readonly order: KeyOrder;
   private readonly startMs: number;
   /** The keys on which owners differ, with the quorum for their reads. */
@@ -185,10 +191,13 @@ class KeySearch {
     private readonly deps: ListingDeps,
     view: MembershipView,
     private readonly request: ListKeysRequest,
+    /** Set if all keys that can be found have it. */
+    private readonly partitionKey: ObjectKey | undefined,
   ) {
     this.isEventual = consistencyOf(view.state, request.bucket) === 'eventual';
     this.quorum = quorumOf(view, request);
-    this.partitions = partitionsOf(view, request.partition);
+    this.partitions = partitionsOf(view, request.partition ?? (partitionKey && deps.partitionOf(partitionKey)));
+    this.isSmall = isSmallPage({ partitions: this.partitions, limit: request.limit });
     this.order = keyOrder(request.reverse);
     this.startMs = deps.clock.monotonicMs();
   }
@@ -201,7 +210,8 @@ class KeySearch {
   async find(range: KeyRange, limit: number): Promise<Found> {
     let found = await this.findPage(range, limit);
     // A client that lists the partitions one by one would stop at an error, and miss the keys of all the others.
-    if (found === undefined && this.partitions.length === 1) return { entries: [], next: undefined, isComplete: false };
+    const isPartOfScan = this.request.partition !== undefined || (this.partitions.length === 1 && !this.partitionKey);
+    if (found === undefined && isPartOfScan) return { entries: [], next: undefined, isComplete: false };
     if (found === undefined) throw this.noReplyError();
     const wanted = this.request.values ? 1 : limit;
     while (found.next !== undefined && found.entries.length < wanted && this.leftMs > this.request.timeoutMs / 2) {
@@ -226,8 +236,8 @@ class KeySearch {
     const clocks = asksSeveral && this.isEventual ? await this.locallyListable(view, tallies) : NO_CLOCKS;
     const local = tallies.filter(({ partition }) => clocks.has(partition));
     const shared = tallies.filter(({ partition }) => !clocks.has(partition));
-    const [reported, own] = await Promise.all([
-      this.queryPages(shared, wanted),
+    const [reported, own]: [OwnedPage[], OwnedPage | undefined] = await Promise.all([
+      shared.length === 0 ? [] : this.queryPages(shared, wanted),
       // If this node's disk hangs, the other owners must be asked in time.
       local.length === 0
         ? undefined
@@ -244,6 +254,8 @@ class KeySearch {
     if (pages.length === 0) return undefined;
     const page = mergePages(pages, { limit, order: this.order });
     if (asksSeveral) this.recordDivergent(page.entries, tallies, reported, clocks);
+    if (this.request.explain === true)
+      for (const owner of tallies.flatMap(({ responded }) => [...responded])) this.responded.add(owner);
     this.isDegraded ||= tallies.some(({ isDegraded }) => isDegraded);
     return { ...page, isComplete: tallies.every(({ isComplete }) => isComplete) };
   }
@@ -258,6 +270,7 @@ class KeySearch {
     const asking = this.deps.ownerQueries.ask(LIST_KEYS, {
       queries: tallies,
       timeoutMs: this.leftMs,
+      isSmall: this.isSmall,
       requestFor: (batch) => this.requestFor(batch, wanted),
       accept(owner, batch, page) {
         const listed = new Set(page.partitions);
@@ -308,6 +321,7 @@ class KeySearch {
     await ownerQueries.ask(LIST_CHANGES, {
       queries,
       timeoutMs: Math.min(CLOCKS_MS_MAX, this.leftMs / CLOCKS_TIME_DIVISOR),
+      isSmall: this.isSmall,
       // Without a clock of this node, they only send theirs, and no keys.
       requestFor: (positions) => ({ epoch, range: ALL_KEYS, positions }),
       accept(owner, batch, changes) {
@@ -350,13 +364,19 @@ class KeySearch {
     }
   }
 
+  explain({ epoch }: MembershipView): ListExplanation {
+    const responded = [...this.responded].sort();
+    return { kind: 'list', coordinator: this.deps.self, epoch, partitions: this.partitions.length, responded };
+  }
+
   get leftMs(): number {
     return this.startMs + this.request.timeoutMs - this.deps.clock.monotonicMs();
   }
 
   private noReplyError(): StoreError {
     const code = this.leftMs > 0 ? 'quorum-impossible' : 'deadline-exceeded';
-    return new StoreError(code, 'no owner of any partition has responded', { retryable: true });
+    const of = this.partitionKey === undefined ? 'any partition' : 'the partition key';
+    return new StoreError(code, `no owner of ${of} has responded`, { retryable: true });
   }
 }
 

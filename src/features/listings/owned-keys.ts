@@ -68,6 +68,12 @@ export interface OwnedPage extends KeyPage<ListedKey> {
   readonly partitions: readonly Partition[];
 }
 
+const SMALL_PAGE_KEYS = 100;
+
+/** Whether the page is about as much work as a read. */
+export const isSmallPage = ({ partitions, limit }: Pick<ListRequest, 'partitions' | 'limit'>): boolean =>
+  partitions.length === 1 && limit <= SMALL_PAGE_KEYS;
+
 /** Asks one owner. Undefined if it can read none of the partitions, or does not reply while the caller `waits`. */
 export async function fetchPage(
   ownerQueries: OwnerQueries,
@@ -80,6 +86,7 @@ export async function fetchPage(
   await ownerQueries.ask(LIST_KEYS, {
     queries: [{ owners: [owner], missing: 1 }],
     timeoutMs,
+    isSmall: isSmallPage(request),
     requestFor: () => request,
     accept(_owner, _batch, reply) {
       if (reply.partitions.length > 0) page = reply;

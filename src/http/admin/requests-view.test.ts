@@ -37,7 +37,7 @@ describe('the requests of clients', () => {
     expect(await ask('POST', '/v1/batch/b', [JSON_TYPE], batch)).toBe(200);
     store.clock.advance(10_000);
     expect(store.requests.lastHour()).toMatchObject({
-      reads: { count: [6], errors: [2] },
+      reads: { count: [7], errors: [2] },
       writes: { count: [3], errors: [0] },
     });
   });

@@ -118,7 +118,7 @@ test.each([
   ['prefix=a&prefix=b', 'prefix'],
   ['timeout=0s', 'timeout'],
   ['r=0', 'r'],
-  ['explain=true', 'explain'],
+  ['explain=1', 'explain'],
 ])('?%s is refused', async (query, field) => {
   const response = await http.request('GET', `/v1/kv/b?${query}`);
   expect([response.status, response.json()]).toMatchObject([400, { code: 'bad-parameter', field }]);

@@ -87,7 +87,7 @@ class ListStream implements ResponseStream {
     return this.at && `${JSON.stringify(endJson(this.at))}\n`;
   }
 
-  private chunkOf({ entries, cursor, isComplete, isDegraded }: ListKeysResult): ResponseChunk {
+  private chunkOf({ entries, cursor, isComplete, isDegraded, explanation }: ListKeysResult): ResponseChunk {
     this.left -= entries.length;
     const lines = entries.map((entry) => `${JSON.stringify(entryJson(this.http, entry))}\n`).join('');
     return new ResponseChunk(lines, () => {
@@ -95,17 +95,19 @@ class ListStream implements ResponseStream {
         cursor,
         isComplete: isComplete && this.at?.isComplete !== false,
         isDegraded: isDegraded || this.at?.isDegraded,
+        explanation,
       };
     });
   }
 }
 
-type ListEnd = Pick<ListKeysResult, 'cursor' | 'isComplete' | 'isDegraded'>;
+type ListEnd = Omit<ListKeysResult, 'entries'>;
 
-const endJson = ({ cursor, isComplete, isDegraded }: ListEnd): object => ({
+const endJson = ({ cursor, isComplete, isDegraded, explanation }: ListEnd): object => ({
   cursor: cursor ?? null,
   complete: isComplete,
   ...(isDegraded && { degraded: true }),
+  ...(explanation && { explain: explanation }),
 });
 
 function entryJson({ creation }: HttpContext, { key, found }: ListedEntry): object {

@@ -1,5 +1,10 @@
 import { z } from 'zod';
-import type { AskedReplica, ReadExplanation, WriteExplanation } from '../../coordinator/explanation.ts';
+import type {
+  AskedReplica,
+  ListExplanation,
+  ReadExplanation,
+  WriteExplanation,
+} from '../../coordinator/explanation.ts';
 import { objectOf } from './schema-of.ts';
 
 const node = z.string();
@@ -45,3 +50,11 @@ const WRITE_EXPLANATION = objectOf<WriteExplanation>()('WriteExplanation', {
 export const EXPLANATION = z
   .discriminatedUnion('kind', [READ_EXPLANATION, WRITE_EXPLANATION])
   .meta({ id: 'Explanation', description: 'How the request was served, with `explain=true`.' });
+
+export const LIST_EXPLANATION = objectOf<ListExplanation>()('ListExplanation', {
+  kind: z.literal('list'),
+  coordinator: node,
+  epoch: z.int(),
+  partitions: z.int(),
+  responded: z.array(node),
+});

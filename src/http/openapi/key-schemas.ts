@@ -4,7 +4,7 @@ import { ERROR_CODES } from '../../contracts/errors.ts';
 import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import { CONTENT_TYPES } from '../../features/collections/types/json-form.ts';
 import { BATCH_ITEMS_MAX } from '../http-limits.ts';
-import { EXPLANATION } from './explanation-schemas.ts';
+import { EXPLANATION, LIST_EXPLANATION } from './explanation-schemas.ts';
 import { QUORUM_LEVEL } from './view-schemas.ts';
 
 const text = z.string();
@@ -73,6 +73,7 @@ const listEnd = z.object({
     .literal(true)
     .optional()
     .describe("Without `r`: fewer owners have replied than the bucket's `r`, so recent writes may be missing."),
+  explain: LIST_EXPLANATION.optional(),
 });
 
 export const KEY_PAGE = listEnd

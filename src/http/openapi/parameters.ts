@@ -79,6 +79,7 @@ export const LIST_QUERY = {
   r: z
     .union([z.int().min(1), z.enum(['one', 'quorum', 'all'])])
     .describe('The owners that must reply in each partition.'),
+  explain: z.literal(true).describe('Add `explain`, which tells how many partitions were asked.'),
   timeout,
 };
 

@@ -14,7 +14,8 @@ const PUT_NAMES = [...DELETE_NAMES, 'ttl', 'expires', 'returnvalue'];
 const PIECE_NAMES = PUT_NAMES.filter((name) => name !== 'r' && name !== 'returnvalue');
 const TOUCH_NAMES = ['ttl', 'expires', 'r', 'w', 'pw', 'sloppy', 'timeout'];
 const BATCH_NAMES = ['r', 'pr', 'w', 'pw', 'sloppy', 'timeout', 'ttl', 'expires', 'returnvalue', 'explain'];
-const LIST_NAMES = ['prefix', 'start', 'end', 'reverse', 'limit', 'cursor', 'values', 'partition', 'r', 'timeout'];
+const RANGE_NAMES = ['prefix', 'start', 'end'];
+const LIST_NAMES = [...RANGE_NAMES, 'reverse', 'limit', 'cursor', 'values', 'partition', 'r', 'timeout', 'explain'];
 const NOTHING: ReadonlyMap<string, string> = new Map();
 
 export function readParameters(query: string | undefined) {
@@ -68,7 +69,7 @@ export function listParameters(query: string | undefined) {
     throw badParameter('limit', `is 1..${LIST_LIMIT_MAX}`);
   // `end=` would be before all keys: more likely a variable was empty.
   if (given.get('end') === '') throw badParameter('end', 'is empty');
-  for (const name of ['prefix', 'start', 'end'])
+  for (const name of RANGE_NAMES)
     if (Buffer.byteLength(given.get(name) ?? '') > KEY_BYTES_MAX) throw badParameter(name, 'is longer than any key');
   return {
     prefix: given.get('prefix'),
@@ -80,6 +81,7 @@ export function listParameters(query: string | undefined) {
     values: parseBoolean('values', given.get('values') ?? 'false'),
     partition: partitionOf(given.get('partition')),
     r: countLevel(given.get('r')),
+    explain: explainOf(given.get('explain')),
     timeoutMs: timeoutOf(given.get('timeout')),
   };
 }

@@ -50,11 +50,6 @@ export function addressAt(path: string, at: number): ObjectAddress {
   return { bucket: decodeBucket(path.slice(at, slash)), key: decodeKey(path.slice(slash + 1)) };
 }
 
-/** Whether the path has a key after the bucket, even an empty one. */
-export function namesKey(path: string): boolean {
-  return path.indexOf('/', KV_PREFIX.length) >= 0;
-}
-
 /** Errors: `bad-bucket`. */
 export function decodeBucket(raw: string): string {
   return checkBucket(raw.includes('%') ? percentDecode(raw)?.toString('latin1') : raw);

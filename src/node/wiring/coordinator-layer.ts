@@ -30,11 +30,11 @@ export type CoordinatorLayer = ReturnType<typeof createCoordinatorLayer>;
 
 /** The components that coordinate the requests of clients. */
 export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, calls: Calls) {
-  const { self, clock, random, isUpgraded } = base.common;
+  const { self, clock, random } = base.common;
   const { fallback, versions, summaries, ingest } = replica;
   const readRepairs = new ReadRepairs({ self, calls, clock, ingest });
   const { deps, distances } = createSharedDeps(base, replica, calls);
-  const storing = { ...deps, fallback, summaries, isUpgraded, readChannels: readChannels(deps, readRepairs) };
+  const storing = { ...deps, fallback, summaries, readChannels: readChannels(deps, readRepairs) };
   const eventual: EventualDeps = {
     ...storing,
     versions,

@@ -25,7 +25,6 @@ export function createFeatures(
   const collections = createCollections(deps, common.pacer);
   const linearizable = createLinearizable({
     ...deps,
-    isUpgraded: common.isUpgraded,
     logger: common.logger,
     checksum32: ports.checksum32,
     onFatal: ports.onFatal,

@@ -43,7 +43,6 @@ export interface PaxosRoundDeps extends Pick<CoordinatorDeps, 'self' | 'hlc' | '
   readonly promises: PromiseStore;
   readonly histories: KeyHistories;
   readonly archive: Pick<ReceiptArchive, 'lookUp'>;
-  readonly isUpgraded: () => boolean;
   readonly ownVersions: OwnVersions;
   readonly proposalStorage: ProposalStorage;
 }

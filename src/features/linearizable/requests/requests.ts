@@ -68,7 +68,7 @@ export interface LinearizableDeps extends ProposerDeps {
  * never mix.
  */
 function requireServing(deps: LinearizableDeps, bucket: string): void {
-  const { state } = requireClientView(deps);
+  const { state } = requireClientView(deps, bucket);
   checkNotDeleting(state, bucket);
   if (consistencyOf(state, bucket) !== 'converting') return;
   const detail = `${bucket} is becoming linearizable: if that change was interrupted, repeat it`;

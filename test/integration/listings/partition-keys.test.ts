@@ -1,0 +1,114 @@
+import { expect, it } from 'vitest';
+import type { ListKeysRequest } from '../../../src/coordinator/api.ts';
+import { PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
+import { OWN_VERSIONS } from '../../../src/rpc/transport/handshake.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
+import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
+
+const bucket = 'messages~room';
+const ROOM = ['b/1', 'b/2', 'b/3'];
+const OTHERS = ['a/1', 'b', 'b0', 'c/1'];
+const LISTING = { bucket, limit: 20, values: false, timeoutMs: 2000, explain: true };
+
+async function fiveNodes(conflict: 'siblings' | 'refuse' = 'siblings') {
+  const cluster = new InProcessCluster({ nodes: 5, partitions: 64 });
+  await cluster.start();
+  const { api } = cluster.node('n1');
+  await cluster.settle(api.putBucket(bucket, { conflict }, 5000));
+  for (const key of [...ROOM, ...OTHERS]) await cluster.settle(api.keys.write(put(key, key, { bucket })));
+  await cluster.pass(100);
+  const { owners } = api.ringOf(bucket, 'b');
+  const outsider = cluster.ids.find((id) => !owners.includes(id)) ?? '';
+  const listing = (id: string, more: Partial<ListKeysRequest>) =>
+    cluster.node(id).api.keys.list({ ...LISTING, ...more });
+  const list = async (id: string, more: Partial<ListKeysRequest>, limitMs?: number) => {
+    const page = await cluster.settle(listing(id, more), limitMs);
+    return { ...page, keys: page.entries.map(({ key }) => key) };
+  };
+  return { cluster, owners, outsider, listing, list };
+}
+
+it.each(['siblings', 'refuse'] as const)('a listing of one partition key asks r of its owners: %s', async (kind) => {
+  const { cluster, owners, outsider, list } = await fiveNodes(kind);
+  const asked: string[] = [];
+  cluster.loses = (_from, to, message) => {
+    if (requestMethod(message) === METHOD.list) asked.push(to);
+    return false;
+  };
+  for (const bounds of [{ prefix: 'b/' }, { start: 'b/0', end: 'b/9' }]) {
+    const { keys, isComplete, explanation } = await list(outsider, bounds);
+    expect({ keys, isComplete }).toEqual({ keys: ROOM, isComplete: true });
+    expect(explanation).toMatchObject({ partitions: 1, responded: asked.splice(0).sort() });
+    expect(explanation?.responded.filter((id) => owners.includes(id))).toHaveLength(2);
+  }
+});
+
+it('other listings of the bucket ask all partitions', async () => {
+  const { list } = await fiveNodes();
+  expect(await list('n1', {})).toMatchObject({ keys: [...ROOM, ...OTHERS].sort(), explanation: { partitions: 64 } });
+  expect(await list('n1', { prefix: 'b' })).toMatchObject({ keys: ['b', ...ROOM, 'b0'] });
+});
+
+it('it pages backwards with values, from node to node', async () => {
+  const { list } = await fiveNodes();
+  const wanted = { prefix: 'b/', reverse: true, values: true, limit: 2 };
+  const first = await list('n1', wanted);
+  const second = await list('n2', { ...wanted, cursor: first.cursor });
+  const values = [first, second].map(({ entries }) => entries.flatMap(({ found }) => (found ? valuesOf(found) : [])));
+  expect([values, second.cursor]).toEqual([[['b/3', 'b/2'], ['b/1']], undefined]);
+});
+
+it('it waits for no paused owner', async () => {
+  for (let index = 0; index < 3; index++) {
+    const { cluster, owners, list } = await fiveNodes();
+    cluster.pause(owners[index] ?? '');
+    for (const id of cluster.ids.filter((one) => one !== owners[index]))
+      expect(await list(id, { prefix: 'b/' }, 60)).toMatchObject({ keys: ROOM, isComplete: true });
+  }
+});
+
+it("it does not wait for the coordinator's own disk", async () => {
+  const { cluster, owners, list } = await fiveNodes();
+  const [own = ''] = owners;
+  cluster.disk(own).hold();
+  await cluster.settle(cluster.node(owners[1] ?? '').api.keys.write(put('b/4', 'b/4', { bucket })));
+  await cluster.pass(5);
+  const { keys, explanation } = await list(own, { prefix: 'b/' }, 60);
+  expect([keys, explanation?.responded]).toEqual([[...ROOM, 'b/4'], owners.slice(1).sort()]);
+});
+
+it('it says when owners are missing, and fails without any', async () => {
+  const { cluster, owners, outsider, listing, list } = await fiveNodes();
+  for (const id of owners.slice(1)) await cluster.crash(id);
+  expect(await list(outsider, { prefix: 'b/' })).toMatchObject({ keys: ROOM, isComplete: true, isDegraded: true });
+  expect(await list(outsider, { prefix: 'b/', r: 'quorum' })).toMatchObject({ isComplete: false });
+  await cluster.crash(owners[0] ?? '');
+  const { message } = await cluster.settle(errorOf(listing(outsider, { prefix: 'b/' })));
+  expect(message).toBe('no owner of the partition key has responded');
+});
+
+it('the bucket is refused until every member runs this release', async () => {
+  const cluster = new InProcessCluster();
+  cluster.versions.set('n3', { ...OWN_VERSIONS, latest: PROTOCOL_VERSION_MIN });
+  await cluster.start();
+  const { api } = cluster.node('n1');
+  const requests = [
+    () => api.keys.write(put('b/1', 'v', { bucket })),
+    () => Promise.all(api.keys.writeAll([put('b/1', 'v', { bucket })])),
+    () => api.keys.get(get('b/1', { bucket })),
+    () => api.keys.list(LISTING),
+    () => api.putBucket(bucket, { ttl: '1h' }, 2000),
+    async () => api.feeds.begin({ bucket, since: 'now' }),
+  ];
+  for (const request of requests) {
+    const { code, message } = await cluster.settle(errorOf(request()));
+    expect([code, message]).toEqual(['conflict', expect.stringMatching(/has partition keys.* start n3 with it/)]);
+  }
+  await cluster.stop('n3');
+  cluster.versions.delete('n3');
+  await cluster.start(['n3']);
+  await cluster.pass(500);
+  for (const request of requests) await cluster.settle<unknown>(request());
+});
