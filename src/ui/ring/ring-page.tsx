@@ -40,7 +40,8 @@ export function RingPage({ cluster: { data: view, error } }: Pick<Overview, 'clu
           {nodes.some(({ arcs }) => arcs.incoming.length > 0) && <li class="incoming">moving here</li>}
         </ul>
         <p class="soft">
-          A key’s hash selects its partition. Each owner stores a replica, and can serve reads and writes.
+          A key’s hash selects its partition; in a bucket with ~ in its name, only the part before the first / is
+          hashed. Each owner stores a replica, and can serve reads and writes.
         </p>
       </Section>
       <Section title="Find a key" class="find">
