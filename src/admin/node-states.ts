@@ -3,13 +3,14 @@ import { z } from 'zod';
 import type { ProcessPort } from '../contracts/ports.ts';
 import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
-import { type NodeId, nodeId } from '../core/ids.ts';
+import { type NodeId, nodeId, partition as partitionAt } from '../core/ids.ts';
 import { sum } from '../core/lists.ts';
 import type { Membership } from '../membership/membership.ts';
 import { type CallFailure, queryMembers } from '../membership/query-members.ts';
 import { unpackAs } from '../membership/raft-group/command-codec.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { defineMethod } from '../rpc/method.ts';
+import { type LargePartition, largePartition } from './health/large-partition.ts';
 import { type Retention, retentionOf } from './retention.ts';
 import { isLongSilent } from './seen-members.ts';
 import { syncView } from './sync-view.ts';
@@ -43,6 +44,8 @@ export interface StateFigures {
   readonly hints: number;
   /** What it retains while other members are unreachable. Absent before release 0.8.0. */
   readonly retention?: Retention | undefined;
+  /** Its largest partition, if a bucket with partition keys has made that far larger than the others. */
+  readonly largePartition?: LargePartition | undefined;
   /** Partitions that differed from another owner's in the last sync, if only by writes in flight. */
   readonly divergentPartitions: number;
   /** Partitions that it does not serve yet, because it has lost data. */
@@ -68,6 +71,15 @@ const STATE = z.object({
       keys: natural,
       bytes: natural,
       members: z.array(z.object({ node: z.string().transform(nodeId), hintBytes: natural })).readonly(),
+    })
+    .optional(),
+  largePartition: z
+    .object({
+      partition: natural.transform(partitionAt),
+      owners: z.array(z.string().transform(nodeId)).readonly(),
+      bytes: natural,
+      typicalBytes: natural,
+      bucket: z.string(),
     })
     .optional(),
   divergentPartitions: natural,
@@ -96,6 +108,8 @@ function ownState({ node, membership, requestsPerS, startedMs, program }: StateS
   const { cpu = null, memoryBytes = null } = program?.usage() ?? {};
   const secrets = program?.secrets();
   const owned = currentView()?.partitionsOf(self) ?? [];
+  const complete = [...node.replicas.quotas.localPartitions()].filter((one) => !membership.catchUp.isPending(one));
+  const large = largePartition(node, complete);
   return {
     requestsPerS: requestsPerS(),
     cpu,
@@ -106,6 +120,7 @@ function ownState({ node, membership, requestsPerS, startedMs, program }: StateS
     diskBytes,
     hints: hints.count,
     retention: retentionOf(node),
+    ...(large && { largePartition: large }),
     divergentPartitions: new Set(syncView(node).partitions.map(({ partition }) => partition)).size,
     catchingUp: owned.filter((partition) => membership.catchUp.isPending(partition)).length,
     uptimeS: Math.floor((clock.monotonicMs() - startedMs) / 1000),

@@ -14,6 +14,7 @@ import { durationMs } from '../option-values.ts';
 import { progressLines } from '../progress.ts';
 import { clientOf, nextCommand, remote, show, type UrlOptions } from '../remote-command.ts';
 import { LiveLines, print, say, table } from '../terminal.ts';
+import { largePartitionLines } from './large-partition-lines.ts';
 import { memberTable } from './member-table.ts';
 import { releaseLines, secretLines } from './node-differences.ts';
 import { describeChange } from './plan-text.ts';
@@ -62,6 +63,7 @@ async function status(options: StatusOptions): Promise<number> {
     const problems = [
       ...problemLines(view, health),
       ...describeRetention(states, readableSize),
+      ...largePartitionLines(states),
       ...releaseLines(states),
       ...secretLines(states),
     ];

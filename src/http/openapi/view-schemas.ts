@@ -143,6 +143,7 @@ const NODE_STATE = objectOf<NodeState>()('NodeState', {
   diskBytes: number.nullable(),
   hints: int,
   retention: z.object({ keys: int, bytes: int, members: z.array(z.object({ node: text, hintBytes: int })) }).optional(),
+  largePartition: z.object({ partition: int, owners: texts, bytes: int, typicalBytes: int, bucket: text }).optional(),
   divergentPartitions: int,
   catchingUp: int,
   uptimeS: number,
