@@ -100,7 +100,7 @@ it('the bucket is refused until every member runs this release', async () => {
     () => api.keys.get(get('b/1', { bucket })),
     () => api.keys.list(LISTING),
     () => api.putBucket(bucket, { ttl: '1h' }, 2000),
-    async () => api.feeds.begin({ bucket, since: 'now' }),
+    async () => api.feeds.begin({ bucket, prefix: undefined, since: 'now' }),
   ];
   for (const request of requests) {
     const { code, message } = await cluster.settle(errorOf(request()));

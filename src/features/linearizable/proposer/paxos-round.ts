@@ -33,7 +33,7 @@ import {
   type RoundMessage,
 } from './round-machine.ts';
 
-export interface PaxosRoundDeps extends Pick<CoordinatorDeps, 'self' | 'hlc' | 'currentView'> {
+export interface PaxosRoundDeps extends Pick<CoordinatorDeps, 'self' | 'hlc' | 'currentView' | 'isUpgraded'> {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly peerClocks: { nowMs(): number };
   readonly random: Pick<Random, 'next'>;
