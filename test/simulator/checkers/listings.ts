@@ -46,11 +46,12 @@ function misplaced({ pages, bounds, limit, reverse }: Listing): readonly string[
   ];
 }
 
-function unwritten({ history }: Simulation, { pages }: Listing): readonly string[] {
+function unwritten({ history, clients }: Simulation, { pages }: Listing): readonly string[] {
+  const { bucket } = clients.listings;
   return pages.flatMap(({ keys = [], completedMs = 0 }) =>
     keys
       .filter(
-        (key) => !history.eventsOf(objectKey('b', key)).some((event) => event.version && event.atMs <= completedMs),
+        (key) => !history.eventsOf(objectKey(bucket, key)).some((event) => event.version && event.atMs <= completedMs),
       )
       .map((key) => `has ${key}, which nobody has written`),
   );
@@ -102,7 +103,7 @@ function between(stored: ReadonlyMap<string, string>, { held }: FeedReader): str
 }
 
 async function contents(simulation: Simulation): Promise<ReadonlyMap<string, string> | undefined> {
-  const entries = await listed(simulation, 'b', { values: true, r: 'all' });
+  const entries = await listed(simulation, simulation.clients.listings.bucket, { values: true, r: 'all' });
   return (
     entries &&
     new Map(entries.map(({ key, found }) => [key, valuesIn(found?.siblings ?? [])] as const).filter(hasValues))

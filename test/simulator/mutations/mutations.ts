@@ -12,6 +12,7 @@ import type { Mutation } from './mutation.ts';
 import { OUTAGE_MUTATIONS } from './outage-mutations.ts';
 import { OWNERSHIP_MUTATIONS } from './ownership-mutations.ts';
 import { PAGE_MUTATIONS } from './page-mutations.ts';
+import { PARTITION_KEY_MUTATIONS } from './partition-key-mutations.ts';
 import { PAXOS_MUTATIONS } from './paxos-mutations.ts';
 import { PROPERTY_MUTATIONS } from './property-mutations.ts';
 import { RACE_MUTATIONS } from './race-mutations.ts';
@@ -45,6 +46,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...REDIS_MUTATIONS,
   ...BACKUP_MUTATIONS,
   ...FEED_MUTATIONS,
+  ...PARTITION_KEY_MUTATIONS,
   ...REPAIR_MUTATIONS,
   ...CONTENT_MUTATIONS,
   ...LOST_RECORD_MUTATIONS,

@@ -11,7 +11,7 @@ export function drawOperations({ seed, shape, healMs }: Plan, features: Features
   const requests = drawRequests(seed, shape, healMs, features);
   return [
     ...(features.has('batches') ? inBatches(seedOf(seed, 'batches'), requests) : requests),
-    ...(features.has('listings') ? drawListings(seed, shape, healMs) : []),
+    ...(features.has('listings') || shape.hasPartitionKeys ? drawListings(seed, shape, healMs) : []),
   ];
 }
 
@@ -49,8 +49,8 @@ function inBatches(seed: number, operations: readonly Operation[]): readonly Ope
   });
 }
 
-function drawListings(seed: number, { nodes }: ClusterShape, healMs: number): Operation[] {
-  return Array.from({ length: 1 + Math.floor(20 * roll(seed, 61)) }, (_, i) => ({
+function drawListings(seed: number, { nodes, hasPartitionKeys }: ClusterShape, healMs: number): Operation[] {
+  return Array.from({ length: (hasPartitionKeys ? 30 : 1) + Math.floor(20 * roll(seed, 61)) }, (_, i) => ({
     ...{ id: FIRST_LISTING + i, atMs: roll(seed, 62, i) * healMs, client: 0, key: 0, kind: 'list' },
     ...{ node: Math.floor(nodes * roll(seed, 63, i)), level: 'one', owners: 0, context: 'none' },
     timeoutMs: roll(seed, 72, i) < 0.1 ? 20 : 2000,

@@ -85,6 +85,8 @@ export interface ClusterShape {
   readonly owners?: readonly number[] | undefined;
   readonly durability: 'flush' | 'os';
   readonly keys: number;
+  /** See `key-names.ts`. Left out: the whole key chooses the partition. */
+  readonly hasPartitionKeys?: true;
   readonly siblings: number;
   /** The size limit of a value; left out: a few kB. */
   readonly valueBytes?: number;

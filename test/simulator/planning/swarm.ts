@@ -22,6 +22,8 @@ const WORKLOADS = {
   redis: 0.2,
   churn: 0.06,
   collections: 0.1,
+  /** The buckets of `keys`, `special-buckets`, `crdts` and `linearizable` have partition keys. Adds `listings`. */
+  'partition-keys': 0.2,
 } as const;
 
 const FAULTS = {

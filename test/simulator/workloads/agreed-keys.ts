@@ -1,7 +1,7 @@
 import { StoreError } from '../../../src/contracts/errors.ts';
 import { type Dot, formatDot } from '../../../src/core/causality/dot.ts';
 import type { Condition } from '../../../src/core/condition.ts';
-import { bucketOf, keyOf, type ObjectKey } from '../../../src/core/ids.ts';
+import { keyOf, type ObjectKey } from '../../../src/core/ids.ts';
 import { isLinearizable } from '../../../src/core/versions/encoded-version.ts';
 import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update-replies.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
@@ -10,6 +10,7 @@ import { changeTo } from '../../support/requests.ts';
 import type { WriteEvent } from '../history.ts';
 import type { Held, RegisterInput, RegisterOutput } from '../linearizability/agreed-register.ts';
 import { type Operation, partitionBy } from '../linearizability/model.ts';
+import { bucketKindOf, bucketName, keyName } from '../planning/key-names.ts';
 import type { Plan } from '../planning/plan.ts';
 import {
   type Asks,
@@ -137,11 +138,15 @@ export class LinearizableKeys implements Workload {
     );
   }
 
+  private get bucket(): string {
+    return bucketName(this.simulation.plan, BUCKET);
+  }
+
   begin(): void {
     if (this.operations.length === 0) return;
     const { world, tally } = this.simulation;
     const api = this.simulation.machine(0).node?.api;
-    api?.putBucket(BUCKET, { conflict: 'refuse' }, SETUP_MS).then(
+    api?.putBucket(this.bucket, { conflict: 'refuse' }, SETUP_MS).then(
       () => {
         tally.note('a bucket refuses conflicts');
         for (const batch of batchesOf(this.operations))
@@ -168,7 +173,7 @@ export class LinearizableKeys implements Workload {
   private run(operation: LinearizableOperation, send = sendAlone): void {
     const { kind, id, node, again = [] } = operation;
     const ttlMs = operation.expires === 'never' ? undefined : operation.ttlMs;
-    const key = `k${operation.key}`;
+    const key = keyName(this.simulation.plan, operation.key);
     if (kind === 'read') return this.read(operation, key);
     const to = kind === 'delete' ? null : `v${id}`;
     const [when, condition] = this.conditionOf(operation, key);
@@ -211,7 +216,7 @@ export class LinearizableKeys implements Workload {
     const asked = level === 'one' ? undefined : this.note(key, { kind: 'read' });
     if (machine.node?.membership.view === undefined) return;
     machine
-      .ask(({ keys }) => keys.get({ bucket: BUCKET, key, timeoutMs, ...parametersOfRead(operation) }))
+      .ask(({ keys }) => keys.get({ bucket: this.bucket, key, timeoutMs, ...parametersOfRead(operation) }))
       .then(
         ({ siblings: [found] }) => {
           const value = found === undefined ? null : Buffer.from(found.value).toString();
@@ -260,7 +265,7 @@ export class LinearizableKeys implements Workload {
     send(
       machine,
       {
-        ...{ bucket: BUCKET, key, change: changeTo(kind === 'delete' ? undefined : `v${id}`), condition },
+        ...{ bucket: this.bucket, key, change: changeTo(kind === 'delete' ? undefined : `v${id}`), condition },
         ttlMs: lifeMsOf(operation, machine.node.membership.peerClocks.nowMs()),
         ...{ idempotencyKey: isUnnamed ? undefined : String(id), context: undefined, ...parametersOfWrite(operation) },
         ageMs: this.tellsAge(operation) ? Math.round(this.simulation.world.nowMs - asked.sentMs) : undefined,
@@ -309,7 +314,7 @@ export class LinearizableKeys implements Workload {
     const asked = this.note(key, { kind: 'swap', to });
     asked.begun++;
     const change = redisUpdate([['GETSET', to]]);
-    const write = { bucket: BUCKET, key, change, context: undefined, returnValue: false };
+    const write = { bucket: this.bucket, key, change, context: undefined, returnValue: false };
     this.simulation.say(machine.id, () => `is asked for #${id} to swap ${key} for ${to}`);
     send(machine, write, timeoutMs).then(
       ({ updated }) => {
@@ -336,4 +341,4 @@ export class LinearizableKeys implements Workload {
   }
 }
 
-export const isOfLinearizableBucket = (key: ObjectKey): boolean => bucketOf(key) === BUCKET;
+export const isOfLinearizableBucket = (key: ObjectKey): boolean => bucketKindOf(key) === BUCKET;

@@ -15,6 +15,7 @@ import { DELETE, type Put } from '../../../src/core/key-change.ts';
 import type { CountLevel } from '../../../src/core/quorum/quorum-spec.ts';
 import { tokenMacs } from '../../../src/system/token-mac.ts';
 import type { Answer, Request, Siblings } from '../history.ts';
+import { bucketName, keyName } from '../planning/key-names.ts';
 import type { Operation } from '../planning/plan.ts';
 import { lifeMsOf, parametersOfRead, parametersOfWrite } from '../planning/request-parameters.ts';
 import type { Simulation } from '../simulation.ts';
@@ -148,8 +149,8 @@ export class Clients {
     machine: Machine,
     operation: Operation,
   ): { readonly request: Request; readonly token: string | undefined } {
-    const { history, world } = this.simulation;
-    const key = objectKey('b', `k${operation.key}`);
+    const { history, world, plan } = this.simulation;
+    const key = objectKey(bucketName(plan, 'b'), keyName(plan, operation.key));
     const token = operation.kind === 'get' ? undefined : this.tokenFor(operation, key);
     const sent = token === undefined ? undefined : this.open(key, token);
     const request: Request = {

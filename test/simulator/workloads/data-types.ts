@@ -13,6 +13,7 @@ import type { CrdtType } from '../../../src/core/versions/version.ts';
 import { awaitExpiredReceipts } from '../checkers/receipts.ts';
 import { mayOutlastLongTtls } from '../checkers/wrong-clocks.ts';
 import type { Asked, WriteEvent } from '../history.ts';
+import { bucketKindOf, bucketName, keyName } from '../planning/key-names.ts';
 import { parametersOfRead, parametersOfWrite } from '../planning/request-parameters.ts';
 import type { Simulation } from '../simulation.ts';
 import { roll } from '../world/chance.ts';
@@ -81,7 +82,12 @@ export class DataTypes implements Workload {
     for (const operation of operations)
       for (const step of operation.steps)
         if (step.kind === 'increment')
-          this.incrementing.set(digitName(addressOf(operation), step.field, digitOf(step.by)), operation.id);
+          this.incrementing.set(digitName(this.addressOf(operation), step.field, digitOf(step.by)), operation.id);
+  }
+
+  private addressOf({ type, key }: TypedOperation): ObjectKey {
+    const { plan } = this.simulation;
+    return objectKey(bucketName(plan, BUCKET), keyName(plan, key, type));
   }
 
   begin(): void {
@@ -148,9 +154,9 @@ export class DataTypes implements Workload {
 
   /** Once nobody writes any more: every key at every node. */
   lookAgain(): void {
-    for (const key of new Set(this.operations.map(addressOf)))
+    for (const key of new Set(this.operations.map((one) => this.addressOf(one))))
       for (const machine of this.simulation.members)
-        machine.node?.api.keys.get({ bucket: BUCKET, key: keyOf(key), timeoutMs: TIMEOUT_MS }).then(
+        machine.node?.api.keys.get({ bucket: bucketOf(key), key: keyOf(key), timeoutMs: TIMEOUT_MS }).then(
           (result) => this.lastShown.push({ key, at: machine.id, fields: this.shown(machine, key, result) }),
           () => undefined,
         );
@@ -166,10 +172,12 @@ export class DataTypes implements Workload {
   }
 
   private read(machine: Machine, operation: TypedOperation): void {
-    const key = addressOf(operation);
+    const key = this.addressOf(operation);
     const { timeoutMs = TIMEOUT_MS } = operation;
     machine
-      .ask(({ keys }) => keys.get({ bucket: BUCKET, key: keyOf(key), timeoutMs, ...parametersOfRead(operation) }))
+      .ask(({ keys }) =>
+        keys.get({ bucket: bucketOf(key), key: keyOf(key), timeoutMs, ...parametersOfRead(operation) }),
+      )
       .then(
         (result) => {
           const fields = this.shown(machine, key, result);
@@ -191,10 +199,10 @@ export class DataTypes implements Workload {
       againAfterMs,
       timeoutMs = TIMEOUT_MS,
     } = operation;
-    const key = addressOf(operation);
+    const key = this.addressOf(operation);
     const isDelete = kind === 'delete';
     const request: Omit<WriteRequest, 'timeoutMs'> = {
-      ...{ bucket: BUCKET, key: keyOf(key), ...parametersOfWrite(operation) },
+      ...{ bucket: bucketOf(key), key: keyOf(key), ...parametersOfWrite(operation) },
       change: isDelete ? DELETE : { kind: 'operate', operation: { type, steps } },
       ttlMs: isDelete || (mayOutlastLongTtls(this.simulation) && !isBrief(key)) ? undefined : operation.ttlMs,
       context: operation.context === 'seen' && kind === 'change' ? this.contextFor(operation) : undefined,
@@ -227,7 +235,7 @@ export class DataTypes implements Workload {
   /** Of one of the last reads. The same for every attempt. */
   private contextFor(operation: TypedOperation): string | undefined {
     const { id } = operation;
-    const reads = this.reads.get(addressOf(operation)) ?? [];
+    const reads = this.reads.get(this.addressOf(operation)) ?? [];
     const last = reads.slice(-READS_KEPT);
     if (!this.sent.has(id)) this.sent.set(id, last[Math.floor(last.length * roll(this.simulation.plan.seed, 330, id))]);
     return this.sent.get(id)?.context;
@@ -254,7 +262,8 @@ export class DataTypes implements Workload {
   private noteShown(at: string, key: ObjectKey, field: string, content: unknown): void {
     const isBegun = (step: Step): boolean =>
       this.operations.some(
-        (one) => this.begun.has(one.id) && addressOf(one) === key && one.steps.some((other) => isSame(step, other)),
+        (one) =>
+          this.begun.has(one.id) && this.addressOf(one) === key && one.steps.some((other) => isSame(step, other)),
       );
     if (typeof content === 'number') {
       const digits = digitsOf(content);
@@ -302,12 +311,10 @@ function shownOf(siblings: readonly Sibling[]): Fields {
   return value === undefined ? new Map() : fieldsOf(value.type, value.json);
 }
 
-export const isTyped = (key: ObjectKey): boolean => bucketOf(key) === BUCKET;
+export const isTyped = (key: ObjectKey): boolean => bucketKindOf(key) === BUCKET;
 
 /** Nothing is left of the key in the end. */
 export const isBrief = (key: ObjectKey): boolean => isTyped(key) && key.endsWith(String(BRIEF_KEY));
-
-const addressOf = ({ type, key }: TypedOperation): ObjectKey => objectKey(BUCKET, `${type}${key}`);
 
 const digitName = (key: ObjectKey, field: string, digit: number): string => `${key} ${field} ${digit}`;
 

@@ -1,6 +1,7 @@
 import { StoreError } from '../../../src/contracts/errors.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import type { FeedStep } from '../../../src/features/feeds/change-feed.ts';
+import { bucketName } from '../planning/key-names.ts';
 import type { Simulation } from '../simulation.ts';
 import { roll } from '../world/chance.ts';
 import { LABEL } from '../world/world.ts';
@@ -8,7 +9,6 @@ import { LABEL } from '../world/world.ts';
 /** Names for {@link roll}: in the other runs all is what it was without readers. */
 const FOLLOWED = 902_113;
 const LEAVES = 902_114;
-const BUCKET = 'b';
 const RETRY_MS = 200;
 const LOOK_MS = 500;
 
@@ -61,7 +61,7 @@ export class FeedReader {
       world.schedule(RETRY_MS, LABEL.operation, () => this.connect());
       return;
     }
-    const request = { bucket: BUCKET, prefix: undefined, since: this.cursor };
+    const request = { bucket: bucketName(this.simulation.plan, 'b'), prefix: undefined, since: this.cursor };
     const isCurrent = (): boolean => connection === this.connections && !this.isOver;
     const reconnect = (): void => {
       if (isCurrent()) this.connect();

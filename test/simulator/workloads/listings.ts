@@ -4,6 +4,7 @@ import { epoch, type NodeId, type ObjectKey, objectKey } from '../../../src/core
 import type { KeyBounds } from '../../../src/core/key-range.ts';
 import type { Answer, Siblings, WriteEvent } from '../history.ts';
 import { isHealthy } from '../planning/bad-node-plan.ts';
+import { bucketName, firstSegmentOf, keyName, keyNumberOf } from '../planning/key-names.ts';
 import type { Operation } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
 import { roll } from '../world/chance.ts';
@@ -48,6 +49,10 @@ export class Listings {
     private readonly opened: Opened,
   ) {}
 
+  get bucket(): string {
+    return bucketName(this.simulation.plan, 'b');
+  }
+
   async run(operation: Operation): Promise<void> {
     const { spells = [] } = this.simulation.plan;
     const { bounds, limit, reverse, values } = this.draw(operation.id);
@@ -60,7 +65,15 @@ export class Listings {
         isHealthy(spells, index, this.simulation.sinceReadyMs),
       );
       const machine = machines[(operation.node + listing.pages.length) % machines.length];
-      const request = { bucket: 'b', ...bounds, cursor, limit, reverse, values, timeoutMs: operation.timeoutMs };
+      const request = {
+        bucket: this.bucket,
+        ...bounds,
+        cursor,
+        limit,
+        reverse,
+        values,
+        timeoutMs: operation.timeoutMs,
+      };
       const page = machine && (await this.page(machine, listing, request));
       if (page === undefined) return;
       cursor = page.cursor;
@@ -111,9 +124,9 @@ export class Listings {
   ): void {
     if (found === undefined) return;
     const { history, world } = this.simulation;
-    const object = objectKey('b', key);
+    const object = objectKey(this.bucket, key);
     history.begin({
-      operation: { ...operation, id: this.readId++, kind: 'get', key: Number(key.slice(1)), sloppy: false },
+      operation: { ...operation, id: this.readId++, kind: 'get', key: keyNumberOf(key), sloppy: false },
       key: object,
       node: machine.id,
       life: machine.lifeNumber,
@@ -143,15 +156,24 @@ export class Listings {
   }
 
   private draw(id: number): Pick<Listing, 'bounds' | 'limit' | 'reverse'> & { readonly values: boolean } {
-    const { seed, shape } = this.simulation.plan;
-    const key = (name: number): string => `k${Math.floor(shape.keys * roll(seed, name, id))}`;
+    const { plan } = this.simulation;
+    const { seed, shape } = plan;
+    const key = (name: number): string => keyName(plan, Math.floor(shape.keys * roll(seed, name, id)));
     const isDrawn = (name: number): boolean => roll(seed, name, id) < 0.2;
+    const bounds = {
+      prefix: isDrawn(64) ? key(65).slice(0, 2) : undefined,
+      start: isDrawn(66) ? key(67) : undefined,
+      end: isDrawn(68) ? key(69) : undefined,
+    };
+    const segment = firstSegmentOf(key(65));
+    // The first two lie within one partition key. The third begins in one, and may end in another.
+    const narrowed = [
+      { ...bounds, prefix: segment },
+      { start: isDrawn(66) ? key(65) : segment, end: `${segment}${isDrawn(68) ? 'k5' : 'z'}` },
+      { start: segment, end: roll(seed, 173, id) < 0.5 ? key(69) : undefined },
+    ];
     return {
-      bounds: {
-        prefix: isDrawn(64) ? key(65).slice(0, 2) : undefined,
-        start: isDrawn(66) ? key(67) : undefined,
-        end: isDrawn(68) ? key(69) : undefined,
-      },
+      bounds: (shape.hasPartitionKeys && narrowed[Math.floor(4 * roll(seed, 172, id))]) || bounds,
       limit: 1 + Math.floor(60 * roll(seed, 70, id) ** 2),
       reverse: roll(seed, 171, id) < 0.4,
       values: roll(seed, 71, id) < 0.5,

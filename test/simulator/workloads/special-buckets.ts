@@ -3,7 +3,7 @@ import { type Container, decodeContainer, EMPTY_CONTAINER } from '../../../src/c
 import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, hasDot, withoutFloors } from '../../../src/core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../../src/core/causality/timestamp.ts';
-import { bucketOf, type ObjectKey, objectKey, partition as partitionOf } from '../../../src/core/ids.ts';
+import { type ObjectKey, objectKey, partition as partitionOf } from '../../../src/core/ids.ts';
 import { visible } from '../../../src/core/reduction/reduction.ts';
 import { LWW_FOREVER } from '../../../src/core/versions/kind.ts';
 import type { Receipt } from '../../../src/core/versions/receipt.ts';
@@ -11,6 +11,7 @@ import { decodeVersion, ownReceipt } from '../../../src/core/versions/version.ts
 import { changeTo } from '../../support/requests.ts';
 import { mayOutlastLongTtls, whyStillStored } from '../checkers/wrong-clocks.ts';
 import type { WriteEvent } from '../history.ts';
+import { bucketKindOf, bucketName, keyName } from '../planning/key-names.ts';
 import type { Plan } from '../planning/plan.ts';
 import {
   type Asks,
@@ -105,16 +106,16 @@ export class SpecialBuckets implements Workload {
   ) {}
 
   begin(): void {
-    const { world } = this.simulation;
+    const { world, plan } = this.simulation;
     if (this.operations.length === 0) return;
     const api = this.simulation.machine(0).node?.api;
     if (api === undefined) return;
     for (let key = 0; key < KEYS; key++)
-      api.keys.get({ bucket: 'last', key: `k${key}`, timeoutMs: TIMEOUT_MS }).then(
+      api.keys.get({ bucket: bucketName(plan, 'last'), key: keyName(plan, key), timeoutMs: TIMEOUT_MS }).then(
         ({ context }) => this.contexts.set(key, context),
         () => undefined,
       );
-    api.putBucket('last', { conflict: 'lww' }, TIMEOUT_MS).then(
+    api.putBucket(bucketName(plan, 'last'), { conflict: 'lww' }, TIMEOUT_MS).then(
       () => {
         for (const batch of batchesOf(this.operations))
           world.schedule(batch[0].atMs, LABEL.operation, () => {
@@ -152,8 +153,9 @@ export class SpecialBuckets implements Workload {
   private run(operation: BucketOperation, index: number, send = sendAlone): void {
     const machine = this.simulation.machine(index);
     if (machine.node?.membership.view === undefined) return;
-    const { bucket, kind, timeoutMs = TIMEOUT_MS } = operation;
-    const key = `k${operation.key}`;
+    const { kind, timeoutMs = TIMEOUT_MS } = operation;
+    const bucket = bucketName(this.simulation.plan, operation.bucket);
+    const key = keyName(this.simulation.plan, operation.key);
     if (kind === 'get') {
       let askedMs = 0;
       machine
@@ -171,9 +173,10 @@ export class SpecialBuckets implements Workload {
   private write(machine: Machine, operation: BucketOperation, key: string, send: Send): void {
     const { id, bucket, kind, again = [], againAfterMs, isAgainAtOnce = false, timeoutMs = TIMEOUT_MS } = operation;
     const text = `${bucket} ${id}`;
+    const name = bucketName(this.simulation.plan, bucket);
     const isLasting = (operation.ttlMs ?? 0) > LONG_TTL_MS;
     const request: Omit<WriteRequest, 'timeoutMs'> = {
-      ...{ bucket, key, change: changeTo(kind === 'put' ? text : undefined), w: 'quorum', sloppy: false },
+      ...{ bucket: name, key, change: changeTo(kind === 'put' ? text : undefined), w: 'quorum', sloppy: false },
       ...(operation.timeoutMs === undefined ? { returnValue: false } : parametersOfWrite(operation)),
       context: operation.context === 'first' ? this.contexts.get(operation.key) : undefined,
       ttlMs: isLasting && mayOutlastLongTtls(this.simulation) ? undefined : lifeMsOf(operation, this.nowMsAt(machine)),
@@ -189,7 +192,7 @@ export class SpecialBuckets implements Workload {
       // Whatever its coordinator had was older.
       const isStored = this.fixed.has(text) || this.writes.some(({ value }) => value === text);
       if (bucket === 'last' && kind === 'put' && !isStored)
-        this.report('last write', objectKey(bucket, key), `${text} was acknowledged, and lost to an earlier write`);
+        this.report('last write', objectKey(name, key), `${text} was acknowledged, and lost to an earlier write`);
       repeat();
     }, repeat);
   }
@@ -221,7 +224,7 @@ export class SpecialBuckets implements Workload {
   get areDeletesForgotten(): boolean {
     const events = new Map(this.writes.map((event) => [event.key, event]));
     return ![...events.values()].some(
-      ({ key, partition }) => bucketOf(key) !== 'once' && this.copiesOf(key, partition).some(remembersDelete),
+      ({ key, partition }) => bucketKindOf(key) !== 'once' && this.copiesOf(key, partition).some(remembersDelete),
     );
   }
 
@@ -231,8 +234,8 @@ export class SpecialBuckets implements Workload {
     for (const key of keys) {
       const events = this.writes.filter((event) => event.key === key);
       const copies = this.copiesOf(key, events[0]?.partition ?? 0);
-      if (bucketOf(key) === 'last') this.checkLast(key, events, copies);
-      else if (bucketOf(key) === 'brief') this.checkBrief(key, copies);
+      if (bucketKindOf(key) === 'last') this.checkLast(key, events, copies);
+      else if (bucketKindOf(key) === 'brief') this.checkBrief(key, copies);
       else this.checkOnce(key, copies);
     }
   }
@@ -302,4 +305,4 @@ const remembersDelete = ({ siblings }: Container): boolean =>
 const latest = (events: readonly Event[]): Timestamp =>
   events.reduce((last, { timestamp }) => Math.max(last, timestamp) as Timestamp, NO_TIMESTAMP);
 
-const isSpecial = (key: ObjectKey): boolean => BUCKETS.some((bucket) => key.startsWith(objectKey(bucket, '')));
+const isSpecial = (key: ObjectKey): boolean => BUCKETS.some((bucket) => bucket === bucketKindOf(key));

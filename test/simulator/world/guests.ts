@@ -1,6 +1,7 @@
 import type { ClusterConfig } from '../../../src/config/cluster-config.ts';
 import { FatalError } from '../../../src/contracts/errors.ts';
 import type { NodeId } from '../../../src/core/ids.ts';
+import { bucketName, keyName } from '../planning/key-names.ts';
 import type { Fault } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
 import { mix } from './chance.ts';
@@ -72,8 +73,8 @@ export class Guests {
         meta: [],
       } as const;
       const request = {
-        bucket: 'b',
-        key: `k${key}`,
+        bucket: bucketName(plan, 'b'),
+        key: keyName(plan, key),
         timeoutMs: WRITE_MS,
         context: undefined,
         returnValue: false,
