@@ -1,3 +1,4 @@
+import type { KeyBounds } from '../../src/core/key-range.ts';
 import type { Machine } from '../simulator/world/machine.ts';
 import type { TestResponse } from '../support/http-server.ts';
 import { type Cluster, type HttpRequest, PATIENCE_MS } from './cluster.ts';
@@ -41,6 +42,12 @@ export class Key {
   get subject(): string {
     return `${this.address.bucket}/${this.address.name}`;
   }
+}
+
+export interface ListingQuery extends KeyBounds {
+  readonly values?: boolean;
+  readonly reverse?: boolean;
+  readonly limit?: number;
 }
 
 /** A response that one map in memory could not have given. */
@@ -125,18 +132,40 @@ export class Client {
     return isAcknowledged;
   }
 
-  async list(node: Machine, bucket: Bucket, withValues: boolean): Promise<void> {
-    const request = { method: 'GET', target: `/v1/kv/${bucket.name}${withValues ? '?values=true' : ''}` };
-    const response = await this.send(node, bucket.name, request, [200]);
-    if (response?.status !== 200) return;
-    const { items = [], keys = items.map(({ key }) => key), ...end } = response.json() as ListingJson;
-    if (end.degraded || !end.complete || end.cursor !== null) return;
-    const known = bucket.keys.map(({ address }) => address.name).filter((name) => keys.includes(name));
-    if (keys.join() !== known.sort().join()) throw new WrongResult(bucket.name, 'unknown or unsorted keys are listed');
-    for (const key of bucket.keys) {
+  /** Follows the cursors. Each page must have exactly the keys of the range that it covers. */
+  async list(node: Machine, bucket: Bucket, query: ListingQuery): Promise<void> {
+    const { prefix = '', start = '', end, reverse, limit = Number.POSITIVE_INFINITY } = query;
+    const isAsked = (name: string) => name.startsWith(prefix) && name >= start && (end === undefined || name < end);
+    const remaining = bucket.keys.filter(({ address }) => isAsked(address.name));
+    remaining.sort((a, b) => (a.address.name < b.address.name ? -1 : 1) * (reverse ? -1 : 1));
+    let cursor: string | null = null;
+    do {
+      const parameters = Object.entries({ ...query, cursor }).filter(([, value]) => value);
+      const search = parameters.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join('&');
+      const target = `/v1/kv/${bucket.name}${search && `?${search}`}`;
+      const response = await this.send(node, bucket.name, { method: 'GET', target }, [200]);
+      if (response?.status !== 200) return;
+      const { items = [], keys = items.map(({ key }) => key), ...page } = response.json() as ListingJson;
+      if (page.degraded || !page.complete) return;
+      if (keys.length > limit) throw new WrongResult(bucket.name, 'a page exceeds its limit');
+      cursor = page.cursor;
+      const last = remaining.findIndex(({ address }) => address.name === keys.at(-1));
+      this.checkPage(bucket, remaining.splice(0, cursor === null ? remaining.length : last + 1), keys, items);
+    } while (cursor !== null);
+  }
+
+  private checkPage(
+    bucket: Bucket,
+    covered: readonly Key[],
+    keys: readonly string[],
+    items: ListingJson['items'],
+  ): void {
+    const known = covered.map(({ address }) => address.name).filter((name) => keys.includes(name));
+    if (keys.join() !== known.join()) throw new WrongResult(bucket.name, 'unknown or unsorted keys are listed');
+    for (const key of covered) {
       const { name, type } = key.address;
       reject(key, key.reference.checkPresence(keys.includes(name), this.period));
-      const siblings = items.find((item) => item.key === name)?.siblings;
+      const siblings = items?.find((item) => item.key === name)?.siblings;
       if (siblings !== undefined) this.checkShown(key, shownIn(siblings, type), false);
     }
   }

@@ -4,7 +4,7 @@
  */
 
 import { loadHashes } from '../../src/system/hash.ts';
-import { Dice } from '../simulator/world/chance.ts';
+import { Dice, mix } from '../simulator/world/chance.ts';
 import type { Machine } from '../simulator/world/machine.ts';
 import { LABEL } from '../simulator/world/world.ts';
 import { Client, type Key, WrongResult } from './client.ts';
@@ -59,7 +59,7 @@ class Run {
     const nodes = this.dice.pick([3, 5]);
     this.cluster = new Cluster(seed, nodes, hashes, (line) => this.note(line, LOGS));
     this.client = new Client(this.cluster, this.history);
-    this.workload = new Workload(this.dice, this.client, () => this.nextNode());
+    this.workload = new Workload(this.dice, new Dice(mix(seed, 1)), this.client, () => this.nextNode());
     this.note(`${nodes} nodes`);
   }
 

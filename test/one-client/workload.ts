@@ -1,6 +1,8 @@
+import { hasPartitionKeys } from '../../src/core/bucket-name.ts';
+import { firstSegmentOf } from '../simulator/planning/key-names.ts';
 import type { Dice } from '../simulator/world/chance.ts';
 import type { Machine } from '../simulator/world/machine.ts';
-import { Bucket, type Client, Key } from './client.ts';
+import { Bucket, type Client, Key, type ListingQuery } from './client.ts';
 import { drawProperties, drawWrite, type KeyType, type Mix, type WriteRequest, withReadOfOne } from './requests.ts';
 
 /** A key remembers "the last 8 other writes" (docs/http.md). CRDTs and linearizable keys remember 10 minutes. */
@@ -9,6 +11,8 @@ const LATER_WRITES_MAX = 7;
 const BURST = 10;
 
 const TYPES: readonly KeyType[] = ['value', 'value', 'counter', 'set', 'map'];
+/** In buckets with partition keys. `g.` and `g0` enclose the keys of `g/` in the order of bytes. */
+const KEY_PREFIXES = ['g/', 'g/', 'g/', 'g/sub/', 'g0/', 'g.'];
 
 /** A write with an `Idempotency-Key`. */
 interface Keyed {
@@ -31,19 +35,23 @@ export class Workload {
   private readonly readsOneShare: number;
   private ids = 0;
 
+  /** `layout` draws all that concerns partition keys, so that it does not change what `dice` draws. */
   constructor(
     private readonly dice: Dice,
+    private readonly layout: Dice,
     private readonly client: Client,
     private readonly nextNode: () => Machine,
   ) {
+    const suffix = layout.chance(0.3) ? '~group' : '';
     const all = (['siblings', 'lww', 'linearizable'] as const).map(
-      (conflict, at) => new Bucket(`b${at}`, { conflict }),
+      (conflict, at) => new Bucket(`b${at}${suffix}`, { conflict }),
     );
     const kinds = dice.chance(0.5) ? all : [dice.pick(all)];
     for (let count = dice.pick([1, 2, 5, 9]); count > 0; count--) {
       const bucket = dice.pick(kinds);
       const type = isLinearizable(bucket) ? 'value' : dice.pick(TYPES);
-      const key = new Key(bucket, { bucket: bucket.name, name: `k${count}-${dice.whole(0, 99)}`, type });
+      const prefix = suffix && layout.pick(KEY_PREFIXES);
+      const key = new Key(bucket, { bucket: bucket.name, name: `${prefix}k${count}-${dice.whole(0, 99)}`, type });
       bucket.keys.push(key);
       this.keys.push(key);
     }
@@ -61,7 +69,7 @@ export class Workload {
     if (dice.chance(this.propertiesShare)) {
       await client.configure(nextNode(), bucket, drawProperties(dice, bucket.properties));
       await this.write(key);
-    } else if (dice.chance(0.06)) await client.list(nextNode(), bucket, dice.chance(0.5));
+    } else if (dice.chance(0.06)) await client.list(nextNode(), bucket, { values: dice.chance(0.5) });
     else if (dice.chance(0.1)) await this.retry(key);
     else if (dice.chance(isLinearizable(bucket) ? 0.05 : 0.01)) for (let i = 0; i < BURST; i++) await this.write(key);
     else if (dice.chance(0.5)) await this.write(key);
@@ -69,6 +77,8 @@ export class Workload {
       const context = await client.read(nextNode(), key);
       if (context !== undefined && dice.chance(0.2)) await this.write(key, context);
     }
+    if (hasPartitionKeys(bucket.name) && this.layout.chance(0.2))
+      await client.list(nextNode(), bucket, this.drawListing(key));
   }
 
   /** Writes each key once, at that node or any, and then reads each. */
@@ -79,6 +89,18 @@ export class Workload {
 
   async retryAll(): Promise<void> {
     for (const key of this.keys) await this.retry(key);
+  }
+
+  /** Mostly within the key's partition key. */
+  private drawListing({ address: { name }, bucket }: Key): ListingQuery {
+    const { layout } = this;
+    const prefix = firstSegmentOf(name);
+    const other = layout.pick(bucket.keys).address.name;
+    const [start = '', end = ''] = [name, other].sort();
+    return {
+      ...layout.pick<ListingQuery>([{ prefix }, { prefix }, { start: name, end: `${prefix}z` }, { start, end }]),
+      ...{ values: layout.chance(0.5), reverse: layout.chance(0.5), limit: layout.pick([1, 2, 100]) },
+    };
   }
 
   private async write(key: Key, context?: string, node = this.nextNode()): Promise<void> {
