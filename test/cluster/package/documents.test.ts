@@ -37,7 +37,7 @@ kill $!`;
  */
 const ALSO_CLOSED = [
   'cluster-changes',
-  'restart',
+  'upgrade',
   'recovery',
   'troubleshooting',
   'backup',
