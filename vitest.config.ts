@@ -5,7 +5,7 @@ import { Progress } from './test/support/progress.ts';
 import type { Run } from './test/support/times.ts';
 import { VECTORS_TAG } from './test/support/vectors.ts';
 
-/** Tests that drive real processes. No other test is ever retried. */
+/** Tests that drive real processes. */
 const REAL_PROCESSES = 'test/cluster/**/*.test.ts';
 const EVERY_TEST = '{src,test,bench}/**/*.test.ts';
 /** Besides those of real processes, the tests that `npm test` leaves to `npm run test:rest`. */
@@ -34,32 +34,24 @@ export default defineConfig(({ mode }) => {
     ...(isQuick ? [REAL_PROCESSES, ...SLOW] : []),
     ...(run === 'long' ? [] : [LONG]),
   ];
-  const common = {
-    // Node.js loads the modules itself. Vite's runner turns each use of an import into the call of a getter.
-    experimental: { viteModuleRunner: false, nodeLoader: false },
-    setupFiles: ['test/support/worker-setup.mjs', 'test/support/same-draw.ts', 'test/support/equality.ts'],
-    execArgv: ['--max-semi-space-size=64'],
-    // With extra certificates, Node.js parses all of its own at each start, which takes a tenth of a second.
-    env: { NODE_EXTRA_CA_CERTS: '', REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? '' },
-    testTimeout: 120_000,
-    hookTimeout: 120_000,
-    expect: { poll: { timeout: 60_000 } },
-    // One process for each worker. With one for each file, a third of the time would go into starting them.
-    isolate: false,
-    tags: [{ name: VECTORS_TAG }],
-    provide: { run },
-  };
-  const parts = {
-    name: 'parts',
-    include: mode === 'rest' ? SLOW : [EVERY_TEST],
-    exclude: [...exclude, REAL_PROCESSES],
-  };
-  // On a busy machine a real node may miss a deadline that a test relies on. Each retry is named at the end.
-  const processes = { name: 'processes', include: [REAL_PROCESSES], exclude, retry: 1 };
   const { CI, TEST_TALLY_FILE: tallyFile } = process.env;
   return {
     test: {
-      projects: [parts, processes].map((project) => ({ test: { ...common, ...project } })),
+      include: mode === 'rest' ? [REAL_PROCESSES, ...SLOW] : [EVERY_TEST],
+      exclude,
+      // Node.js loads the modules itself. Vite's runner turns each use of an import into the call of a getter.
+      experimental: { viteModuleRunner: false, nodeLoader: false },
+      setupFiles: ['test/support/worker-setup.mjs', 'test/support/same-draw.ts', 'test/support/equality.ts'],
+      execArgv: ['--max-semi-space-size=64'],
+      // With extra certificates, Node.js parses all of its own at each start, which takes a tenth of a second.
+      env: { NODE_EXTRA_CA_CERTS: '', REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? '' },
+      testTimeout: 120_000,
+      hookTimeout: 120_000,
+      expect: { poll: { timeout: 60_000 } },
+      // One process for each worker. With one for each file, a third of the time would go into starting them.
+      isolate: false,
+      tags: [{ name: VECTORS_TAG }],
+      provide: { run },
       // Each worker compiles all code again. But tests of clusters and of the benchmark wait for much of their time, so
       // they get one worker more than CI has cores.
       maxWorkers: isQuick ? 2 : 3,

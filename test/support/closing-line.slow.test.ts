@@ -54,16 +54,6 @@ describe('the closing line', () => {
     expect(tooLong(files.slice(0, 1))).toEqual([]);
   });
 
-  it('comes after the tests that passed only on a retry, and their errors', () => {
-    const { stdout, status } = runTests('flaky', [
-      "let n = 0; it('a', { retry: 1 }, () => expect(++n).toBe(2)); it('b', () => {});",
-    ]);
-    expect(status).toBe(0);
-    expect(stdout).toMatch(
-      /^passed only on a retry; each is a fault .*:\n +0\.test\.js: a\n.*expected 1 to be 2.*\n( .*\n)*2 passed, 0 failed$/m,
-    );
-  });
-
   it('is the last line of a run, after the summary', () => {
     const { stdout, status } = runTests('sound', ["it('a', () => {}); it.skip('b', () => {});"]);
     expect({ status, last: lastLine(stdout) }).toEqual({ status: 0, last: '1 passed, 0 failed, 1 skipped' });

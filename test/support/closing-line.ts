@@ -25,13 +25,12 @@ interface ClosingOptions {
 
 const SLOWEST = 10;
 const TOO_LONG = 3;
-const ERROR_LINES = 8;
 /** For one file of a quick run. */
 const QUICK_MS_MAX = 5000;
 
 /**
- * Ends a run with its longest test files, the tests that passed only on a retry, any forbidden skips, and the line
- * `N passed, N failed` (with `, N skipped` if there are any), alone and without colours.
+ * Ends a run with its longest test files, any forbidden skips, and the line `N passed, N failed` (with `, N skipped` if
+ * there are any), alone and without colours.
  */
 export class ClosingLine implements Reporter {
   constructor(private readonly options: ClosingOptions = {}) {}
@@ -39,7 +38,6 @@ export class ClosingLine implements Reporter {
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly SerializedError[]): void {
     const files = modules.map((module) => ({ path: module.relativeModuleId, ms: module.diagnostic().duration }));
     const tests = modules.flatMap((module) => [...module.children.allTests()]);
-    const retried = tests.filter((test) => test.diagnostic()?.flaky === true);
     const forbidden = this.options.forbidsSkips ? tests.filter(isForbiddenSkip) : [];
     const own = Object.fromEntries(modules.map((module) => [module.relativeModuleId, tallyOf(module, forbidden)]));
     const { tallyFile } = this.options;
@@ -47,8 +45,7 @@ export class ClosingLine implements Reporter {
     const sum = (state: keyof Tally): number => tallies.reduce((total, tally) => total + tally[state], 0);
     const lines = [
       ...(this.options.isQuick ? tooLong(files) : slowest(files)),
-      ...namesOf('passed only on a retry; each is a fault to look into, in the test or in the product:', retried),
-      ...namesOf('skipped, which counts as failed in CI:', forbidden),
+      ...forbiddenSkipLines(forbidden),
       closingLine({ passed: sum('passed'), failed: sum('failed') + unhandledErrors.length, skipped: sum('skipped') }),
     ];
     if (forbidden.length > 0) process.exitCode = 1;
@@ -77,16 +74,10 @@ function isForbiddenSkip(test: TestCase): boolean {
   return test.result().state === 'skipped' && !test.tags.includes(VECTORS_TAG);
 }
 
-function namesOf(title: string, tests: readonly TestCase[]): readonly string[] {
-  const names = tests.flatMap((test) => [
-    `        ${test.module.relativeModuleId}: ${test.fullName}`,
-    // Vitest itself prints no errors of a test that has passed in the end.
-    ...(test.result().errors ?? []).map(({ stack, message }) => excerptOf(stack ?? message)),
-  ]);
-  return names.length === 0 ? [] : [title, ...names];
+function forbiddenSkipLines(tests: readonly TestCase[]): readonly string[] {
+  const names = tests.map((test) => `        ${test.module.relativeModuleId}: ${test.fullName}`);
+  return names.length === 0 ? [] : ['skipped, which counts as failed in CI:', ...names];
 }
-
-const excerptOf = (error: string): string => error.split('\n', ERROR_LINES).join('\n').replace(/^/gm, ' '.repeat(10));
 
 export function closingLine({ passed, failed, skipped }: Tally): string {
   return `${passed} passed, ${failed} failed${skipped === 0 ? '' : `, ${skipped} skipped`}`;
