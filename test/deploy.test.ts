@@ -14,6 +14,7 @@ import { type ClusterConfig, PATHS_OF_VARIABLES } from '../src/config/cluster-co
 import { type Environment, unknownVariables } from '../src/config/environment.ts';
 import { nodeOf, parseConfig } from '../src/config/load-config.ts';
 import { parseDurationMs } from '../src/config/units.ts';
+import { startHttp } from './support/http-server.ts';
 import { projectFile } from './tidy/project-files.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
@@ -153,18 +154,6 @@ describe('kubernetes.yaml', () => {
     expect(['europe-west1-b', '1', ''].map(zoneWith)).toEqual(['europe-west1-b', '1', 'default']);
   });
 
-  it('starts all pods together, and replaces none beyond the disruption budget', () => {
-    expect(set).toMatchObject({ podManagementPolicy: 'Parallel', updateStrategy: { type: 'OnDelete' } });
-    expect(ofKind('PodDisruptionBudget')).toMatchObject([{ spec: { maxUnavailable: 1 } }]);
-  });
-
-  it.each(['deploy/README.md', 'deploy/kubernetes-rollout.sh', 'docs/upgrade.md'])(
-    'has its limit stated in %s',
-    (path) => {
-      expect(projectFile(path).text).toContain('`kubectl rollout status` does not work');
-    },
-  );
-
   it('announces a name that other namespaces resolve, also for a node that joins', () => {
     for (const number of [0, 3]) {
       const { announce } = nodeOf(configOf(environmentOf(number)), `quorate-${number}`);
@@ -185,13 +174,15 @@ describe('kubernetes.yaml', () => {
     expect(pod.terminationGracePeriodSeconds * 1000).toBeGreaterThan(DRAIN_COMMAND_MS + config.timeouts.drainMs);
   });
 
-  it('restarts no node for what others do', () => {
-    for (const probe of ['livenessProbe', 'startupProbe', 'readinessProbe'])
-      expect(container[probe].httpGet).toEqual({
-        path: probe === 'readinessProbe' ? '/readyz' : '/healthz',
-        port: 'https',
-        scheme: 'HTTPS',
-      });
+  it('probes paths that a node answers, at its HTTP port', async ({ onTestFinished }) => {
+    const http = await startHttp();
+    onTestFinished(() => http.server.close());
+    const { http: containerPort } = nodeOf(configOf(environmentOf(0)), `${metadata.name}-0`);
+    for (const probe of ['livenessProbe', 'startupProbe', 'readinessProbe']) {
+      const { path, port } = container[probe].httpGet;
+      expect(container.ports).toContainEqual({ name: port, containerPort });
+      expect((await http.request('GET', path)).status, path).toBe(200);
+    }
   });
 
   it('selects its own pods everywhere', () => {

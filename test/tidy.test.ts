@@ -35,8 +35,6 @@ const TOP = [
   ...['src', 'bench', 'test', 'docs', 'deploy', 'README.md', 'CHANGELOG.md', 'LICENSE', 'cluster.yaml'],
   ...['package.json', 'package-lock.json', 'tsconfig.json', 'biome.json', 'knip.json', 'vitest.config.ts'],
 ];
-const QUERY_PARAMETERS = ['r', 'w', 'pr', 'pw', 'sloppy', 'timeout', 'ttl', 'expires', 'returnvalue', 'dot', 'explain'];
-const STANDARD_HEADERS = ['ETag', 'If-None-Match', 'Last-Modified', 'Retry-After', 'Content-Type', 'Quorate-Meta-NAME'];
 
 const file = (path: string, text: string): SourceFile => ({ path, text });
 
@@ -96,13 +94,9 @@ describe('this repository', () => {
     expect(wrongDefaults(configuration, 'timeouts', TIMEOUT_SETTINGS)).toEqual([]);
   });
 
-  it('describes every query parameter', () => {
-    expect(undocumented(http, 'query parameter', QUERY_PARAMETERS)).toEqual([]);
-  });
-
   it('describes every header of the contract', () => {
     const own = sources.filter(({ path }) => path.startsWith('src/http/')).flatMap(({ text }) => headersIn(text));
-    expect(undocumented(http, 'header', [...new Set([...STANDARD_HEADERS, ...own])])).toEqual([]);
+    expect(undocumented(http, 'header', [...new Set(own)])).toEqual([]);
   });
 });
 

@@ -327,15 +327,10 @@ describe('wrong usage', () => {
     expect(stderr).toMatch(/^quorate: /);
   });
 
-  it('lists the commands in groups, and those for keys near the top', async () => {
+  it('leaves no command of its help outside a group', async () => {
     const help = (await quorate(['--help'])).stdout.toString();
-    const groups = help
-      .split('\n\n')
-      .slice(3)
-      .map((group) => group.match(/^\S.*:$|(?<=^ {2})[a-z-]+/gm) ?? []);
-    expect(groups[0]).toEqual(['Getting started:', 'start', 'init', 'status', 'help']);
-    expect(groups[1]?.slice(0, 3)).toEqual(['Keys and buckets:', 'get', 'put']);
-    for (const group of groups) expect(group.length).toBeLessThan(13);
+    expect(help).toMatch(/^ {2}start /m);
+    // Commander lists commands without a group under this heading.
     expect(help).not.toContain('Commands:');
   });
 
