@@ -4,7 +4,7 @@ import { type NodeId, objectKey } from '../../src/core/ids.ts';
 import { repliesFromShortReply } from '../../src/redis/keys/update-replies.ts';
 import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import type { Simulation } from './simulation.ts';
-import { isOfLinearizableBucket } from './workloads/agreed-keys.ts';
+import { isOfLinearizableBucket } from './workloads/linearizable-keys.ts';
 
 /** A client's request, as its node has served it. Times are those of the plan. */
 export interface TimedRequest extends Ending {

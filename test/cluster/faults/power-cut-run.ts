@@ -1,9 +1,9 @@
 import { Dice } from '../../simulator/world/chance.ts';
 import { RealCluster } from '../support/real-cluster.ts';
-import { LinearizableWorkload } from './agreed-workload.ts';
 import { DiskImage, type FileSystem } from './disk-image.ts';
 import { type FaultReport, Findings } from './fault-report.ts';
 import { FaultRounds, keepLogs } from './fault-rounds.ts';
+import { LinearizableWorkload } from './linearizable-workload.ts';
 import { EventualWorkload } from './ordinary-workload.ts';
 import { MOMENTS, type Moment, PowerCuts } from './power-cuts.ts';
 

@@ -1,5 +1,5 @@
 import type { QuorumLevel } from '../../../src/core/quorum/quorum-spec.ts';
-import { drawLinearizableOperations } from '../workloads/agreed-keys.ts';
+import { drawLinearizableOperations } from '../workloads/linearizable-keys.ts';
 import type { RacingOperation } from '../workloads/racing-clients.ts';
 import { Dice, mix } from '../world/chance.ts';
 import { CALM } from '../world/simulated-network.ts';

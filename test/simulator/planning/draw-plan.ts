@@ -1,6 +1,6 @@
-import { drawLinearizableOperations } from '../workloads/agreed-keys.ts';
 import { withBackups } from '../workloads/backups/backup-plan.ts';
 import { drawWaves, withSteadyClocks } from '../workloads/churn.ts';
+import { drawLinearizableOperations } from '../workloads/linearizable-keys.ts';
 import { withRedis } from '../workloads/redis/redis-plan.ts';
 import { withAdministration } from '../workloads/settings/admin-plan.ts';
 import { withDeletions } from '../workloads/settings/deletion-plan.ts';

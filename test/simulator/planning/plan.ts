@@ -1,9 +1,9 @@
 import type { CountLevel, QuorumLevel } from '../../../src/core/quorum/quorum-spec.ts';
 import type { MetadataLogLimits } from '../../../src/membership/raft-group/raft-storage.ts';
 import type { SyncLimits } from '../../../src/repair/anti-entropy/messages/sent-keys.ts';
-import type { LinearizableOperation } from '../workloads/agreed-keys.ts';
 import type { BackupRound } from '../workloads/backups/backup-plan.ts';
 import type { Wave } from '../workloads/churn.ts';
+import type { LinearizableOperation } from '../workloads/linearizable-keys.ts';
 import type { RacingOperation } from '../workloads/racing-clients.ts';
 import type { RedisOperation } from '../workloads/redis/redis-plan.ts';
 import type { AdminOperation } from '../workloads/settings/admin-plan.ts';

@@ -1,6 +1,6 @@
 import type { Operation } from '../planning/plan.ts';
 import type { Dice } from '../world/chance.ts';
-import type { LinearizableOperation } from './agreed-keys.ts';
+import type { LinearizableOperation } from './linearizable-keys.ts';
 import type { BucketOperation } from './special-buckets.ts';
 import { incrementOf, markerOf, type TypedOperation } from './typed-operations.ts';
 

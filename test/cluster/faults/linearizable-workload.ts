@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { Dice } from '../../simulator/world/chance.ts';
 import { eventually, send } from '../support/http-request.ts';
 import type { RealCluster } from '../support/real-cluster.ts';
-import { LINEARIZABLE_BUCKET, LinearizableClient } from './agreed-client.ts';
-import { type LinearizableHistory, LinearizableKeys } from './agreed-history.ts';
-import { checkLinearizableKey } from './check-agreed.ts';
+import { checkLinearizableKey } from './check-linearizable-key.ts';
 import type { Findings, Workload } from './fault-report.ts';
+import { LINEARIZABLE_BUCKET, LinearizableClient } from './linearizable-client.ts';
+import { type LinearizableHistory, LinearizableKeys } from './linearizable-history.ts';
 
 const IN_FLIGHT = 8;
 /** Nothing is wrong with the nodes any more, but one that has lost its folder votes only after some seconds. */

@@ -2,6 +2,7 @@ import { Agent } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Condition } from '../../simulator/linearizability/agreed-register.ts';
 import type { Dice } from '../../simulator/world/chance.ts';
+import { askAlone, askInBatch, type KeyAnswer, type KeyRequest } from './key-request.ts';
 import type {
   Attempt,
   LinearizableHistory,
@@ -9,8 +10,7 @@ import type {
   LinearizableWrite,
   Outcome,
   Shown,
-} from './agreed-history.ts';
-import { askAlone, askInBatch, type KeyAnswer, type KeyRequest } from './key-request.ts';
+} from './linearizable-history.ts';
 import { isRefusal, outcomeOfError, type Serving } from './store-client.ts';
 
 export interface LinearizableClientDeps {

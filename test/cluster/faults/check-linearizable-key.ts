@@ -11,7 +11,7 @@ import {
   type LinearizableWrite,
   mayBegin,
   type Shown,
-} from './agreed-history.ts';
+} from './linearizable-history.ts';
 
 /** By how much the nodes may be wrong about the end of a value: they estimate each other's clocks. */
 const CLOCK_MS = 500;

@@ -1,7 +1,7 @@
 /** The checker finds what it is there to find, and nothing else. */
 import { describe, expect, it } from 'vitest';
-import type { Attempt, LinearizableRead, LinearizableWrite, Shown } from './agreed-history.ts';
-import { checkLinearizableKey } from './check-agreed.ts';
+import { checkLinearizableKey } from './check-linearizable-key.ts';
+import type { Attempt, LinearizableRead, LinearizableWrite, Shown } from './linearizable-history.ts';
 
 const attempt = (
   startMs: number,
