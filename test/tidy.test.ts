@@ -52,7 +52,8 @@ describe('this repository', () => {
   });
 
   it('imports only from lower layers, so that the core knows no feature', () => {
-    expect(layerFindings(sources)).toEqual([]);
+    const bench = typescriptFiles('bench').filter(({ path }) => !isTest(path));
+    expect(layerFindings([...sources, ...bench])).toEqual([]);
   });
 
   it('has pure rules and state machines', () => {
@@ -108,6 +109,8 @@ describe('the rule of layers', () => {
     ['redis is not below admin', 'src/admin/a.ts', '../redis/b.ts'],
     ['core/ring is not below core/raft', 'src/core/raft/a.ts', '../ring/b.ts'],
     ['core/causality is not below core', 'src/core/a.ts', './causality/b.ts'],
+    ['bench/load is not below bench/stores', 'bench/stores/a.ts', '../load/b.ts'],
+    ['bench/load is not below cli', 'src/cli/a.ts', '../../bench/load/b.ts'],
     ['a server does not import the client', 'src/http/a.ts', '../client/b.ts'],
     ['it is not part of the product', 'src/storage/a.ts', './store.test.ts'],
     ['it is not part of the product', 'src/cli/a.ts', '../../test/a.ts'],

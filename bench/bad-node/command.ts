@@ -1,21 +1,21 @@
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { type Command, InvalidArgumentError } from 'commander';
-import { checkMachine } from '../cluster/machine.ts';
-import { expectWritable } from '../command/bench.ts';
 import { seconds, whole } from '../command/options.ts';
+import { checkMachine } from '../report/machine.ts';
 import { machineText } from '../report/method.ts';
 import { newOrigin } from '../report/origin.ts';
-import { jsonReport } from '../report/report-file.ts';
+import { expectWritable, jsonReport } from '../report/report-file.ts';
 import { liveLine } from '../report/table.ts';
 import { expectValid } from '../report/validity.ts';
 import { expectEtcd, withEtcd } from './etcd-subject.ts';
-import { FAULT_NAMES, type FaultName, needsOf } from './faults.ts';
+import { needsOf } from './faults.ts';
 import { failedIn, requestsIn } from './figures.ts';
 import { measureRun } from './measure-run.ts';
 import { latencyPlot } from './plot.ts';
 import { withQuorate } from './quorate-subject.ts';
 import type { BadNodeReport, Run } from './report.ts';
+import { FAULT_NAMES, type FaultName } from './report.ts';
 import type { Subject } from './subject.ts';
 import { formatRun, setupName } from './text.ts';
 

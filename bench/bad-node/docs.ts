@@ -6,10 +6,10 @@ import { parseAs } from '../report/report-file.ts';
 import { markdownTable, markdownText } from '../report/table.ts';
 import { count, digits, NOT_MEASURED, plural, roughly, smallPercent } from '../report/units.ts';
 import { median } from '../statistics.ts';
-import { FAULT_NAMES, FAULTS, type FaultName } from './faults.ts';
+import { FAULTS } from './faults.ts';
 import { failedIn, requestsIn, worstP99Ms } from './figures.ts';
 import { latencyPlot } from './plot.ts';
-import { type BadNodeReport, badNodeReport, type Figures, type Run } from './report.ts';
+import { type BadNodeReport, badNodeReport, FAULT_NAMES, type FaultName, type Figures, type Run } from './report.ts';
 import { setupName } from './text.ts';
 
 /** Within `docs`. */

@@ -12,8 +12,9 @@ import { requestText } from '../cluster/request.ts';
 import { ETCD } from '../stores/etcd.ts';
 import { PeerLinks } from './peer-links.ts';
 import type { Setup } from './report.ts';
-import { type Needs, NOT_REQUESTED, type Subject } from './subject.ts';
+import type { Needs, Subject } from './subject.ts';
 import { fillKeys, putAndGet } from './traffic.ts';
+import { NOT_REQUESTED } from './unavailable.ts';
 
 type EtcdSetup = Extract<Setup, { store: 'etcd' }>;
 

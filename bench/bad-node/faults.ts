@@ -1,21 +1,9 @@
 /** The ways in which a node goes bad. None takes processor time from the healthy nodes. */
 import type { LinkDelays } from './peer-links.ts';
+import type { FaultName } from './report.ts';
 import { FLUSH_DELAY_MS } from './slow-disk.ts';
-import type { Needs, Subject, Unavailable } from './subject.ts';
-
-/** In the order of a run. The last two leave the node dead, or with a low priority. */
-export const FAULT_NAMES = [
-  'slow-disk',
-  'slow-link',
-  'starved-cpu',
-  'stutter',
-  'loss-in',
-  'loss-out',
-  'freeze',
-  'kill',
-  'return',
-] as const;
-export type FaultName = (typeof FAULT_NAMES)[number];
+import type { Needs, Subject } from './subject.ts';
+import type { Unavailable } from './unavailable.ts';
 
 type FaultTarget = Pick<Subject, 'disk' | 'links' | 'signal' | 'kill'> & { restart(): Promise<void> };
 

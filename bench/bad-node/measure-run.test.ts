@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { GET } from '../load/operations.ts';
-import { type FaultName, obstacleTo } from './faults.ts';
+import { obstacleTo } from './faults.ts';
 import { measureRun } from './measure-run.ts';
+import type { FaultName } from './report.ts';
 import { aRun } from './report-builders.ts';
 import type { Subject } from './subject.ts';
 

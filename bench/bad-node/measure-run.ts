@@ -1,9 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { type EndFault, FAULTS, type FaultName, obstacleTo } from './faults.ts';
+import { type EndFault, FAULTS, obstacleTo } from './faults.ts';
 import { summarize, worstP99Ms } from './figures.ts';
-import { LEAD_IN_MS, type Measured, type Run, type Trial } from './report.ts';
-import type { Hedging, Subject, Unavailable } from './subject.ts';
+import { type FaultName, LEAD_IN_MS, type Measured, type Run, type Trial } from './report.ts';
+import type { Hedging, Subject } from './subject.ts';
 import { sendTraffic } from './traffic.ts';
+import type { Unavailable } from './unavailable.ts';
 import { WINDOW_S, warmUp } from './warm-up.ts';
 
 export interface RunOptions {

@@ -1,8 +1,8 @@
 /** Latency over time as a static SVG: a panel for each fault, a line for each run. */
 import { html, type Markup } from '../report/page-parts.ts';
 import { SVG_WIDTH, svgPlot } from '../report/svg.ts';
-import { FAULT_NAMES, FAULTS, type FaultName } from './faults.ts';
-import { BEFORE_MS, type Run, STEP_MS, type Trial } from './report.ts';
+import { FAULTS } from './faults.ts';
+import { BEFORE_MS, FAULT_NAMES, type FaultName, type Run, STEP_MS, type Trial } from './report.ts';
 import { setupName } from './text.ts';
 
 const COLUMNS = 4;

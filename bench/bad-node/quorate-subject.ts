@@ -10,8 +10,9 @@ import { NOT_FOUND } from '../stores/store.ts';
 import { PeerLinks } from './peer-links.ts';
 import type { Setup } from './report.ts';
 import { SlowDisk } from './slow-disk.ts';
-import { type Hedging, type Needs, NOT_REQUESTED, type Subject } from './subject.ts';
+import type { Hedging, Needs, Subject } from './subject.ts';
 import { fillKeys, putAndGet, type RequestKind } from './traffic.ts';
+import { NOT_REQUESTED } from './unavailable.ts';
 
 type QuorateSetup = Extract<Setup, { store: 'quorate' }>;
 

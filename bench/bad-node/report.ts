@@ -1,7 +1,20 @@
 /** What one `quorate bench bad-node` has found: the form of its JSON file. Times are in milliseconds. */
 import { z } from 'zod';
 import { type Frozen, machine } from '../report/bench-report.ts';
-import { FAULT_NAMES } from './faults.ts';
+
+/** In the order of a run. The last two leave the node dead, or with a low priority. */
+export const FAULT_NAMES = [
+  'slow-disk',
+  'slow-link',
+  'starved-cpu',
+  'stutter',
+  'loss-in',
+  'loss-out',
+  'freeze',
+  'kill',
+  'return',
+] as const;
+export type FaultName = (typeof FAULT_NAMES)[number];
 
 const amount = z.number().nonnegative();
 const whole = z.int().nonnegative();

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../src/contracts/errors.ts';
 import { Workspace } from '../../src/testing/workspace.ts';
-import type { Unavailable } from './subject.ts';
+import type { Unavailable } from './unavailable.ts';
 
 export const FLUSH_DELAY_MS = 300;
 

@@ -2,6 +2,7 @@ import type { PeerLinks } from './peer-links.ts';
 import type { Setup } from './report.ts';
 import type { SlowDisk } from './slow-disk.ts';
 import type { RequestKind } from './traffic.ts';
+import type { Unavailable } from './unavailable.ts';
 
 /** A running cluster, of which one fixed node is to go bad. */
 export interface Subject {
@@ -29,13 +30,6 @@ export interface Hedging {
   /** All that requests have sent to other nodes, including hedges. */
   readonly messages: number;
 }
-
-/** Why a fault cannot be made. */
-export interface Unavailable {
-  readonly reason: string;
-}
-
-export const NOT_REQUESTED: Unavailable = { reason: 'it was not requested' };
 
 /** What must be prepared before the nodes start. */
 export interface Needs {

@@ -1,9 +1,9 @@
 /** Keys that come and go for a long time, and whether anything grows with that. */
 import type { Command } from 'commander';
 import { LocalCluster } from '../../src/testing/local-cluster.ts';
-import { checkMachine } from '../cluster/machine.ts';
 import { partOf, positive, several, whole } from '../command/options.ts';
 import { type Outcome, recorded } from '../report/long-runs.ts';
+import { checkMachine } from '../report/machine.ts';
 import { machineText } from '../report/method.ts';
 import { formatTable } from '../report/table.ts';
 import { count, plural } from '../report/units.ts';

@@ -2,10 +2,10 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import type { Durability } from '../../src/contracts/ports.ts';
 import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
 import { type Mix, YCSB } from '../load/operations.ts';
-import { TIMELINE_VALUES } from '../load/timeline.ts';
 import { type Distribution, GENERATORS, type GeneratorName } from '../report/bench-report.ts';
 import { httpAddress, type Peer, parsePeer } from '../stores/peer.ts';
 import { canScan } from '../stores/store.ts';
+import { TIMELINE_VALUES } from '../stores/timeline.ts';
 import { type RunnerOptions, WARMUP_REQUESTS } from './runner.ts';
 
 export interface BenchOptions extends RunnerOptions {

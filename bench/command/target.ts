@@ -5,13 +5,13 @@ import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-
 import { listeningPids } from '../cluster/listening-pids.ts';
 import { settledMetrics } from '../cluster/metrics.ts';
 import { accessTo } from '../cluster/operator.ts';
-import { filledKey, TIMELINE_VALUES } from '../load/timeline.ts';
 import type { TargetInfo } from '../report/bench-report.ts';
 import { plural } from '../report/units.ts';
 import type { Peer } from '../stores/peer.ts';
 import { BUCKET, quorate, quorateAt, redisAddress, refusing, timelineStore } from '../stores/quorate.ts';
 import { redis } from '../stores/redis.ts';
 import type { Store } from '../stores/store.ts';
+import { filledKey, TIMELINE_VALUES } from '../stores/timeline.ts';
 
 /** A store that is driven, and what is known of the processes that are it. */
 export interface Target {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { filledKey } from '../stores/timeline.ts';
 import {
   GET,
   keyName,
@@ -11,7 +12,6 @@ import {
   YCSB,
 } from './operations.ts';
 import { seeded } from './test-random.ts';
-import { filledKey } from './timeline.ts';
 
 const KEYS = 100;
 const DRAWS = 20_000;

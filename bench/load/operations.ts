@@ -1,7 +1,7 @@
 import type { Distribution } from '../report/bench-report.ts';
 import type { Operation, OperationKind } from '../stores/store.ts';
+import { appendedKey, roomOf, TIMELINE_VALUES } from '../stores/timeline.ts';
 import { hash, type KeyChooser, latest, scrambledZipfian, uniform } from './key-chooser.ts';
-import { appendedKey, roomOf, TIMELINE_VALUES } from './timeline.ts';
 
 /** Which operations a workload is made of: shares of one. An insert is of a new key. */
 export interface Mix {

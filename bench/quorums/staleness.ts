@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { checkMachine } from '../cluster/machine.ts';
 import { positive, whole } from '../command/options.ts';
 import { type Runner, withRunner } from '../command/runner.ts';
+import { checkMachine } from '../report/machine.ts';
 import { machineText } from '../report/method.ts';
 import { formatTable } from '../report/table.ts';
 import { count, digits } from '../report/units.ts';

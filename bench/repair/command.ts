@@ -1,7 +1,7 @@
 import { option, partOf, positive, several } from '../command/options.ts';
+import { jsonOption, scenario } from '../command/scenario.ts';
 import { formatTable } from '../report/table.ts';
 import { count, digits, NOT_MEASURED, times } from '../report/units.ts';
-import { jsonOption, scenario } from '../scenarios/scenario.ts';
 import { median } from '../statistics.ts';
 import { type P99, p99Cells } from './foreground.ts';
 import { type Findings, measureRepair, PARTS, type RepairOptions } from './measure-repair.ts';

@@ -1,10 +1,11 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { aFullReport } from './full-report-builder.ts';
 import { aReport, aSample, aSeries } from './report-builders.ts';
-import { jsonReport, parseReport, readReport, writeReport } from './report-file.ts';
+import { expectWritable, jsonReport, parseReport, readReport, writeReport } from './report-file.ts';
 
 /** The report of one series with something else at a path. */
 function broken(change: (report: ReturnType<typeof aReport>) => unknown): () => unknown {
@@ -96,4 +97,29 @@ it.each([
   const series = medians.map((median) => ({ ...aSeries({ median }), generator: undefined }));
   const report = parseReport(JSON.stringify({ ...aReport({ generator }), series }), 'old.json');
   expect(report.series.map((one) => one.generator)).toEqual(expected);
+});
+
+describe('a file that is to be written later', () => {
+  let folder: string;
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), 'quorate-'));
+  });
+  afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+  it('is not there afterwards when it was not there before', async () => {
+    await expectWritable(join(folder, 'report.json'));
+    expect(readdirSync(folder)).toEqual([]);
+  });
+
+  it('is left as it is', async () => {
+    const file = join(folder, 'report.json');
+    writeFileSync(file, 'before');
+    await expectWritable(file);
+    expect(readFileSync(file, 'utf8')).toBe('before');
+  });
+
+  it('is refused where there is no such folder, or a folder of its name', async () => {
+    await expect(expectWritable(join(folder, 'none', 'report.json'))).rejects.toThrow('ENOENT');
+    await expect(expectWritable(folder)).rejects.toThrow('EISDIR');
+  });
 });

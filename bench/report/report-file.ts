@@ -1,4 +1,5 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { open, readFile, unlink, writeFile } from 'node:fs/promises';
 import type { z } from 'zod';
 import { type BenchReport, benchReport } from './bench-report.ts';
 import { printable } from './table.ts';
@@ -30,4 +31,13 @@ export const writeReport = (file: string, report: BenchReport): Promise<void> =>
 export function jsonReport(report: object): string {
   const indented = JSON.stringify(report, null, 1);
   return `${indented.replace(/\[\s+(-?[\d.e+-]+(?:,\s+-?[\d.e+-]+)*)\s+\]/g, (list) => list.replace(/\s+/g, ''))}\n`;
+}
+
+/** Rejects before a measurement if its report could not be written. Leaves each file as it is, or absent. */
+export async function expectWritable(...files: readonly (string | undefined)[]): Promise<void> {
+  for (const file of files.filter((one) => one !== undefined)) {
+    const isThere = existsSync(file);
+    await (await open(file, isThere ? 'r+' : 'wx')).close();
+    if (!isThere) await unlink(file);
+  }
 }

@@ -1,13 +1,13 @@
 import { InvalidArgumentError } from 'commander';
 import { DEFAULT_LOAD, option, whole } from '../command/options.ts';
 import type { Side } from '../command/runner.ts';
+import { expectSuccess, scenario } from '../command/scenario.ts';
 import { inBucket, ownTarget, peerTarget, type Target } from '../command/target.ts';
 import { GET, type Mix, PUT } from '../load/operations.ts';
 import { FIGURES, settingColumns, tableOf } from '../report/series.ts';
 import { type BatchFormat, inBatches } from '../stores/batches.ts';
 import { type Peer, parsePeer } from '../stores/peer.ts';
 import { wayOf } from '../stores/store.ts';
-import { expectSuccess, scenario } from './scenario.ts';
 
 export const addBatch = scenario<{ readonly size: number; readonly peer?: Peer }>({
   name: 'batch',

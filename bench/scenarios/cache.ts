@@ -6,7 +6,9 @@ import { STORE_LIMITS } from '../../src/storage/store-options.ts';
 import { option, whole } from '../command/options.ts';
 import { deviationsOf, medianSample, orderOf } from '../command/rounds.ts';
 import type { Runner, RunnerOptions, Side } from '../command/runner.ts';
+import { scenario } from '../command/scenario.ts';
 import { overRedis, ownTarget } from '../command/target.ts';
+import { cached } from '../load/cached.ts';
 import { HALF_AND_HALF, keyName } from '../load/operations.ts';
 import { range, repairCluster } from '../repair/cluster.ts';
 import { fillForeground, type Latency, latencyDuring } from '../repair/foreground.ts';
@@ -14,10 +16,8 @@ import type { Series } from '../report/bench-report.ts';
 import { FIGURES } from '../report/series.ts';
 import { count, digits, percent, times } from '../report/units.ts';
 import { median } from '../statistics.ts';
-import { cached } from '../stores/cached.ts';
 import { BUCKET } from '../stores/quorate.ts';
 import { PREFIX } from '../stores/redis.ts';
-import { scenario } from './scenario.ts';
 
 /** So many times what a memtable holds: what falls due is in the state file by then. */
 const MEMTABLES = 10;

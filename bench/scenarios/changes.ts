@@ -2,6 +2,7 @@ import { EventEmitter, once } from 'node:events';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { DEFAULT_LOAD } from '../command/options.ts';
 import type { Side } from '../command/runner.ts';
+import { scenario } from '../command/scenario.ts';
 import { ownTarget, type Target } from '../command/target.ts';
 import { type Load, measure } from '../load/measure.ts';
 import { PUT } from '../load/operations.ts';
@@ -11,7 +12,6 @@ import { count, percent } from '../report/units.ts';
 import { BUCKET } from '../stores/quorate.ts';
 import { TIMEOUT } from '../stores/store.ts';
 import { whileReading } from './background.ts';
-import { scenario } from './scenario.ts';
 
 const READERS = [0, 1, 100];
 /** Probes use many keys in turn, because a state that is replaced soon may never be sent. */

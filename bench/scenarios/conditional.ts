@@ -1,9 +1,9 @@
 import { DEFAULT_LOAD, option, several } from '../command/options.ts';
+import { scenario } from '../command/scenario.ts';
 import { inBucket, ownTarget, peerTarget } from '../command/target.ts';
 import { CREATE, GET, PUT, READ_MODIFY_WRITE } from '../load/operations.ts';
 import { FIGURES, TARGET, tableOf, WORKLOAD } from '../report/series.ts';
 import { type Peer, parsePeer } from '../stores/peer.ts';
-import { scenario } from './scenario.ts';
 
 export const addConditional = scenario<{ readonly peer?: readonly Peer[] }>({
   name: 'conditional',

@@ -1,11 +1,11 @@
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { option, whole } from '../command/options.ts';
 import type { Side } from '../command/runner.ts';
+import { scenario } from '../command/scenario.ts';
 import { ownTarget } from '../command/target.ts';
 import { PUT } from '../load/operations.ts';
 import { figure } from '../report/series.ts';
 import { count } from '../report/units.ts';
-import { scenario } from './scenario.ts';
 
 const SIZES = [10, 1000, 10_000];
 const BUCKET = 'bench-types';

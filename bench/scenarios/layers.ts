@@ -1,10 +1,10 @@
 import { freePorts } from '../../src/testing/free-ports.ts';
 import { serverTarget } from '../command/memory-target.ts';
+import { expectSuccess, scenario } from '../command/scenario.ts';
 import { ownTarget } from '../command/target.ts';
 import { GET } from '../load/operations.ts';
 import { FIGURES, tableOf, WORKLOAD } from '../report/series.ts';
 import { wayWith } from '../stores/store.ts';
-import { expectSuccess, scenario } from './scenario.ts';
 
 const PROCESSES = 3;
 

@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { memoryDuring } from '../cluster/process-meter.ts';
 import { option, positive, whole } from '../command/options.ts';
+import { scenario } from '../command/scenario.ts';
 import { ownTarget } from '../command/target.ts';
 import { PUT } from '../load/operations.ts';
 import type { Sample } from '../report/bench-report.ts';
 import { figure } from '../report/series.ts';
 import { count, decimalBytes, digits, percent } from '../report/units.ts';
 import { flood } from './background.ts';
-import { scenario } from './scenario.ts';
 
 /** The share of the highest rate that the measured clients send before, during and after the overload. */
 const MEASURED_SHARE = 0.5;

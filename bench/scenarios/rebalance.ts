@@ -2,13 +2,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { until } from '../../src/testing/until.ts';
 import { option, whole } from '../command/options.ts';
+import { jsonOption, scenario } from '../command/scenario.ts';
 import { ownTarget } from '../command/target.ts';
 import { type RepairCluster, range, repairCluster } from '../repair/cluster.ts';
 import { expectCalm, fillForeground, type Latency, latencyDuring, type P99, round } from '../repair/foreground.ts';
 import { formatTable, liveLine } from '../report/table.ts';
 import { count, decimalBytes, digits, times } from '../report/units.ts';
 import { median } from '../statistics.ts';
-import { jsonOption, scenario } from './scenario.ts';
 
 /** Calls by which copies get to their new owners. */
 const MOVE_METHODS = ['sync', 'missing', 'compare'];

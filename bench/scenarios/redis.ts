@@ -1,6 +1,7 @@
 import { listeningPids } from '../cluster/listening-pids.ts';
 import { DEFAULT_LOAD, option, whole } from '../command/options.ts';
 import type { Side } from '../command/runner.ts';
+import { expectSuccess, scenario } from '../command/scenario.ts';
 import { overRedis, ownTarget, peerTarget, type Target } from '../command/target.ts';
 import { GET, type Mix, PUT } from '../load/operations.ts';
 import { FIGURES, TARGET, tableOf, WORKLOAD } from '../report/series.ts';
@@ -9,7 +10,6 @@ import { type Peer, parsePeer } from '../stores/peer.ts';
 import { quorate } from '../stores/quorate.ts';
 import { answerTo, openRedisSession, PREFIX, redis, redisUrl } from '../stores/redis.ts';
 import type { Store } from '../stores/store.ts';
-import { expectSuccess, scenario } from './scenario.ts';
 
 const BUCKET = 'redis';
 

@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
 import { requestJson } from '../cluster/request.ts';
-import { TIMELINE_VALUES } from '../load/timeline.ts';
 import { isSuccess, openHttpSession } from './http.ts';
 import { CONFLICT, type HttpDialect, type Store, type Way } from './store.ts';
+import { TIMELINE_VALUES } from './timeline.ts';
 
 /** Every key of the benchmark is in this bucket, unless it says otherwise. */
 export const BUCKET = 'bench';

@@ -2,7 +2,7 @@
 
 import { readFile, writeFile } from 'node:fs/promises';
 import { Command } from 'commander';
-import { withSection } from '../../bench/report/docs.ts';
+import { withSection } from '../../bench/docs.ts';
 import { formatTable, markdownTable, type Table } from '../../bench/report/table.ts';
 import { type Costs, countCosts, type RequestCost } from './count-costs.ts';
 

@@ -1,5 +1,5 @@
 /** Measures the disk of the folder of the first argument, until somebody ends it. */
-import { machine } from '../../bench/cluster/machine.ts';
+import { machine } from '../../bench/report/machine.ts';
 
 const [folder = ''] = process.argv.slice(2);
 for (;;) {

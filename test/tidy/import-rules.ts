@@ -1,4 +1,4 @@
-/** Which part of `src` may import which, and which parts only decide. Biome checks all other rules of the source. */
+/** Which part of `src` or `bench` may import which, and which parts only decide. Biome checks all other rules. */
 import { posix } from 'node:path';
 import type { Finding, SourceFile } from './project-files.ts';
 
@@ -31,6 +31,16 @@ const LAYERS: readonly (readonly string[])[] = [
   ['testing'],
   ['node'],
   ['main.ts', 'quorate.ts'],
+  ...within('bench', [
+    ['statistics.ts', 'cluster', 'server.ts'],
+    ['stores'],
+    ['report'],
+    ['load'],
+    ['command'],
+    ['bad-node', 'churn', 'parts', 'quorums', 'repair'],
+    ['scenarios', 'docs.ts'],
+    ['run.ts'],
+  ]),
 ];
 
 /** The client is for programs, the command line and the web UI. What servers share with it is in `encoding/`. */
@@ -68,15 +78,16 @@ export function purityFindings(files: readonly SourceFile[]): Finding[] {
 }
 
 function objection(part: string, target: string): string | undefined {
-  if (/^(?:test|bench)\/|\.test\.ts$/.test(target)) return 'it is not part of the product';
-  if (!target.startsWith('src/')) return part.startsWith('core') ? 'core/ has no dependencies' : undefined;
+  if (/^test\/|\.test\.ts$/.test(target)) return 'it is not part of the product';
+  if (!/^(?:src|bench)\//.test(target)) return part.startsWith('core') ? 'core/ has no dependencies' : undefined;
   const other = partOf(target);
   if (other === 'client' && SERVERS.includes(part)) return 'a server does not import the client';
   return other === part || layerOf(other) < layerOf(part) ? undefined : `${other} is not below ${part}`;
 }
 
 function partOf(path: string): string {
-  const [, folder = '', name, ...rest] = path.split('/');
+  const [top, folder = '', name, ...rest] = path.split('/');
+  if (top === 'bench') return `bench/${folder}`;
   const inner = `${folder}/${name}`;
   const hasParts = folder === 'core' || folder === 'features';
   return layerOf(inner) !== -1 || (hasParts && rest.length > 0) ? inner : folder;

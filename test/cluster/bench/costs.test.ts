@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { withRunner } from '../../../bench/command/runner.ts';
 import { ownTarget } from '../../../bench/command/target.ts';
-import { measureCosts } from '../../../bench/scenarios/costs.ts';
+import { measureCosts } from '../../../bench/parts/costs.ts';
 
 const [KEYS, VALUE_BYTES, REPLICAS] = [300, 100, 3];
 const OPTIONS = { keys: KEYS, value: VALUE_BYTES, connections: 8, seconds: 1, repetitions: 1, warmup: 0.5 };

@@ -6,10 +6,10 @@ import { type BenchOptions, OWN_PARTS, type Part, replicasOf, workloadProblem } 
 import type { Runner, Side } from '../command/runner.ts';
 import { inBucket, inTimeline, ownTarget, peerTarget, runningTarget, type Target } from '../command/target.ts';
 import { GET, HALF_AND_HALF, PUT, READ_MODIFY_WRITE, readsAndWrites, timeline, YCSB } from '../load/operations.ts';
-import { filledKey } from '../load/timeline.ts';
 import type { Series } from '../report/bench-report.ts';
 import { ringAware } from '../stores/ring-aware.ts';
 import { canScan, type Operation, type Way, wayOf, wayWith } from '../stores/store.ts';
+import { filledKey } from '../stores/timeline.ts';
 import { measureCosts } from './costs.ts';
 
 type OwnPart = (typeof OWN_PARTS)[number];

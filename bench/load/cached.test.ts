@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import type { Operation } from '../stores/store.ts';
 import { cached } from './cached.ts';
-import type { Operation } from './store.ts';
 
 it('lets writes expire, and counts a read without a value as a miss and not as a failure', async () => {
   const failures = [undefined, '404', 'not-found', '503'];

@@ -2,11 +2,11 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { aBadNodeReport } from '../bad-node/report-builders.ts';
-import { aQuorumsReport } from '../quorums/report-builder.ts';
+import { aBadNodeReport } from './bad-node/report-builders.ts';
 import { markersOf, updateDocs, withSection } from './docs.ts';
-import { aFullReport } from './full-report-builder.ts';
-import { writeReport } from './report-file.ts';
+import { aQuorumsReport } from './quorums/report-builder.ts';
+import { aFullReport } from './report/full-report-builder.ts';
+import { writeReport } from './report/report-file.ts';
 
 const [BEGIN, END] = markersOf('bench');
 

@@ -1,5 +1,5 @@
-import type { Load } from '../load/measure.ts';
-import { isMiss } from './store.ts';
+import { isMiss } from '../stores/store.ts';
+import type { Load } from './measure.ts';
 
 /** Uses a store as a cache: writes expire after `ttlS`, if it is given, and a miss is counted instead of failing. */
 export function cached(ttlS: number | undefined, hits: { reads: number; found: number }): NonNullable<Load['operate']> {

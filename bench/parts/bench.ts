@@ -1,19 +1,18 @@
-import { existsSync } from 'node:fs';
-import { open, unlink, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { messageOf } from '../../src/contracts/errors.ts';
-import { checkMachine } from '../cluster/machine.ts';
+import type { BenchOptions } from '../command/options.ts';
+import { Runner } from '../command/runner.ts';
 import type { BenchReport, TargetInfo } from '../report/bench-report.ts';
+import { checkMachine } from '../report/machine.ts';
 import { newOrigin } from '../report/origin.ts';
 import { htmlReport } from '../report/page.ts';
-import { writeReport } from '../report/report-file.ts';
+import { expectWritable, writeReport } from '../report/report-file.ts';
 import { liveLine } from '../report/table.ts';
 import { formatReport, formatSummary } from '../report/terminal.ts';
 import { duration } from '../report/units.ts';
 import { expectValid, tallyOf } from '../report/validity.ts';
-import { runParts } from '../scenarios/parts.ts';
-import type { BenchOptions } from './options.ts';
-import { Runner } from './runner.ts';
+import { runParts } from './parts.ts';
 
 /** Measures and reports the parts that the options name. Rejects if a measurement fails, or is invalid. */
 export async function bench(options: BenchOptions): Promise<void> {
@@ -59,13 +58,4 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
     series: runner.series,
     costs: runner.costs,
   };
-}
-
-/** Rejects before a measurement if its report could not be written. Leaves each file as it is, or absent. */
-export async function expectWritable(...files: readonly (string | undefined)[]): Promise<void> {
-  for (const file of files.filter((one) => one !== undefined)) {
-    const isThere = existsSync(file);
-    await (await open(file, isThere ? 'r+' : 'wx')).close();
-    if (!isThere) await unlink(file);
-  }
 }

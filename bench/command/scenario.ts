@@ -1,16 +1,15 @@
 import { writeFile } from 'node:fs/promises';
 import { type Command, Option } from 'commander';
-import { checkMachine } from '../cluster/machine.ts';
-import { expectWritable } from '../command/bench.ts';
-import { addLoadOptions, DEFAULT_LOAD, type LoadDefaults } from '../command/options.ts';
-import { type Runner, type RunnerOptions, withRunner } from '../command/runner.ts';
 import type { Series } from '../report/bench-report.ts';
+import { checkMachine } from '../report/machine.ts';
 import { machineText } from '../report/method.ts';
-import { jsonReport } from '../report/report-file.ts';
+import { expectWritable, jsonReport } from '../report/report-file.ts';
 import { FIGURES, failedOf, sharedSettings } from '../report/series.ts';
 import { formatTable, type Table } from '../report/table.ts';
 import { generatorLine, warningLines } from '../report/terminal.ts';
 import { expectValid, tallyOf } from '../report/validity.ts';
+import { addLoadOptions, DEFAULT_LOAD, type LoadDefaults } from './options.ts';
+import { type Runner, type RunnerOptions, withRunner } from './runner.ts';
 
 /** A subcommand that measures one feature. */
 interface Scenario<Own> {

@@ -2,19 +2,19 @@
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
-import { badNodeHeadline, badNodePlot, badNodeSection, PLOT_FILE, readBadNodeReports } from '../bad-node/docs.ts';
-import { quorumsPlot } from '../quorums/plot.ts';
-import { quorumsReport } from '../quorums/report.ts';
-import { problemsOf, quorumsSection } from '../quorums/text.ts';
-import type { BenchReport, Machine } from './bench-report.ts';
-import { longRunsTable, readLongRuns, releaseOfClone } from './long-runs.ts';
-import { BUSY_SHARE_MAX, isBusy } from './method.ts';
-import { parseAs, readReport } from './report-file.ts';
-import { headline, type PublishedPart, resultsSection } from './results-text.ts';
-import { inSection } from './series.ts';
-import { printable } from './table.ts';
-import { percent } from './units.ts';
-import { invalidity, tallyOf } from './validity.ts';
+import { badNodeHeadline, badNodePlot, badNodeSection, PLOT_FILE, readBadNodeReports } from './bad-node/docs.ts';
+import { quorumsPlot } from './quorums/plot.ts';
+import { quorumsReport } from './quorums/report.ts';
+import { problemsOf, quorumsSection } from './quorums/text.ts';
+import type { BenchReport, Machine } from './report/bench-report.ts';
+import { longRunsTable, readLongRuns, releaseOfClone } from './report/long-runs.ts';
+import { BUSY_SHARE_MAX, isBusy } from './report/method.ts';
+import { parseAs, readReport } from './report/report-file.ts';
+import { headline, type PublishedPart, resultsSection } from './report/results-text.ts';
+import { inSection } from './report/series.ts';
+import { printable } from './report/table.ts';
+import { percent } from './report/units.ts';
+import { invalidity, tallyOf } from './report/validity.ts';
 
 /** A page has at most one generated section of each name. */
 type SectionName = 'bench' | 'bad-node' | 'quorums' | 'quorums-down' | PublishedPart;

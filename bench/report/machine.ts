@@ -2,11 +2,11 @@ import { closeSync, fdatasyncSync, openSync, statfsSync, writeSync } from 'node:
 import { availableParallelism, cpus, loadavg, release, totalmem, type } from 'node:os';
 import { join } from 'node:path';
 import { Workspace } from '../../src/testing/workspace.ts';
-import type { Machine } from '../report/bench-report.ts';
-import { isBusy } from '../report/method.ts';
-import { percent } from '../report/units.ts';
+import { measureBusyShare } from '../cluster/busy-share.ts';
 import { quantile } from '../statistics.ts';
-import { measureBusyShare } from './busy-share.ts';
+import type { Machine } from './bench-report.ts';
+import { isBusy } from './method.ts';
+import { percent } from './units.ts';
 
 /** Before the benchmark adds its own. */
 const LOAD_AT_START = loadavg()[0] ?? 0;
