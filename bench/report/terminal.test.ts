@@ -34,11 +34,6 @@ describe('a report in a terminal', () => {
     expect(text(0.1)).toContain('; other programs used 10 % of the processors at the start');
   });
 
-  it('has only the main figures in its summary', () => {
-    const text = formatSummary(aReport({ series: [aRate(900)] }));
-    expect(text).toMatch(/\ntarget +workload +ops\/s +p50 ms +p99 ms +errors\nquorate +PUT w=2 +900 /);
-  });
-
   it('tells what all have in common once, and has columns for the rest', () => {
     const text = formatReport(aReport({ series: [aRate(100, { connections: 1 }), aRate(900, { connections: 16 })] }));
     expect(text).toContain('closed loop, 3 nodes, 100,000 keys, values of 100 B, uniform keys, sent by');

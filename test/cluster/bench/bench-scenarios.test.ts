@@ -1,4 +1,4 @@
-/** Runs each scenario for a moment, and looks for its rows. No figure is judged. */
+/** Runs scenarios for a moment, and checks the figures that do not depend on the machine's speed. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Program } from '../../support/child-process.ts';
 
@@ -12,31 +12,41 @@ function run(command: string) {
   return program.finish();
 }
 
-/** Each row is a pattern for the start of a line, and `figures` one for what follows. */
-const SCENARIOS = [
-  {
-    command: `cache ${BRIEF}`,
-    rows: ['HTTP', 'HTTP, ttl 2 s', 'Redis', 'Redis, ttl 2 s'],
-    figures: / +[*\d,]+ +[\d.]+× +.* % +0 +[\d.,]+ +[\d.]+× +0$/,
-  },
-  { command: `changes ${BRIEF}`, rows: ['1', '100'], figures: /( +[*\d.,–]+( %)?){9} +0$/ },
-  {
-    command: `layers ${BRIEF}`,
-    rows: ['sockets alone.*', 'node:http.*', 'the HTTP server over memory', 'the cluster, r=1', 'the cluster, r=2'],
-    figures: /( +[*\d.,–]+){3}$/,
-  },
-  {
-    command: `overload ${FEW} --seconds 1 --factor 2`,
-    rows: ['half of it', '2 times as much', 'half of it, at once', 'closed loop'],
-    figures: / +[\d,]+ /,
-  },
-];
+/** Expects success. The result looks up the cells below a title of the printed table, in every such column. */
+async function measure(command: string): Promise<(title: string) => readonly string[]> {
+  const { code, stdout, stderr } = await run(command);
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  const lines = `${stdout}`.split('\n').map((line) => line.split(/ {2,}/));
+  const [titles = [], ...rows] = lines.filter((cells) => cells.length > 3);
+  return (title) => titles.flatMap((one, i) => (one === title ? rows.map((cells) => cells[i] ?? '') : []));
+}
+
+const zeros = (length: number): readonly string[] => Array(length).fill('0');
 
 describe('a scenario', { timeout: 120_000 }, () => {
-  it.each(SCENARIOS)('prints its figures: $command', async ({ command, rows, figures }) => {
-    const { code, stdout, stderr } = await run(command);
-    expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
-    for (const row of rows) expect(stdout.toString()).toMatch(new RegExp(`^${row}${figures.source}`, 'm'));
+  it('cache: finds every value that does not expire, and no request to either bucket fails', async () => {
+    const column = await measure(`cache ${BRIEF}`);
+    expect(column('errors')).toEqual(zeros(8));
+    const lasting = column('hits').filter((_, row) => !column('cache')[row]?.includes('ttl'));
+    expect(lasting).toEqual(['100 %', '100 %']);
+  });
+
+  it('changes: gets the event of every probe, with one reader and with a hundred', async () => {
+    const column = await measure(`changes ${BRIEF}`);
+    // A probe without an event is an error.
+    expect(column('errors')).toEqual(zeros(3));
+    expect(column('event p50 ms').map((cell) => /\d/.test(cell))).toEqual([false, true, true]);
+  });
+
+  it('layers: no GET fails at any layer', async () => {
+    // The command exits with 1 if one does.
+    const column = await measure(`layers ${BRIEF}`);
+    expect(column('ops/s')).toHaveLength(5);
+  });
+
+  it('overload: writes fail only with 429', async () => {
+    const column = await measure(`overload ${FEW} --seconds 1 --factor 2`);
+    expect(column('other errors/s')).toEqual(zeros(4));
   });
 
   it('rejects an option that is not a number', async () => {
