@@ -6,6 +6,7 @@ import { aBadNodeReport } from './bad-node/report-builders.ts';
 import { markersOf, updateDocs, withSection } from './docs.ts';
 import { aQuorumsReport } from './quorums/report-builder.ts';
 import { aFullReport } from './report/full-report-builder.ts';
+import { aRate, aReport } from './report/report-builders.ts';
 import { writeReport } from './report/report-file.ts';
 
 const [BEGIN, END] = markersOf('bench');
@@ -62,11 +63,12 @@ describe('the command', () => {
   });
 
   it.each([
-    ['ycsb', '| YCSB A | quorate | 11,200 |'],
-    ['nodes', '| 7 | 0.65× | 1× |'],
-  ] as const)('writes the table of %s.json', async (part, row) => {
+    ['ycsb', REPORT, '| YCSB A | quorate | 11,200 |'],
+    ['timeline', aReport({ series: [aRate(900, { section: 'workload', workload: 'rooms' })] }), '| rooms | 900 |'],
+  ] as const)('writes the table of %s.json', async (part, report, row) => {
     await writeFile(join(root, 'docs/inside/results.md'), EMPTY + markersOf(part).join(''));
-    for (const file of [results, join(root, `${part}.json`)]) await writeReport(file, REPORT);
+    await writeReport(results, REPORT);
+    await writeReport(join(root, `${part}.json`), report);
     await update(false);
     expect((await pages())[1]).toContain(row);
   });

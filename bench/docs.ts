@@ -17,7 +17,7 @@ import { percent } from './report/units.ts';
 import { invalidity, tallyOf } from './report/validity.ts';
 
 /** A page has at most one generated section of each name. */
-type SectionName = 'bench' | 'bad-node' | 'quorums' | 'quorums-down' | PublishedPart;
+type SectionName = 'bench' | 'bad-node' | 'quorums' | 'quorums-down' | 'ycsb' | 'timeline';
 
 export const markersOf = (name: SectionName) => [`<!-- ${name}:begin -->`, `<!-- ${name}:end -->`] as const;
 
@@ -26,7 +26,7 @@ const QUORUMS_IMAGE = '![Latency, stale reads and tolerated failures for each r 
 export interface DocsOptions {
   /** The top folder of the repository. */
   readonly root: string;
-  /** The report of the part `main`. Those of other parts are beside it, and named after them. */
+  /** The report of the part `main`. The others are beside it, and named after their sections. */
   readonly results: string;
   /** The folder with the reports of `bad-node`. */
   readonly badNode: string;
@@ -61,10 +61,11 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
   const report = await publishable(results, 'main');
   await update(figures, results, resultsSection(report, linkTo(results)));
   await update(readme, results, headline(report));
-  for (const part of ['ycsb', 'nodes'] as const) {
-    const file = join(dirname(results), `${part}.json`);
+  for (const name of ['ycsb', 'timeline'] as const) {
+    const file = join(dirname(results), `${name}.json`);
     if (!existsSync(file)) continue;
-    await update(figures, file, resultsSection(await publishable(file, part), linkTo(file), part), part);
+    const part = name === 'timeline' ? 'workload' : name;
+    await update(figures, file, resultsSection(await publishable(file, part), linkTo(file), part), name);
   }
   const reports = await readBadNodeReports(badNode);
   await update(figures, badNode, badNodeSection(reports, linkTo(badNode)), 'bad-node');

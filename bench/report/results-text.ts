@@ -4,11 +4,9 @@ import type { BenchReport, Series } from './bench-report.ts';
 import { originText, runText, warningsOn } from './method.ts';
 import {
   FIGURES,
-  failedOf,
   GENERATOR,
   inSection,
   LATENCIES,
-  marksOf,
   settingColumns,
   sharedSettings,
   TARGET,
@@ -16,40 +14,23 @@ import {
   WORKLOAD,
 } from './series.ts';
 import { markdownTable, markdownText, type Table } from './table.ts';
-import { capital, count, NOT_MEASURED, plural, roughly, size, times } from './units.ts';
+import { capital, plural, roughly, size } from './units.ts';
 
 const { rate, spread, p50, p99, errors, serverCpu, clientCpu } = FIGURES;
 
 /** None if all rows have the same generator, which their settings name. */
 const generatorColumn = (all: readonly Series[]) => settingColumns(all).filter((column) => column === GENERATOR);
 
+function mixesTable(all: readonly Series[]): Table {
+  const names = new Set(all.map(({ target }) => target)).size > 1 ? [WORKLOAD, TARGET] : [WORKLOAD];
+  return tableOf([...names, ...generatorColumn(all), rate, ...LATENCIES, errors, serverCpu], all);
+}
+
 const TABLES = {
   main: (all) =>
     tableOf([TARGET, WORKLOAD, ...generatorColumn(all), rate, spread, p50, p99, errors, serverCpu, clientCpu], all),
-  ycsb(all) {
-    const names = new Set(all.map(({ target }) => target)).size > 1 ? [WORKLOAD, TARGET] : [WORKLOAD];
-    return tableOf([...names, ...generatorColumn(all), rate, ...LATENCIES, errors, serverCpu], all);
-  },
-  /** Only ratios to the smallest cluster, since the main table has the rates. */
-  nodes(all) {
-    const [least, ...sizes] = new Set(all.map(({ nodes }) => nodes));
-    const bases = all.filter(({ nodes }) => nodes === least);
-    const ratio = (a?: number, b?: number): string => (a && b ? times(a / b) : NOT_MEASURED);
-    const rows = sizes.map((nodes) => {
-      const own = all.filter((one) => one.nodes === nodes);
-      const cells = bases.flatMap((base) => {
-        const one = own.find(({ kind }) => kind === base.kind);
-        const marks = [...new Set(marksOf(base) + marksOf(one ?? base))].join('');
-        return [
-          marks + ratio(one && rateOf(one), rateOf(base)),
-          ratio(one?.median.serverCpuUs, base.median.serverCpuUs),
-        ];
-      });
-      return [count(nodes), ...cells, count(own.reduce((sum, one) => sum + failedOf(one), 0))];
-    });
-    const titles = bases.flatMap(({ workload }) => [`${workload}: rate`, 'server time']);
-    return { rows: [[`nodes, against ${least}`, ...titles, 'errors'], ...rows] };
-  },
+  ycsb: mixesTable,
+  workload: mixesTable,
 } satisfies Record<string, (series: readonly Series[]) => Table>;
 
 export type PublishedPart = keyof typeof TABLES;
