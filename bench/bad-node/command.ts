@@ -9,7 +9,7 @@ import { expectWritable, jsonReport } from '../report/report-file.ts';
 import { liveLine } from '../report/table.ts';
 import { expectValid } from '../report/validity.ts';
 import { expectEtcd, withEtcd } from './etcd-subject.ts';
-import { needsOf } from './faults.ts';
+import { FAULTS, needsOf } from './faults.ts';
 import { failedIn, requestsIn } from './figures.ts';
 import { measureRun } from './measure-run.ts';
 import { latencyPlot } from './plot.ts';
@@ -38,6 +38,8 @@ interface BadNodeOptions {
 /** Loss in one direction is measured once: in the direction that heartbeats do not reveal. */
 const DEFAULT_FAULTS = FAULT_NAMES.filter((name) => name !== 'loss-out');
 
+const FAULT_LINES = FAULT_NAMES.map((name) => `  ${name.padEnd(13)}${FAULTS[name].title}`);
+
 export function addBadNode(bench: Command): void {
   bench
     .command('bad-node')
@@ -55,6 +57,7 @@ export function addBadNode(bench: Command): void {
     .option('--data <folder>', 'where nodes keep their data (default: a temporary folder)')
     .option('--json <file>', 'write the report as JSON')
     .option('--svg <file>', 'write a plot of latency over time')
+    .addHelpText('after', ['\nThe bad node, in each fault:', ...FAULT_LINES].join('\n'))
     .action((options: BadNodeOptions) => badNode(options).finally(() => liveLine('')));
 }
 

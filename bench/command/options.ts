@@ -56,6 +56,32 @@ const OUTAGE_NODES_MIN = 3;
 /** A response ends after about 1 MiB of values, and must hold all those of a timeline's read. */
 const TIMELINE_VALUE_BYTES_MAX = 32_768;
 
+const HELP = `
+Parts:
+  main         PUT and GET in a closed loop, with quorums of a majority and of
+               one; also from memory, and against every peer
+  open-loop    the same at fixed rates; peers at half of their closed loop's
+  connections  1 to 256 connections
+  ycsb         YCSB A to F, and read-modify-write
+  matrix       half reads, half writes, for every r and w
+  values       100 bytes to 64 KiB
+  outage       second by second, while a node is killed and returns
+  durability   flush against os
+  nodes        clusters of the --sizes, all at once, with up to 10,000 keys
+  keys         10,000 to 1,000,000 keys
+  costs        disk, network and processor time of a PUT; memory; a restart
+  Parts with many rows take half of --seconds.
+
+Workloads:
+  a, b, c      50, 95 and 100 % reads; the rest are overwrites
+  d            95 % reads of the latest keys, 5 % inserts
+  e            95 % listings of 1 to 100 keys with their values, 5 % inserts
+  f            half reads, half read-modify-writes
+  timeline     appends to rooms, and listings of a room's latest ${TIMELINE_VALUES} values
+
+--quick is short for --part main --keys ${QUICK.keys} --seconds ${QUICK.seconds} --warmup-requests ${QUICK.warmupRequests}.
+An https --url needs the cluster's secret in QUORATE_SECRET.`;
+
 /** Options that several commands have: flags, help and parser. */
 const LOAD_OPTIONS = {
   keys: ['--keys <count>', 'keys to write first', whole(1, 100_000_000)],
@@ -92,13 +118,13 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     option('--r <quorum>', 'replicas for a read: a number, one, quorum (default) or all', quorum),
     option('--w <quorum>', 'replicas for a write, likewise', quorum),
     option('--reads <percent>', 'share of reads; the rest are writes (default: 50)', whole(0, 100)),
-    option(
-      '--workload <name>',
-      'a YCSB workload, a to f, or timeline: append to rooms, read their latest values',
-      mixOf,
-    ),
-    new Option('--distribution <name>', 'of the keys').choices(['uniform', 'zipfian', 'latest']),
-    new Option('--conflict <kind>', 'of the bucket').choices(['siblings', 'lww', 'linearizable', 'refuse']),
+    option('--workload <name>', 'a YCSB workload, a to f, or timeline: see below', mixOf),
+    new Option('--distribution <name>', 'of the keys (default: uniform, or as in YCSB)').choices([
+      'uniform',
+      'zipfian',
+      'latest',
+    ]),
+    new Option('--conflict <kind>', 'of a bucket to create').choices(['siblings', 'lww', 'linearizable', 'refuse']),
   ];
   const command = new Command('quorate bench')
     .description('measure a cluster: one that is started for it on this machine, or one that is there')
@@ -123,7 +149,11 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     .option('--n <count>', 'copies of each key (default: 3, or the number of nodes)', whole(1, 16))
     .addOption(new Option('--durability <mode>', 'of the nodes').choices(['flush', 'os']).default('flush'))
     .option('--sizes <counts>', 'nodes of the clusters in --part nodes, with commas', sizes, [1, 3, 5, 7])
-    .option('--rate <perSecond>', 'of the open loop (default: 25, 50 and 75 % of the closed loop)', whole(1, 1e7))
+    .option(
+      '--rate <perSecond>',
+      'of the open loop (default: 25, 50 and 75 % of the closed loop); makes one workload an open loop',
+      whole(1, 1e7),
+    )
     .option('--data <folder>', 'where nodes keep their data (default: a temporary folder)')
     .addOption(
       new Option('--generator <name>', 'what sends plain closed loops over HTTP; the built-in sessions send all else')
@@ -132,6 +162,7 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     )
     .option('--json <file>', 'where the report goes as JSON')
     .option('--html <file>', 'where the report goes as a page')
+    .addHelpText('after', HELP)
     .hook('preSubcommand', (parent, child) => warnIgnored(parent, `before ${child.name()}: put it after that`))
     .allowExcessArguments(false);
   addLoadOptions(command, DEFAULT_LOAD).optionsGroup('Options for one workload, instead of parts:');

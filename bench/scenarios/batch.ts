@@ -11,7 +11,7 @@ import { wayOf } from '../stores/store.ts';
 
 export const addBatch = scenario<{ readonly size: number; readonly peer?: Peer }>({
   name: 'batch',
-  description: 'compare batches with single requests, which come over 64 connections',
+  description: 'compare batches with single requests, which come over 64 connections; rates count keys',
   defaults: { ...DEFAULT_LOAD, connections: 8, seconds: 10 },
   options: [
     option('--size <count>', 'keys in a batch', whole(1, 1000), 100),

@@ -15,7 +15,7 @@ const BUCKET = 'redis';
 
 export const addRedis = scenario<{ readonly peer?: Peer; readonly pipeline: number }>({
   name: 'redis',
-  description: 'measure Redis commands, one by one and in pipelines',
+  description: 'measure Redis commands, one by one and in pipelines; rates count keys',
   defaults: { ...DEFAULT_LOAD, keys: 10_000, connections: 32, seconds: 3 },
   options: [
     option('--peer <host:port>', 'a Redis, whose writes wait for all its replicas', (at) => parsePeer(`redis=${at}`)),
