@@ -2,7 +2,7 @@ import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
 import { onlyRemoves } from '../../core/crdt/operation.ts';
-import { forwardedName } from '../../core/idempotency/receipts.ts';
+import { forwardedName } from '../../core/idempotency/forwarded-name.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';

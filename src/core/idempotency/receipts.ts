@@ -6,7 +6,7 @@
  * {@link RECEIPTS_KEPT}. So a key remembers the writes whose value is still there, and the latest 8 others.
  *
  * A node that forwards a put may send it to several owners, so it names a put that has no `Idempotency-Key`
- * ({@link forwardedName}). These receipts are counted apart: they never push out a client's.
+ * (`./forwarded-name.ts`). These receipts are counted apart: they never push out a client's.
  *
  * Why does a write inherit them even after their timeout? An owner that has stored a copy in time, and was then paused,
  * brings it any time later. Without the receipt, that copy would be a sibling, or outlive a delete. So a write omits
@@ -28,8 +28,9 @@ import { NO_TIMESTAMP } from '../causality/timestamp.ts';
 import { TIMEOUT_MS_MAX } from '../timeout.ts';
 import { isPlain } from '../versions/encoded-version.ts';
 import { withTimestamp } from '../versions/legacy-receipts.ts';
-import { type EncodedReceipt, GENERATED_PREFIX, NO_RECEIPTS } from '../versions/receipt.ts';
+import { type EncodedReceipt, NO_RECEIPTS } from '../versions/receipt.ts';
 import { type HeadWithReceipts, headWithReceipts, ownReceipt, withHead } from '../versions/version.ts';
+import { timeoutMsOfForwarded } from './forwarded-name.ts';
 
 /** How many replaced writes with an `Idempotency-Key` are recognised, beside those whose value is still there. */
 const RECEIPTS_KEPT = 8;
@@ -37,21 +38,9 @@ const RECEIPTS_KEPT = 8;
 /** How long receipts outlive a deleted or expired value: clients may still retry the writes. */
 export const RECEIPTS_MS = 600_000;
 
-/** The name of a forwarded put. No copy of it is stored after its timeout, which tells tombstones when to expire. */
-export const forwardedName = (unique: string, timeoutMs: number): string =>
-  `${GENERATED_PREFIX}${Math.ceil(timeoutMs / 1000)} ${unique.replace(GENERATED_PREFIX, '')}`;
-
-export const isForwardedName = (name: string): boolean => name.startsWith(GENERATED_PREFIX);
-
-/**
- * How long a tombstone must keep these receipts. A generated name without a timeout is that of a linearizable version,
- * which a restore of release 0.6.0 has left in an eventual bucket.
- */
+/** How long a tombstone must keep these receipts. */
 export function receiptsLifeMs(receipts: readonly EncodedReceipt[]): number {
-  const lifeMs = (one: EncodedReceipt): number =>
-    one.isGenerated
-      ? 1000 * (Number.parseInt(one.idempotencyKey.slice(GENERATED_PREFIX.length), 10) || 0)
-      : RECEIPTS_MS;
+  const lifeMs = (one: EncodedReceipt) => (one.isGenerated ? timeoutMsOfForwarded(one.idempotencyKey) : RECEIPTS_MS);
   return Math.max(0, ...receipts.map(lifeMs));
 }
 

@@ -13,7 +13,7 @@ import type { Actor, Dot } from '../../../src/core/causality/dot.ts';
 import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import type { DotSet } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
-import { isForwardedName } from '../../../src/core/idempotency/receipts.ts';
+import { isForwardedName } from '../../../src/core/idempotency/forwarded-name.ts';
 import type { ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { COUNTERS, decodeCounter } from '../../../src/replica/hints/fallback.ts';
 import { DELTAS, decodeHint } from '../../../src/replica/hints/hint-format.ts';
