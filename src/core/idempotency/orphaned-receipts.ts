@@ -9,10 +9,11 @@
  */
 
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
-import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
+import { timestampMs } from '../causality/timestamp.ts';
 import { isCrdtEntry, isLinearizable, isPlain } from '../versions/encoded-version.ts';
 import type { EncodedReceipt } from '../versions/receipt.ts';
-import { encodeVersion, NO_CONTENT, withHead } from '../versions/version.ts';
+import { withHead } from '../versions/version.ts';
+import { receiptTombstone } from './receipt-tombstone.ts';
 import { hasReceipt, isInherited, receiptsLifeMs, receiptsStillDue } from './receipts.ts';
 
 const NONE: readonly Uint8Array[] = [];
@@ -21,7 +22,6 @@ const NONE: readonly Uint8Array[] = [];
  * Tombstones with those receipts of `gone` that none of `kept` has, as long as a delete would keep them.
  *
  * Each has the rank of the sibling that it stands for, so it beats only other copies of the writes that this one had.
- * Its timestamp is below those of `kept`, so it hides none of them under LWW.
  */
 export function tombstonesOfOrphans(gone: Siblings, kept: Siblings, nowMs: number): readonly Uint8Array[] {
   if (gone.every(({ version }) => isPlain(version)) || !gone.every(isValue) || !kept.every(isValue)) return NONE;
@@ -29,17 +29,11 @@ export function tombstonesOfOrphans(gone: Siblings, kept: Siblings, nowMs: numbe
   const isOrphan = (receipt: EncodedReceipt): boolean => !isInherited(receipt, heirs) && endMsOf(receipt) > nowMs;
   if (!replaced.some(({ receipts }) => receipts.some(isOrphan))) return NONE;
   const due = { receipts: receiptsStillDue([...replaced, ...heirs]) };
-  return replaced.flatMap(({ timestamp, rank, receipts: all }) => {
-    const receipts = all.filter((receipt) => isOrphan(receipt) && hasReceipt(due, receipt));
+  return replaced.flatMap((one) => {
+    const receipts = one.receipts.filter((receipt) => isOrphan(receipt) && hasReceipt(due, receipt));
     if (receipts.length === 0) return [];
-    return encodeVersion({
-      ...NO_CONTENT,
-      timestamp: Math.max(0, Math.min(timestamp, ...heirs.map((heir) => heir.timestamp - 1))) as Timestamp,
-      rank,
-      expiresMs: Math.max(...receipts.map(endMsOf)),
-      isTombstone: true,
-      receipts,
-    });
+    const expiresMs = Math.max(...receipts.map(endMsOf));
+    return receiptTombstone({ replaced: one, survivors: heirs, rank: one.rank, receipts, expiresMs });
   });
 }
 

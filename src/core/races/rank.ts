@@ -19,11 +19,12 @@ import { compareDots, type Dot } from '../causality/dot.ts';
 import type { Siblings } from '../causality/sibling-list.ts';
 import { NO_SIBLINGS } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
+import { receiptTombstone } from '../idempotency/receipt-tombstone.ts';
 import { hasReceipt, receiptsLifeMs, receiptsStillDue } from '../idempotency/receipts.ts';
 import { isLinearizable } from '../versions/encoded-version.ts';
 import type { EncodedReceipt } from '../versions/receipt.ts';
 import { valuesIn } from '../versions/sibling-stats.ts';
-import { encodeVersion, NO_CONTENT, ownReceipt, type SiblingWithHead, withHead } from '../versions/version.ts';
+import { ownReceipt, type SiblingWithHead, withHead } from '../versions/version.ts';
 
 export const LOWEST_RANK = 1 as Timestamp;
 
@@ -81,19 +82,18 @@ export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: num
   return { covered: gone.map(({ sibling }) => sibling.dot), tombstones };
 }
 
-/** It outranks every copy of the loser, but no copy of the winner: not even once the bucket is set to LWW. */
+/** It outranks every copy of the loser, but no copy of the winner. */
 function tombstoneBetween(
   loser: Ranked,
   winner: Ranked,
   receipts: readonly EncodedReceipt[],
   nowMs: number,
 ): Uint8Array {
-  return encodeVersion({
-    ...NO_CONTENT,
-    timestamp: Math.min(loser.timestamp, winner.timestamp - 1) as Timestamp,
+  return receiptTombstone({
+    replaced: loser,
+    survivors: [winner],
     rank: Math.max(loser.rank, winner.rank - 1) as Timestamp,
     expiresMs: Math.max(Math.floor(nowMs), timestampMs(loser.timestamp)) + receiptsLifeMs(receipts),
-    isTombstone: true,
     receipts,
   });
 }

@@ -39,7 +39,8 @@ export class SpentReceipts {
   withoutSpent(partition: Partition, receipts: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
     if (!receipts.some(({ isGenerated }) => isGenerated)) return receipts;
     const settled = this.settled(partition);
-    // This is no part of the proof. Until its timeout by the wall clock, the others would keep it in a tombstone.
+    // Dropping a settled receipt earlier would be safe, but would save nothing: if a write lacks a receipt that has not
+    // timed out, the other owners keep it in a tombstone (`core/idempotency/orphaned-receipts.ts`).
     const untilMs = this.deps.peerClocks.nowMs() - WAIT_MS;
     const isSpent = (one: EncodedReceipt): boolean =>
       timestampMs(one.timestamp) < untilMs && hasDot(settled, one.dot) && inFlightMs([one]) <= SHORT_TIMEOUT_MS;
