@@ -13,6 +13,7 @@ import {
 } from '../../features/collections/types/value.ts';
 import type { Service } from '../../serving/service.ts';
 import type { Reply } from '../protocol/reply.ts';
+import { tooLarge } from '../protocol/size-errors.ts';
 import { CommandError, WRONG_TYPE } from './command-error.ts';
 
 export interface Call {
@@ -110,13 +111,11 @@ export const changed = (before: Entry | undefined, value: Value): Entry => ({ va
 export const withCollection = (before: Entry | undefined, value: Collection): Entry | undefined =>
   sizeOf(value) === 0 ? undefined : changed(before, value);
 
-export const tooLong = (bytesMax: number): string => `ERR the value would have more than ${bytesMax} bytes`;
-
 /** A collection has a limit of its own, but each member has that of values. Errors: {@link CommandError}. */
 export function checkMembers(before: Entry | undefined, after: Entry | undefined, { args, bytesMax }: Call): void {
   if (after === undefined || after === before || !args.some(({ length }) => length > bytesMax)) return;
   const added = contentBytesOfValue(after.value) - (before === undefined ? 0 : contentBytesOfValue(before.value));
-  if (after.value.type !== 'string' && added > bytesMax) throw new CommandError(tooLong(bytesMax));
+  if (after.value.type !== 'string' && added > bytesMax) throw new CommandError(tooLarge('value', bytesMax));
 }
 
 /** Gives a new value its bucket's expiry, so that the next command sees it. */

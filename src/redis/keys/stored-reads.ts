@@ -8,12 +8,11 @@ import type { Semaphore } from '../../core/semaphore.ts';
 import type { Entry } from '../../features/collections/types/value.ts';
 import { PART_BYTES } from '../commands/collections.ts';
 import { Encoded, encodeReply, Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
+import { tooLarge } from '../protocol/size-errors.ts';
 import { entryOf } from './hash-expiry.ts';
 
 export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
-export const TOO_LONG = new Failure(
-  `ERR the reply would have more than ${REPLY_BYTES_MAX} bytes: request less at a time`,
-);
+export const TOO_LONG = new Failure(`${tooLarge('reply', REPLY_BYTES_MAX)}: request less at a time`);
 
 /**
  * Computes something from the entries of several keys, and fetches the pages that it needs. So `compute` may run several

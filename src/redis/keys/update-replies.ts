@@ -7,6 +7,7 @@ import type { WriteResult } from '../../coordinator/api.ts';
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import type { Step } from '../commands/command.ts';
 import { Encoded, Failure, inOnePiece, LongReply, Members, OK, type Reply } from '../protocol/reply.ts';
+import { isRejectedTogether } from '../protocol/size-errors.ts';
 import { withPublications } from '../pubsub/publications.ts';
 
 /** The replies to an update of `count` steps. After a retry, only the short reply in its receipt may be left. */
@@ -80,15 +81,10 @@ export function membersIn(reply: Reply): readonly Reply[] {
   return members;
 }
 
-// Release 0.7.0 sends no code for the errors of size limits, so these words are part of the wire format.
-const TOO_LARGE = 'would have more than';
-const REJECTED_TOGETHER = ' after all these commands: nothing was changed';
-
-export const isTooLarge = ({ text }: Failure): boolean => text.includes(TOO_LARGE);
-export const rejectedTogether = (problem: string): Failure => new Failure(`${problem}${REJECTED_TOGETHER}`);
-
 /** Whether all writes were rejected for the size of the value or of their replies, although some may fit alone. */
 export function areRejectedTogether(steps: readonly Step[], replies: readonly Reply[]): boolean {
-  const isRejected = (reply: Reply | undefined) => reply instanceof Failure && reply.text.endsWith(REJECTED_TOGETHER);
-  return replies.some(isRejected) && steps.every(({ command }, at) => !command.isWrite || isRejected(replies[at]));
+  return (
+    replies.some(isRejectedTogether) &&
+    steps.every(({ command }, at) => !command.isWrite || isRejectedTogether(replies[at]))
+  );
 }

@@ -6,15 +6,16 @@ import type { CurrentValue, Paging, Update, Updated } from '../../core/key-chang
 import { MissingPages } from '../../core/pages/page.ts';
 import { type Entry, NEVER } from '../../features/collections/types/value.ts';
 import { TAKE, UNTAKE } from '../blocking/take.ts';
-import { type CallEnv, checkMembers, type Step, seedAt, tooLong, withExpiry } from '../commands/command.ts';
+import { type CallEnv, checkMembers, type Step, seedAt, withExpiry } from '../commands/command.ts';
 import { CommandError } from '../commands/command-error.ts';
 import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { encodeReply, Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
+import { rejectedTogether, tooLarge } from '../protocol/size-errors.ts';
 import { encodePublications } from '../pubsub/publications.ts';
 import { LUA_COMMANDS } from '../scripts/lua-command.ts';
 import { ADDPIECE } from './add-piece.ts';
 import { applyCommand, entryOf, toStore } from './hash-expiry.ts';
-import { encodeReplies, rejectedTogether, shortReplyOf } from './update-replies.ts';
+import { encodeReplies, shortReplyOf } from './update-replies.ts';
 import { ValueEncoder } from './value-encoder.ts';
 
 export interface StepsOptions {
@@ -91,7 +92,7 @@ class RedisUpdate implements Update {
       // One of the steps makes it too large, and only that one must fail.
       [replies, after, isChanged] =
         this.steps.length > CHECKED_MAX
-          ? [this.readsAlone(entry, call, tooLong(change.bytesMax)), entry, false]
+          ? [this.readsAlone(entry, call, tooLarge('value', change.bytesMax)), entry, false]
           : applySteps(this.steps, entry, call, encoder);
       change = isChanged ? encoder.changeTo(after) : undefined;
     }
@@ -103,7 +104,7 @@ class RedisUpdate implements Update {
     leftBytes -= encodePublications(replies)?.length ?? 0;
     // Popped items exist only in the reply. If that cannot be sent, no write is applied, or they would be lost.
     if (leftBytes < 0) {
-      const problem = `ERR the reply would have more than ${REPLY_BYTES_MAX} bytes`;
+      const problem = tooLarge('reply', REPLY_BYTES_MAX);
       [replies, after, change, leftBytes] = [this.readsAlone(entry, call, problem), entry, undefined, REPLY_BYTES_MAX];
       written.fill('');
     }
@@ -167,7 +168,7 @@ export function applySteps(
       const [reply, after, isTouched = after !== entry] = applyCommand(command, entry, call);
       checkMembers(entry, after, call);
       const change = after === entry ? undefined : encoder?.changeTo(withExpiry(after, defaultExpiresMs));
-      if (change?.kind === 'too-large') throw new CommandError(tooLong(change.bytesMax));
+      if (change?.kind === 'too-large') throw new CommandError(tooLarge('value', change.bytesMax));
       isChanged ||= isTouched;
       entry = withExpiry(after, defaultExpiresMs);
       return reply;

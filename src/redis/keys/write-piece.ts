@@ -3,9 +3,10 @@ import { StoreError } from '../../contracts/errors.ts';
 import type { WritePiece } from '../../serving/piece-write.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import { Failure, isWrongType } from '../protocol/reply.ts';
+import { isTooLarge } from '../protocol/size-errors.ts';
 import { ADDPIECE, argumentsOf } from './add-piece.ts';
 import { updateOf } from './update.ts';
-import { decodeReplies, isTooLarge } from './update-replies.ts';
+import { decodeReplies } from './update-replies.ts';
 
 const NOT_APPLIED = { outcome: 'not_applied', retryable: false } as const;
 

@@ -13,11 +13,11 @@ import { pageIdGenerator } from '../../features/collections/tree/page-format.ts'
 import { acquirePermit } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
-import { tooLong } from '../commands/command.ts';
 import { CommandError } from '../commands/command-error.ts';
 import type { GroupDeps, Target } from '../keys/task.ts';
 import { failureOf, wrongBucket } from '../protocol/errors.ts';
 import type { Failure, Reply } from '../protocol/reply.ts';
+import { tooLarge } from '../protocol/size-errors.ts';
 import { type Content, Contents } from './contents.ts';
 
 export interface Procedure {
@@ -122,7 +122,7 @@ export class KeyAccess {
     const { contentType = '', value = new Uint8Array(), meta = [], ttlMs, staged } = content ?? {};
     const limit = valueBytesMax(service, bucket);
     if (staged === undefined && value.length > limit && value.length > (await this.largestOf(name)))
-      throw new CommandError(tooLong(limit));
+      throw new CommandError(tooLarge('value', limit));
     if (!buckets.isReady(bucket)) await buckets.whenWritable(bucket);
     const change = content === undefined ? DELETE : ({ kind: 'put', contentType, value, meta } as const);
     const common = { condition, context: undefined, returnValue: false, ttlMs, staged, timeoutMs: this.leftMs() };

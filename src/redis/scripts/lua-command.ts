@@ -11,7 +11,6 @@ import {
   type KeyCommand,
   type Outcome,
   read,
-  tooLong,
   withExpiry,
   write,
 } from '../commands/command.ts';
@@ -21,6 +20,7 @@ import { planOf } from '../dispatch/key-rows.ts';
 import { applyCommand } from '../keys/hash-expiry.ts';
 import type { KeyStep } from '../keys/key-plan.ts';
 import { Failure, LongReply, Members, Pairs, Publishing, type Reply, Rows, Status } from '../protocol/reply.ts';
+import { tooLarge } from '../protocol/size-errors.ts';
 import type { Publication } from '../pubsub/messages.ts';
 import { isPublish, publicationOf } from '../pubsub/publications.ts';
 import { type LuaHost, type LuaMachine, loadLua, OutOfSteps, Panic } from './lua-machine.ts';
@@ -244,7 +244,7 @@ class ScriptHost implements LuaHost {
     if (after !== undefined && name !== 'LTRIM')
       this.machine.charge(STEPS_PER_REPLY_ITEM * Math.abs(membersIn(after) - membersIn(this.entry)));
     if (after !== this.entry && after?.value.type === 'string' && after.value.text.length > bytesMax)
-      throw new CommandError(tooLong(bytesMax));
+      throw new CommandError(tooLarge('value', bytesMax));
     this.isChanged ||= isChanged;
     this.entry = withExpiry(after, this.env.defaultExpiresMs ?? NEVER);
     // Charged before it is encoded: a reply may name a long field thousands of times.
