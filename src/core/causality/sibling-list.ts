@@ -2,8 +2,8 @@
  * Immutable lists of siblings, ascending by dot.
  *
  * A set or map has a sibling for each member, maybe tens of thousands, and most of its writes change one. So a long
- * list is copied from the one before it ({@link replaced}), without visiting the siblings that stay. Indexes of the old
- * list are handed on ({@link onListReplaced}).
+ * list is copied from the one before it ({@link replaced}), without visiting the siblings that stay. What is known of the
+ * old list can be updated by the same change ({@link derivationOf}).
  */
 import { filtered } from '../lists.ts';
 import { compareDots, type Dot, firstActor } from './dot.ts';
@@ -23,15 +23,6 @@ export const LONG_LIST = 64;
 /** Up to this many changes are spliced in one by one. */
 const FEW = 16;
 
-type ReplaceListener = (before: Siblings, after: Siblings, removed: Siblings, added: Siblings) => void;
-
-const listeners: ReplaceListener[] = [];
-
-/** Registers a callback for each long list that is derived from another, so that it can update the old list's index. */
-export function onListReplaced(listener: ReplaceListener): void {
-  listeners.push(listener);
-}
-
 /** The list without `removed`, which are siblings of it, and with `added`. */
 export function replaced(siblings: Siblings, removed: Siblings, added: Siblings): Siblings {
   if (removed.length + added.length === 0) return siblings;
@@ -40,13 +31,22 @@ export function replaced(siblings: Siblings, removed: Siblings, added: Siblings)
   const own = isLong ? added.map(detached) : added;
   const list = spliced(siblings, removed, own);
   if (!isLong) return list;
-  lastReplaced = { before: siblings, after: list, removed, added: own };
-  for (const listener of listeners) listener(siblings, list, removed, own);
+  recent = [{ before: siblings, after: list, removed, added: own }, ...recent.slice(0, DERIVATIONS_MAX - 1)];
   return list;
 }
 
-/** A write needs the {@link difference} that it has made several times. This saves it comparing the lists. */
-let lastReplaced: (Difference & { readonly before: Siblings; readonly after: Siblings }) | undefined;
+interface Derivation extends Difference {
+  readonly before: Siblings;
+  readonly after: Siblings;
+}
+
+/** More than the steps of one write or merge. */
+const DERIVATIONS_MAX = 8;
+/** The latest first. A write needs its changes several times, and this saves it comparing the lists. */
+let recent: readonly Derivation[] = [];
+
+/** How {@link replaced} has made a long list, if that was just now. */
+export const derivationOf = (list: Siblings): Derivation | undefined => recent.find(({ after }) => after === list);
 
 /** Copies the version. It may be a view into a whole message, which a long-lived list would keep in memory. */
 const detached = ({ dot, version }: Sibling): Sibling => ({ dot, version: new Uint8Array(version) });
@@ -101,8 +101,8 @@ export interface Difference {
 
 export function difference(before: Siblings, after: Siblings): Difference {
   if (before === after) return NO_DIFFERENCE;
-  if (lastReplaced?.before === before && lastReplaced.after === after)
-    return { removed: lastReplaced.removed, added: lastReplaced.added };
+  const derivation = derivationOf(after);
+  if (derivation?.before === before) return { removed: derivation.removed, added: derivation.added };
   const shorter = Math.min(before.length, after.length);
   let start = 0;
   while (start < shorter && before[start] === after[start]) start++;

@@ -1,7 +1,7 @@
 import {
+  derivationOf,
   LONG_LIST,
   NO_SIBLINGS,
-  onListReplaced,
   type Sibling,
   type Siblings,
   spliced,
@@ -34,26 +34,27 @@ const cache = new WeakMap<Siblings, SiblingStats>();
 /** Cached and updated incrementally for long lists, since a set may have tens of thousands of members. */
 export function statsOf(siblings: Siblings): SiblingStats {
   if (siblings.length < LONG_LIST) return computeStats(siblings);
-  let stats = cache.get(siblings);
-  if (stats === undefined) {
-    stats = computeStats(siblings);
-    cache.set(siblings, stats);
-  }
+  const stats = knownStats(siblings) ?? computeStats(siblings);
+  cache.set(siblings, stats);
   return stats;
 }
 
-onListReplaced((before, after, removed, added) => {
-  const stats = cache.get(before);
-  if (stats === undefined) return;
-  const [less, more] = [computeStats(removed), computeStats(added)];
-  cache.set(after, {
+/** The cached ones, or those of the list from which this one was made, with that change. */
+function knownStats(siblings: Siblings): SiblingStats | undefined {
+  const cached = cache.get(siblings);
+  if (cached !== undefined) return cached;
+  const derivation = derivationOf(siblings);
+  const stats = derivation && knownStats(derivation.before);
+  if (derivation === undefined || stats === undefined) return undefined;
+  const [less, more] = [computeStats(derivation.removed), computeStats(derivation.added)];
+  return {
     values: stats.values - less.values + more.values,
     collectable: spliced(stats.collectable, less.collectable, more.collectable),
     bookkeeping: spliced(stats.bookkeeping, less.bookkeeping, more.bookkeeping),
     bytes: stats.bytes - less.bytes + more.bytes,
     crdtBytes: stats.crdtBytes - less.crdtBytes + more.crdtBytes,
-  });
-});
+  };
+}
 
 /** The siblings that are not CRDT entries. Hot path of every request. */
 export function valuesIn(siblings: Siblings): Siblings {

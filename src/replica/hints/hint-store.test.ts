@@ -4,7 +4,7 @@ import { openTestStore, type TestStore } from '../../../test/support/storage.ts'
 import { dotsOf } from '../../core/causality/container.ts';
 import { dotsIn, union } from '../../core/causality/dot-set.ts';
 import { type HintedWrites, hintedWrites } from '../../core/causality/hinted-writes.ts';
-import { onListReplaced } from '../../core/causality/sibling-list.ts';
+import { derivationOf, type Siblings } from '../../core/causality/sibling-list.ts';
 import { epoch, memberNumber, type ObjectKey, objectKey, partition } from '../../core/ids.ts';
 import { HINT_SET_ASIDE } from './damaged-hints.ts';
 import { decodeHint } from './hint-format.ts';
@@ -148,13 +148,13 @@ describe('a large hint', () => {
     for (let counter = 2001; counter < 3000 && deltas().length < 100; counter += 20)
       addAll(hints, counter, counter + 19);
     expect(deltas().length).toBeGreaterThanOrEqual(100);
-    let copied = 0;
-    onListReplaced((_, after) => {
-      copied += after.length;
-    });
+    const copiesBefore = (list: Siblings): number => {
+      const before = derivationOf(list)?.before;
+      return before === undefined ? 0 : 1 + copiesBefore(before);
+    };
     const siblings = again().hint(a, key('k'))?.container.siblings ?? [];
     expect(siblings).toEqual(mustHold(a, 'k').container.siblings);
-    expect(copied).toBeLessThan(10 * siblings.length);
+    expect(copiesBefore(siblings)).toBeLessThan(8);
   });
 
   it('is rewritten once its values are gone', () => {
