@@ -28,9 +28,10 @@ const SEGMENTS_MAX = 3;
 
 /** `checkCounts` sees to it that the counts of buckets are the live data. */
 export async function expectLittleOverhead(simulation: Simulation): Promise<void> {
-  const { members, plan } = simulation;
-  const allowance =
-    NODE_BYTES + PARTITION_BYTES * partitionsOf(simulation).length + REQUEST_BYTES * operationsOf(plan).length;
+  const { members, plan, history } = simulation;
+  // The plan lacks the requests that end a run, and the history those of some workloads.
+  const requests = Math.max(operationsOf(plan).length, history.requests.length);
+  const allowance = NODE_BYTES + PARTITION_BYTES * partitionsOf(simulation).length + REQUEST_BYTES * requests;
   const wasteful = (): string | undefined => {
     for (const { id, store, disk } of members) {
       if (store === undefined) continue;
