@@ -1,6 +1,6 @@
 /**
- * Every reason for which a checker may let a deviation pass, with the words of docs/guarantees.md that allow it. An
- * excuse covers one request or one key, never a whole run.
+ * Every reason for which a checker may let a deviation pass, with the words that allow it in docs/guarantees.md, or in
+ * a page to which it links. An excuse covers one request or one key, never a whole run.
  */
 export const EXCUSES = {
   'all owners with the write lost their folders': "the loss of any `w - 1` nodes' data folders",
