@@ -10,7 +10,7 @@ const PAGE = 'docs/inside/cluster-size.md';
 
 const command = new Command('costs')
   .argument('[nodes...]', 'the sizes of the clusters', ['3', '9', '27', '81'])
-  .option('--docs', `also write the tables to ${PAGE}`)
+  .option('--docs', `also write a summary to ${PAGE}`)
   .parse();
 const sizes: number[] = command.processedArgs[0].map(Number);
 if (!sizes.every((nodes) => Number.isInteger(nodes) && nodes >= 3 && nodes <= 256))
@@ -24,9 +24,30 @@ const tables = Object.entries({
   'An idle node': idleTable(),
 });
 for (const [title, table] of tables) process.stdout.write(`${title}\n${formatTable(table)}\n`);
-if (command.opts().docs) {
-  const section = tables.map(([title, table]) => `### ${title}\n\n${markdownTable(table)}`).join('\n\n');
-  await writeFile(PAGE, withSection(await readFile(PAGE, 'utf8'), section, PAGE));
+if (command.opts().docs)
+  await writeFile(PAGE, withSection(await readFile(PAGE, 'utf8'), markdownTable(summaryTable()), PAGE));
+
+function summaryTable(): Table {
+  const kinds = ['GET', 'PUT', 'keyed PUT', 'PUT with context', 'lww PUT', 'linearizable GET', 'linearizable PUT'];
+  const jobs = Object.entries({ heartbeat: 'heartbeats', raft: 'Raft', unchanged: 'anti-entropy' });
+  return tableOf('count', ({ requests, idle }) => {
+    const atOwner = (kind: string) => requests.get(`${kind}, owner`);
+    // With three nodes, every node is an owner.
+    const anywhere = (kind: string) => requests.get(`${kind}, any node`) ?? atOwner(kind);
+    const row = (name: string, count: number | undefined, digits: number) =>
+      [name, count?.toFixed(digits) ?? ''] as const;
+    return [
+      ...kinds.map((kind) => row(`messages, ${kind}`, anywhere(kind)?.alone.messages, 1)),
+      row('messages, PUT at an owner', atOwner('PUT')?.alone.messages, 1),
+      row('bytes, GET', anywhere('GET')?.alone.bytes, 0),
+      row('bytes, PUT', anywhere('PUT')?.alone.bytes, 0),
+      row('flushes, PUT', anywhere('PUT')?.alone.flushes, 2),
+      row('flushes, PUT in a burst', anywhere('PUT')?.burst.flushes, 2),
+      row('frames, PUT in a burst', anywhere('PUT')?.burst.frames, 2),
+      row('frames, PUT in a burst at owners', atOwner('PUT')?.burst.frames, 2),
+      ...jobs.map(([method, job]) => row(`idle frames a second, ${job}`, idle.get(method)?.frames, 1)),
+    ];
+  });
 }
 
 function requestTable(load: 'alone' | 'burst'): Table {
