@@ -14,7 +14,7 @@ import {
   writeDotOf,
 } from '../../src/features/linearizable/paxos/linearizable-write.ts';
 import type { ProposerReply } from '../../src/features/linearizable/proposer/key-queues.ts';
-import type { Held, RegisterInput, RegisterOutput } from '../simulator/linearizability/agreed-register.ts';
+import type { Held, RegisterInput, RegisterOutput } from '../simulator/linearizability/linearizable-register.ts';
 import type { Operation } from '../simulator/linearizability/model.ts';
 import type { Dice } from '../simulator/world/chance.ts';
 import { swapFor } from '../support/paxos.ts';

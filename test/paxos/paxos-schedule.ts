@@ -1,4 +1,4 @@
-import { linearizableRegister } from '../simulator/linearizability/agreed-register.ts';
+import { linearizableRegister } from '../simulator/linearizability/linearizable-register.ts';
 import { checkLinearizable, describeViolation } from '../simulator/linearizability/check-linearizable.ts';
 import { Dice } from '../simulator/world/chance.ts';
 import { KEYS } from './paxos-owner.ts';

@@ -13,7 +13,7 @@ import { PaxosRound } from '../../src/features/linearizable/proposer/paxos-round
 import type { AcceptorMessage, AcceptorReply } from '../../src/features/linearizable/proposer/phase.ts';
 import type { ProposalStorage } from '../../src/features/linearizable/proposer/proposal-storage.ts';
 import type { RoundMessage } from '../../src/features/linearizable/proposer/round-machine.ts';
-import type { RegisterOutput } from '../simulator/linearizability/agreed-register.ts';
+import type { RegisterOutput } from '../simulator/linearizability/linearizable-register.ts';
 import type { Client } from './paxos-clients.ts';
 import { type Owner, PARTITION } from './paxos-owner.ts';
 import type { PaxosWorld } from './paxos-world.ts';

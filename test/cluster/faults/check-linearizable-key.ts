@@ -1,4 +1,4 @@
-import { linearizableRegister, type RegisterOperation } from '../../simulator/linearizability/agreed-register.ts';
+import { linearizableRegister, type RegisterOperation } from '../../simulator/linearizability/linearizable-register.ts';
 import {
   checkLinearizable,
   describeViolation,

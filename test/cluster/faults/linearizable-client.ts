@@ -1,6 +1,6 @@
 import { Agent } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Condition } from '../../simulator/linearizability/agreed-register.ts';
+import type { Condition } from '../../simulator/linearizability/linearizable-register.ts';
 import type { Dice } from '../../simulator/world/chance.ts';
 import { askAlone, askInBatch, type KeyAnswer, type KeyRequest } from './key-request.ts';
 import type {

@@ -1,5 +1,5 @@
 /** What clients asked of one key of a bucket that refuses conflicts, and were told. Times are of one clock, in ms. */
-import type { Condition, Held } from '../../simulator/linearizability/agreed-register.ts';
+import type { Condition, Held } from '../../simulator/linearizability/linearizable-register.ts';
 
 /** What an answer tells of the value that it is about. */
 export interface Shown {

@@ -3,13 +3,13 @@ import type { EntryId } from '../../../src/core/raft/types.ts';
 import type { MetadataGroup } from '../../../src/membership/raft-group/metadata-group.ts';
 import { commandIn } from '../../../src/membership/raft-group/raft-storage.ts';
 import { RaftSafety } from '../../raft/raft-safety.ts';
+import { checkLinearizable, describeViolation } from '../linearizability/check-linearizable.ts';
 import {
   type Held,
   linearizableRegister,
   type RegisterInput,
   type RegisterOutput,
-} from '../linearizability/agreed-register.ts';
-import { checkLinearizable, describeViolation } from '../linearizability/check-linearizable.ts';
+} from '../linearizability/linearizable-register.ts';
 import {
   type Defined,
   type Model,

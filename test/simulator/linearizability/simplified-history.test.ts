@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { runs } from '../../support/times.ts';
+import { checkLinearizable } from './check-linearizable.ts';
 import {
   linearizableRegister,
   type RegisterInput,
   type RegisterOperation,
   type RegisterOutput,
-} from './agreed-register.ts';
-import { checkLinearizable } from './check-linearizable.ts';
+} from './linearizable-register.ts';
 import { simplified } from './simplified-history.ts';
 
 const verdictOn = (history: readonly RegisterOperation[]) =>

@@ -1,4 +1,4 @@
-import { type Held, type RegisterInput, type RegisterOperation, valueSeenBy } from './agreed-register.ts';
+import { type Held, type RegisterInput, type RegisterOperation, valueSeenBy } from './linearizable-register.ts';
 
 /**
  * A history of one key with the same verdict, for which the search has far fewer orders to try.

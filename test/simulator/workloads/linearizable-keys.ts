@@ -8,7 +8,7 @@ import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { redisUpdate } from '../../support/redis-updates.ts';
 import { changeTo } from '../../support/requests.ts';
 import type { WriteEvent } from '../history.ts';
-import type { Held, RegisterInput, RegisterOutput } from '../linearizability/agreed-register.ts';
+import type { Held, RegisterInput, RegisterOutput } from '../linearizability/linearizable-register.ts';
 import { type Operation, partitionBy } from '../linearizability/model.ts';
 import { bucketKindOf, bucketName, keyName } from '../planning/key-names.ts';
 import type { Plan } from '../planning/plan.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { RegisterInput, RegisterOutput } from '../linearizability/agreed-register.ts';
+import type { RegisterInput, RegisterOutput } from '../linearizability/linearizable-register.ts';
 import type { Operation } from '../linearizability/model.ts';
 import { staleRead } from './agreement.ts';
 
