@@ -61,12 +61,6 @@ it('streams the bucket to whoever reads lines', async () => {
   );
 });
 
-it('of one partition key asks one partition, and explains that', async () => {
-  for (const key of ['a/1', 'a/2', 'b/1']) await client.put('m~room', key, key);
-  const page = jsonOf(await send(cluster.httpPort('n1'), '/v1/kv/m~room?prefix=a/&reverse=true&explain=true'));
-  expect(page).toMatchObject({ keys: ['a/2', 'a/1'], explain: { kind: 'list', coordinator: 'n1', partitions: 1 } });
-});
-
 it('is printed by `quorate list`', async () => {
   const args = ['list', 'b', '--start', 'kept/0005', '--end', 'kept/0008', '--url', cluster.url('n3')];
   expect((await quorate(args)).stdout.toString()).toBe('kept/0005\nkept/0006\nkept/0007\n');
@@ -79,4 +73,10 @@ it('names the bucket among those without properties', async () => {
     complete: true,
     usage: [{ bucket: 'b' }],
   });
+});
+
+it('of one partition key asks one partition, and explains that', async () => {
+  for (const key of ['a/1', 'a/2', 'b/1']) await client.put('m~room', key, key);
+  const page = jsonOf(await send(cluster.httpPort('n1'), '/v1/kv/m~room?prefix=a/&reverse=true&explain=true'));
+  expect(page).toMatchObject({ keys: ['a/2', 'a/1'], explain: { kind: 'list', coordinator: 'n1', partitions: 1 } });
 });
