@@ -45,7 +45,8 @@ export default defineConfig(({ mode }) => {
       execArgv: ['--max-semi-space-size=64'],
       // With extra certificates, Node.js parses all of its own at each start, which takes a tenth of a second.
       env: { NODE_EXTRA_CA_CERTS: '', REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? '' },
-      testTimeout: 120_000,
+      // Only to end a test that hangs. Some of real processes take a minute, and several on a busy machine.
+      testTimeout: isQuick ? 120_000 : 400_000,
       hookTimeout: 120_000,
       expect: { poll: { timeout: 60_000 } },
       // One process for each worker. With one for each file, a third of the time would go into starting them.

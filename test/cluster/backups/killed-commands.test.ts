@@ -227,7 +227,7 @@ describe('a single node', () => {
     await serve(stopped, 'put', 'b', 'k', 'v');
   });
 
-  it('starts after a kill at any step of its first start', { timeout: 400_000 }, async () => {
+  it('starts after a kill at any step of its first start', async () => {
     const check = async (folder: string) => {
       const data = join(folder, 'n1');
       // Until the first change is logged, only the store has written, and opening it takes a fraction of a start.

@@ -27,7 +27,7 @@ async function measure(name: string, ...options: readonly string[]) {
   return { printed: stdout.toString(), ...badNodeReport.parse(JSON.parse(readFileSync(json, 'utf8'))) };
 }
 
-describe.runIf(process.platform === 'linux')('the benchmark of a bad node', { timeout: 240_000 }, () => {
+describe.runIf(process.platform === 'linux')('the benchmark of a bad node', () => {
   it('measures four kinds of request in each fault, and plots them', async () => {
     const svg = join(folder, 'plot.svg');
     const { runs, printed } = await measure('nodes', '--fault', 'return,stutter', '--fault', 'kill', '--svg', svg);

@@ -8,7 +8,7 @@ import { readLongRuns } from '../../../bench/report/long-runs.ts';
 import { LocalCluster } from '../../../src/testing/local-cluster.ts';
 import { Program } from '../../support/child-process.ts';
 
-it('the benchmark of churn reads all figures, and says that they are too few', { timeout: 120_000 }, async () => {
+it('the benchmark of churn reads all figures, and says that they are too few', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'quorate-churn-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const report = join(folder, 'runs.jsonl');

@@ -21,7 +21,7 @@ async function measure(...options: readonly string[]) {
   return quorumsReport.parse(JSON.parse(readFileSync(json, 'utf8')));
 }
 
-describe('the benchmark of quorums', { timeout: 240_000 }, () => {
+describe('the benchmark of quorums', () => {
   it('finds stale reads only where quorums do not overlap, and leaves no data', async () => {
     const page = join(folder, 'page.html');
     const briefly = ['--nodes', '2', '--seconds', '1', '--warmup-requests', '0', '--connections', '16'];

@@ -24,7 +24,7 @@ async function resultsOf(command: string, ...more: readonly string[]): Promise<R
   }
 }
 
-describe.concurrent('the benchmark of repair', { timeout: 240_000 }, () => {
+describe.concurrent('the benchmark of repair', () => {
   it('tells what nodes tell each other at rest, and what moves after an outage', async () => {
     const { atRest, returns } = await results('at-rest', 'hints');
     expect(atRest).toMatchObject({ partitions: 256, bytesPerRound: expect.any(Number) });

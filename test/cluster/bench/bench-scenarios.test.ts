@@ -23,7 +23,7 @@ async function measure(command: string): Promise<(title: string) => readonly str
 
 const zeros = (length: number): readonly string[] => Array(length).fill('0');
 
-describe('a scenario', { timeout: 120_000 }, () => {
+describe('a scenario', () => {
   it('cache: finds every value that does not expire, and no request to either bucket fails', async () => {
     const column = await measure(`cache ${BRIEF}`);
     expect(column('errors')).toEqual(zeros(8));

@@ -49,7 +49,7 @@ async function fakeNode(statusOf: (path: string) => number) {
   return { url, close: (): void => server.close().closeAllConnections() };
 }
 
-describe('the benchmark', { timeout: 240_000 }, () => {
+describe('the benchmark', () => {
   // These two take longest, and no figure of theirs is judged.
   it.concurrent('asks a local cluster of all that can be compared, and shows it on a page', async () => {
     const found = await report('shared', '--part', 'main', '--part', 'open-loop', '--part', 'matrix', '--part', 'ycsb');

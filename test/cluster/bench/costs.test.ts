@@ -9,7 +9,7 @@ const OPTIONS = { keys: KEYS, value: VALUE_BYTES, connections: 8, seconds: 1, re
 const PLAN = { sizes: [KEYS], beforeKillS: 1, restS: 0, idleS: 1, countedS: 1, watchedS: 1 };
 
 // Mostly they wait for checkpoints.
-describe.concurrent('the costs of a cluster', { timeout: 180_000 }, () => {
+describe.concurrent('the costs of a cluster', () => {
   it.runIf(process.platform === 'linux')('are all measured', async () => {
     const costs = await withRunner(OPTIONS, async (runner) =>
       measureCosts(runner, await runner.open(ownTarget({})), PLAN),

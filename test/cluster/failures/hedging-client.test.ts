@@ -13,7 +13,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-it('sees no error, reads its own writes, and has each of them applied once', { timeout: 300_000 }, async () => {
+it('sees no error, reads its own writes, and has each of them applied once', async () => {
   const client = new QuorateClient(cluster.ids.map((id) => cluster.url(id)));
   const key = crypto.randomUUID();
   // Elements are only added: on an overloaded machine a node may seem to hang, and a duplicate may undo a removal.

@@ -10,7 +10,7 @@ function powerCuts(...args: readonly string[]) {
   return program.finish();
 }
 
-it('a node loses nothing in power cuts, unless it does not flush', { timeout: 300_000 }, async ({ skip }) => {
+it('a node loses nothing in power cuts, unless it does not flush', async ({ skip }) => {
   const reason = whyNoPowerCuts('xfs');
   if (reason !== undefined) skip(reason);
   const { code, stdout, stderr } = await powerCuts('--nodes', '1', '--minutes', '0', '--seed', '1');

@@ -13,7 +13,7 @@ const KINDS: readonly FaultKind[] = ['kill in a split', 'split 2 from 3', 'cut w
 const ACKNOWLEDGED_MIN = 50;
 const LINEARIZABLE_MIN = 5;
 
-it('five nodes lose nothing and agree again after links were cut between them', { timeout: 300_000 }, async () => {
+it('five nodes lose nothing and agree again after links were cut between them', async () => {
   const report = await runFaults({ seed: SEED, faultsMs: 0, kinds: KINDS, pace: 'brisk' });
   process.stdout.write(`${JSON.stringify(report)}\n`);
   const { operations, faults, violations, surprises } = report;

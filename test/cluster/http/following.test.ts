@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-it('the client has the last state of every key, whatever happens to its node', { timeout: 120_000 }, async () => {
+it('the client has the last state of every key, whatever happens to its node', async () => {
   const writer = new QuorateClient([cluster.url('n3')]);
   const controller = new AbortController();
   const [seen, breaks] = [new Map<string, string | undefined>(), [] as string[]];
@@ -52,7 +52,7 @@ it('the client has the last state of every key, whatever happens to its node', {
   await cluster.start(['n1']);
 });
 
-it('`quorate changes` prints what is written, and ends with Ctrl-C', { timeout: 60_000 }, async () => {
+it('`quorate changes` prints what is written, and ends with Ctrl-C', async () => {
   const program = cluster.run(['changes', 'news', '--url', cluster.url('n1')]);
   await cluster.says(program, /"cursor"/);
   await new QuorateClient([cluster.url('n2')]).put('news', 'today', 'rain');

@@ -264,9 +264,7 @@ describe('garbage on the port between nodes', () => {
     expect(told).toContain(`n2 runs already, at 127.0.0.1:${cluster.rpcPort('n2')}`);
   });
 
-  it('garbage behind the handshake of a node that is away ends the connection, and does not keep the node out', {
-    timeout: 60_000,
-  }, async () => {
+  it('garbage behind the handshake of a node that is away ends the connection, and does not keep the node out', async () => {
     await cluster.kill(['n2']);
     const impostor = async (): Promise<RawConnection> => {
       const connection = open(cluster.rpcPort('n1')).write(hello('test', 'n2', 'n1'));

@@ -53,7 +53,7 @@ async function forRedis(): Promise<readonly string[] | null> {
   return (await client.ask('CLUSTER NODES').finally(() => client.close())).match(/[\d.]+:\d+(?=@)/g);
 }
 
-it('takes effect with the restart of each node', { timeout: 300_000 }, async () => {
+it('takes effect with the restart of each node', async () => {
   for (const id of ['n1', 'n2']) await restart(id);
   await expect.poll(forRedis).toEqual([outside[0], outside[1], inside()[2]]);
   expect(cluster.process('n3').isRunning).toBe(true);

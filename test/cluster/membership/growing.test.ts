@@ -39,9 +39,7 @@ async function changeAll(): Promise<void> {
   for (const id of ['n3', 'n5', 'n6']) expect((await cluster.end(cluster.process(id))).code, id).toBe(0);
 }
 
-it('3 nodes become 5, 7 and 4, a lost one is replaced, N is 5 for a while, and nothing is lost', {
-  timeout: 400_000,
-}, async () => {
+it('3 nodes become 5, 7 and 4, a lost one is replaced, N is 5 for a while, and nothing is lost', async () => {
   const load = new BalancedLoad(cluster, { seed: SEED, ids: FOUNDERS });
   await changeAll().finally(() => load.end());
   process.stdout.write(`${JSON.stringify(load.totals)}\n`);

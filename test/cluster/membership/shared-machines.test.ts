@@ -83,7 +83,7 @@ describe('two nodes on each of three machines', () => {
     }
   }
 
-  it('get their copies apart under load, and then do without any one machine', { timeout: 400_000 }, async () => {
+  it('get their copies apart under load, and then do without any one machine', async () => {
     expect(await shared()).toBeGreaterThan(0);
     const end = write();
     const mend = async (): Promise<void> => {

@@ -42,7 +42,7 @@ async function expectApart(): Promise<void> {
   expect(sharedMachines).toBeUndefined();
 }
 
-it('keep their copies apart, and one machine may go at any time', { timeout: 400_000 }, async () => {
+it('keep their copies apart, and one machine may go at any time', async () => {
   // A founder reports its machine only after it has become ready.
   await vi.waitFor(expectApart, { timeout: 30_000 });
   // What one owner alone has acknowledged may be lost with its disk.

@@ -123,7 +123,7 @@ describe.skipIf(!isInstalled)('large collections, compared with Redis', () => {
 
   afterAll(() => Promise.all([redis.stop(), cluster.remove()]));
 
-  it.each(Object.entries(WORKLOADS))('a %s', { timeout: 300_000 }, async (_, { grow, shrink, other, all }) => {
+  it.each(Object.entries(WORKLOADS))('a %s', async (_, { grow, shrink, other, all }) => {
     const theirs = redis.connect();
     const ours = cluster.ids.map((id) => new Client(cluster.httpPort(id)));
     const compare = async (line: string): Promise<void> => {

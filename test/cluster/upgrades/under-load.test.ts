@@ -75,7 +75,7 @@ const CLIENTS: readonly ((turn: number) => Promise<void>)[] = [
   },
 ];
 
-it('loses no write, fails no request, and sets keep their expiry', { timeout: 400_000 }, async () => {
+it('loses no write, fails no request, and sets keep their expiry', async () => {
   await at('n1').set('sets', 'busy').add('first', { expires: SOON });
   const turns = CLIENTS.map(() => 0);
   let isOver = false;

@@ -12,7 +12,7 @@ const BUCKETS = { plain: {}, named: {}, last: { conflict: 'lww' }, locks: { conf
 const NEEDS_UPGRADE = [2, expect.stringContaining('has format 6: install release 0.8.0 or a later one')];
 const MESSAGE = 'kv/messages~room/7/first';
 
-describe('a node that returns to the release before', { timeout: 400_000 }, () => {
+describe('a node that returns to the release before', () => {
   let cluster: RealCluster;
   const rounds: string[] = [];
   beforeAll(async () => {
