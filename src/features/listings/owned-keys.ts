@@ -98,6 +98,8 @@ export async function fetchPage(
 
 /** A partition is scanned for this many times its share of a page, since keys are not spread evenly. */
 const SPREAD = 1.25;
+/** After these rounds, each reads twice as much as the last: one partition key may have all keys of the page. */
+const EVEN_ROUNDS = 3;
 /** After this many entries, which take 2 us each, the event loop serves other requests. */
 const YIELD_ENTRIES = 500;
 /** This many bytes count as one entry. */
@@ -130,12 +132,13 @@ async function listOwned(deps: CoordinatorDeps, request: ListRequest, withinMs: 
     order,
   );
   let work = 0;
-  for (;;) {
+  for (let round = 1; ; round++) {
+    const step = Math.min(limit, count * 2 ** Math.max(0, round - EVEN_ROUNDS));
     const lagging = laggingSources(scans, found, request);
     if (lagging.length === 0 || clock.monotonicMs() >= endMs) break;
     for (const partitionScan of lagging) {
       // With a single partition, the page needs exactly as many keys as are left.
-      work += partitionScan.advance(request.partitions.length === 1 ? limit - found.length : count);
+      work += partitionScan.advance(request.partitions.length === 1 ? limit - found.length : step);
       if (work < YIELD_ENTRIES) continue;
       work = 0;
       await sleep(clock, 0);
