@@ -1,5 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { ListedEntry } from '../../coordinator/api.ts';
+import { hasPartitionKeys } from '../../core/bucket-name.ts';
 import { DELETE } from '../../core/key-change.ts';
 import { isAscii } from '../../features/collections/types/json-form.ts';
 import { typeOf } from '../../features/collections/types/stored-value.ts';
@@ -26,6 +27,7 @@ const PAGE_KEYS = 1000;
 const DELETES_AT_ONCE = 100;
 const LISTINGS_AT_ONCE = 16;
 const NAMES_BYTES_MAX = 16 * 1024 * 1024;
+const PARTITION_TOO_LARGE = 'ERR a partition has too many keys for one reply: narrow MATCH, or list them over HTTP';
 const COUNT = 10;
 /** Fraction of the request timeout after which `SCAN` returns early. */
 const SCAN_SHARE = 0.25;
@@ -46,10 +48,18 @@ export async function scan(space: KeySpace, [cursor = '', ...args]: readonly str
     const first = await page(space, { pattern, type });
     if (first.cursor === undefined) return ['0', matching(first.entries, pattern, type)];
   }
+  // Without partition keys, a partition has only its share of the keys.
+  let leftBytes = hasPartitionKeys(space.bucket) ? NAMES_BYTES_MAX : Number.POSITIVE_INFINITY;
   const found: string[] = [];
   do {
+    const before = found.length;
     for await (const entries of pages(space, { pattern, type, partition }))
-      found.push(...matching(entries, pattern, type));
+      for (const name of matching(entries, pattern, type)) {
+        leftBytes -= name.length;
+        if (leftBytes < 0 && before > 0) return [String(partition), found.slice(0, before)];
+        if (leftBytes < 0) throw new CommandError(PARTITION_TOO_LARGE);
+        found.push(name);
+      }
     partition++;
   } while (partition < partitions && found.length < count && clock.monotonicMs() < endMs);
   return [partition === partitions ? '0' : String(partition), found];

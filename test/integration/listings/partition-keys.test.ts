@@ -1,5 +1,7 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { ListKeysRequest } from '../../../src/coordinator/api.ts';
+import { Buckets } from '../../../src/redis/keys/buckets.ts';
+import { type KeySpace, scan } from '../../../src/redis/keys/key-space.ts';
 import { PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
 import { OWN_VERSIONS } from '../../../src/rpc/transport/handshake.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
@@ -111,4 +113,32 @@ it('the bucket is refused until every member runs this release', async () => {
   await cluster.start(['n3']);
   await cluster.pass(500);
   for (const request of requests) await cluster.settle<unknown>(request());
+});
+
+it('a listing of the whole bucket reads a large partition key in few steps', async () => {
+  const cluster = new InProcessCluster({ nodes: 1, partitions: 256 });
+  await cluster.start();
+  const { keys } = cluster.node('n1').api;
+  const puts = Array.from({ length: 600 }, (_, i) => put(`b/${i}`, 'v', { bucket }));
+  await cluster.settle(Promise.all(keys.writeAll(puts)));
+  const scans = vi.spyOn(cluster.store('n1'), 'scanOutlines');
+  const { entries } = await cluster.settle(keys.list({ ...LISTING, limit: 500 }));
+  expect(entries).toHaveLength(500);
+  expect(scans.mock.calls.length).toBeLessThan(256 + 20);
+});
+
+it("Redis' SCAN refuses a partition key whose names exceed one reply", async () => {
+  const cluster = new InProcessCluster({ nodes: 1 });
+  await cluster.start();
+  const { api } = cluster.node('n1');
+  await cluster.settle(api.putBucket(bucket, { conflict: 'refuse' }, 5000));
+  for (let hundred = 0; hundred < 170; hundred++) {
+    const names = Array.from({ length: 100 }, (_, i) => `b/${hundred}/${i}/`.padEnd(1000, 'x'));
+    await cluster.settle(Promise.all(api.keys.writeAll(names.map((name) => put(name, '', { bucket })))));
+  }
+  const service = { api, options: { clock: cluster.clock, limits: { requestTimeoutMs: 60_000 } } };
+  const space = { service, bucket, buckets: new Buckets(api, cluster.clock) } as unknown as KeySpace;
+  await expect(cluster.settle(scan(space, ['0']))).rejects.toThrow('a partition has too many keys for one reply');
+  const narrow = await cluster.settle(scan(space, ['0', 'MATCH', 'b/7/*']));
+  expect(narrow).toMatchObject(['0', { length: 100 }]);
 });
