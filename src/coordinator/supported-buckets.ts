@@ -10,7 +10,8 @@ import { type ClusterDeps, requireView } from './coordinator-deps.ts';
  */
 export function checkSupported(cluster: ClusterDeps, bucket: string): void {
   if (cluster.isUpgraded() || !hasPartitionKeys(bucket)) return;
-  const members = membersBefore(requireView(cluster).state, PROTOCOL_VERSION).join(', ') || 'every member';
-  const detail = `${bucket} has partition keys, which need all members to run 0.8.0 or later: start ${members} with it first`;
+  const members = membersBefore(requireView(cluster).state, PROTOCOL_VERSION).join(', ') || 'them';
+  const need = 'every member must have started with 0.8.0 or later';
+  const detail = `${bucket} has partition keys, for which ${need}: start ${members} with it first`;
   throw new StoreError('conflict', detail, { field: 'bucket', outcome: 'not_applied', retryable: false });
 }
