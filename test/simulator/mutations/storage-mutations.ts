@@ -144,6 +144,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
     find: 'records.slice(first - group.first)',
     replace: 'records.slice(first - group.first, -1)',
     checkers: [
+      'copies',
       'acknowledgements',
       'acknowledged writes',
       'strict quorum',
