@@ -101,8 +101,18 @@ const ALARMS: readonly string[] = [CONTENT_DIFFERS, CONTENT_CORRUPT, CONTENT_MIS
  */
 export function watchContents(simulation: Simulation, id: NodeId, message: string, fields: object): void {
   if (!ALARMS.includes(message) || simulation.plan.faults.some(({ kind }) => kind === 'damage')) return;
+  if (message === CONTENT_DIFFERS && hasLostRecord(simulation, id, fields as Difference)) return;
   simulation.violated('contents', `${id}: ${message} ${JSON.stringify(fields)}`);
 }
+
+interface Difference {
+  readonly peer: NodeId;
+  readonly partition: Partition;
+}
+
+/** A lost record stays in its node's hash. If the key is deleted and never looked up, only the alarm shows the loss. */
+const hasLostRecord = ({ machines }: Simulation, id: NodeId, { peer, partition }: Difference): boolean =>
+  machines.some((one) => (one.id === id || one.id === peer) && one.disk.hasLoss(partition));
 
 /** Rule compare-content: what was damaged was found, by the node or by another one, and nothing is left of it. */
 export function checkContents(simulation: Simulation): void {

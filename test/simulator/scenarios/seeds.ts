@@ -316,4 +316,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'Nodes that had joined after the time was set back rejected all ballots of the others.',
     file: '1420749464.json.gz',
   },
+  {
+    name: 'The checker took the alarm about a record that a disk had lost for a false one.',
+    file: '394400610.json.gz',
+  },
 ];
