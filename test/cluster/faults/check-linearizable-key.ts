@@ -1,9 +1,9 @@
-import { linearizableRegister, type RegisterOperation } from '../../simulator/linearizability/linearizable-register.ts';
 import {
   checkLinearizable,
   describeViolation,
   type Violation,
 } from '../../simulator/linearizability/check-linearizable.ts';
+import { linearizableRegister, type RegisterOperation } from '../../simulator/linearizability/linearizable-register.ts';
 import type { Defined, Model, Operation } from '../../simulator/linearizability/model.ts';
 import {
   type Attempt,
