@@ -51,8 +51,8 @@ export class TableRepair {
     }
     const digests = ownRecordOf(table).hasDigests ? storedDigests(table) : undefined;
     const strays = digests === undefined ? [] : this.damagedWhereDiffering(walk.sets, digests);
-    if (strays.length === 0) return { sets: walk.sets, digests };
-    await this.remove(strays, keeps);
+    if (strays?.length === 0) return { sets: walk.sets, digests };
+    await (strays === undefined ? this.rebuild(keeps) : this.remove(strays, keeps));
     return { sets: this.readKeys().sets, digests };
   }
 
@@ -118,13 +118,18 @@ export class TableRepair {
     return { sets, isOrdered: true };
   }
 
-  private damagedWhereDiffering(sets: FoundKeys['sets'], digests: NonNullable<FoundKeys['digests']>): Uint8Array[] {
+  /** Undefined if a search finds other keys than the walk over all of them: a stray has misled it. */
+  private damagedWhereDiffering(sets: FoundKeys['sets'], digests: NonNullable<FoundKeys['digests']>) {
     const damaged: Uint8Array[] = [];
     for (const partition of sets.keys()) {
       const found = sets.get(partition);
       if (found === undefined || writtenDigest(digests, partition)?.equals(found.digest)) continue;
-      for (const { key, value } of this.table.range(objectBounds(partition), `partition ${partition}`))
+      let count = 0;
+      for (const { key, value } of this.table.range(objectBounds(partition), `partition ${partition}`)) {
+        count++;
         if (value === undefined) damaged.push(key);
+      }
+      if (count !== found.size) return undefined;
     }
     return damaged;
   }
