@@ -320,4 +320,12 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker took the alarm about a record that a disk had lost for a false one.',
     file: '394400610.json.gz',
   },
+  {
+    name: 'A start missed a flipped key that misled its search, and resynced a partition that had lost nothing.',
+    file: '394400866.json.gz',
+  },
+  {
+    name: 'The checker of restores let a value lose under LWW to one that its client had read.',
+    file: '394401071.json.gz',
+  },
 ];

@@ -1,5 +1,5 @@
 import { type Container, decodeContainer, versionOf } from '../../../../src/core/causality/container.ts';
-import { compareDots, formatDot, sameDot } from '../../../../src/core/causality/dot.ts';
+import { compareDots, type Dot, formatDot, sameDot } from '../../../../src/core/causality/dot.ts';
 import {
   type DotSet,
   EMPTY_DOTS,
@@ -146,11 +146,12 @@ export class RestoredData {
     for (const sibling of this.shown(key, stored.siblings)) {
       const name = formatDot(sibling.dot);
       // Ranks do not count: a put loses by its rank only if it meets the winner, which may have been replaced before.
-      const later = applied.find((write) =>
-        replaces(write, sibling, (both) => reduce(both, this.winsUntil(write, applied))),
-      );
+      const own = inClock.find(({ added }) => added.some(({ dot }) => sameDot(dot, sibling.dot)));
+      const later = applied
+        .filter((write) => own === undefined || !covers(own, write.dot))
+        .find((write) => replaces(write, sibling, (both) => reduce(both, this.winsUntil(write, applied))));
       if (later !== undefined) this.report(key, `${name} is back, although ${formatDot(later.dot)} has replaced it`);
-      if (!inClock.some(({ added }) => added.some(({ dot }) => sameDot(dot, sibling.dot))))
+      if (own === undefined)
         this.report(key, `${name} was not written to the current bucket of that name`, this.warningOf(key));
     }
   }
@@ -243,15 +244,16 @@ export function checkFolders(restored: Simulation, folders: readonly RestoredFol
     }
 }
 
-/** Whether the write has seen the sibling, or has added one that beats it. `leftOf` decides between two. */
-function replaces(
-  { replaced, write, added }: JournalEntry,
-  sibling: Sibling,
-  leftOf: (both: Siblings) => Siblings,
-): boolean {
+/** Whether the write has replaced that one, or its client had read it. Then timestamps decide nothing. */
+function covers({ replaced, write }: JournalEntry, other: Dot): boolean {
   const context = write?.change.kind === 'put' || write?.change.kind === 'delete' ? write.context : undefined;
-  if (replaced.some((dot) => sameDot(dot, sibling.dot)) || hasDot(context ?? EMPTY_DOTS, sibling.dot)) return true;
-  return added.some(
+  return replaced.some((dot) => sameDot(dot, other)) || hasDot(context ?? EMPTY_DOTS, other);
+}
+
+/** Whether the write has seen the sibling, or has added one that beats it. `leftOf` decides between two. */
+function replaces(entry: JournalEntry, sibling: Sibling, leftOf: (both: Siblings) => Siblings): boolean {
+  if (covers(entry, sibling.dot)) return true;
+  return entry.added.some(
     (other) => !sameDot(other.dot, sibling.dot) && !leftOf(ascending([sibling, other])).includes(sibling),
   );
 }
