@@ -4,7 +4,7 @@ import { addDots, type DotSet, EMPTY_DOTS, union } from '../core/causality/dot-s
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { fingerprintOf } from '../core/key-fingerprint.ts';
-import { ASCENDING } from '../core/key-order.ts';
+import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
 import { PartitionMap } from '../core/partition-map.ts';
 import { NO_WEIGHT, type Weight, weightOf } from '../core/reduction/weight.ts';
 import { isTombstoneRecord } from '../core/versions/tombstone.ts';
@@ -224,7 +224,7 @@ export class Contents {
     for (const { key, entry } of mergeSorted(recent, mergeSorted(older, stored, order), order)) {
       if (entry.isRemoved || (entry.region === 'tombstones' && !withTombstones)) continue;
       const { value: object, isOutline = false } = entry;
-      if (object === undefined) this.lost.confirmKey(partition, key);
+      if (object === undefined) this.confirmDamaged(partition, key, found.at(-1)?.key ?? after, order);
       // A large object counts in full even if its outline is returned: it took the time to read it.
       bytes += key.length + (object?.length ?? 0);
       if (found.length > 0 && bytes > bytesMax) break;
@@ -234,6 +234,15 @@ export class Contents {
       if (found.length >= limit) break;
     }
     return found;
+  }
+
+  /**
+   * A record whose key has changed on disk may have the name of a key that the scan has passed, as when the bit was one
+   * of its partition. A full comparison would miss that key in the peer's page, and delete it. Errors: storage-failed.
+   */
+  private confirmDamaged(partition: Partition, key: ObjectKey, passed: ObjectKey | undefined, order: KeyOrder): void {
+    this.lost.confirmKey(partition, key);
+    if (passed !== undefined && order.compare(key, passed) <= 0) this.lost.failAsUnordered(partition);
   }
 
   private outlined(key: ObjectKey, object: Uint8Array | undefined): StoredObject {

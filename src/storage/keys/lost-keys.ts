@@ -72,7 +72,11 @@ export class LostKeyFinder implements LostKeys {
 
   /** Call it before a scan reads on from `stateKey`. Errors: storage-failed, if the scan would skip or repeat keys. */
   confirmSearch(partition: Partition, stateKey: Uint8Array): void {
-    if (!this.deps.table.misleads(stateKey, `partition ${partition}`)) return;
+    if (this.deps.table.misleads(stateKey, `partition ${partition}`)) this.failAsUnordered(partition);
+  }
+
+  /** Call it if a scan has left the order of the keys. Errors: storage-failed, always. */
+  failAsUnordered(partition: Partition): never {
     if (!this.hasHiddenKeys) {
       this.hasHiddenKeys = true;
       this.needsRepair = true;

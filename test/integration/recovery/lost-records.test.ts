@@ -66,6 +66,24 @@ it('a value that is lost in the middle of a full comparison stays on the other o
   await expectRestored(cluster, 'n1', 'm300');
 });
 
+it('a scan does not return a key again from a record whose partition bits have flipped', async () => {
+  const cluster = await filled();
+  const key = objectKey('b', 'k3');
+  const [store, { state }] = [cluster.store('n1'), cluster.disk('n1')];
+  state.misname(objectStateKey(only, key), objectStateKey(partition(0x8000), key));
+  // The stray lies behind the key's place. A full comparison would find that the peer's next page lacks the key.
+  expect(() => store.scan(only, key, 10)).toThrow('keys are out of order');
+  expect(await read(cluster, 'n1', 'k3', 1)).toEqual(['k3']);
+});
+
+it('a record whose partition bits have flipped does not pass for its key', async () => {
+  const cluster = await filled();
+  const key = objectKey('b', 'k5');
+  cluster.disk('n1').state.misname(objectStateKey(only, key), objectStateKey(partition(0x8000), key));
+  expect(await read(cluster, 'n1', 'k5', 1)).toEqual(['k5']);
+  await expectRestored(cluster, 'n1', 'k5');
+});
+
 it('owners that have each lost another value all get theirs back', async () => {
   const cluster = await filled();
   for (const [i, id] of cluster.ids.entries()) {

@@ -328,4 +328,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'The checker of restores let a value lose under LWW to one that its client had read.',
     file: '394401071.json.gz',
   },
+  {
+    name: 'A record with flipped partition bits made a scan repeat its key, and a full comparison deleted the values.',
+    file: '394400951.json.gz',
+  },
 ];
