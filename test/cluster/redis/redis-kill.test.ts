@@ -2,7 +2,6 @@
  * Commands of Redis clients while the node that they talk to is killed: what was acknowledged is neither lost nor done
  * twice.
  */
-import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { createClient } from '@redis/client';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -14,6 +13,8 @@ import { RealCluster } from '../support/real-cluster.ts';
 const CLIENTS = 6;
 const KEYS = 12;
 const KILLS = times({ all: 3, long: 20 });
+/** Before each kill, and while the node is down. */
+const REPLIES_MIN = 50;
 
 /** Between two values that are set: fewer increments follow one. */
 const VALUES_APART = 10_000;
@@ -91,8 +92,7 @@ async function connected(bucket: string, first: number): Promise<ReturnType<type
 
 it('are linearizable through kill -9', { timeout: 600_000 }, async () => {
   const history: Operation<Input, Output>[] = [];
-  // Of its own, also when this is tried again.
-  const bucket = `kill-${randomUUID()}`;
+  const bucket = 'kill';
   let isOver = false;
   let lost = 0;
 
@@ -122,18 +122,25 @@ it('are linearizable through kill -9', { timeout: 600_000 }, async () => {
     client.destroy();
   }
 
+  const replies = (): number => history.filter(({ returned }) => returned !== undefined).length;
+  /** On a busy machine, creating the bucket alone can take longer than the pause. */
+  async function serve(): Promise<void> {
+    const wanted = replies() + REPLIES_MIN;
+    await wait(700);
+    await expect.poll(replies).toBeGreaterThanOrEqual(wanted);
+  }
+
   const all = Promise.all(Array.from({ length: CLIENTS }, (_, process) => work(process)));
   for (let round = 0; round < KILLS; round++) {
     const id = cluster.ids[round % cluster.ids.length] ?? 'n1';
-    await wait(700);
+    await serve();
     await cluster.kill([id]);
-    await wait(700);
+    await serve();
     await cluster.start([id]);
   }
   isOver = true;
   await all;
-  const answered = history.filter(({ returned }) => returned !== undefined);
-  expect([answered.length > 100, lost > 0]).toEqual([true, true]);
+  expect(lost).toBeGreaterThan(0);
   const verdict = checkLinearizable(redisKey, history);
   if (verdict.kind === 'violation') console.warn(describeViolation(redisKey, verdict));
   const blocked =
