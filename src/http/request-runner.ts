@@ -36,7 +36,7 @@ function finish(http: HttpContext, ctx: RequestContext): void {
   ctx.connection.next();
 }
 
-/** For the statistics. Feeds and reads of collections do not count. Batches count by item, unless all of it is rejected. */
+/** For the statistics. Feeds and reads of collections do not count. Batches count by item, unless rejected whole. */
 function kindOf({ method, path }: RequestContext, status: number): RequestKind | undefined {
   if (path.startsWith(KV_PREFIX) || path.startsWith(TYPES_PREFIX)) {
     if (method === 'PUT' || method === 'DELETE' || method === 'POST' || method === 'PATCH') return 'writes';

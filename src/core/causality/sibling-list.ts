@@ -2,8 +2,8 @@
  * Immutable lists of siblings, ascending by dot.
  *
  * A set or map has a sibling for each member, maybe tens of thousands, and most of its writes change one. So a long
- * list is copied from the one before it ({@link replaced}), without visiting the siblings that stay. What is known of the
- * old list can be updated by the same change ({@link derivationOf}).
+ * list is copied from the one before it ({@link replaced}), without visiting the siblings that stay. What is known of
+ * the old list can be updated by the same change ({@link derivationOf}).
  */
 import { filtered } from '../lists.ts';
 import { compareDots, type Dot, firstActor } from './dot.ts';

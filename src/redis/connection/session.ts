@@ -63,9 +63,8 @@ export class Session {
     this.user = user === '' ? DEFAULT_USER : user;
     if (this.allBuckets.every(isBucket)) return;
     this.user = before;
-    throw new CommandError(
-      'ERR the user name selects the bucket: expected 1-61 characters of A-Z a-z 0-9 . _ -, with at most one ~ between them',
-    );
+    const expected = '1-61 characters of A-Z a-z 0-9 . _ -, with at most one ~ between them';
+    throw new CommandError(`ERR the user name selects the bucket: expected ${expected}`);
   }
 
   select(text: string | undefined): void {
