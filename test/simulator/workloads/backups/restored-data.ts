@@ -18,6 +18,7 @@ import { bucketOf, type Epoch, type ObjectKey } from '../../../../src/core/ids.t
 import { isPageKey, pageKeyOf } from '../../../../src/core/pages/page-keys.ts';
 import { reduce, visible } from '../../../../src/core/reduction/reduction.ts';
 import { isCrdtEntry, isLinearizable } from '../../../../src/core/versions/encoded-version.ts';
+import { LWW_FOREVER } from '../../../../src/core/versions/kind.ts';
 import { headOf, pagedHeadIn } from '../../../../src/core/versions/version.ts';
 import { BackupTable } from '../../../../src/features/backups/backup-table.ts';
 import type { RestoredFolder } from '../../../../src/features/backups/merged-backups.ts';
@@ -156,7 +157,10 @@ export class RestoredData {
     }
   }
 
-  /** A value may have expired, or have been replaced, before its bucket got LWW. Then it has beaten nothing. */
+  /**
+   * A value may have expired, or have been replaced, before its bucket got LWW. Then it has beaten nothing. Nor has one
+   * that was replaced while its bucket left LWW: without a proof, the owner had only hidden the losers.
+   */
   private winsUntil(write: JournalEntry, applied: readonly JournalEntry[]): Timestamp {
     const { key, added } = write;
     const mayExpire = added.some(({ version }) => headOf(version).expiresMs !== undefined);
@@ -165,6 +169,7 @@ export class RestoredData {
       const state = this.restore.original.stateAt(epoch as Epoch);
       return state === undefined ? NO_TIMESTAMP : lwwUntil(state, key);
     };
+    if (this.lwwUntil(key) !== LWW_FOREVER && successors.map(untilAt).includes(LWW_FOREVER)) return NO_TIMESTAMP;
     return Math.min(
       this.lwwUntil(key),
       ...(mayExpire ? [write] : []).map(untilAt),
