@@ -11,11 +11,12 @@ import { isTombstoneRecord } from '../core/versions/tombstone.ts';
 import { StoredCounts } from './bucket-counts.ts';
 import { markOf } from './keys/key-set.ts';
 import { LostKeyFinder } from './keys/lost-keys.ts';
+import { verifiedRange } from './keys/verified-range.ts';
 import { type FoundKeys, WrittenKeys } from './keys/written-keys.ts';
 import type { LogRecord, ObjectRecord } from './log/log-format.ts';
 import { type Footprint, type KeyedEntry, Memtable, type MemtableEntry, mergeSorted, type Region } from './memtable.ts';
 import { spliced, splicesBetween } from './splices.ts';
-import { Outlines, storedObjects } from './state/outlines.ts';
+import { Outlines } from './state/outlines.ts';
 import {
   ALL_CLOCKS,
   type Bounds,
@@ -27,9 +28,9 @@ import {
   metaBounds,
   metaKeyText,
   metaStateKey,
+  objectKeyText,
   objectStateKey,
   readClock,
-  searchedKey,
   tombstoneBounds,
   tombstoneStateKey,
   valueBounds,
@@ -209,13 +210,10 @@ export class Contents {
     const recent = this.active.objectsAfter(partition, after, order);
     const older = this.frozen?.objectsAfter(partition, after, order) ?? [];
     const confirmSearch = (key: Uint8Array): void => this.lost.confirmSearch(partition, key);
-    const storedIn = (all: Bounds, region: Region) => {
-      const bounds = boundsAfter(all, after, order);
-      confirmSearch(searchedKey(bounds, order));
-      return storedObjects(this.table.range(bounds, `partition ${partition}`, order), region);
-    };
+    const objectsIn = (bounds: Bounds, region: Region) => this.storedObjects(partition, bounds, order, region);
+    const storedIn = (all: Bounds, region: Region) => objectsIn(boundsAfter(all, after, order), region);
     const values = asOutlines
-      ? this.outlines.scan(partition, after, order, confirmSearch)
+      ? this.outlines.scan(partition, after, order, confirmSearch, (bounds) => objectsIn(bounds, 'values'))
       : storedIn(valueBounds(partition), 'values');
     const stored =
       withTombstones && this.written.hasTombstonesIn(partition)
@@ -224,7 +222,7 @@ export class Contents {
     for (const { key, entry } of mergeSorted(recent, mergeSorted(older, stored, order), order)) {
       if (entry.isRemoved || (entry.region === 'tombstones' && !withTombstones)) continue;
       const { value: object, isOutline = false } = entry;
-      if (object === undefined) this.confirmDamaged(partition, key, found.at(-1)?.key ?? after, order);
+      if (object === undefined) this.lost.confirmKey(partition, key);
       // A large object counts in full even if its outline is returned: it took the time to read it.
       bytes += key.length + (object?.length ?? 0);
       if (found.length > 0 && bytes > bytesMax) break;
@@ -236,13 +234,15 @@ export class Contents {
     return found;
   }
 
-  /**
-   * A record whose key has changed on disk may have the name of a key that the scan has passed, as when the bit was one
-   * of its partition. A full comparison would miss that key in the peer's page, and delete it. Errors: storage-failed.
-   */
-  private confirmDamaged(partition: Partition, key: ObjectKey, passed: ObjectKey | undefined, order: KeyOrder): void {
-    this.lost.confirmKey(partition, key);
-    if (passed !== undefined && order.compare(key, passed) <= 0) this.lost.failAsUnordered(partition);
+  /** Gives a range of the table's objects the form of a memtable's entries, so that a scan can merge both. */
+  private *storedObjects(
+    partition: Partition,
+    bounds: Bounds,
+    order: KeyOrder,
+    region: Region,
+  ): Generator<KeyedEntry<ObjectKey>, void> {
+    for (const { key, value } of verifiedRange(this.table, this.lost, partition, bounds, order))
+      yield { key: objectKeyText(key), entry: { isRemoved: false, value, region } };
   }
 
   private outlined(key: ObjectKey, object: Uint8Array | undefined): StoredObject {

@@ -56,7 +56,7 @@ export interface StateTable {
   keys(start: Uint8Array, end: Uint8Array): Iterable<Uint8Array>;
   /** Counts the entries with `start <= key < end`, by scanning all of them. */
   count(start: Uint8Array, end: Uint8Array): number;
-  /** Whether a search for the key ends at a wrong place, as it does if a key in a branch page of a B+tree is damaged. */
+  /** Whether a search for the key ends at a wrong place, as it may if a key in a B+tree is damaged. */
   misleads(key: Uint8Array): boolean;
   /** Keys and values must not change before this resolves. */
   write(batch: readonly StateWrite[]): Promise<void>;

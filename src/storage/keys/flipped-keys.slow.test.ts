@@ -9,7 +9,7 @@ import { key, p1, p2, TestLogger, turn } from '../../../test/support/storage.ts'
 import { tryStore } from '../../contracts/errors.ts';
 import type { ObjectKey } from '../../core/ids.ts';
 import { fingerprintOf } from '../../core/key-fingerprint.ts';
-import { DESCENDING } from '../../core/key-order.ts';
+import { ASCENDING, DESCENDING } from '../../core/key-order.ts';
 import { loadHashes } from '../../system/hash.ts';
 import type { StorageEngine } from '../engine.ts';
 import { countKey, countValue, objectStateKey } from '../state/state-format.ts';
@@ -141,6 +141,21 @@ describe.each([
     expect(() => store.lostKeys.verify(p1)).toThrow('lost a record');
     for (const one of unreadable(p2)) store.apply(p2, name(one), value(one), []);
     await expectHealed(failed);
+  });
+
+  it.each([ASCENDING, DESCENDING])('lets no scan with isReverse=$isReverse skip an intact key', async (order) => {
+    await open();
+    await flip(i, byte, bit);
+    const found = tryStore(() => {
+      const keys: ObjectKey[] = [];
+      for (;;) {
+        const [next] = store.scanOutlines(p1, keys.at(-1), { limit: 1, order });
+        if (next === undefined) return keys;
+        keys.push(next.key);
+      }
+    });
+    const skipped = found === undefined ? [] : all.filter((one) => one !== i && !found.includes(name(one)));
+    expect(skipped).toEqual([]);
   });
 });
 

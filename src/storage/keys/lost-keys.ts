@@ -75,8 +75,14 @@ export class LostKeyFinder implements LostKeys {
     if (this.deps.table.misleads(stateKey, `partition ${partition}`)) this.failAsUnordered(partition);
   }
 
-  /** Call it if a scan has left the order of the keys. Errors: storage-failed, always. */
-  failAsUnordered(partition: Partition): never {
+  /** Call it if a scan meets a record that is out of its place. Errors: storage-failed, always. */
+  failAsMisplaced(partition: Partition): never {
+    this.compare(partition);
+    if (this.byPartition.has(partition)) throw lostRecord(partition);
+    this.failAsUnordered(partition);
+  }
+
+  private failAsUnordered(partition: Partition): never {
     if (!this.hasHiddenKeys) {
       this.hasHiddenKeys = true;
       this.needsRepair = true;

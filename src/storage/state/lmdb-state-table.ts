@@ -97,11 +97,16 @@ export class LmdbStateTable implements CountedTable {
     return this.database.getKeysCount({ start, end });
   }
 
-  /** Both cursors begin with the same search, so they return the neighbours of the place where it ends. */
+  /**
+   * Both cursors begin with the same search, so they return the neighbours of the place where it ends. The nearest may
+   * be the damaged key that has misled it, which only the one beyond shows.
+   */
   misleads(key: Uint8Array): boolean {
-    const [next] = this.database.getKeys({ start: key, limit: 1 });
-    const [previous] = this.database.getKeys({ start: key, limit: 1, reverse: true, exclusiveStart: true });
-    return (next !== undefined && isBefore(next, key)) || (previous !== undefined && !isBefore(previous, key));
+    const next = [...this.database.getKeys({ start: key, limit: 2 })];
+    const previous = [...this.database.getKeys({ start: key, limit: 2, reverse: true, exclusiveStart: true })];
+    const isBelow = (a?: Uint8Array, b?: Uint8Array): boolean => a === undefined || b === undefined || isBefore(a, b);
+    if (next[0] !== undefined && isBefore(next[0], key)) return true;
+    return !isBelow(next[0], next[1]) || !isBelow(previous[0], key) || !isBelow(previous[1], previous[0]);
   }
 
   async write(batch: readonly StateWrite[]): Promise<void> {

@@ -3,13 +3,12 @@ import type { ObjectKey, Partition } from '../../core/ids.ts';
 import type { KeyOrder } from '../../core/key-order.ts';
 import { outlineOf } from '../../core/reduction/outline.ts';
 import type { StateWrite } from '../devices.ts';
-import type { KeyedEntry, Region } from '../memtable.ts';
+import type { KeyedEntry } from '../memtable.ts';
 import {
   type Bounds,
   boundsAfter,
   type CheckedTable,
   keyAfter,
-  objectKeyText,
   objectStateKey,
   outdatedOutlineBounds,
   outlineBounds,
@@ -66,28 +65,24 @@ export class Outlines {
     after: ObjectKey | undefined,
     order: KeyOrder,
     confirmSearch: (key: Uint8Array) => void,
+    valuesIn: (bounds: Bounds) => Iterable<KeyedEntry<ObjectKey>>,
   ): Generator<KeyedEntry<ObjectKey>, void> {
-    const where = `partition ${partition}`;
-    const rest = (all: Bounds): Bounds => {
-      const bounds = boundsAfter(all, after, order);
-      confirmSearch(searchedKey(bounds, order));
-      return bounds;
-    };
-    const outlines = this.hasAny(partition)
-      ? this.table.range(rest(outlineBounds(this.generation, partition)), where, order)
-      : [];
-    let left = rest(valueBounds(partition));
+    const rest = boundsAfter(outlineBounds(this.generation, partition), after, order);
+    const hasAny = this.hasAny(partition);
+    if (hasAny) confirmSearch(searchedKey(rest, order));
+    const outlines = hasAny ? this.table.range(rest, `partition ${partition}`, order) : [];
+    let left = boundsAfter(valueBounds(partition), after, order);
     for (const { key: outlineKey, value } of outlines) {
       if (value === undefined) continue;
       const key = outlineKeyText(outlineKey);
       const stateKey = objectStateKey(partition, key);
       const parts = splitAt(left, stateKey, order);
-      yield* storedObjects(this.table.range(parts.before, where, order), 'values');
+      yield* valuesIn(parts.before);
       confirmSearch(stateKey);
       if (this.has(stateKey)) yield { key, entry: { isRemoved: false, value, region: 'values', isOutline: true } };
       left = parts.after;
     }
-    yield* storedObjects(this.table.range(left, where, order), 'values');
+    yield* valuesIn(left);
   }
 
   /** The writes that give the key this outline, or none. Call it at most once for each key in a checkpoint. */
@@ -132,11 +127,3 @@ export class Outlines {
 }
 
 const NO_WRITES: readonly StateWrite[] = [];
-
-/** Gives a range of the table's objects the form of a memtable's entries, so that a scan can merge both. */
-export function* storedObjects(
-  range: ReturnType<CheckedTable['range']>,
-  region: Region,
-): Generator<KeyedEntry<ObjectKey>, void> {
-  for (const { key, value } of range) yield { key: objectKeyText(key), entry: { isRemoved: false, value, region } };
-}

@@ -286,6 +286,11 @@ export function ownRecordOf(table: CheckedTable): OwnRecord {
   return { completed, generation, hasDigests: source.remaining > 0 && source.u8() === HAS_DIGESTS };
 }
 
+export interface CheckedEntry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array | undefined;
+}
+
 /**
  * The state table with a checksum of key and value after each value. So damage is an error, never an absence or another
  * key's value. An unreadable entry is a `StoreError`, which names `where`.
@@ -310,11 +315,7 @@ export class CheckedTable {
   }
 
   /** A damaged entry has no value: it must not hide the others. */
-  *range(
-    [start, end]: Bounds,
-    where: string,
-    order = ASCENDING,
-  ): Generator<{ readonly key: Uint8Array; readonly value: Uint8Array | undefined }, void> {
+  *range([start, end]: Bounds, where: string, order = ASCENDING): Generator<CheckedEntry, void> {
     try {
       for (const { key, value } of this.table.range(start, end, order.isReverse))
         yield { key, value: this.verified(key, value) };

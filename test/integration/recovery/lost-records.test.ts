@@ -1,7 +1,8 @@
 /** Whole nodes in this process, one of whose disks silently loses a record (rule loss-is-noticed). */
 import { describe, expect, it } from 'vitest';
 import { tryStore } from '../../../src/contracts/errors.ts';
-import { objectKey, partition } from '../../../src/core/ids.ts';
+import { type ObjectKey, objectKey, partition } from '../../../src/core/ids.ts';
+import { ASCENDING, DESCENDING } from '../../../src/core/key-order.ts';
 import { LOST_FOR_GOOD } from '../../../src/recovery/lost-key-search.ts';
 import { metaStateKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
@@ -75,6 +76,29 @@ it('a scan does not return a key again from a record whose partition bits have f
   expect(() => store.scan(only, key, 10)).toThrow('keys are out of order');
   expect(await read(cluster, 'n1', 'k3', 1)).toEqual(['k3']);
 });
+
+describe.each([ASCENDING, DESCENDING])(
+  'a record that has the name of another key, with isReverse=$isReverse',
+  (order) => {
+    const stateKeyOf = (key: string) => objectStateKey(only, objectKey('b', key));
+    const pairs = KEYS.flatMap((key) => KEYS.filter((name) => name !== key).map((name) => [key, name]));
+    it.each(pairs)('%s as %s makes no scan skip or repeat an intact key', async (key, name) => {
+      const cluster = await filled();
+      const store = cluster.store('n1');
+      cluster.disk('n1').state.misname(stateKeyOf(key), stateKeyOf(name));
+      const intact = KEYS.filter((one) => one !== key).map((one) => objectKey('b', one));
+      const found: ObjectKey[] = [];
+      for (let step = 0; step < KEYS.length; step++) {
+        const page = tryStore(() => store.scanOutlines(only, found.at(-1), { limit: 1, order }));
+        if (page === undefined) break;
+        found.push(...page.map((one) => one.key));
+      }
+      expect(found).toEqual(intact.toSorted(order.compare).slice(0, found.length));
+      await cluster.until(() => cluster.ids.every((id) => KEYS.every((one) => has(cluster, id, one))), 'the repair');
+      expect(store.scan(only, undefined, 10)).toHaveLength(KEYS.length);
+    });
+  },
+);
 
 it('a record whose partition bits have flipped does not pass for its key', async () => {
   const cluster = await filled();
