@@ -124,12 +124,14 @@ class Run {
       this.counts.acked++;
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      if (error.details.outcome === 'not_applied') this.counts.refused++;
+      // A starting node rejects reads and writes alike, before they begin. The front end adds the outcome.
+      const outcome = error.details.outcome ?? (error.code === 'not-ready' ? 'not_applied' : undefined);
+      if (outcome === 'not_applied') this.counts.refused++;
       else {
         this.counts.unknown++;
         endsAfterMs = TIMEOUT_MS;
       }
-      expect(error.details.outcome).toBeOneOf(['unknown', 'not_applied']);
+      expect(outcome).toBeOneOf(['unknown', 'not_applied']);
     } finally {
       this.cluster.clock.after(endsAfterMs, () => this.busy.delete(key));
     }
