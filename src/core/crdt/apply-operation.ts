@@ -1,7 +1,7 @@
 import type { Dot } from '../causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import type { Timestamp } from '../causality/timestamp.ts';
+import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { groupedBy } from '../lists.ts';
 import type { CrdtType } from '../versions/version.ts';
 import {
@@ -11,6 +11,7 @@ import {
   decodeEntries,
   encodeEntry,
   entryName,
+  expiryOf,
   isValueEntry,
   isValueExpired,
   latestOf,
@@ -96,7 +97,7 @@ class DeltaBuilder {
   private readonly current: readonly DecodedEntry[];
   /** That of the new entries. */
   private readonly expiresMs: number | undefined;
-  /** When the current value began. Undefined if none of its entries expires: then it does not matter. */
+  /** When the value of the new entries began. Undefined: at their timestamp, or no entry of it expires. */
   private readonly sinceMs: number | undefined;
   private readonly increments: { readonly by: number; readonly field: number; readonly since: number }[] = [];
   private readonly hashes = new Set<number>();
@@ -117,6 +118,9 @@ class DeltaBuilder {
     for (const { sibling } of expired) if (sibling !== last) this.covered.push(sibling.dot);
     this.expiresMs = Number.isFinite(ctx.expiresMs) ? ctx.expiresMs : undefined;
     this.sinceMs = current.some(({ expiresMs }) => expiresMs !== undefined) ? current[0]?.sinceMs : undefined;
+    // The timestamp may be that of the read before the write. An entry that began then would revive the expired value.
+    const endedMs = current.length === 0 ? expiryOf(all.at(-1) ?? []) : undefined;
+    if (endedMs !== undefined && endedMs > timestampMs(ctx.timestamp)) this.sinceMs = endedMs;
   }
 
   applyStep(step: Step): void {

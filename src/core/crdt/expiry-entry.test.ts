@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { actor } from '../../../test/support/causality.ts';
 import { add, increment, remove, type Sent, TypedCopy } from '../../../test/support/crdts.ts';
 import { runs } from '../../../test/support/times.ts';
+import { timestampAt } from '../causality/timestamp.ts';
 import { visibleEntries, visibleUntilMs } from './crdt-kind.ts';
 import { decodeEntries } from './entries.ts';
 import { orphanedExpiries } from './expiry-entry.ts';
@@ -75,6 +76,13 @@ it('a removal keeps the expiry of members that reach its owner later', () => {
   operate(two, [remove('d')], undefined, one.read());
   two.take(prolonged);
   expect([two.value, visibleUntilMs(two.siblings)]).toEqual([['a', 'b', 'c'], LATER]);
+});
+
+it('an operation begins a new set if the old one has expired since its timestamp was taken', () => {
+  const [one] = ownersWith(SOON, SOON);
+  one.nowMs = SOON + 1;
+  operate(one, [remove('b'), add('d')], LATER, { timestamp: timestampAt(SOON - 1) });
+  expect(one.value).toEqual(['d']);
 });
 
 it('a set has one entry for its expiry, and a counter none', () => {
