@@ -3,6 +3,7 @@
 import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import { EMPTY_DOTS } from '../../core/causality/dot-set.ts';
+import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import { isSloppyBucket, lwwUntil, UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import { NO_FACTS } from '../../core/contexts/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/contexts/context-token.ts';
@@ -132,8 +133,10 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
   const isBatched = batchSize > 0 && !returnValue;
   const zone = localZone(deps, view);
   const isFirstAttempt = request.ageMs === 0;
+  const arrivedAt = isFirstAttempt && !isLww ? deps.hlc.next(NO_TIMESTAMP) : NO_TIMESTAMP;
   const r = readLevelOf(view, request);
-  return { write, view, zone, isBatched, batchSize, isLww, r, isFirstAttempt, readAt: opened?.timestamp, timeoutMs };
+  const readAt = opened?.timestamp;
+  return { write, view, zone, isBatched, batchSize, isLww, r, isFirstAttempt, arrivedAt, readAt, timeoutMs };
 }
 
 /**

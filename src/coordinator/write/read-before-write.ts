@@ -11,6 +11,7 @@ import type { Timestamp } from '../../core/causality/timestamp.ts';
 import { NO_FACTS } from '../../core/contexts/context-facts.ts';
 import { TOKEN_LATEST_RECEIPTS } from '../../core/contexts/context-token.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
+import { onlyRemoves } from '../../core/crdt/operation.ts';
 import { latestReceipts } from '../../core/idempotency/receipts.ts';
 import { invariant } from '../../core/invariant.ts';
 import type { KeyChange } from '../../core/key-change.ts';
@@ -33,12 +34,13 @@ export function needsRead({ change, context, idempotencyKey }: WriteToStore, isL
 
 /**
  * Whether the write may be the retry of an operation on a set or map. Applied again, it would restore what was removed
- * since, so it reads for its receipt. Duplicate increments of a counter are subtracted instead.
+ * since, or an earlier expiry, so it reads for its receipt. Duplicate increments of a counter are subtracted instead.
  */
 export function mayRestore({ write, isFirstAttempt }: Pick<WriteTask, 'write' | 'isFirstAttempt'>): boolean {
-  const { change, idempotencyKey } = write;
+  const { change, idempotencyKey, ttlMs } = write;
   if (change.kind !== 'operate' || idempotencyKey === undefined || isFirstAttempt) return false;
-  return change.operation.steps.some(({ kind }) => kind === 'add' || kind === 'assign');
+  if (onlyRemoves(change.operation)) return ttlMs !== undefined;
+  return change.operation.steps.some(({ kind }) => kind !== 'increment');
 }
 
 /**
@@ -94,19 +96,33 @@ export function rankOf(
   return idempotencyKey === undefined || isLww || change.kind === 'operate' ? undefined : ((read + 1) as Timestamp);
 }
 
+/**
+ * Whether the write is a first attempt, and the summary shows that no retry has overtaken it. A later write may lack
+ * the retry's receipt: one with a context that reaches no owner inherits only those of its token.
+ */
+export function isAheadOfRetries(
+  { isFirstAttempt, arrivedAt }: Pick<WriteTask, 'isFirstAttempt' | 'arrivedAt'>,
+  { receipts }: KeySummary,
+): boolean {
+  if (!isFirstAttempt) return false;
+  return receipts.length <= TOKEN_LATEST_RECEIPTS || receipts.every(({ timestamp }) => timestamp <= arrivedAt);
+}
+
 /** The write after its read. `majorityZone`: where a majority has replied, or `ALL_ZONES`. Undefined if none has. */
 export function withSummary(
-  { write, isLww, isFirstAttempt }: Pick<WriteTask, 'write' | 'isLww' | 'isFirstAttempt'>,
-  { context, timestamp, receipts, sums }: KeySummary,
+  task: Pick<WriteTask, 'write' | 'isLww' | 'isFirstAttempt' | 'arrivedAt'>,
+  summary: KeySummary,
   majorityZone: string | undefined,
 ): WriteToStore {
+  const { write, isLww } = task;
+  const { context, timestamp, receipts, sums } = summary;
   if (write.context !== undefined) {
     const inherited = latestReceipts([write.receipts ?? NO_FACTS.receipts, receipts]);
     return withFields(write, { receipts: inherited, timestamp: isLww ? timestamp : write.timestamp });
   }
   const isRanked = write.change.kind === 'put' && !isLww;
   // It may be a retry whose receipt the read has missed, so it must neither replace nor outrank any value.
-  if (isRanked && majorityZone === undefined && write.idempotencyKey !== undefined && !isFirstAttempt)
+  if (isRanked && majorityZone === undefined && write.idempotencyKey !== undefined && !isAheadOfRetries(task, summary))
     return withFields(write, { context: EMPTY_DOTS, timestamp, rank: LOWEST_RANK, isBlind: true });
   const zone = isRanked ? majorityZone : undefined;
   return withFields(write, { context, timestamp, receipts, sums, isBlind: true, majorityZone: zone });

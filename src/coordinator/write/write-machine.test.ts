@@ -4,6 +4,7 @@ import { createCommand, History } from '../../../test/support/cluster-states.ts'
 import { clientWrite } from '../../../test/support/replicas.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
+import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
 import { memberNumber, nodeId, objectKey, partition } from '../../core/ids.ts';
 import { LOWEST_RANK } from '../../core/races/rank.ts';
@@ -57,6 +58,7 @@ class Put {
         zone: first?.zone ?? '',
         isBatched: false,
         isFirstAttempt: false,
+        arrivedAt: NO_TIMESTAMP,
         batchSize: 0,
         isLww,
         r: undefined,

@@ -11,7 +11,15 @@ import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
-import { mayBeRetry, mayLackReceipts, mayRestore, needsRead, withFields, withSummary } from './read-before-write.ts';
+import {
+  isAheadOfRetries,
+  mayBeRetry,
+  mayLackReceipts,
+  mayRestore,
+  needsRead,
+  withFields,
+  withSummary,
+} from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { StoreAttempts } from './store-attempts.ts';
 import { SummaryRead } from './summary-read.ts';
@@ -191,8 +199,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private onMinority({ summary, wantsMinority }: SummaryRead): WriteEffects {
     const timestamp = this.queries.summaries.timestampAfter(this.write.key, summary.timestamp);
     this.adopt({ ...summary, timestamp }, undefined);
-    const { isFirstAttempt, isLww, write } = this.task;
-    if (isFirstAttempt && !isLww && write.change.kind === 'put' && write.context === undefined)
+    const { isLww, write } = this.task;
+    if (!isLww && write.change.kind === 'put' && write.context === undefined && isAheadOfRetries(this.task, summary))
       this.write = withFields(this.write, { rank: summary.timestamp });
     this.isUnchecked = !wantsMinority;
     return this.store('final');

@@ -30,6 +30,8 @@ export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' 
   readonly r: QuorumLevel | undefined;
   /** The client has marked the write: no earlier attempt with its `Idempotency-Key` can have been applied. */
   readonly isFirstAttempt: boolean;
+  /** The timestamp at which a first attempt has reached this node. Not needed under LWW. */
+  readonly arrivedAt: Timestamp;
   /** The timestamp in the client's `Causal-Context`. */
   readonly readAt: Timestamp | undefined;
   readonly timeoutMs: number;

@@ -100,6 +100,21 @@ describe('an owner that may be behind (current-key-first)', () => {
     expect(await read()).toEqual([]);
   });
 
+  it('does not set the expiry again with the retry of a removal that it has missed', async () => {
+    const started = await startCluster(3);
+    const { cluster, stale, other, write, read } = started;
+    const { context } = await write(other, operation('set', add('a'), { w: 'all' }));
+    await write(other, operation('set', add('b'), { w: 'all' }));
+    started.withholdWrites();
+    const once = operation('set', removal('a'), { idempotencyKey: 'once', context, ttlMs: 2000 });
+    await write(other, once);
+    await write(other, operation('set', add('c')));
+    await write(stale, once);
+    cluster.loses = () => false;
+    await cluster.pass(3000);
+    expect(await read()).toEqual(['["b","c"]']);
+  });
+
   it.each([
     ['put', operation('set', add('a')), put('k', 'v'), 'v'],
     ['counter', put('k', 'v'), operation('counter', increment(1)), '1'],

@@ -332,4 +332,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'A record with flipped partition bits made a scan repeat its key, and a full comparison deleted the values.',
     file: '394400951.json.gz',
   },
+  {
+    name: 'A first attempt without a majority replaced a write that had followed its own retry.',
+    file: '1287963085.json.gz',
+  },
 ];
