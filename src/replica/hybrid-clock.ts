@@ -81,6 +81,18 @@ export class HybridClock {
     return this.last >= target;
   }
 
+  /**
+   * As {@link HybridClock.advanceTo}, for a distant target. It takes a step only once most members have followed the
+   * last one: a node that ran on while it is cut off would get so far ahead that they reject its timestamps.
+   */
+  advanceWithMajority(target: Timestamp): void {
+    const members = this.establishedMembers();
+    const lagMsOf = (id: NodeId): number =>
+      timestampMs(this.last) - timestampMs(this.lastOfPeers.get(id) ?? NO_TIMESTAMP);
+    const followers = members.filter((id) => lagMsOf(id) < STEP_MS);
+    if (followers.length + 1 > members.length / 2) this.advanceTo(target);
+  }
+
   /** The nodes that accept this clock's timestamps, as far as is known. */
   followersAmong(nodes: readonly NodeId[]): readonly NodeId[] {
     return nodes.filter((node) => !this.isFarAhead(this.last, this.lastOfPeers.get(node) ?? this.last));
@@ -99,11 +111,16 @@ export class HybridClock {
    * not count, since they may outnumber the others.
    */
   private followMajority(): void {
-    const reached = this.members()
-      .filter(({ state }) => state === 'active' || state === 'leaving')
-      .map(({ id }) => this.lastOfPeers.get(id) ?? this.last)
+    const reached = this.establishedMembers()
+      .map((id) => this.lastOfPeers.get(id) ?? this.last)
       .sort((a, b) => a - b);
     this.last = Math.max(this.last, reached[(reached.length - 1) >> 1] ?? NO_TIMESTAMP) as Timestamp;
+  }
+
+  private establishedMembers(): readonly NodeId[] {
+    return this.members()
+      .filter(({ state }) => state === 'active' || state === 'leaving')
+      .map(({ id }) => id);
   }
 
   /**

@@ -1,5 +1,6 @@
 /** Rule sweep-older-pages. */
 import { beforeEach, describe, expect, it } from 'vitest';
+import { timestampMs } from '../../../src/core/causality/timestamp.ts';
 import { List } from '../../../src/features/collections/types/list.ts';
 import { pagedValue } from '../../../src/features/collections/types/stored-value.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
@@ -101,5 +102,38 @@ describe('the sweeper of a single node', () => {
     expect(list.pagesAt('n1')).toHaveLength(1);
     await untilNoPages();
     expect(await list.items('n1')).toEqual(['small']);
+  });
+});
+
+describe('the sweeper after the time was set back by an hour', () => {
+  const clockMsOf = (id: string): number => timestampMs(cluster.node(id).hlc.last);
+
+  async function leaveStagedPages(nodes: number): Promise<void> {
+    await start(nodes);
+    await list.send('n1', ['RPUSH', 'small']);
+    for (const id of cluster.ids) cluster.wallAheadMs.set(id, -3_600_000);
+    await cluster.pass(5000);
+    const { pages, ...head } = pagedValue({ type: 'list', items: List.of([itemAt(0)]) }, 'unused', () => 'only');
+    const staged = { batches: [pages], bytes: 2000 };
+    const change = { kind: 'put', ...head, meta: [] } as const;
+    const request = put(list.key, '', { bucket: list.bucket, change, staged, condition: { kind: 'absent' } });
+    await errorOf(cluster.settle(cluster.node('n1').api.keys.write(request)));
+    expect(list.pagesAt('n1')).toHaveLength(1);
+  }
+
+  it.each([1, 3])('deletes staged pages on %i nodes before the time has caught up', async (nodes) => {
+    await leaveStagedPages(nodes);
+    await untilNoPages();
+    expect(await list.items('n1')).toEqual(['small']);
+  });
+
+  it('keeps the clock of a node that is cut off within reach of the others', async () => {
+    await leaveStagedPages(3);
+    await cluster.pass(3000);
+    cluster.loses = (from, to) => from === 'n1' || to === 'n1';
+    await cluster.pass(20_000);
+    expect(clockMsOf('n1') - clockMsOf('n2')).toBeLessThan(1000);
+    cluster.loses = () => false;
+    await untilNoPages();
   });
 });

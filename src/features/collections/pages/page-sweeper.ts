@@ -3,7 +3,7 @@ import type { StoredObject } from '../../../contracts/ports.ts';
 import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { versionBytes } from '../../../core/causality/container.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
-import { NO_TIMESTAMP, timestampMs } from '../../../core/causality/timestamp.ts';
+import { NO_TIMESTAMP, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
 import { pageKeyOf, pageNameIn } from '../../../core/pages/page-keys.ts';
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
@@ -43,6 +43,8 @@ interface Scheduled {
   readonly candidate: SweepCandidate;
   readonly dueMs: number;
   readonly undecided?: Undecided;
+  /** With `undecided`: the time of new ballots minus the monotonic clock, when the wait began. */
+  readonly ballotLeadMs?: number;
   /** Sweep regardless of the estimate: the last sweep has reset that, but has left garbage behind. */
   readonly isForced?: true;
 }
@@ -115,6 +117,7 @@ export class PageSweeper {
       this.scheduled.delete(candidate.key);
       await this.attempt(candidate, () => this.sweep(scheduled));
     }
+    this.runDownLeases();
     this.scheduleGrown();
     this.isAwake = false;
     if (this.scheduled.size + this.garbage.size + this.heldKeys.size > 0 || this.backlog.hasDeferred) this.wake();
@@ -196,11 +199,26 @@ export class PageSweeper {
 
   private sweepAgain(candidate: SweepCandidate, undecided: Undecided): void {
     const dueMs = this.nowMs + GRACE_MS + this.msUntil(undecided.latest);
-    this.scheduled.set(candidate.key, { candidate, dueMs, undecided });
+    this.scheduled.set(candidate.key, { candidate, dueMs, undecided, ballotLeadMs: this.ballotMs - this.nowMs });
+  }
+
+  /**
+   * After the time was set back, ballots stand still until it has caught up, and would not pass the births of staged
+   * pages. So the hybrid clock is moved on, by no more than the time waited: puts in progress keep their leases, however
+   * many nodes do this.
+   */
+  private runDownLeases(): void {
+    const { hlc } = this.deps;
+    if (!hlc.isAhead || this.task.isStopped) return;
+    let targetMs = 0;
+    for (const { undecided, ballotLeadMs } of this.scheduled.values())
+      if (undecided !== undefined && ballotLeadMs !== undefined)
+        targetMs = Math.max(targetMs, Math.min(timestampMs(undecided.latest.timestamp) + 1, this.nowMs + ballotLeadMs));
+    hlc.advanceWithMajority(timestampAt(targetMs));
   }
 
   private msUntil({ timestamp }: Ballot): number {
-    return Math.max(0, timestampMs(timestamp) + 1 - this.deps.peerClocks.nowMs());
+    return Math.max(0, timestampMs(timestamp) + 1 - this.ballotMs);
   }
 
   private readChosen({ partition, key }: SweepCandidate, needsBallot: boolean): Promise<Sibling | undefined> {
@@ -305,6 +323,12 @@ export class PageSweeper {
 
   private get isFull(): boolean {
     return !this.deps.store.hasSpaceFor(1);
+  }
+
+  /** The time that a new ballot would have. */
+  private get ballotMs(): number {
+    const { hlc, peerClocks } = this.deps;
+    return hlc.isAhead ? timestampMs(hlc.last) : peerClocks.nowMs();
   }
 
   private get nowMs(): number {
