@@ -246,8 +246,10 @@ export class Simulation {
   noteStates(): void {
     for (const { node } of this.machines) {
       const state = node?.membership.view?.state;
-      if (state === undefined) continue;
-      this.states.set(state.epoch, state);
+      if (node === undefined || state === undefined) continue;
+      // A view keeps its epoch when it takes the properties of a later one from a peer.
+      const hasLaterProperties = node.membership.properties.epoch > state.epoch;
+      if (!hasLaterProperties || !this.states.has(state.epoch)) this.states.set(state.epoch, state);
       if (state.epoch > (this.latestState?.epoch ?? 0)) this.latestState = state;
     }
   }

@@ -1,5 +1,5 @@
 import type { GetResult, QuorumReport } from '../../../../src/coordinator/api.ts';
-import { bucketOf, type Epoch, epoch, keyOf } from '../../../../src/core/ids.ts';
+import { bucketOf, epoch, keyOf } from '../../../../src/core/ids.ts';
 import type { QuorumLevel } from '../../../../src/core/quorum/quorum-spec.ts';
 import { changeTo, put } from '../../../support/requests.ts';
 import type { Simulation } from '../../simulation.ts';
@@ -60,6 +60,7 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
 
   private read(node: number, bucket: string, key: string, quorums: Quorums, onDone: (read: Read) => void): Call {
     let wasCutOff = false;
+    let since = 0;
     return send<Read>(
       this.simulation,
       node,
@@ -68,12 +69,13 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
         const isLww = (): boolean => serving.api.bucket(bucket).conflict === 'lww';
         const wasLww = isLww();
         wasCutOff = this.isCutOff(node);
+        since = serving.membership.properties.epoch;
         return { ...(await readKey(serving, bucket, key, quorums)), wasLww: wasLww || isLww() };
       },
       (read, call) => {
         const request = { call, isCutOff: () => wasCutOff || this.isCutOff(node) };
         const verdict = this.historyOf(bucket).verdictOn(request, ({ r, sloppy }) =>
-          this.hasQuorum(read.quorum, r, sloppy),
+          this.hasQuorum(read.quorum, r, sloppy ?? this.mayBeSloppy(since)),
         );
         if (quorums === 'bucket') this.judge(call.name, verdict);
         onDone(read);
@@ -86,20 +88,22 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
     const idempotencyKey = kind === 'keyed put' ? name : undefined;
     const request = put(key, '', { bucket, change: changeTo(text), context: read.context, idempotencyKey, ttlMs });
     let wasCutOff = false;
+    let since = 0;
     const isCutOff = (): boolean => wasCutOff;
     const seen = textsIn(read);
     const call = send(
       this.simulation,
       node,
       `${kind} ${bucket} ${key} ${name} over [${seen}] (${quorums}, ttl ${ttlMs})`,
-      ({ keys }, leftOf) => {
+      ({ keys, membership }, leftOf) => {
         wasCutOff = this.isCutOff(node);
+        since = membership.properties.epoch;
         return keys.write({ ...request, ...QUORUMS[quorums], timeoutMs: leftOf(TIMEOUT_MS) });
       },
       ({ quorum }, done) => {
         wasCutOff ||= this.isCutOff(node);
         const verdict = this.historyOf(bucket).verdictOn({ call: done, isCutOff }, ({ w, sloppy }) =>
-          this.hasQuorum(quorum, w, sloppy),
+          this.hasQuorum(quorum, w, sloppy ?? this.mayBeSloppy(since)),
         );
         if (quorums === 'bucket') this.judge(done.name, verdict);
       },
@@ -131,18 +135,20 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
     return epochOf(own) < latest && !informed.some(isReached);
   }
 
-  private hasQuorum(report: QuorumReport, level: QuorumLevel | undefined, sloppy: boolean | undefined): Verdict {
-    if (sloppy ?? this.mayBeSloppy(report.epoch)) return this.hasLevel(report, level);
+  private hasQuorum(report: QuorumReport, level: QuorumLevel | undefined, mayBeSloppy: boolean): Verdict {
+    if (mayBeSloppy) return this.hasLevel(report, level);
     if (report.fallbacks > 0) return { broken: `counts ${report.fallbacks} fallbacks, and the bucket is strict` };
     return this.hasLevel(report, level) ?? 'kept';
   }
 
-  /** By the cluster's setting. A node may have fetched that of any later epoch than its view's. */
-  private mayBeSloppy(since: Epoch): boolean {
+  /**
+   * By the cluster's setting in any epoch since that of the node's properties when the request arrived. The epoch in
+   * the response can be too late: a forwarded write has that of the node that stored it.
+   */
+  private mayBeSloppy(since: number): boolean {
     const { simulation } = this;
     const latest = Math.max(since, simulation.clusterState?.epoch ?? 0);
-    for (let at: number = since; at <= latest; at++)
-      if (simulation.stateAt(epoch(at))?.settings.sloppy !== false) return true;
+    for (let at = since; at <= latest; at++) if (simulation.stateAt(epoch(at))?.settings.sloppy !== false) return true;
     return false;
   }
 
