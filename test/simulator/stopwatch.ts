@@ -20,6 +20,8 @@ interface Ending {
   readonly failure?: string | undefined;
   /** What the request waited for, as far as its node tells. */
   readonly explanation?: unknown;
+  /** The nodes in the quorum of its result. */
+  readonly voters?: readonly NodeId[];
 }
 
 /** Times the requests of a plan with a bad node, for `checkLatency`. */
@@ -97,7 +99,11 @@ function endingOf(result: GetResult | WriteResult): Ending {
   const updated = 'updated' in result ? result.updated : undefined;
   const [reply = null] = updated === undefined || updated.reply ? [] : repliesFromShortReply(updated.shortReply, 1);
   const text = encodeReply(reply, 2);
-  return { failure: text.startsWith('-') ? text.trim() : undefined, explanation: result.explanation ?? result.quorum };
+  return {
+    failure: text.startsWith('-') ? text.trim() : undefined,
+    explanation: result.explanation ?? result.quorum,
+    voters: result.quorum.timings.map(({ node }) => node),
+  };
 }
 
 function endingOfError(error: unknown): Ending {

@@ -16,8 +16,8 @@ const create = (value: string) => put('k', value, { ...inNames, condition: { kin
 const PAXOS: readonly (number | undefined)[] = [METHOD.agree, METHOD.promise, METHOD.accept];
 
 /** A cluster with a linearizable bucket, and the owners of its key `k` in order. */
-async function started() {
-  const cluster = new InProcessCluster({ partitions: 2 });
+async function started(nodes = 3) {
+  const cluster = new InProcessCluster({ nodes, partitions: 2 });
   await cluster.start();
   const api = (node: string) => cluster.node(node).api;
   await cluster.settle(api('n1').putBucket('names', { conflict: 'refuse' }, 2000));
@@ -86,6 +86,20 @@ describe('while the first owner of a key is frozen', () => {
     cluster.resume(first);
     await cluster.pass(100);
     expect(await values()).toEqual(['v19']);
+  });
+
+  it.each(['read', 'write'])('the owner that gets the hedge of a %s does not wait for it again', async (kind) => {
+    const { cluster, api, first, second, third, write } = await started(4);
+    const outsider = ['n1', 'n2', 'n3', 'n4'].find((node) => ![first, second, third].includes(node)) ?? '';
+    await write(put('k', 'v', inNames));
+    await cluster.pass(10);
+    cluster.pause(first);
+    const asked: string[] = [];
+    cluster.loses = (_from, to, message) => requestMethod(message) === METHOD.promise && asked.push(to) < 0;
+    const { keys } = api(outsider);
+    if (kind === 'read') await cluster.settle(keys.get(get('k', inNames)));
+    else await cluster.settle(keys.write(put('k', 'w', inNames)));
+    expect(asked).toEqual([third]);
   });
 
   it('a read gets a ballot if the other two have different versions', async () => {

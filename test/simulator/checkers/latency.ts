@@ -1,5 +1,6 @@
 import type { BadSpell } from '../planning/bad-node-plan.ts';
 import { idOf } from '../planning/cluster-shape.ts';
+import type { Fault } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
 import type { TimedRequest } from '../stopwatch.ts';
 
@@ -23,7 +24,9 @@ export function checkLatency(simulation: Simulation): void {
   // A forwarded increment is hedged only once its owner is clearly slow. It must not fail, though.
   const mayBeLate = ({ kind, failure }: TimedRequest): boolean =>
     kind === 'CRDT operation' && failure === undefined && plan.shape.nodes > plan.shape.n;
-  const requests = stopwatch.requests.filter((request) => !mayBeLate(request));
+  const requests = stopwatch.requests.filter(
+    (request) => !mayBeLate(request) && !plan.faults.some((fault) => holdsBackReply(fault, request)),
+  );
   const waiting = requests.filter(({ kind, atMs }) =>
     mayWait(
       kind,
@@ -59,6 +62,21 @@ export function latencyViolations(requests: readonly TimedRequest[], spells: rea
  */
 const mayWait = (kind: string, spell: BadSpell | undefined): boolean =>
   kind === 'linearizable Redis update' && spell?.ailment === 'slow disk';
+
+/**
+ * The same goes for a proposer that stops just after it has proposed such an update. The update must have begun shortly
+ * before the stop, and must succeed soon after its end, with the vote of that node.
+ */
+export function holdsBackReply(fault: Fault, { kind, atMs, tookMs, failure, voters }: TimedRequest): boolean {
+  if (kind !== 'linearizable Redis update' || failure !== undefined) return false;
+  if (fault.kind !== 'pause' && fault.kind !== 'stutter') return false;
+  if (!voters?.includes(idOf(fault.node))) return false;
+  const { stoppedMs, runningMs } = fault.kind === 'stutter' ? fault : { stoppedMs: fault.forMs, runningMs: 0 };
+  const periodMs = stoppedMs + runningMs;
+  const nextStopMs = fault.atMs + periodMs * Math.max(0, Math.ceil((atMs - fault.atMs) / periodMs));
+  if (nextStopMs >= fault.atMs + fault.forMs || nextStopMs > atMs + Math.min(tookMs, P99_MARGIN_MS)) return false;
+  return atMs + tookMs <= nextStopMs + stoppedMs + P99_MARGIN_MS;
+}
 
 type Finding = readonly [request: TimedRequest, why: string];
 

@@ -58,8 +58,11 @@ export class AcceptorCalls {
   /**
    * Steady owners come first, and among them those that get a message in this event-loop tick anyway, so that pipelined
    * reads share it. While the partition changes its owners, all are asked at once.
+   *
+   * `isForRound`: requests reach any other proposer only once they have passed over the first owner. This node may not
+   * have found that one slow yet, so it asks it after the other steady ones.
    */
-  votersOf(target: LinearizableKey, kind: AcceptorMessage['kind']): Voters {
+  votersOf(target: LinearizableKey, kind: AcceptorMessage['kind'], isForRound = false): Voters {
     const { self, detector, clock } = this.deps;
     const view = requireView(this.deps);
     const electorate = this.electorateOf(view, target);
@@ -68,9 +71,10 @@ export class AcceptorCalls {
     // nodes would take that proposer for slow.
     const isPreferred = (owner: NodeId): boolean =>
       detector.isPreferred(owner, nowMs) && (kind === 'query' || !detector.peerLateness.isSlow(owner, nowMs));
+    const passedOver = isForRound ? electorate.owners[0] : undefined;
     const preferenceOf = (owner: NodeId): number => {
-      if (isPreferred(owner)) return Number(!this.batchers[kind].isBatchingFor(owner));
-      return detector.isSteady(owner, nowMs) ? 2 + detector.peerLateness.slownessOf(owner, nowMs) : 4;
+      if (isPreferred(owner)) return owner === passedOver ? 2 : Number(!this.batchers[kind].isBatchingFor(owner));
+      return detector.isSteady(owner, nowMs) ? 3 + detector.peerLateness.slownessOf(owner, nowMs) : 5;
     };
     const others = electorate.owners.filter((owner) => owner !== self);
     if (kind !== 'accept') others.sort((one, other) => preferenceOf(one) - preferenceOf(other));

@@ -135,7 +135,7 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
         for (const request of this.requests) request.expire();
         return NO_EFFECTS;
       case 'read':
-        return machine.onFastRead(fastRead(deps, this.key, next.isOneEnough));
+        return machine.onFastRead(fastRead(deps, this.key, next.isOneEnough, true));
       case 'resume':
         return this.resume(next.ballot, next.accepted);
       case 'promise':
@@ -180,7 +180,8 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
     const ballot: Ballot = { timestamp: hlc.next(after.timestamp), actor: acceptors.actorOf(address) };
     const { reply, sequence } = acceptors.prepare(address, ballot);
     if (isNack(reply)) return this.machine.onOwnPrepareNack(reply);
-    return this.machine.onOwnPromise(address, ballot, { reply, sequence }, acceptorCalls.votersOf(this.key, 'prepare'));
+    const voters = acceptorCalls.votersOf(this.key, 'prepare', true);
+    return this.machine.onOwnPromise(address, ballot, { reply, sequence }, voters);
   }
 
   /** Errors: clock-skew, so that another owner proposes. */
@@ -249,11 +250,13 @@ export function fastRead(
   deps: Pick<PaxosRoundDeps, 'acceptors' | 'acceptorCalls' | 'peerClocks'>,
   key: LinearizableKey,
   isOneEnough: boolean,
+  isForRound = false,
 ): FastReadMachine {
   const { acceptors, acceptorCalls, peerClocks } = deps;
   const address = acceptorCalls.addressOf(key);
   const own = acceptors.read(address);
   const baseline = baselineVersion(own.reply.accepted, own.sequence === 0);
   const query = { kind: 'query', address, ballot: NO_BALLOT, baseline, own } as const;
-  return new FastReadMachine(new Phase(query, acceptorCalls.votersOf(key, 'query')), isOneEnough, peerClocks.nowMs());
+  const voters = acceptorCalls.votersOf(key, 'query', isForRound);
+  return new FastReadMachine(new Phase(query, voters), isOneEnough, peerClocks.nowMs());
 }

@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest';
+import { idOf } from '../planning/cluster-shape.ts';
+import type { Fault } from '../planning/plan.ts';
+import type { TimedRequest } from '../stopwatch.ts';
+import { holdsBackReply } from './latency.ts';
+
+const stutter: Fault = { kind: 'stutter', node: 4, atMs: 1000, stoppedMs: 200, runningMs: 200, forMs: 700 };
+const voters = [idOf(0), idOf(4)];
+const update: TimedRequest = { kind: 'linearizable Redis update', name: '', atMs: 1399, tookMs: 202, voters };
+
+it('lets a Redis update wait for a proposer that stops just after it has begun', () => {
+  expect(holdsBackReply(stutter, update)).toBe(true);
+  expect(holdsBackReply({ kind: 'pause', node: 4, atMs: 1400, forMs: 200 }, update)).toBe(true);
+});
+
+it.each<[string, Partial<TimedRequest>]>([
+  ['is of another kind', { kind: 'linearizable PUT' }],
+  ['has failed', { failure: 'timeout' }],
+  ['lacks the vote of the stopped node', { voters: [idOf(0), idOf(1)] }],
+  ['began during the stop', { atMs: 1401 }],
+  ['began long before the stop', { atMs: 1300, tookMs: 301 }],
+  ['began after the last stop', { atMs: 1799 }],
+  ['ended long after the stop', { tookMs: 300 }],
+])('does not excuse a request that %s', (_, difference) => {
+  expect(holdsBackReply(stutter, { ...update, ...difference })).toBe(false);
+});
