@@ -169,6 +169,21 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '651265363.json.gz',
     failsOn: 'b83cbd91',
   },
+  {
+    name: 'A first attempt without a majority replaced a write that had followed its own retry.',
+    file: '1287963085.json.gz',
+    failsOn: '5f67a761',
+  },
+  {
+    name: 'Staged pages kept their space after the time was set back, because ballots stood still.',
+    file: '1937835374.json.gz',
+    failsOn: '5f67a761',
+  },
+  {
+    name: 'The owner that got the hedge of a linearizable read waited for the stopped first owner again.',
+    file: '1287962845.json.gz',
+    failsOn: '5f67a761',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
@@ -333,7 +348,8 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '394400951.json.gz',
   },
   {
-    name: 'A first attempt without a majority replaced a write that had followed its own retry.',
-    file: '1287963085.json.gz',
+    name: 'The checker held a forwarded write to a strict quorum that the cluster had set after the write began.',
+    file: '1937835382.json.gz',
+    failsOn: '5f67a761',
   },
 ];
