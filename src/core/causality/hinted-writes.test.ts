@@ -3,7 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { anyContainer, anyDotSet, bytesOf, containerOf, dot, dots, textsOf } from '../../../test/support/causality.ts';
 import { ByteReader, ByteWriter } from '../bytes.ts';
 import { type Container, coordinateWrite, dotsOf, EMPTY_CONTAINER, fill, merge, mergeRemote } from './container.ts';
-import { addDot, type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, isSubset, subtract, union } from './dot-set.ts';
+import { actorIncarnation, actorMember } from './dot.ts';
+import { addDot, type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, floorOf, isSubset, subtract, union } from './dot-set.ts';
 import {
   deltaOf,
   type HintedWrites,
@@ -83,6 +84,21 @@ describe('what is kept for an owner', () => {
         const delta = deltaOf(a, b, merged);
         expectSame(delta === undefined ? a : mergeHinted(a, delta.writes), merged);
         expect(deltaOf(merged, b, mergeHinted(merged, b))).toBeUndefined();
+      }),
+    );
+  });
+
+  it('keeps the siblings of retired actors when the delta brings their floor (law 3)', () => {
+    fc.assert(
+      fc.property(anyHinted, anyHinted, fc.nat(), (a, other, pick) => {
+        const actors = a.container.context.map(({ actor }) => actor);
+        const actor = actors[pick % actors.length];
+        fc.pre(actor !== undefined);
+        const floor = floorOf(actorMember(actor), actorIncarnation(actor));
+        const later = mergeHinted(a, other);
+        const b = { ...later, container: fill(later.container, floor) };
+        const merged = mergeHinted(a, b);
+        expectSame(mergeHinted(a, deltaOf(a, b, merged)?.writes ?? a), merged);
       }),
     );
   });

@@ -26,7 +26,7 @@ import {
   union,
   writeDotSet,
 } from './dot-set.ts';
-import { difference, dotsOfSiblings } from './sibling-list.ts';
+import { difference, dotsOfSiblings, siblingsIn } from './sibling-list.ts';
 
 export interface HintedWrites {
   readonly dots: DotSet;
@@ -64,7 +64,9 @@ export function deltaOf(before: HintedWrites, writes: HintedWrites, merged: Hint
   const unseen = subtract(writes.container.context, before.container.context);
   const context = addDots(unseen, dotsOfSiblings([...removed, ...added]));
   if (dots.length + context.length === 0) return undefined;
-  return { writes: { dots, container: { siblings: added, context } }, replacedBytes: versionBytes(removed) };
+  // Not only the added ones: a new floor stays whole, and so covers siblings that the hint keeps.
+  const siblings = siblingsIn(merged.container.siblings, context);
+  return { writes: { dots, container: { siblings, context } }, replacedBytes: versionBytes(removed) };
 }
 
 /** The runs that a hint's dots, or its context, may have beside one for each sibling. */

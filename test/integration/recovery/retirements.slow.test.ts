@@ -307,3 +307,32 @@ describe('a node that does not hear of a retirement', () => {
     await foldedEverywhere();
   });
 });
+
+it('a hint that is extended after a retirement keeps the values of the retired actor', async () => {
+  const { context } = await cluster.settle(api('n1').keys.get(get('k')));
+  const old = 'old'.repeat(1000);
+  cluster.loses = (_, __, message) => isRetirement(message);
+  await cluster.settle(api('n1').keys.write(put('k', old, { context, w: 3 })));
+  await restart('n1');
+  await cluster.pass(3000);
+  const copies: readonly unknown[] = [METHOD.replicate, METHOD.replicateAll, METHOD.sync, METHOD.missing];
+  const isCopyForN3 = (from: string, to: string, message: Uint8Array): boolean =>
+    [from, to].includes('n3') && copies.includes(requestMethod(message));
+  const addSiblingWithHint = async (value: string): Promise<void> => {
+    await cluster.stop('n3');
+    await cluster.settle(api('n2').keys.write(put('k', value, { context })));
+    await cluster.start(['n3']);
+  };
+  cluster.loses = (from, to, message) => isRetirement(message) || isCopyForN3(from, to, message);
+  await addSiblingWithHint('before');
+  cluster.loses = isCopyForN3;
+  await cluster.until(() => clocksOf('n2').every(hasFloor), 'the floors', 30_000);
+  await addSiblingWithHint('after');
+  expect(cluster.node('n2').hints.count).toBe(1);
+  // Only the hint gets through.
+  cluster.loses = (from, to, message) => requestMethod(message) === METHOD.sync && isCopyForN3(from, to, message);
+  await cluster.until(() => cluster.node('n2').hints.count === 0, 'the delivery', 30_000);
+  cluster.loses = () => false;
+  await cluster.pass(3000);
+  expect((await shownOf('k')).toSorted()).toEqual(['after', 'before', old]);
+});

@@ -98,6 +98,14 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     scenario: 'keys are written in turns while an owner is down',
   },
   {
+    name: 'the delta of a hint lacks the siblings that its floor covers',
+    rule: 'agreed-retirement',
+    file: 'core/causality/hinted-writes.js',
+    find: 'siblingsIn(merged.container.siblings, context)',
+    replace: 'added',
+    test: 'src/core/causality/hinted-writes.test.ts',
+  },
+  {
     name: 'a hint omits dots that no owner has',
     rule: 'hints-list-dots',
     file: 'core/causality/hinted-writes.js',
