@@ -109,12 +109,19 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
     }
     const queried = host === undefined ? peers.ids.filter((id) => !newFolders.has(id)) : [host];
     const replies = await Promise.all(queried.map(async (node) => ({ node, reply: await introduce(deps, node, own) })));
+    knowACluster = replies.filter(({ reply }) => (reply?.kind ?? 'new') !== 'new').map(({ node }) => node);
     for (const { node, reply } of replies) {
-      if (reply !== undefined) requireAgreement(reply, node, own, deps);
-      if (reply?.kind === 'new') placements.set(node, reply.place);
+      if (reply !== undefined) requireAgreement(reply, deps);
+      if (reply?.kind !== 'new') continue;
+      if (own.file !== '' && reply.file !== own.file) {
+        // Only founders must agree. A node that is about to join a cluster has a file of its own.
+        if (knowACluster.length === 0 && listed.includes(node)) throw differentFiles(node, config);
+        continue;
+      }
+      placements.set(node, reply.place);
       // A voter that has met an earlier folder of this node may create the cluster with that folder. This one must then
       // wait to be readmitted, since the earlier one may have voted.
-      const isAlsoNew = reply?.kind === 'new' && (reply.known ?? own.store) === own.store;
+      const isAlsoNew = (reply.known ?? own.store) === own.store;
       if (isAlsoNew && mayCreate && voters.includes(node)) newFolders.set(node, reply.store);
     }
     const joined = await findCluster(deps, replies, own);
@@ -124,7 +131,6 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
       return joined;
     }
     host = waitAtMember(deps, replies);
-    knowACluster = replies.filter(({ reply }) => (reply?.kind ?? 'new') !== 'new').map(({ node }) => node);
     const joinProblem = host === undefined ? joinProblemIn(deps, replies, waitingFor) : undefined;
     onJoinProblem(joinProblem);
     if (round % LOG_EVERY_ROUNDS === 0 && host === undefined) logWaiting(deps, waitingFor, knowACluster, joinProblem);
@@ -174,12 +180,7 @@ async function introduce(
 }
 
 /** Errors: FatalError (2) if this node and the peer cannot be in one cluster. */
-function requireAgreement(
-  reply: IntroductionReply,
-  peer: NodeId,
-  own: Introduction,
-  { config, removedError }: JoinDeps,
-): void {
+function requireAgreement(reply: IntroductionReply, { config, removedError }: JoinDeps): void {
   if (reply.kind === 'gone') throw removedError();
   const { partitions = config.partitions } = reply.kind === 'member' ? reply : {};
   if (config.given.has('partitions') && partitions !== config.partitions) {
@@ -188,15 +189,14 @@ function requireAgreement(
       2,
     );
   }
-  if (reply.kind === 'new' && own.file !== '' && reply.file !== own.file) {
-    const release = config.replication.sloppy
-      ? ''
-      : ', and `sloppy: false` needs release 0.8.0 or later on all of them';
-    throw new FatalError(
-      `the configuration differs from that of ${peer}: cluster, partitions, n, sloppy and the list of nodes must be the same on all nodes when the cluster is created${release}`,
-      2,
-    );
-  }
+}
+
+function differentFiles(peer: NodeId, { replication }: ClusterConfig): FatalError {
+  const release = replication.sloppy ? '' : ', and `sloppy: false` needs release 0.8.0 or later on all of them';
+  return new FatalError(
+    `the configuration differs from that of ${peer}: cluster, partitions, n, sloppy and the list of nodes must be the same on all nodes when the cluster is created${release}`,
+    2,
+  );
 }
 
 /** Finds the peers' cluster, and requests readmission if it knows another folder of this node. Undefined: retry. */

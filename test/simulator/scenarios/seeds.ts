@@ -184,6 +184,11 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1287962845.json.gz',
     failsOn: '5f67a761',
   },
+  {
+    name: 'A founder with an emptied folder stopped, because a node that was about to join had another file.',
+    file: '730080228.json.gz',
+    failsOn: '6228ba09',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
