@@ -203,6 +203,10 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1602443385.json.gz',
   },
 
+  {
+    name: 'An owner with a wrong clock kept an expired sibling, which won there once the bucket had LWW.',
+    file: '730080657.json.gz',
+  },
   // Faults of a checker, or of the simulator.
   {
     name: 'The checker compared the owners when only one of them had dropped a thousand expired values.',

@@ -143,7 +143,7 @@ export abstract class BucketWorkload<Operation extends Scheduled> implements Wor
         .join(', '),
     );
     if (new Set(shown).size === 1) return undefined;
-    if (lww !== LWW_FOREVER || this.simulation.areClocksRight || !copies.some(hasFutureWinner))
+    if (lww !== LWW_FOREVER || !copies.some((copy) => keepsExpiredWinner(copy, !this.simulation.areClocksRight)))
       return `${key}: its owners show [${shown.join('], [')}]`;
     this.judge(key, { excused: 'clocks differed' });
     return undefined;
@@ -151,13 +151,18 @@ export abstract class BucketWorkload<Operation extends Scheduled> implements Wor
 }
 
 /**
- * After the time was set back, losers stay until it has reached their winner again. Meanwhile they show at an owner
- * that has dropped the winner as expired, before the bucket had LWW.
+ * Losers show at an owner that has dropped their winner as expired, before the bucket had LWW. Another owner keeps both
+ * while its clock disagrees with the others, or until a time that was set back has reached the winner again.
  */
-function hasFutureWinner({ machine, stored: { siblings } }: OwnedContainer): boolean {
-  const nowMs = machine.node?.membership.peerClocks.nowMs() ?? Number.POSITIVE_INFINITY;
-  const heads = siblings.length < 2 ? [] : siblings.map(({ version }) => headOf(version));
-  return heads.some(({ timestamp, expiresMs }) => expiresMs !== undefined && timestampMs(timestamp) > nowMs);
+function keepsExpiredWinner({ machine, stored: { siblings } }: OwnedContainer, mayBeSetBack: boolean): boolean {
+  const clocks = machine.node?.membership.peerClocks;
+  if (clocks === undefined || siblings.length < 2) return false;
+  const nowMs = clocks.nowMs();
+  return siblings.some(({ version }) => {
+    const { timestamp, expiresMs } = headOf(version);
+    if (expiresMs === undefined) return false;
+    return (mayBeSetBack && timestampMs(timestamp) > nowMs) || (!clocks.agrees && expiresMs <= nowMs);
+  });
 }
 
 function metadataAt({ node }: Machine) {
