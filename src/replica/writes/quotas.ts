@@ -111,7 +111,8 @@ export class Quotas {
   readonly onChanged = (partition: Partition, bucket: string, addedBytes: number): void => {
     const size = this.sizes.get(bucket);
     if (size === undefined || !size.localPartitions.has(partition)) return;
-    size.localBytes += addedBytes;
+    // Otherwise the value that replaces a damaged one would count twice. The next poll asks another owner.
+    if (this.deps.store.counts.isExact(partition)) size.localBytes += addedBytes;
     size.isWritten = true;
   };
 }

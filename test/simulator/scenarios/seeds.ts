@@ -189,6 +189,11 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '730080228.json.gz',
     failsOn: '6228ba09',
   },
+  {
+    name: 'A restored record counted twice for its quota, so a write that had room was rejected.',
+    file: '730081075.json.gz',
+    failsOn: '6228ba09',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
