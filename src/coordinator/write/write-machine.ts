@@ -194,14 +194,14 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
 
   /**
    * The write gets a new timestamp, because the replies may have aged while it waited in vain for a majority. A first
-   * attempt ranks by those replies, so that it loses to a retry that has overtaken it, and to what has replaced that.
+   * attempt ranks by its arrival, so that it loses to a retry that has overtaken it, and to what has replaced that.
    */
   private onMinority({ summary, wantsMinority }: SummaryRead): WriteEffects {
     const timestamp = this.queries.summaries.timestampAfter(this.write.key, summary.timestamp);
     this.adopt({ ...summary, timestamp }, undefined);
-    const { isLww, write } = this.task;
+    const { isLww, write, arrivedAt } = this.task;
     if (!isLww && write.change.kind === 'put' && write.context === undefined && isAheadOfRetries(this.task, summary))
-      this.write = withFields(this.write, { rank: summary.timestamp });
+      this.write = withFields(this.write, { rank: arrivedAt });
     this.isUnchecked = !wantsMinority;
     return this.store('final');
   }

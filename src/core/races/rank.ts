@@ -3,7 +3,7 @@
  *
  * Versions are ordered by rank, then by name, then by dot. The rank is the timestamp, except for two writes whose
  * retries must not overtake what came after their first attempt: a keyed write with a context ranks just above that
- * context, and a keyed put that could not read a majority ranks lowest, or by its read if it is a first attempt.
+ * context, and a keyed put that could not read a majority ranks lowest, or by its arrival if it is a first attempt.
  *
  * A value *loses* to a higher version if
  * 1. that version has the value's receipt: it is another copy of the write, or has replaced one; or

@@ -194,6 +194,11 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '730081075.json.gz',
     failsOn: '6228ba09',
   },
+  {
+    name: 'A first attempt that had waited for an owner outranked the writes that had replaced its retry.',
+    file: '272036216.json.gz',
+    failsOn: '067e56b9',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
