@@ -62,6 +62,7 @@ export class Mutants {
   private async simulate(mutation: SimulatedMutation): Promise<Verdict> {
     const { seedsMax, scenario, checkers } = mutation;
     const last = scenario === undefined ? seedsMax : 1;
+    let other: Verdict | undefined;
     for (let seed = 1; seed <= last; seed++) {
       const violations = await this.violations(mutation, seed, true);
       if (violations.length === 0) continue;
@@ -69,13 +70,15 @@ export class Mutants {
       if (expected === undefined) {
         const found = [...new Set(violations.map(({ checker }) => checker))].join(', ');
         const reason = `found by ${found} after ${seed}, expected ${checkers.join(' or ')}: ${violations[0]?.what}`;
-        return { kind: 'wrong', reason };
+        // Which checker comes first depends on the schedules, which shift with most changes of the product.
+        other ??= { kind: 'wrong', reason };
+        continue;
       }
       if ((await this.control(mutation, seed)).length > 0)
         return { kind: 'wrong', reason: `seed ${seed} fails without the mutation too` };
       return { kind: 'caught', seeds: seed, checker: expected.checker, what: expected.what };
     }
-    return { kind: 'survived', seeds: last };
+    return other ?? { kind: 'survived', seeds: last };
   }
 
   private control(mutation: SimulatedMutation, seed: number): Promise<readonly Violation[]> {
