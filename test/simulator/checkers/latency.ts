@@ -25,7 +25,10 @@ export function checkLatency(simulation: Simulation): void {
   const mayBeLate = ({ kind, failure }: TimedRequest): boolean =>
     kind === 'CRDT operation' && failure === undefined && plan.shape.nodes > plan.shape.n;
   const requests = stopwatch.requests.filter(
-    (request) => !mayBeLate(request) && !plan.faults.some((fault) => holdsBackReply(fault, request)),
+    (request) =>
+      !mayBeLate(request) &&
+      !plan.faults.some((fault) => holdsBackReply(fault, request)) &&
+      !plan.spells?.some((spell) => losesReply(spell, request)),
   );
   const waiting = requests.filter(({ kind, atMs }) =>
     mayWait(
@@ -76,6 +79,15 @@ export function holdsBackReply(fault: Fault, { kind, atMs, tookMs, failure, vote
   const nextStopMs = fault.atMs + periodMs * Math.max(0, Math.ceil((atMs - fault.atMs) / periodMs));
   if (nextStopMs >= fault.atMs + fault.forMs || nextStopMs > atMs + Math.min(tookMs, P99_MARGIN_MS)) return false;
   return atMs + tookMs <= nextStopMs + stoppedMs + P99_MARGIN_MS;
+}
+
+/** A proposer is passed over once it has been late for this long. */
+const UNNOTICED_MS = 250;
+
+/** And for a proposer that still gets a majority, just after its messages to the requester began to be lost. */
+function losesReply({ ailment, atMs: fromMs }: BadSpell, { atMs, failure }: TimedRequest): boolean {
+  const isEarly = atMs >= fromMs && atMs < fromMs + UNNOTICED_MS;
+  return ailment === 'loss of what it sends' && isEarly && failure?.includes('its reply was lost') === true;
 }
 
 type Finding = readonly [request: TimedRequest, why: string];

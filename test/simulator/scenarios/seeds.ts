@@ -217,6 +217,10 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'An owner with a wrong clock kept an expired sibling, which won there once the bucket had LWW.',
     file: '730080657.json.gz',
   },
+  {
+    name: 'The long reply of a Redis update was lost on a link that had just been cut in one direction.',
+    file: '1091852857.json.gz',
+  },
   // Faults of a checker, or of the simulator.
   {
     name: 'The checker compared the owners when only one of them had dropped a thousand expired values.',
