@@ -84,10 +84,11 @@ export function holdsBackReply(fault: Fault, { kind, atMs, tookMs, failure, vote
 /** A proposer is passed over once it has been late for this long. */
 const UNNOTICED_MS = 250;
 
-/** And for a proposer that still gets a majority, just after its messages to the requester began to be lost. */
+/** The reply is lost if the proposer dies just after it has proposed, or if its messages have just begun to be lost. */
 function losesReply({ ailment, atMs: fromMs }: BadSpell, { atMs, failure }: TimedRequest): boolean {
   const isEarly = atMs >= fromMs && atMs < fromMs + UNNOTICED_MS;
-  return ailment === 'loss of what it sends' && isEarly && failure?.includes('its reply was lost') === true;
+  const silences = ['kill', 'return', 'loss of what it sends'].includes(ailment);
+  return silences && isEarly && failure?.includes('its reply was lost') === true;
 }
 
 type Finding = readonly [request: TimedRequest, why: string];
