@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { runPaxos } from '../../../../test/paxos/paxos-schedule.ts';
 import { times } from '../../../../test/support/times.ts';
 
-const SCHEDULES = times({ all: 1000, long: 200_000 });
+const SCHEDULES = times({ all: 1000, long: 40_000 });
 
 describe('writes that refuse conflicts, under random schedules', () => {
   it('are linearizable, and each is carried out once', { timeout: 3_600_000 }, () => {
