@@ -117,10 +117,10 @@ class DeltaBuilder {
     const last = latestOf(expired)?.sibling;
     for (const { sibling } of expired) if (sibling !== last) this.covered.push(sibling.dot);
     this.expiresMs = Number.isFinite(ctx.expiresMs) ? ctx.expiresMs : undefined;
-    this.sinceMs = current.some(({ expiresMs }) => expiresMs !== undefined) ? current[0]?.sinceMs : undefined;
+    const beganMs = current[0]?.sinceMs ?? expiryOf(all.at(-1) ?? []);
     // The timestamp may be that of the read before the write. An entry that began then would revive the expired value.
-    const endedMs = current.length === 0 ? expiryOf(all.at(-1) ?? []) : undefined;
-    if (endedMs !== undefined && endedMs > timestampMs(ctx.timestamp)) this.sinceMs = endedMs;
+    const isLate = beganMs !== undefined && beganMs > timestampMs(ctx.timestamp);
+    this.sinceMs = isLate || current.some(({ expiresMs }) => expiresMs !== undefined) ? beganMs : undefined;
   }
 
   applyStep(step: Step): void {

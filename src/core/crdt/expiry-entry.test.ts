@@ -85,6 +85,14 @@ it('an operation begins a new set if the old one has expired since its timestamp
   expect(one.value).toEqual(['d']);
 });
 
+it('so does a second such operation, after one that has removed the expiry', () => {
+  const [one] = ownersWith(SOON, SOON);
+  one.nowMs = SOON + 1;
+  operate(one, [add('d')], undefined, { timestamp: timestampAt(SOON - 2) });
+  operate(one, [add('e')], undefined, { timestamp: timestampAt(SOON - 1) });
+  expect(one.value).toEqual(['d', 'e']);
+});
+
 it('a set has one entry for its expiry, and a counter none', () => {
   const counter = new TypedCopy(actor(1));
   counter.operate({ type: 'counter', steps: [increment(1)] }, { expiresMs: SOON });
