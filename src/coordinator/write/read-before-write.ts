@@ -7,7 +7,7 @@
  */
 
 import { EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
-import type { Timestamp } from '../../core/causality/timestamp.ts';
+import { type Timestamp, timestampMs } from '../../core/causality/timestamp.ts';
 import { NO_FACTS } from '../../core/contexts/context-facts.ts';
 import { TOKEN_LATEST_RECEIPTS } from '../../core/contexts/context-token.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
@@ -96,6 +96,9 @@ export function rankOf(
   return idempotencyKey === undefined || isLww || change.kind === 'operate' ? undefined : ((read + 1) as Timestamp);
 }
 
+/** Other clients' writes to a busy key overlap with every read. To add a sibling for each would fill the key. */
+const OVERLAP_MS = 100;
+
 /**
  * Whether the write is a first attempt, and the summary shows that no retry has overtaken it. A later write may lack
  * the retry's receipt: one with a context that reaches no owner inherits only those of its token.
@@ -105,7 +108,8 @@ export function isAheadOfRetries(
   { receipts }: KeySummary,
 ): boolean {
   if (!isFirstAttempt) return false;
-  return receipts.length <= TOKEN_LATEST_RECEIPTS || receipts.every(({ timestamp }) => timestamp <= arrivedAt);
+  if (receipts.length <= TOKEN_LATEST_RECEIPTS) return true;
+  return receipts.every(({ timestamp }) => timestampMs(timestamp) <= timestampMs(arrivedAt) + OVERLAP_MS);
 }
 
 /** The write after its read. `majorityZone`: where a majority has replied, or `ALL_ZONES`. Undefined if none has. */
