@@ -5,6 +5,7 @@ import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-
 import { metric, metricsOf } from '../cluster/metrics.ts';
 import { RELAY_HOST } from '../cluster/relay.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
+import { configureBucket } from '../stores/configure-bucket.ts';
 import { BUCKET, quorate, refusing } from '../stores/quorate.ts';
 import { NOT_FOUND } from '../stores/store.ts';
 import { PeerLinks } from './peer-links.ts';
@@ -55,7 +56,7 @@ function relayedBy(links: PeerLinks): LocalClusterOptions {
 async function subjectOf(cluster: LocalCluster, setup: QuorateSetup): Promise<Omit<Subject, 'disk' | 'links'>> {
   const healthy = cluster.ids.filter((id) => id !== BAD).map((id) => cluster.url(id));
   const [eventual, linearizable] = [quorate(cluster.n), refusing(cluster.n, LINEARIZABLE)];
-  await new QuorateClient(healthy).bucket(LINEARIZABLE).configure({ conflict: 'refuse' });
+  await configureBucket(new QuorateClient(healthy), LINEARIZABLE, { conflict: 'refuse' });
   for (const store of [eventual, linearizable]) await fillKeys(store, cluster.urls);
   return {
     setup,

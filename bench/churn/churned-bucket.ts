@@ -3,6 +3,7 @@ import { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { type Client, connectClients } from '../load/client.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
+import { configureBucket } from '../stores/configure-bucket.ts';
 import { quorate, redisAddress, refusing } from '../stores/quorate.ts';
 import { redis } from '../stores/redis.ts';
 import { type Failure, type Operation, randomValues, wayOf } from '../stores/store.ts';
@@ -41,7 +42,7 @@ export class ChurnedBucket {
   static async open(kind: BucketKind, { urls, n }: LocalCluster, load: ChurnLoad): Promise<ChurnedBucket> {
     const name = `churn-${kind}`;
     // That of Redis clients is created by their first write.
-    if (kind !== 'redis') await new QuorateClient(urls).bucket(name).configure({ conflict: kind });
+    if (kind !== 'redis') await configureBucket(new QuorateClient(urls), name, { conflict: kind });
     const store = kind === 'redis' ? redis(1) : kind === 'refuse' ? refusing(n, name) : quorate(n, name);
     const addresses = kind === 'redis' ? urls.map((url) => redisAddress(url, name)) : urls;
     const [read, write] = [wayOf(store.reads, 'quorum'), wayOf(store.writes, 'quorum')];

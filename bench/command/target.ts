@@ -7,6 +7,7 @@ import { settledMetrics } from '../cluster/metrics.ts';
 import { accessTo } from '../cluster/operator.ts';
 import type { TargetInfo } from '../report/bench-report.ts';
 import { plural } from '../report/units.ts';
+import { configureBucket } from '../stores/configure-bucket.ts';
 import type { Peer } from '../stores/peer.ts';
 import { BUCKET, quorate, quorateAt, redisAddress, refusing, timelineStore } from '../stores/quorate.ts';
 import { redis } from '../stores/redis.ts';
@@ -91,7 +92,7 @@ type Conflict = 'siblings' | 'lww' | 'refuse';
 /** Returns the same cluster with a bucket of this kind, which it creates. */
 export async function inBucket(target: Target, conflict: Conflict): Promise<Target> {
   const [bucket, n, urls] = [`${BUCKET}-${conflict}`, target.store.reads.length, target.addresses()];
-  await new QuorateClient(urls, accessTo(urls)).bucket(bucket).configure({ conflict });
+  await configureBucket(new QuorateClient(urls, accessTo(urls)), bucket, { conflict });
   return { ...target, store: conflict === 'refuse' ? refusing(n, bucket) : quorate(n, bucket) };
 }
 
@@ -100,7 +101,7 @@ export async function inTimeline(target: Target, conflict?: Conflict): Promise<T
   const bucket = `${BUCKET}${conflict ? `-${conflict}` : ''}~room`;
   const client = new QuorateClient(target.addresses(), accessTo(target.addresses()));
   try {
-    if (conflict) await client.bucket(bucket).configure({ conflict });
+    if (conflict) await configureBucket(client, bucket, { conflict });
     await client.put(bucket, filledKey(0, TIMELINE_VALUES), '');
   } catch (cause) {
     const problem = `--workload timeline needs a bucket with partition keys, but cannot write to ${bucket}`;

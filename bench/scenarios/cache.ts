@@ -1,4 +1,5 @@
 /** A cache whose keys expire, beside one whose keys stay: what its clients notice, and those of another bucket. */
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { KeyWriter } from '../../src/cli/data/key-writer.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
@@ -16,6 +17,7 @@ import type { Series } from '../report/bench-report.ts';
 import { FIGURES } from '../report/series.ts';
 import { count, digits, percent, times } from '../report/units.ts';
 import { median } from '../statistics.ts';
+import { configureBucket } from '../stores/configure-bucket.ts';
 import { BUCKET } from '../stores/quorate.ts';
 import { PREFIX } from '../stores/redis.ts';
 
@@ -96,7 +98,7 @@ async function measureRound(runner: Runner, cache: Cache, { keys, value, seconds
   const nodes = repairCluster(own.cluster, 100);
   await fillForeground(nodes);
   const client = new QuorateClient(own.addresses(), { batch: true });
-  await client.bucket(BUCKET).configure(isRedis ? { conflict: 'refuse' } : {});
+  await configureBucket(client, BUCKET, isRedis ? { conflict: 'refuse' } : {});
   const writer = await KeyWriter.of(client, BUCKET, { w: 'quorum' });
   const plain = { value: Buffer.alloc(value, 'quorate'), contentType: undefined, meta: undefined, expires: undefined };
   const versions = [{ ...plain, ttl: ttlS ? `${lifeS}s` : undefined }];
