@@ -1,17 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { BucketChanges } from '../../src/client/bucket.ts';
 import { ClientError } from '../../src/client/client-error.ts';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
-
-type Properties = Parameters<ReturnType<QuorateClient['bucket']>['configure']>[0];
 
 const TRIES = 10;
 const PAUSE_MS = 500;
 
 /** A bucket becomes linearizable only if every node replies in time, which one that has just started may not. */
-export async function configureBucket(client: QuorateClient, bucket: string, properties: Properties): Promise<void> {
+export async function configureBucket(client: QuorateClient, bucket: string, changes: BucketChanges): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {
-      await client.bucket(bucket).configure(properties);
+      await client.bucket(bucket).configure(changes);
       return;
     } catch (error) {
       const mayPass = error instanceof ClientError && error.code === 'conflict' && error.problem.retryable === true;

@@ -117,7 +117,7 @@ export class PageSweeper {
       this.scheduled.delete(candidate.key);
       await this.attempt(candidate, () => this.sweep(scheduled));
     }
-    this.runDownLeases();
+    this.advanceBallotClock();
     this.scheduleGrown();
     this.isAwake = false;
     if (this.scheduled.size + this.garbage.size + this.heldKeys.size > 0 || this.backlog.hasDeferred) this.wake();
@@ -207,7 +207,7 @@ export class PageSweeper {
    * pages. So the hybrid clock is moved on, by no more than the time waited: puts in progress keep their leases, however
    * many nodes do this.
    */
-  private runDownLeases(): void {
+  private advanceBallotClock(): void {
     const { hlc } = this.deps;
     if (!hlc.isAhead || this.task.isStopped) return;
     let targetMs = 0;
