@@ -375,4 +375,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1937835382.json.gz',
     failsOn: '5f67a761',
   },
+  {
+    name: 'A linearizable read went to the proposer that had just left its query unanswered.',
+    file: '1091852875.json.gz',
+    failsOn: '2bc3b0e3',
+  },
 ];

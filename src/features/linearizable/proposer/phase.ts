@@ -62,6 +62,12 @@ export class Phase {
     return this.asked === this.voters.others.length;
   }
 
+  /** The other owners that were asked, and have neither replied nor failed. */
+  get awaited(): readonly NodeId[] {
+    const outcomes = [...this.timings, ...this.failures];
+    return this.voters.others.slice(0, this.asked).filter((owner) => !outcomes.some(({ node }) => node === owner));
+  }
+
   start(othersCount: number): readonly PhaseEffect[] {
     const { message } = this;
     const effects = this.ask(othersCount);

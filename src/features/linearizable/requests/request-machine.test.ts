@@ -231,7 +231,14 @@ describe('a read at an owner', () => {
   it('goes to a proposer if the third owner does not settle a dispute in time, and is hedged there too', () => {
     const play = reading();
     play.reply('a', told(latest));
-    expect(play.on('timer', 'timer')).toBe('send a; send b');
-    expect(play.reply('b', outcome('read'))).toBe('read');
+    expect(play.on('timer', 'timer')).toBe('send a; send c');
+    expect(play.reply('c', outcome('read'))).toBe('read');
+  });
+
+  it('asks the first owner last, if that has been silent throughout the dispute', () => {
+    const play = reading();
+    play.on('timer');
+    play.reply('b', told(latest));
+    expect(play.on('timer', 'timer', 'timer')).toBe('send b; send c; send a');
   });
 });

@@ -1,7 +1,7 @@
 /**
  * A request to a linearizable bucket, at the node that has received it from a client.
  *
- * 1. An owner first tries to serve a read without a ballot.
+ * 1. An owner first tries to serve a read without a ballot. Owners for which that has waited in vain are asked last.
  * 2. The request goes to the first owner that can propose, which may be this node. If that rejects it or is lost, the
  *    next one gets it at once. If it is slow, the next one gets it too, after the hedge delay.
  * 3. All attempts at a write have the same origin, so at most one applies it (`src/features/linearizable/paxos/origins.ts`).
@@ -84,6 +84,8 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   private inFlight: readonly Attempt[] = NOTHING;
   /** The owners that get no further attempt with the current origin. */
   private tried: readonly NodeId[] = NOTHING;
+  /** The owners that have not answered the fast read within its hedge delay. */
+  private late: readonly NodeId[] = NOTHING;
   /** An attempt with the current origin has ended without an answer. It may have applied the write, or may still. */
   private isInDoubt = false;
   /** An answer that holds unless another attempt applies the write. */
@@ -126,6 +128,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     if (state.kind === 'chosen') return this.respond({ verdict: 'read', current: state.current, quorum: state.quorum });
     if (state.kind === 'missing') return this.respond({ verdict: 'read', current: undefined, quorum: state.quorum });
     if (state.kind !== 'undecided') return effects;
+    if (event.kind === 'timer') this.late = read.phase.awaited;
     this.state = FORWARDING;
     return this.tryNext();
   }
@@ -219,9 +222,9 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   }
 
   private sendToNext(): Effects | undefined {
-    const { tried, options } = this;
-    const all = options.proposers();
-    const to = all.find((owner) => !tried.includes(owner));
+    const { tried, late, options } = this;
+    const untried = options.proposers().filter((owner) => !tried.includes(owner));
+    const to = untried.find((owner) => !late.includes(owner)) ?? untried[0];
     if (to === undefined) return undefined;
     const message: Attempt = { kind: 'attempt', to, origin: this.origin, isHedge: this.mayBeApplied };
     this.tried = [...tried, to];
