@@ -1,8 +1,9 @@
 import { expect, it } from 'vitest';
+import type { BadSpell } from '../planning/bad-node-plan.ts';
 import { idOf } from '../planning/cluster-shape.ts';
 import type { Fault } from '../planning/plan.ts';
 import type { TimedRequest } from '../stopwatch.ts';
-import { holdsBackReply } from './latency.ts';
+import { holdsBackReply, lateMax, losesReply } from './latency.ts';
 
 const stutter: Fault = { kind: 'stutter', node: 4, atMs: 1000, stoppedMs: 200, runningMs: 200, forMs: 700 };
 const voters = [idOf(0), idOf(4)];
@@ -23,4 +24,16 @@ it.each<[string, Partial<TimedRequest>]>([
   ['ended long after the stop', { tookMs: 300 }],
 ])('does not excuse a request that %s', (_, difference) => {
   expect(holdsBackReply(stutter, { ...update, ...difference })).toBe(false);
+});
+
+it('excuses a lost reply only around the start of a fault that silences its proposer', () => {
+  const kill: BadSpell = { node: 4, ailment: 'kill', atMs: 1000, endMs: 3000 };
+  const lost = { ...update, failure: 'the command was applied, but its reply was lost with a node' };
+  expect([900, 995, 1500, 1600].map((atMs) => losesReply(kill, { ...lost, atMs }))).toEqual([false, true, true, false]);
+  expect(losesReply({ ...kill, ailment: 'starved CPU' }, { ...lost, atMs: 1000 })).toBe(false);
+  expect(losesReply(kill, { ...lost, atMs: 1000, failure: 'timeout' })).toBe(false);
+});
+
+it('allows a share of late requests that nears 1 % as the sample grows', () => {
+  expect([0, 10, 100, 1000, 10_000].map(lateMax)).toEqual([0, 3, 6, 24, 139]);
 });

@@ -1,3 +1,4 @@
+import { HEARTBEAT_MS } from '../../../src/membership/failure-detection/failure-detector.ts';
 import type { BadSpell } from '../planning/bad-node-plan.ts';
 import { idOf } from '../planning/cluster-shape.ts';
 import type { Fault } from '../planning/plan.ts';
@@ -14,7 +15,8 @@ export const MAX_MARGIN_MS = 75;
  *
  * 1. No request fails.
  * 2. No request takes {@link MAX_MARGIN_MS} longer than the slowest of its kind before the first fault.
- * 3. At most 1 % of the requests of a kind, rounded up, take {@link P99_MARGIN_MS} longer than its calm p99.
+ * 3. At most 1 % of the requests of a kind take {@link P99_MARGIN_MS} longer than its calm p99. A run is only a sample:
+ *    see {@link lateMax}.
  */
 export function checkLatency(simulation: Simulation): void {
   const { plan, stopwatch, tally } = simulation;
@@ -81,13 +83,16 @@ export function holdsBackReply(fault: Fault, { kind, atMs, tookMs, failure, vote
   return atMs + tookMs <= nextStopMs + stoppedMs + P99_MARGIN_MS;
 }
 
-/** A proposer is passed over once it has been late for this long. */
-const UNNOTICED_MS = 250;
+/** A proposer is passed over once it has been late for 250 ms. The first message to be late may be the next heartbeat. */
+const UNNOTICED_MS = 250 + HEARTBEAT_MS;
 
-/** The reply is lost if the proposer dies just after it has proposed, or if its messages have just begun to be lost. */
-function losesReply({ ailment, atMs: fromMs }: BadSpell, { atMs, failure }: TimedRequest): boolean {
-  const isEarly = atMs >= fromMs && atMs < fromMs + UNNOTICED_MS;
-  const silences = ['kill', 'return', 'loss of what it sends'].includes(ailment);
+/**
+ * The reply is lost if the proposer dies just after it has proposed, if its messages have just begun to be lost, or if
+ * its disk has just become slower than the timeout. The update may have been in flight when that began.
+ */
+export function losesReply({ ailment, atMs: fromMs }: BadSpell, { atMs, failure }: TimedRequest): boolean {
+  const isEarly = atMs >= fromMs - P99_MARGIN_MS && atMs < fromMs + UNNOTICED_MS;
+  const silences = ['kill', 'return', 'loss of what it sends', 'slow disk'].includes(ailment);
   return silences && isEarly && failure?.includes('its reply was lost') === true;
 }
 
@@ -102,7 +107,7 @@ function failureIn(requests: readonly TimedRequest[]): Finding | undefined {
 function slowestOf(requests: readonly TimedRequest[], calm: readonly TimedRequest[]): Finding | undefined {
   const bounds = [
     { boundMs: quantileMs(calm, 1) + MAX_MARGIN_MS, allowed: 0 },
-    { boundMs: quantileMs(calm, 0.99) + P99_MARGIN_MS, allowed: Math.ceil(requests.length / 100) },
+    { boundMs: quantileMs(calm, 0.99) + P99_MARGIN_MS, allowed: lateMax(requests.length) },
   ];
   for (const { boundMs, allowed } of bounds) {
     const late = requests.filter(({ tookMs }) => tookMs > boundMs);
@@ -111,6 +116,23 @@ function slowestOf(requests: readonly TimedRequest[], calm: readonly TimedReques
       return [slowest, `${late.length} of ${requests.length} took over ${boundMs.toFixed(1)} ms, and ${allowed} may`];
   }
   return undefined;
+}
+
+const LATE_SHARE = 0.01;
+/** A hundred runs judge about 700 samples. */
+const FALSE_ALARM_CHANCE = 1e-4;
+
+/** How many late requests among `count` chance can explain, if {@link LATE_SHARE} of all are late: a binomial test. */
+export function lateMax(count: number): number {
+  let chance = (1 - LATE_SHARE) ** count;
+  let chanceOfMore = 1 - chance;
+  let late = 0;
+  while (chanceOfMore > FALSE_ALARM_CHANCE && late < count) {
+    late++;
+    chance *= ((count - late + 1) / late) * (LATE_SHARE / (1 - LATE_SHARE));
+    chanceOfMore -= chance;
+  }
+  return late;
 }
 
 const quantileMs = (ascending: readonly TimedRequest[], quantile: number): number =>
