@@ -103,7 +103,9 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     file: 'core/causality/hinted-writes.js',
     find: 'siblingsIn(merged.container.siblings, context)',
     replace: 'added',
-    test: 'src/core/causality/hinted-writes.test.ts',
+    checkers: ['convergence'],
+    seedsMax: 1,
+    scenario: 'a hint is extended after the actor of its values was retired',
   },
   {
     name: 'a hint omits dots that no owner has',

@@ -87,6 +87,31 @@ function inTurnsDuringOutage(): Plan {
   return plan(14, 40_000, requests(0, 38_000, 25, ask), [crash(500, 4, 36_000), ...powerCuts]);
 }
 
+/**
+ * A fallback has a hint with many siblings when the actor that wrote them is retired. The hint gets one more write, and
+ * reaches its owner before anti-entropy does.
+ */
+function extendedAfterRetirement(): Plan {
+  const addSibling = (node: number) => (): Ask => ({ kind: 'put', key: 0, node, client: 0, context: 'first' });
+  const cutFrom = (others: readonly number[], atMs: number, endMs: number): Fault => {
+    return { kind: 'cut', atMs, links: bothWays([4], others), forMs: endMs - atMs, flapMs: 0 };
+  };
+  const operations = [
+    read(500, 0, 0),
+    ...requests(1000, 2000, 50, addSibling(0)),
+    ...requests(4000, 4050, 50, addSibling(1)),
+    ...requests(13_000, 13_050, 50, addSibling(1)),
+  ];
+  const { shape, ...rest } = plan(15, 20_000, operations, [
+    crash(2100, 4, 3000),
+    crash(2200, 0),
+    cutFrom([2], 2100, 11_000),
+    cutFrom([0, 1, 2], 11_001, 14_000),
+    cutFrom([0, 1], 14_001, 19_000),
+  ]);
+  return { ...rest, shape: { ...shape, retirementMs: 100 } };
+}
+
 function bothWays(here: readonly number[], there: readonly number[]): (readonly [number, number])[] {
   return here.flatMap((a) => there.flatMap((b) => [[a, b] as const, [b, a] as const]));
 }
@@ -97,6 +122,7 @@ export const HINT_SCENARIOS: Scenarios = [
   ['those who own nothing are cut off with little room for hints', onFive(withHintBytes(3000, whileCutOff(40)))],
   ['what owners missed reaches them by hints alone', byHintsAlone(onFive(writtenOnAndOn()))],
   ['keys are written in turns while an owner is down', onFive(inTurnsDuringOutage())],
+  ['a hint is extended after the actor of its values was retired', onFive(extendedAfterRetirement())],
   ['an owner keeps hints for a key that it writes on and on', byHintsAlone(onFive(overwrittenAtOwner()))],
   [
     'an owner writes with those who stand in for all others, and the power fails when a write was answered',
