@@ -49,4 +49,11 @@ export const PROPERTY_MUTATIONS: readonly Mutation[] = [
     find: 'isSloppyBucket(target.view.state, request.bucket)',
     replace: 'true',
   },
+  {
+    ...STRICT,
+    name: 'requests count fallbacks in a strict cluster',
+    file: 'core/cluster/bucket-properties.js',
+    find: ' ?? settings.sloppy ?? true',
+    replace: ' ?? true',
+  },
 ];
