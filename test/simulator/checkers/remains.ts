@@ -1,6 +1,6 @@
 import type { Store } from '../../../src/contracts/ports.ts';
 import { type Container, decodeContainer } from '../../../src/core/causality/container.ts';
-import { type DotSet, EMPTY_DOTS, subtract, union } from '../../../src/core/causality/dot-set.ts';
+import { type DotSet, EMPTY_DOTS, runCount, subtract, union } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../../src/core/causality/timestamp.ts';
 import {
@@ -198,7 +198,9 @@ function checkTombstones(simulation: Simulation): void {
 /** Beside its values: a context that some clock has caught up with, or an entry with neither. */
 function costs({ siblings, context }: Container, known: DotSet): boolean {
   const lost = subtract(context, known);
-  return lost !== context || (siblings.length === 0 && lost.length === 0);
+  // Clocks with many gaps, as after a restore from too few backups, would cut the residue into more runs than it has.
+  const couldShrink = lost !== context && runCount(lost) <= runCount(context);
+  return couldShrink || (siblings.length === 0 && lost.length === 0);
 }
 
 export function partitionsOf({ clusterState }: Simulation): readonly Partition[] {

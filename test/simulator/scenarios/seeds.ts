@@ -380,4 +380,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1091852875.json.gz',
     failsOn: '2bc3b0e3',
   },
+  {
+    name: 'The checker expected a context to lose the dots of a clock with many gaps, which would have enlarged it.',
+    file: '1393898480.json.gz',
+    failsOn: '1a128c21',
+  },
 ];
