@@ -1,9 +1,11 @@
 /** The cluster that benchmarks start: real processes, and nothing left of them. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { metric, metricsOf, parseMetrics, sentBytes, settledMetrics } from '../../../bench/cluster/metrics.ts';
 import { ProcessMeter, readings } from '../../../bench/cluster/process-meter.ts';
 import { memoryTarget } from '../../../bench/command/memory-target.ts';
@@ -208,11 +210,16 @@ describe.runIf(existsSync('/proc/self/io'))('the meter of processes', () => {
     expect(meter.used()?.cpuUs).toBeLessThanOrEqual(spentUs() + 40_000);
   });
 
-  it('counts memory of its own, and none of files', () => {
-    const [before] = readings([process.pid]) ?? [];
-    const held = Buffer.alloc(64 << 20, 1);
-    const [after] = readings([process.pid]) ?? [];
-    expect((after?.anonBytes ?? 0) - (before?.anonBytes ?? 0)).toBeGreaterThan(held.length / 2);
+  it('counts the memory that a process has allocated', async () => {
+    // Not of this process: an allocation may make it collect the garbage of earlier tests.
+    const anonBytesWith = async (bytes: number): Promise<number> => {
+      const script = `globalThis.held = Buffer.alloc(${bytes}, 1); console.log('held'); process.stdin.resume()`;
+      const child = spawn(process.execPath, ['--eval', script]);
+      onTestFinished(() => void child.kill());
+      await once(child.stdout, 'data');
+      return readings([child.pid ?? 0])?.[0]?.anonBytes ?? 0;
+    };
+    expect((await anonBytesWith(64 << 20)) - (await anonBytesWith(0))).toBeGreaterThan(32 << 20);
   });
 
   it('tells nothing of a process that is not there, nor of none', () => {
