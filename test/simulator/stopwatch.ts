@@ -48,7 +48,7 @@ export class Stopwatch {
       writeAll: (requests) => {
         const results = keys.writeAll(requests);
         const [first] = requests;
-        if (first !== undefined) this.time(`${prefixOf(first)}batch`, nameOf(first), endingOfBatch(results));
+        if (first !== undefined) this.time(prefixOf(first) + kindOfBatch(first), nameOf(first), endingOfBatch(results));
         return results;
       },
       list: (request) => {
@@ -94,6 +94,9 @@ function kindOf({ change, condition, context, idempotencyKey }: WriteRequest): s
   if (context !== undefined) return 'PUT with a context';
   return idempotencyKey === undefined ? 'PUT' : 'keyed PUT';
 }
+
+/** The simulated batches have either only CRDT operations, or none. */
+const kindOfBatch = (first: WriteRequest): string => (first.change.kind === 'operate' ? 'CRDT batch' : 'batch');
 
 function endingOf(result: GetResult | WriteResult): Ending {
   const updated = 'updated' in result ? result.updated : undefined;

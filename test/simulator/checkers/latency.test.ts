@@ -29,7 +29,7 @@ it.each<[string, Partial<TimedRequest>]>([
 it('excuses a lost reply only around the start of a fault that silences its proposer', () => {
   const kill: BadSpell = { node: 4, ailment: 'kill', atMs: 1000, endMs: 3000 };
   const lost = { ...update, failure: 'the command was applied, but its reply was lost with a node' };
-  expect([900, 995, 1500, 1600].map((atMs) => losesReply(kill, { ...lost, atMs }))).toEqual([false, true, true, false]);
+  expect([900, 995, 1900, 2000].map((atMs) => losesReply(kill, { ...lost, atMs }))).toEqual([false, true, true, false]);
   expect(losesReply({ ...kill, ailment: 'starved CPU' }, { ...lost, atMs: 1000 })).toBe(false);
   expect(losesReply(kill, { ...lost, atMs: 1000, failure: 'timeout' })).toBe(false);
 });

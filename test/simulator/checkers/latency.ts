@@ -1,4 +1,4 @@
-import { HEARTBEAT_MS } from '../../../src/membership/failure-detection/failure-detector.ts';
+import { SUSPECT_AFTER_MS } from '../../../src/membership/failure-detection/failure-detector.ts';
 import type { BadSpell } from '../planning/bad-node-plan.ts';
 import { idOf } from '../planning/cluster-shape.ts';
 import type { Fault } from '../planning/plan.ts';
@@ -25,7 +25,7 @@ export function checkLatency(simulation: Simulation): void {
   for (const kind of new Set(stopwatch.requests.map((request) => request.kind))) tally.note(`timed: ${kind}`);
   // A forwarded increment is hedged only once its owner is clearly slow. It must not fail, though.
   const mayBeLate = ({ kind, failure }: TimedRequest): boolean =>
-    kind === 'CRDT operation' && failure === undefined && plan.shape.nodes > plan.shape.n;
+    kind.startsWith('CRDT ') && failure === undefined && plan.shape.nodes > plan.shape.n;
   const requests = stopwatch.requests.filter(
     (request) =>
       !mayBeLate(request) &&
@@ -83,8 +83,8 @@ export function holdsBackReply(fault: Fault, { kind, atMs, tookMs, failure, vote
   return atMs + tookMs <= nextStopMs + stoppedMs + P99_MARGIN_MS;
 }
 
-/** A proposer is passed over once it has been late for 250 ms. The first message to be late may be the next heartbeat. */
-const UNNOTICED_MS = 250 + HEARTBEAT_MS;
+/** A node that rarely calls the proposer passes it over only once it suspects it. */
+const UNNOTICED_MS = SUSPECT_AFTER_MS;
 
 /**
  * The reply is lost if the proposer dies just after it has proposed, if its messages have just begun to be lost, or if

@@ -1,3 +1,4 @@
+import { STALLED_MS } from '../../../src/membership/failure-detection/failure-detector.ts';
 import { type Traffic, TrafficDraw } from '../workloads/bad-node-traffic.ts';
 import { Dice, mix } from '../world/chance.ts';
 import type { ClusterShape, Fault, Plan } from './plan.ts';
@@ -22,6 +23,8 @@ const RATE_MIN = 20;
 /** Clients leave a node this long before its fault, so that none of their requests is in flight there. */
 const NOTICE_MS = 100;
 const RECOVERY_MS = 5000;
+/** Until the others have forgotten the last call that timed out, a second bad node would be one of two. */
+const BETWEEN_SPELLS_MS = RECOVERY_MS + STALLED_MS;
 
 /** Whether clients may use the node at this time. */
 export const isHealthy = (spells: readonly BadSpell[], node: number, atMs: number): boolean =>
@@ -35,7 +38,7 @@ export function drawBadNodePlan(seed: number): Plan {
   const dice = new Dice(mix(seed, BAD_NODE));
   const shape = drawShape(dice);
   const first = drawSpell(dice, shape, START_MS + WARM_UP_MS);
-  const second = dice.chance(0.2) ? [drawSpell(dice, shape, first.endMs + RECOVERY_MS + 3 * NOTICE_MS)] : [];
+  const second = dice.chance(0.2) ? [drawSpell(dice, shape, first.endMs + BETWEEN_SPELLS_MS)] : [];
   const spells = [first, ...second];
   const last = spells.at(-1) ?? first;
   const watchedMs = last.ailment === 'return' || (last.ailment !== 'kill' && dice.chance(0.5)) ? 2000 : 0;
