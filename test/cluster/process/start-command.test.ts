@@ -79,7 +79,7 @@ describe('start --node', () => {
   });
 
   it.runIf(spawnSync('script', ['--version']).status === 0).each([
-    ['drains on SIGHUP in a terminal', 'env', 'SIGHUP'],
+    ['drains on SIGHUP in a terminal', 'env -u _', 'SIGHUP'],
     ['ignores SIGHUP in a terminal where nohup started it', 'env _=/usr/bin/nohup', 'SIGTERM'],
   ])('%s', async (_, prefix, reason) => {
     const node = `'${process.execPath}' dist/test/programs/stub-nodes.js`;
