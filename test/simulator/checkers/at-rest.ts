@@ -277,8 +277,9 @@ export function checkLostFolders(simulation: Simulation): void {
  * promised again under it; and no folder is given up that was never lost.
  */
 export function watchLostFolders(simulation: Simulation): void {
-  for (const { id, node, forsworn, losses } of simulation.machines) {
-    if (losses === 0 && node?.membership.catchUp.isDone === false)
+  for (const machine of simulation.machines) {
+    const { id, node, forsworn, losses } = machine;
+    if (losses === 0 && node?.membership.catchUp.isDone === false && !simulation.faults.rotting.mayResync(machine))
       simulation.violated('lost folders', `${id} has given up its data folder, which is the latest`);
     if (forsworn.size === 0) continue;
     const voice = node?.membership.metadata?.id;

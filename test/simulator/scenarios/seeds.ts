@@ -385,4 +385,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1393898480.json.gz',
     failsOn: '1a128c21',
   },
+  {
+    name: 'A rebuild dropped two damaged records of a partition, and the checker took its resync for a lost folder.',
+    file: '1205494948.json.gz',
+    failsOn: '16cee7ab',
+  },
 ];

@@ -67,6 +67,12 @@ export class Rotting {
     return this.left((one) => one.machine === machine).length > 0;
   }
 
+  /** Whether it has had several damaged records in one partition. If a rebuild drops them, it resyncs that partition. */
+  mayResync(machine: Machine): boolean {
+    const partitions = this.rotten.filter((one) => one.machine === machine).map(({ partition }) => partition);
+    return new Set(partitions).size < partitions.length;
+  }
+
   /** Whether an owner's record of the key is damaged. */
   isDamaged(key: ObjectKey): boolean {
     return this.left((one) => one.key === key).length > 0;
