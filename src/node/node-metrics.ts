@@ -221,7 +221,7 @@ function antiEntropyMetrics({ gauge, total, duration }: Metrics, { api, antiEntr
   );
   gauge(
     'content_unknown',
-    'Partitions whose values cannot be compared yet, because this node has yet to read them or to catch up with another owner.',
+    'Partitions whose values cannot be compared yet, because this node has yet to read them, to restore a record or to catch up with another owner.',
     () => contents.unknown,
   );
 }

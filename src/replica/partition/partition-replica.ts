@@ -259,7 +259,8 @@ export class PartitionReplica implements ReplicaKeys {
 
   /** The hash of all siblings. Undefined while it is not comparable with that of another owner whose clock is equal. */
   contentHash(): number | undefined {
-    return this.dropLosers() ? this.content.at(this.causalClock) : undefined;
+    // A damaged or lost record stays in the hash, even if the others have deleted it, until its own repair has ended.
+    return this.damaged.isIntact && this.dropLosers() ? this.content.at(this.causalClock) : undefined;
   }
 
   /** Drops or deletes the losing siblings that could not go when they were stored. False if some must still stay. */

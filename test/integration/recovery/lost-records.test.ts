@@ -27,6 +27,18 @@ describe.each(['key', 'record'] as const)('an owner that loses the %s of a value
     await expectRestored(cluster, 'n1', 'k3');
   });
 
+  it('compares no hash of its contents until the record is restored', async () => {
+    const cluster = await filled();
+    const hash = () => cluster.node('n1').contents.hashOf(only);
+    await cluster.until(() => hash() !== undefined, 'a hash');
+    const before = hash();
+    lose(cluster, 'n1', 'k3', loss);
+    expect(() => cluster.store('n1').lostKeys.verify(only)).toThrow();
+    expect(hash()).toBeUndefined();
+    await expectRestored(cluster, 'n1', 'k3');
+    await cluster.until(() => hash() === before, 'the same hash');
+  });
+
   it('does not pass that on to an owner that compares all keys with it', async () => {
     const cluster = await filled();
     await cluster.stop('n3');

@@ -390,4 +390,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1205494948.json.gz',
     failsOn: '16cee7ab',
   },
+  {
+    name: 'A partition was reported as corrupt while the search for its lost record waited for a paused owner.',
+    file: '1205495095.json.gz',
+    failsOn: '16cee7ab',
+  },
 ];
