@@ -48,7 +48,7 @@ export class Stopwatch {
       writeAll: (requests) => {
         const results = keys.writeAll(requests);
         const [first] = requests;
-        if (first !== undefined) this.time(prefixOf(first) + kindOfBatch(first), nameOf(first), endingOfBatch(results));
+        if (first !== undefined) this.time(prefixOf(first) + kindOfBatch(requests), nameOf(first), endingOfBatch(results));
         return results;
       },
       list: (request) => {
@@ -95,8 +95,11 @@ function kindOf({ change, condition, context, idempotencyKey }: WriteRequest): s
   return idempotencyKey === undefined ? 'PUT' : 'keyed PUT';
 }
 
-/** The simulated batches have either only CRDT operations, or none. */
-const kindOfBatch = (first: WriteRequest): string => (first.change.kind === 'operate' ? 'CRDT batch' : 'batch');
+/** A batch ends with its slowest write, so one that may wait decides its kind. */
+function kindOfBatch(requests: readonly WriteRequest[]): string {
+  if (requests.some(({ change }) => change.kind === 'update')) return 'Redis update';
+  return requests.some(({ change }) => change.kind === 'operate') ? 'CRDT batch' : 'batch';
+}
 
 function endingOf(result: GetResult | WriteResult): Ending {
   const updated = 'updated' in result ? result.updated : undefined;
