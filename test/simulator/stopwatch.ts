@@ -48,7 +48,8 @@ export class Stopwatch {
       writeAll: (requests) => {
         const results = keys.writeAll(requests);
         const [first] = requests;
-        if (first !== undefined) this.time(prefixOf(first) + kindOfBatch(requests), nameOf(first), endingOfBatch(results));
+        if (first !== undefined)
+          this.time(prefixOf(first) + kindOfBatch(requests), nameOf(first), endingOfBatch(results));
         return results;
       },
       list: (request) => {
