@@ -83,15 +83,13 @@ export function holdsBackReply(fault: Fault, { kind, atMs, tookMs, failure, vote
   return atMs + tookMs <= nextStopMs + stoppedMs + P99_MARGIN_MS;
 }
 
-/** A node that rarely calls the proposer passes it over only once it suspects it. */
-const UNNOTICED_MS = SUSPECT_AFTER_MS;
-
 /**
  * The reply is lost if the proposer dies just after it has proposed, if its messages have just begun to be lost, or if
  * its disk has just become slower than the timeout. The update may have been in flight when that began.
  */
 export function losesReply({ ailment, atMs: fromMs }: BadSpell, { atMs, failure }: TimedRequest): boolean {
-  const isEarly = atMs >= fromMs - P99_MARGIN_MS && atMs < fromMs + UNNOTICED_MS;
+  // A node that rarely calls the proposer avoids it only once it suspects it.
+  const isEarly = atMs >= fromMs - P99_MARGIN_MS && atMs < fromMs + SUSPECT_AFTER_MS;
   const silences = ['kill', 'return', 'loss of what it sends', 'slow disk'].includes(ailment);
   return silences && isEarly && failure?.includes('its reply was lost') === true;
 }

@@ -1,7 +1,7 @@
 /**
  * A request to a linearizable bucket, at the node that has received it from a client.
  *
- * 1. An owner first tries to serve a read without a ballot. Owners for which that has waited in vain are asked last.
+ * 1. An owner first tries to serve a read without a ballot. Owners that leave it unanswered are tried last in step 2.
  * 2. The request goes to the first owner that can propose, which may be this node. If that rejects it or is lost, the
  *    next one gets it at once. If it is slow, the next one gets it too, after the hedge delay.
  * 3. All attempts at a write have the same origin, so at most one applies it (`src/features/linearizable/paxos/origins.ts`).
