@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../test/support/manual-clock.ts';
-import { bytes, checkpointed, dot, key, p1, TestLogger, text } from '../../test/support/storage.ts';
+import { bytes, checkpointed, dot, key, NO_COMMIT_TIMEOUT, p1, TestLogger, text } from '../../test/support/storage.ts';
 import { type ContractStore, storeContract } from '../../test/support/store-contract.ts';
 import { FatalError } from '../contracts/errors.ts';
 import { loadHashes } from '../system/hash.ts';
@@ -23,7 +23,8 @@ function openFolder(folder: string, clock = new ManualClock()): Promise<StorageE
   const failed = (error: Error): void => {
     throw error;
   };
-  return openStoreFolder({ folder, clock, checksum32, failed, logger: new TestLogger(), segmentBytes: 1 << 20 });
+  const options = { clock, checksum32, failed, logger: new TestLogger(), segmentBytes: 1 << 20 };
+  return openStoreFolder({ folder, limits: NO_COMMIT_TIMEOUT, ...options });
 }
 
 async function contractStore(folder: string): Promise<ContractStore> {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { dot } from '../../../test/support/causality.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { key, p1, p2, TestLogger, turn } from '../../../test/support/storage.ts';
+import { key, NO_COMMIT_TIMEOUT, p1, p2, TestLogger, turn } from '../../../test/support/storage.ts';
 import { tryStore } from '../../contracts/errors.ts';
 import type { ObjectKey } from '../../core/ids.ts';
 import { fingerprintOf } from '../../core/key-fingerprint.ts';
@@ -43,7 +43,7 @@ afterEach(async () => {
 async function open(): Promise<void> {
   const failed = (error: Error) => expect.unreachable(error.message);
   const options = { clock, checksum32, failed, logger: new TestLogger(), segmentBytes: 1 << 20 };
-  store = await withTime(openStoreFolder({ folder, ...options }));
+  store = await withTime(openStoreFolder({ folder, limits: NO_COMMIT_TIMEOUT, ...options }));
 }
 
 const close = (): Promise<void> => withTime(store.close());

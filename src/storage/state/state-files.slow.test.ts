@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { checkpointed, key, p1, TestLogger, turn } from '../../../test/support/storage.ts';
+import { checkpointed, key, NO_COMMIT_TIMEOUT, p1, TestLogger, turn } from '../../../test/support/storage.ts';
 import { loadHashes } from '../../system/hash.ts';
 import type { StorageEngine } from '../engine.ts';
 import { openStoreFolder } from '../store-folder.ts';
@@ -34,7 +34,7 @@ let store: StorageEngine;
 
 function open(): Promise<StorageEngine> {
   const failed = (error: Error) => expect.unreachable(error.message);
-  const limits = { checkpointBytes: 1 << 30, memtableBytesMax: 1 << 30, batchBytes: 1 << 19 };
+  const limits = { ...NO_COMMIT_TIMEOUT, checkpointBytes: 1 << 30, memtableBytesMax: 1 << 30, batchBytes: 1 << 19 };
   const options = { clock, checksum32, failed, limits, logger: new TestLogger(), segmentBytes: 1 << 20 };
   return openStoreFolder({ folder, ...options });
 }
