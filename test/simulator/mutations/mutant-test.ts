@@ -14,13 +14,19 @@ export interface BrokenFile {
   readonly text: string;
 }
 
-interface VitestReport {
-  readonly numTotalTests: number;
-  readonly testResults: readonly { readonly assertionResults: readonly { title: string; status: string }[] }[];
+interface TestResult {
+  readonly title: string;
+  readonly status: string;
+  readonly failureMessages: readonly string[];
 }
 
-/** The titles of the tests that fail. Throws if none has run: a file that does not load has found nothing. */
-export async function failingTests(test: string, broken?: BrokenFile): Promise<readonly string[]> {
+interface VitestReport {
+  readonly numTotalTests: number;
+  readonly testResults: readonly { readonly assertionResults: readonly TestResult[] }[];
+}
+
+/** The tests that fail. Throws if none has run: a file that does not load has found nothing. */
+export async function failingTests(test: string, broken?: BrokenFile): Promise<readonly TestResult[]> {
   const folder = await mkdtemp(join(tmpdir(), 'quorate-mutant-'));
   try {
     const [mutant, report] = [join(folder, 'mutant.json'), join(folder, 'report.json')];
@@ -29,7 +35,7 @@ export async function failingTests(test: string, broken?: BrokenFile): Promise<r
     const { numTotalTests, testResults }: VitestReport = JSON.parse(await readFile(report, 'utf8'));
     if (numTotalTests === 0) throw new Error(`no test of ${test} has run`);
     const results = testResults.flatMap(({ assertionResults }) => assertionResults);
-    return results.filter(({ status }) => status === 'failed').map(({ title }) => title);
+    return results.filter(({ status }) => status === 'failed');
   } finally {
     await rm(folder, { recursive: true, force: true });
   }

@@ -36,7 +36,7 @@ export class Mutants {
   private readonly pool: Pool;
   /** What the unbroken product does in the same runs. Many mutations are caught by the same one. */
   private readonly controls = new Map<string, Promise<readonly Violation[]>>();
-  private readonly testControls = new Map<string, Promise<readonly string[]>>();
+  private readonly testControls = new Map<string, ReturnType<typeof failingTests>>();
 
   constructor(processes: number) {
     this.pool = new Pool(processes);
@@ -52,11 +52,12 @@ export class Mutants {
 
   private async runTest(mutation: TestedMutation): Promise<Verdict> {
     const { test, file } = mutation;
-    const [what] = await failingTests(test, { file, text: mutated(compiledText(mutation), mutation) });
-    if (what === undefined) return { kind: 'survived', seeds: 1 };
+    const [failed] = await failingTests(test, { file, text: mutated(compiledText(mutation), mutation) });
+    if (failed === undefined) return { kind: 'survived', seeds: 1 };
     const [unbroken] = await memoized(this.testControls, test, () => failingTests(test));
-    if (unbroken !== undefined) return { kind: 'wrong', reason: `"${unbroken}" fails without the mutation too` };
-    return { kind: 'caught', seeds: 1, checker: test, what };
+    if (unbroken === undefined) return { kind: 'caught', seeds: 1, checker: test, what: failed.title };
+    const { title, failureMessages } = unbroken;
+    return { kind: 'wrong', reason: `"${title}" fails without the mutation too: ${failureMessages.join('\n')}` };
   }
 
   private async simulate(mutation: SimulatedMutation): Promise<Verdict> {
