@@ -395,4 +395,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1205495095.json.gz',
     failsOn: '16cee7ab',
   },
+  {
+    name: 'The time was set back, and the checker expected a restored owner to vote on the first write with `w=all`.',
+    file: '1511605142.json.gz',
+    failsOn: '095092d5',
+  },
 ];
