@@ -114,7 +114,7 @@ export async function openTestStore(options: TestStoreOptions = {}): Promise<Tes
   return { store, log, state, clock, pacer: new Pacer(clock), logger, failures };
 }
 
-/** For a real disk beside a manual clock: one that advances with every turn passes any timeout during a slow flush. */
+/** For a real disk beside a manual clock: one that advances with every turn exceeds any timeout during a slow flush. */
 export const NO_COMMIT_TIMEOUT: Partial<StoreLimits> = { commitTimeoutMs: Number.POSITIVE_INFINITY };
 
 /** The maximum delay of a checkpoint with the default settings. */

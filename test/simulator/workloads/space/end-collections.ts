@@ -1,13 +1,15 @@
 import { objectKey } from '../../../../src/core/ids.ts';
-import { CLOCK_SKEW_MS_MAX } from '../../../../src/features/linearizable/paxos/acceptor.ts';
 import { checkCollections, expectAllPages, expectNoPages } from '../../checkers/collections.ts';
 import type { Excuse } from '../../excuses.ts';
 import type { Simulation } from '../../simulation.ts';
 import { COLLECTIONS_BUCKET } from '../large-collections.ts';
 import { LastClient } from './last-client.ts';
 
-/** A hybrid clock that is ahead takes one step in this time, and each is as long. */
-const CLOCK_STEP_MS = 500;
+/**
+ * After the time was set back, the hybrid clock of an idle owner that has lost its data needs four polls of 10 s to
+ * reach its floor. Reads can succeed without that owner's vote, but writes with `w=all` cannot.
+ */
+const FLOOR_REACHED_MS = 45_000;
 
 /** After the faults: each owner gets all pages, the collections are read and shrunk, and their pages must go. */
 export async function endCollections(simulation: Simulation): Promise<void> {
@@ -28,22 +30,10 @@ export async function endCollections(simulation: Simulation): Promise<void> {
   const clients = types.map((type) => new LastClient(simulation, type));
   for (const client of clients) await client.expectLittleGarbage();
   await clients[0]?.setQuota(undefined);
-  const shrink = () => collections.shrink(types.slice(1));
-  if (excuse !== undefined) await advanceClocks(simulation, shrink);
-  await expectSuccess(shrink);
+  if (!simulation.areClocksRight) await simulation.until(FLOOR_REACHED_MS, () => false);
+  await expectSuccess(() => collections.shrink(types.slice(1)));
   await expectSuccess(() => collections.readAll());
   if (violations.length === 0) checkCollections(simulation);
   await clients[0]?.run();
   await expectNoPages(simulation, collections);
-}
-
-/**
- * After the time was set back, hybrid clocks stand still unless a request needs them. An owner that has lost its data
- * votes once they have reached its floor. Reads may have done without that owner, but writes with `w=all` cannot.
- */
-async function advanceClocks(simulation: Simulation, write: () => Promise<string | undefined>): Promise<void> {
-  for (let advancedMs = 0; advancedMs < CLOCK_SKEW_MS_MAX; advancedMs += CLOCK_STEP_MS) {
-    if ((await simulation.found(write())) === undefined) return;
-    await simulation.until(CLOCK_STEP_MS, () => false);
-  }
 }
