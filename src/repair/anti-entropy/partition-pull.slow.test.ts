@@ -62,6 +62,7 @@ let disk: TestStore;
 let network: MemoryNetwork;
 let mine: Calls;
 let pull: PartitionPull;
+let logger: ReturnType<typeof memoryLogger>;
 let replicas: Replicas;
 /** Whether the disk is overloaded. */
 let isBehind: boolean;
@@ -97,6 +98,7 @@ async function begin(): Promise<void> {
     ]),
   );
   isBehind = false;
+  logger = memoryLogger();
   const store = Object.create(disk.store, { isBehind: { get: () => isBehind } });
   const deps = {
     self,
@@ -106,7 +108,7 @@ async function begin(): Promise<void> {
     calls: mine,
     pacer: disk.pacer,
     clock: disk.clock,
-    logger: memoryLogger(),
+    logger,
     currentView: () => view,
   };
   pull = new PartitionPull(deps, view, peer, at, counts);
@@ -378,6 +380,28 @@ describe('a full comparison', () => {
     ];
     await pulled();
     expect(known()).toEqual(['2.7.1']);
+  });
+
+  it('ends if the peer keeps sending the same piece', async () => {
+    pieces = Array(100).fill({ runId: 1, causalClock: dots('2.7.1', '2.7.2'), keys: { j: containerOf([a1]) } });
+    await pulled();
+    expect([wanted.length, known()]).toEqual([3, ['2.7.1']]);
+  });
+
+  it('is repeated less often while it breaks off at the same key, says so once, and completes later', async () => {
+    const first = { runId: 1, causalClock: dots('2.7.1', '2.7.2', '2.7.3'), keys: { j: containerOf([a1]) } };
+    const last = { ...first, keys: { k: containerOf([a2]) } };
+    const before = counts.comparisons;
+    for (let round = 0; round < 50; round++) {
+      pieces = [first, { ...last, runId: 2 }];
+      await pulled();
+    }
+    expect(counts.comparisons - before).toBeLessThan(10);
+    expect(logger.lines.filter(({ message }) => message.includes('makes no progress'))).toHaveLength(1);
+    disk.clock.advance(1000);
+    pieces = [first, last];
+    await pulled();
+    expect(known()).toEqual(['2.7.1', '2.7.2', '2.7.3']);
   });
 });
 

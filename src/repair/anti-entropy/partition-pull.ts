@@ -1,5 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { StoredObject } from '../../contracts/ports.ts';
+import { backoffMs } from '../../core/backoff.ts';
 import { type ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
@@ -10,6 +11,7 @@ import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
+import type { UnfinishedComparisons } from '../../replica/partition/peer-replica.ts';
 import type { FullComparison, Pull } from '../../replica/partition/replica-sync.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { PacedJob } from '../../scheduling/pacer.ts';
@@ -47,6 +49,9 @@ type PageProgress = 'merged' | 'partial' | 'incomplete';
 
 export const PULL_CALL_MS = 10_000;
 const SCAN_KEYS = 100;
+/** Limits for the wait after a full comparison without progress: 32 times its duration, and a minute. */
+const DOUBLINGS_MAX = 5;
+const RETRY_MS_MAX = 60_000;
 /** No partition takes this many steps: the limit ends a loop that a bug has made endless. */
 export const STEPS_MAX = 1_000_000;
 
@@ -60,6 +65,8 @@ export class PartitionPull implements Pull {
   /** After a timeout, the peer's other partitions are skipped too. A rejection, in contrast, concerns only this one. */
   hasTimedOut = false;
   receivedBytes = 0;
+  /** When the peer last replied. */
+  private repliedMs = 0;
   readonly begunMs: number;
   /** The replica at the start of the pull, even after it was dropped: a later replica has a pull of its own. */
   private readonly replica: PartitionReplica;
@@ -132,27 +139,59 @@ export class PartitionPull implements Pull {
    * adopt-clock-last, {@link PartitionReplica.beginComparison}).
    */
   private async compare(): Promise<void> {
+    const { clock, logger } = this.deps;
+    const other = this.replica.sync.peer(this.peer);
+    const begunMs = clock.monotonicMs();
+    if (begunMs < (other.unfinished?.retryMs ?? begunMs)) return;
     this.counts.comparisons++;
-    this.deps.logger.info({ peer: this.peer, partition: this.partition }, 'comparing a partition in full');
+    logger.info({ peer: this.peer, partition: this.partition }, 'comparing a partition in full');
     const first = await this.requestCompare(undefined);
     if (first === undefined) return;
     const comparison = this.replica.sync.beginComparison(first.causalClock);
+    let isComplete = false;
     try {
-      if (await this.compareAll(first, comparison)) this.replica.sync.mergeClock(first.causalClock);
+      isComplete = await this.compareAll(first, comparison);
+      if (isComplete) this.replica.sync.mergeClock(first.causalClock);
     } finally {
       this.replica.sync.endComparison(comparison);
+      other.unfinished = isComplete ? undefined : this.backOff(other.unfinished, comparison, this.repliedMs - begunMs);
     }
+  }
+
+  /**
+   * Each comparison begins with the first key. If they keep ending at the same one, as at a damaged record that awaits
+   * its repair, they would read the partition over and over. So each waits longer, in proportion to what it has cost.
+   */
+  private backOff(
+    earlier: UnfinishedComparisons | undefined,
+    { lastKey }: FullComparison,
+    tookMs: number,
+  ): UnfinishedComparisons {
+    const { peer, partition } = this;
+    const nowMs = this.deps.clock.monotonicMs();
+    if (earlier === undefined || isFurther(lastKey, earlier.lastKey)) return { lastKey, repeats: 0, retryMs: nowMs };
+    const repeats = earlier.repeats + 1;
+    const waitMs = Math.ceil(backoffMs({ firstMs: tookMs, maxMs: RETRY_MS_MAX }, Math.min(repeats, DOUBLINGS_MAX)));
+    if (repeats === 1)
+      this.deps.logger.warn({ peer, partition }, 'a full comparison makes no progress, and is repeated less often');
+    return { lastKey: earlier.lastKey, repeats, retryMs: nowMs + waitMs };
   }
 
   /** Returns false if interrupted. A page may take several steps: many local keys may lie between two of the peer's. */
   private async compareAll(first: CompareReply, comparison: FullComparison): Promise<boolean> {
     let page: CompareReply | undefined = first;
+    let wasStuck = false;
     for (let step = 0; step < STEPS_MAX; step++) {
       if (page === undefined || page.runId !== first.runId) return false;
       if (!page.isLast && page.keys.length === 0) return false;
       this.job.beginStep();
+      const after = comparison.lastKey;
       const progress = this.mergePage(page, comparison);
       if (progress === 'merged' && page.isLast) return true;
+      // A page is requested again with all versions. A third request would get the same.
+      const isStuck = !isFurther(comparison.lastKey, after);
+      if (isStuck && wasStuck) return false;
+      wasStuck = isStuck;
       await this.pause(progress === 'partial' ? [] : page.keys);
       if (this.deps.calls.isStopped || this.waitsForSpace) return false;
       if (progress !== 'partial')
@@ -225,6 +264,7 @@ export class PartitionPull implements Pull {
   private async call<T>(method: Method, out: ByteWriter, read: (body: ByteReader) => T): Promise<T | undefined> {
     const outcome = await this.deps.calls.request(this.peer, method, out.view(), PULL_CALL_MS);
     if (outcome.kind === 'failed') this.hasTimedOut = true;
+    else this.repliedMs = this.deps.clock.monotonicMs();
     return outcome.kind === 'reply' ? tryDecode(() => read(outcome.body)) : undefined;
   }
 
@@ -266,6 +306,9 @@ export class PartitionPull implements Pull {
     while (this.deps.store.isBehind && !this.deps.calls.isStopped);
   }
 }
+
+const isFurther = (key: ObjectKey | undefined, than: ObjectKey | undefined): boolean =>
+  key !== undefined && (than === undefined || compareKeys(key, than) > 0);
 
 const PAUSE_MS_MIN = 1;
 const PAUSE_MS_MAX = 16;

@@ -1,5 +1,5 @@
 import { type DotSet, equalDotSets } from '../../core/causality/dot-set.ts';
-import type { Epoch } from '../../core/ids.ts';
+import type { Epoch, ObjectKey } from '../../core/ids.ts';
 
 /** The clock that another node had on disk for a partition at a sync. */
 export interface SyncRecord {
@@ -23,6 +23,15 @@ export interface Mismatch {
   isCorrupt: boolean;
 }
 
+/** The full comparisons that have ended early since the last complete one. */
+export interface UnfinishedComparisons {
+  /** The furthest key that one has passed, and how many have got no further since. */
+  readonly lastKey: ObjectKey | undefined;
+  readonly repeats: number;
+  /** When the next one may begin, on the monotonic clock. */
+  readonly retryMs: number;
+}
+
 /** What this node knows of another node's replica of a partition. In memory only. */
 export class PeerReplica {
   /** The clocks of both replicas when they were last compared. Either node may have started that. */
@@ -35,6 +44,7 @@ export class PeerReplica {
   /** The latest sync after which this node had on disk all that the other one had. */
   completedSync: SyncRecord | undefined;
   mismatch: Mismatch | undefined;
+  unfinished: UnfinishedComparisons | undefined;
 
   compared(mine: DotSet, theirs: DotSet, nowMs: number): void {
     this.divergedSinceMs = equalDotSets(mine, theirs) ? undefined : (this.divergedSinceMs ?? nowMs);

@@ -103,9 +103,8 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     name: 'a full comparison takes in the clock of its last piece',
     rule: 'adopt-clock-last',
     file: 'repair/anti-entropy/partition-pull.js',
-    find: 'if (await this.compareAll(first, comparison))\n                this.replica.sync.mergeClock(first.causalClock);',
-    replace:
-      'if (await this.compareAll(first, comparison))\n                this.replica.sync.mergeClock((await this.requestCompare(undefined)).causalClock);',
+    find: 'this.replica.sync.mergeClock(first.causalClock);',
+    replace: 'this.replica.sync.mergeClock((await this.requestCompare(undefined)).causalClock);',
     checkers: ['contents', 'clocks', 'acknowledgements', 'convergence', 'acknowledged writes', 'strict quorum'],
     seedsMax: 1,
     scenario: PASSED,

@@ -400,4 +400,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1511605142.json.gz',
     failsOn: '095092d5',
   },
+  {
+    name: 'Full comparisons ended at a damaged record, and began again at once for as long as its repair waited.',
+    file: '2104212284.json.gz',
+    failsOn: '7001f8be',
+  },
 ];
