@@ -234,7 +234,7 @@ export class LocalApi implements StoreApi {
   }
 
   consistency(bucket: string): Consistency {
-    return consistencyOf(requireClientView(this.deps, bucket).state, bucket);
+    return consistencyOf(requireClientView(this.deps).state, bucket);
   }
 
   deleteBucket(bucket: string, timeoutMs: number): Promise<readonly NodeId[]> {

@@ -35,7 +35,7 @@ describe('what cluster.yaml says beside the cluster’s record', () => {
   it('counts a cluster without the setting sloppy as sloppy', () => {
     expect(differences({ replication: { sloppy: true } })).toEqual([]);
     expect(differences({ replication: { sloppy: false } })).toEqual([
-      expect.stringMatching(/^replication.sloppy is true in this cluster, .* once every member runs 0.8.0 or later$/),
+      expect.stringMatching(/^replication.sloppy is true in this cluster, .*"sloppy":false/),
     ]);
   });
 

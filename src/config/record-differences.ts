@@ -25,10 +25,8 @@ export function recordDifferences(config: ClusterConfig, self: NodeId, state: Cl
     compare('replication.n', n, target?.n ?? state.n, `run \`quorate replication --n ${n}\``);
   if (given.has('replication.r')) compare('replication.r', r, settings.r, settingsChange({ r }));
   if (given.has('replication.w')) compare('replication.w', w, settings.w, settingsChange({ w }));
-  if (given.has('replication.sloppy')) {
-    const change = `${settingsChange({ sloppy })}, once every member runs 0.8.0 or later`;
-    compare('replication.sloppy', sloppy, settings.sloppy ?? true, change);
-  }
+  if (given.has('replication.sloppy'))
+    compare('replication.sloppy', sloppy, settings.sloppy ?? true, settingsChange({ sloppy }));
   if (given.has('durability')) compare('durability', durability, settings.durability, settingsChange({ durability }));
   const own = nodes.find(({ id }) => id === self);
   const member = members.find(({ id }) => id === self);

@@ -30,8 +30,6 @@ export interface ClusterDeps {
   readonly currentView: () => MembershipView | undefined;
   readonly noViewReason: () => string;
   readonly upgradeObstacle: () => UpgradeObstacle | undefined;
-  /** As `DataFolder.isUpgraded`. */
-  readonly isUpgraded: () => boolean;
   readonly partitionOf: (key: ObjectKey) => Partition;
   /** The MAC of context tokens under the cluster's secret. */
   readonly tokenMac: (view: MembershipView) => TokenMac;

@@ -8,17 +8,12 @@ import { areLinearizable } from '../core/reduction/linearizable.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { NO_INCARNATION } from '../membership/serving-state.ts';
 import { type ClusterDeps, requireView } from './coordinator-deps.ts';
-import { checkSupported } from './supported-buckets.ts';
 
-/**
- * The view under which a client's request begins. Errors: not-ready while {@link isUninformed}; those of
- * {@link checkSupported}.
- */
-export function requireClientView(cluster: ClusterDeps, bucket?: string): MembershipView {
+/** The view under which a client's request begins. Errors: not-ready while {@link isUninformed}. */
+export function requireClientView(cluster: ClusterDeps): MembershipView {
   const view = requireView(cluster);
   if (isUninformed(cluster))
     throw new StoreError('not-ready', cluster.upgradeObstacle()?.problem ?? NO_INCARNATION, { retryAfterS: 1 });
-  if (bucket !== undefined) checkSupported(cluster, bucket);
   return view;
 }
 

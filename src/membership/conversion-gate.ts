@@ -10,8 +10,8 @@ import { commandIn } from './raft-group/raft-storage.ts';
  * Lets a member complete a conversion to linearizable only if the bucket has stayed closed since that member closed it
  * (rule convert-when-empty). Otherwise it may have taken eventual writes after the member has found it empty.
  *
- * Why not check that when the command is applied? Nodes of 0.7.0 apply the same log, even after a downgrade, and would
- * come to another state. So the leader checks it before it appends the command.
+ * Why not check that when the command is applied? Earlier releases apply the same log, even after a downgrade, and
+ * would come to another state. So the leader checks it before it appends the command.
  */
 export class ConversionGate {
   /**

@@ -12,10 +12,10 @@ import type {
   StagedChange,
 } from '../core/cluster/cluster-state.ts';
 import type { Command, RetireCommand } from '../core/cluster/command.ts';
-import { isPausing } from '../core/health/symptoms.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { OwnershipTable } from '../core/ring/planner.ts';
 import type { Calls } from '../rpc/calls.ts';
+import { RELEASE_MIN } from '../rpc/protocol.ts';
 import { CompactionTurns } from './compaction-turns.ts';
 import { isCutOff } from './failure-detection/cut-off.ts';
 import { type Condition, FailureDetector } from './failure-detection/failure-detector.ts';
@@ -133,7 +133,7 @@ export class Membership {
     return this.options.logger;
   }
 
-  get folder(): Pick<DataFolder, 'isUpgraded' | 'onUpgradedPeer' | 'releaseMin'> {
+  get folder(): Pick<DataFolder, 'isUpgraded' | 'onUpgradedPeer'> {
     return this.groupMembership.folder;
   }
 
@@ -240,7 +240,7 @@ export class Membership {
 
   /** The first release with which the peer would work with this node. Undefined if it does, or is unreachable. */
   releaseNeededBy(peer: NodeId): string | undefined {
-    return this.tooOld.has(peer) ? this.folder.releaseMin : undefined;
+    return this.tooOld.has(peer) ? RELEASE_MIN : undefined;
   }
 
   timedOut(peer: NodeId, waitedMs: number): void {
@@ -271,7 +271,6 @@ export class Membership {
 
   get condition(): Condition {
     const { store, hasHints } = this.options;
-    const { cause, pauseMs } = this.vitals.symptoms;
     return {
       mayCoordinate: this.servingState.mayCoordinate && !this.isDraining,
       isStalled: store.stalled,
@@ -284,7 +283,6 @@ export class Membership {
       isCutOff: this.isCutOff,
       claimsCompaction: this.compactionTurns.isClaimed,
       slowWritesMs: store.slowWritesMs,
-      loopDelayMs: isPausing(cause) ? pauseMs : 0,
     };
   }
 

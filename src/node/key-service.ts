@@ -120,7 +120,7 @@ export class KeyService implements KeyApi {
 
   private async touch(request: WriteRequest): Promise<WriteResult> {
     const { bucket, ttlMs } = request;
-    const { state } = requireClientView(this.eventual, bucket);
+    const { state } = requireClientView(this.eventual);
     const details = { outcome: 'not_applied', retryable: false } as const;
     if (ttlMs === undefined && state.buckets.get(bucket)?.ttl === undefined) {
       const detail = `expected ttl or expires, since ${bucket} has no ttl of its own`;

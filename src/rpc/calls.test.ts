@@ -390,7 +390,6 @@ class TestWire implements Transport {
   }
 
   setClusterIdentity(): void {}
-  setMinVersion(): void {}
   setPeers(): void {}
 
   async identify(): Promise<undefined> {}

@@ -12,7 +12,7 @@
  * `hlc` is the sender's hybrid logical clock timestamp.
  * `nonce` belongs to one run of the caller's process, `id` to one call of that run. A request carries the time that
  * remains, rounded down, since clocks differ. `deadlineMs` is on the receiver's monotonic clock, for messages that must
- * not take effect late. `upgraded` wraps every message of a node that may send what the previous release cannot read.
+ * not take effect late. `upgraded` wraps every message of a node whose data folder has the current format.
  */
 
 import { ERROR_CODES, type PeerError, SUBCODES } from '../contracts/errors.ts';

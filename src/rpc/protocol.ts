@@ -5,9 +5,9 @@
  * 1.1-1.3x as many requests as generic serialization. Raft, introductions and forwarded errors use MessagePack.
  */
 
-/** Incremented with every change of an encoding. Two nodes use the highest version that both support. */
-export const PROTOCOL_VERSION = 19;
+/** Incremented with every release. Two nodes use the highest version that both support. */
+export const PROTOCOL_VERSION = 20;
 /** The lowest version that this release still supports, for rolling upgrades. */
-export const PROTOCOL_VERSION_MIN = 18;
+export const PROTOCOL_VERSION_MIN = 19;
 /** The first release with {@link PROTOCOL_VERSION_MIN}. Earlier ones must be upgraded to it first. */
-export const RELEASE_MIN = '0.7.0';
+export const RELEASE_MIN = '0.8.0';

@@ -533,7 +533,6 @@ export class PaxosWorld {
       promises,
       histories,
       archive,
-      isUpgraded: () => true,
       ownVersions,
       acceptorCalls: { addressOf: ({ partition, key }) => ({ epoch: epoch(at.stage), partition, key }), votersOf },
       clock: { monotonicMs: () => this.nowMs },

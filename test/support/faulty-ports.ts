@@ -60,10 +60,6 @@ export class FaultyTransport implements Transport {
     this.inner.setClusterIdentity(affiliation, isConfirmed);
   }
 
-  setMinVersion(version: number, release: string): void {
-    this.inner.setMinVersion(version, release);
-  }
-
   setPeers(peers: Parameters<Transport['setPeers']>[0]): void {
     this.inner.setPeers(peers);
   }

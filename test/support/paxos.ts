@@ -35,7 +35,6 @@ export const request = (write: LinearizableWrite | undefined): ProposedRequest =
 export const knowing = (more: Partial<LocalKnowledge> = {}): LocalKnowledge => ({
   historyOf: (current) => new KeyHistory().advanceTo(current),
   lookUpArchived: () => 'absent',
-  isUpgraded: () => true,
   floor: () => NO_TIMESTAMP,
   latest: () => NO_TIMESTAMP,
   ...more,

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { registryEnvironment } from './registry.ts';
 
-const PREVIOUS = { version: '0.7.0', commit: 'e7f7ec2625d991b8ee1da99b1bb8c178d1104c73' };
+const PREVIOUS = { version: '0.8.0', commit: '7001f8be9718937c63ba866a8bf89b575e1efad5' };
 
 /** Vitest runs this file where it is, and `npm run faults` its compiled copy in `dist/`. */
 const ROOT = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? '../..' : '../../..', import.meta.url));

@@ -26,10 +26,7 @@ const PARTITION_ROWS_MAX = 1024;
 /** Limits a report to 512 partitions: 1,500 blocked the event loop for about 15 ms. */
 const PARTITION_ROWS_MIN = 16;
 
-/**
- * Finds the largest such partition among `complete`, the replicas of this node that lack no data. Only upgraded nodes
- * have buckets with partition keys, so the previous release is never sent one.
- */
+/** Finds the largest such partition among `complete`, the replicas of this node that lack no data. */
 export function largePartition(node: CoordinatorDeps, complete: readonly Partition[]): LargePartition | undefined {
   const sizes = tryStore(() => measure(node, complete)) ?? [];
   const [largest] = sizes

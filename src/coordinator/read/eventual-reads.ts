@@ -39,7 +39,7 @@ type ReadTarget = Pick<PlannedRead, 'view' | 'key' | 'quorum' | 'zone'>;
 
 /** Errors: not-ready, bad-parameter. */
 function targetOf(deps: ReadDeps, { bucket, key, r, pr }: GetRequest): ReadTarget {
-  const view = requireClientView(deps, bucket);
+  const view = requireClientView(deps);
   return {
     view,
     key: objectKey(bucket, key),

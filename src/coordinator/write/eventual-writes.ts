@@ -4,7 +4,7 @@ import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import { EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
-import { isSloppyBucket, lwwUntil, UNLIMITED } from '../../core/cluster/bucket-properties.ts';
+import { isSloppyBucket, lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import { NO_FACTS } from '../../core/contexts/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/contexts/context-token.ts';
 import { onlyRemoves } from '../../core/crdt/operation.ts';
@@ -100,7 +100,7 @@ export function runWrite(deps: EventualDeps, request: WriteRequest, task: WriteT
 /** Errors: not-ready, wrong-type, not-supported, bad-parameter, bad-context. */
 export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
   const { bucket, change, returnValue, timeoutMs } = request;
-  const view = requireClientView(deps, bucket);
+  const view = requireClientView(deps);
   if (change.kind === 'update') {
     const detail = `${bucket} is not linearizable: set its property conflict to refuse before its first use`;
     throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });
@@ -119,8 +119,8 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
     returnValue,
     context: opened?.context ?? (request.isNewKey && !isLww ? EMPTY_DOTS : undefined),
     change,
-    ttlMs:
-      change.kind === 'operate' && onlyRemoves(change.operation) ? ttlOfRemoval(deps, request) : ttlMsOf(view, request),
+    // The bucket's `ttl` does not apply to a removal (rule removals-keep-expiry).
+    ttlMs: change.kind === 'operate' && onlyRemoves(change.operation) ? request.ttlMs : ttlMsOf(view, request),
     idempotencyKey: request.idempotencyKey,
     receipts: opened?.receipts,
     sums: opened?.sums,
@@ -138,13 +138,6 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
   const readAt = opened?.timestamp;
   return { write, view, zone, isBatched, batchSize, isLww, r, isFirstAttempt, arrivedAt, readAt, timeoutMs };
 }
-
-/**
- * The bucket's `ttl` does not apply to a removal (rule removals-keep-expiry). So "never" differs from no `ttl` here,
- * which release 0.7.0 cannot be told.
- */
-const ttlOfRemoval = ({ isUpgraded }: EventualDeps, { ttlMs }: WriteRequest): number | undefined =>
-  ttlMs === UNLIMITED && !isUpgraded() ? undefined : ttlMs;
 
 function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, token: string): OpenedContext {
   const opened = openContext(key, token, deps.tokenMac(view));

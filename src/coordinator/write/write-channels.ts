@@ -75,10 +75,10 @@ const replicateChannel = (deps: StoreDeps): ChannelOf<'replicate'> => ({
       : ACK,
 });
 
-const hintChannel = ({ batched, isUpgraded }: StoreDeps): ChannelOf<'hint'> => ({
+const hintChannel = ({ batched }: StoreDeps): ChannelOf<'hint'> => ({
   local: notToSelf,
   encode(out, { request, delta }) {
-    const isDelta = delta !== undefined && isUpgraded();
+    const isDelta = delta !== undefined;
     // A hint has no clock to compare, so the coordinator's is left out.
     writeHintRequest(out, isDelta ? { ...request, container: delta, deltaClock: EMPTY_DOTS } : request);
   },

@@ -31,8 +31,6 @@ export const mayBeLaterCopy = (version: Uint8Array): boolean => hasTouch(version
 
 /** Compares two versions with the same dot. Positive if `a` is the later one. */
 export function compareCopies(a: Uint8Array, b: Uint8Array): number {
-  // Release 0.7.0 omits tombstones from its dots-only replies, so only a touch proves that an omitted copy differs.
-  if ((a.length === 0 || b.length === 0) && !hasTouch(a) && !hasTouch(b)) return 0;
   if (isFinal(a) || isFinal(b)) return Number(isFinal(a)) - Number(isFinal(b));
   return compareTouches(touchIn(a), touchIn(b));
 }

@@ -9,10 +9,7 @@ interface Report {
     | undefined;
 }
 
-/**
- * One sentence for each member that the reporting nodes retain data for, with the remedy. Releases before 0.8.0
- * report no `retention`.
- */
+/** One sentence for each member that the reporting nodes retain data for, with the remedy. */
 export function describeRetention(reports: readonly Report[], sizeOf: (bytes: number) => string): readonly string[] {
   const unreachable = reports.filter(({ failed }) => failed !== undefined).map(({ node }) => node);
   const shares = reports.flatMap(({ retention }) =>

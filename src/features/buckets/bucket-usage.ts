@@ -52,7 +52,7 @@ export async function listBuckets(deps: ListingDeps, after: string, timeoutMs: n
 
 /** Errors: not-ready. */
 export async function usageOf(deps: ListingDeps, bucket: string, timeoutMs: number): Promise<UsageOfBucket> {
-  const view = requireClientView(deps, bucket);
+  const view = requireClientView(deps);
   const sums = new Sums(await new Census(deps, timeoutMs).take('one', bucket, partitionsOf(view)));
   return { ...sums.usageOf(bucket), missingPartitions: sums.missingPartitions };
 }
@@ -75,7 +75,7 @@ export async function bytesOutside(
  * each owner may lack another key. Errors: not-ready; conflict while the bucket is being deleted.
  */
 export async function countKeys(deps: ListingDeps, bucket: string, timeoutMs: number): Promise<KeyCount> {
-  const view = requireClientView(deps, bucket);
+  const view = requireClientView(deps);
   checkNotDeleting(view.state, bucket);
   let uncounted = partitionsOf(view);
   let keys = 0;

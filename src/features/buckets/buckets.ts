@@ -2,7 +2,6 @@ import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import { requireView } from '../../coordinator/coordinator-deps.ts';
 import { requireClientView } from '../../coordinator/outdated-view.ts';
-import { checkSupported } from '../../coordinator/supported-buckets.ts';
 import {
   type BucketProperties,
   type ConversionStage,
@@ -43,7 +42,7 @@ export class Buckets {
 
   /** The bucket's own properties, with those of the cluster and this node as defaults. */
   effectiveProperties(bucket: string) {
-    const { state } = requireClientView(this.deps, bucket);
+    const { state } = requireClientView(this.deps);
     const defaults = {
       ...quorumDefaults(state.settings),
       conflict: 'siblings',
@@ -56,7 +55,6 @@ export class Buckets {
   }
 
   async put(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
-    checkSupported(this.deps, bucket);
     if (properties.conflict === 'refuse' || consistencyOf(requireView(this.deps).state, bucket) === 'linearizable')
       return this.putLinearizable(bucket, properties, timeoutMs);
     return this.membership.putBucket(bucket, properties, timeoutMs);

@@ -105,7 +105,7 @@ export class ChangeFeeds {
 
   /** Errors: not-ready; bad-parameter if the cursor does not belong to this bucket. */
   begin({ bucket, since }: FeedRequest): FeedStep {
-    const view = requireClientView(this.deps, bucket);
+    const view = requireClientView(this.deps);
     const partitionCount = view.state.ownership.length;
     const all = (position: FeedPosition): readonly FeedPosition[] =>
       Array.from({ length: partitionCount }, () => position);

@@ -58,7 +58,7 @@ export async function listKeys(
   request: ListKeysRequest,
 ): Promise<ListKeysResult> {
   const { bucket, cursor, limit, values } = request;
-  const view = requireClientView(deps, bucket);
+  const view = requireClientView(deps);
   const macOf = deps.tokenMac(view);
   const order = keyOrder(request.reverse);
   const whole = keyRange(bucket, request);

@@ -37,7 +37,6 @@ export interface Condition {
   /** It compacts its state file, or is about to. */
   readonly claimsCompaction?: boolean;
   readonly slowWritesMs?: number;
-  readonly loopDelayMs?: number;
 }
 
 interface Peer {

@@ -46,9 +46,8 @@ const FLAGS = [
  * Sends every peer a heartbeat with this node's {@link Condition}, every {@link HEARTBEAT_MS}.
  *
  * ```
- * [u8 flags 0-7][u32 further flags][epoch][wall clock in ms][monotonic clock in ms][slowWritesMs][loopDelayMs][vitals]
+ * [u8 flags 0-7][u32 further flags][epoch][wall clock in ms][monotonic clock in ms][slowWritesMs][unused][vitals]
  * ```
- * Legacy: release 0.7.0 sends 0 for the epoch, and expects `loopDelayMs`, which {@link Vitals} replace.
  *
  * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not
  * once for each, and its reply to the leader's Raft message goes into the same packet.
@@ -90,7 +89,7 @@ export class Heartbeats {
       .varint(Math.max(0, Math.floor(clock.wallMs())))
       .varint(Math.floor(nowMs))
       .varint(Math.floor(current.slowWritesMs ?? 0))
-      .varint(Math.floor(current.loopDelayMs ?? 0))
+      .varint(0)
       .copy();
     const append = vitals?.writer(nowMs);
     for (const peer of peers()) {
@@ -109,7 +108,8 @@ export class Heartbeats {
     const nowMs = pauseDetector.check();
     const sentMs = body.varint();
     calls.times.heard(from, sentMs, nowMs);
-    const [slowWritesMs, loopDelayMs] = [body.varint(), body.varint()];
+    const slowWritesMs = body.varint();
+    body.varint();
     detector.heard(from, nowMs, {
       mayCoordinate: has('mayCoordinate'),
       isStalled: has('isStalled'),
@@ -122,7 +122,6 @@ export class Heartbeats {
       isCutOff: has('isCutOff'),
       movesLackSpace: has('movesLackSpace'),
       slowWritesMs,
-      loopDelayMs,
     });
     const roundTripMs = vitals?.read(body, from, sentMs, nowMs);
     if (roundTripMs !== undefined) detector.sentAfter(from, nowMs - roundTripMs);

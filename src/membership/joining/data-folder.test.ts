@@ -16,7 +16,7 @@ import { DataFolder } from './data-folder.ts';
 const expected = { cluster: 'test', node: nodeId('n1'), partitions: 8 };
 
 const folderOn = ({ store }: Pick<TestStore, 'store'>): DataFolder =>
-  new DataFolder({ store, random: systemRandom(), transport: { setMinVersion() {} }, onClusterIdentity: () => {} });
+  new DataFolder({ store, random: systemRandom(), onClusterIdentity: () => {} });
 
 async function claimed(disk: Pick<TestStore, 'store'>, { node, ...config } = expected): Promise<DataFolder> {
   const folder = folderOn(disk);
@@ -82,15 +82,6 @@ describe('the format of a data folder', () => {
     };
   }
 
-  it.each([2, 5])(
-    'goes from %i to 6 once every member has started with this release, and never back',
-    async (format) => {
-      const formatWith = await inFormat(format);
-      expect([formatWith(now, now, before), formatWith(now, now, 0)]).toEqual([5, 5]);
-      expect([formatWith(now, now, now), formatWith(now, now, before)]).toEqual([6, 6]);
-    },
-  );
-
   it('becomes 6 with a message of an upgraded node, if the folder belongs to a cluster', async () => {
     const [free, member] = [await openTestStore(), await openTestStore()];
     (await claimed(free)).onUpgradedPeer();
@@ -98,21 +89,21 @@ describe('the format of a data folder', () => {
     expect([formatOn(free), formatOn(member)]).toEqual([5, 6]);
   });
 
-  it('is 5 at first, so that a new node can join nodes of the previous release', async () => {
+  it('is 5 at first, so that a new node does not upgrade the folders of a cluster that is too old for it', async () => {
     const disk = await openTestStore();
     await claimed(disk);
     expect(formatOn(disk)).toBe(5);
   });
 
-  it.each([2, 3, 4])('goes from %i to 5 beside the previous release, and never back', async (format) => {
+  it.each([2, 3, 4, 5])('goes from %i to 6 beside the previous release, and never back', async (format) => {
     const formatWith = await inFormat(format);
-    expect([formatWith(now, before, before), formatWith(now, before, tooOld)]).toEqual([5, 5]);
+    expect([formatWith(now, before, before), formatWith(now, before, tooOld)]).toEqual([6, 6]);
   });
 
-  it.each([2, 3, 4])('stays %i until this release may write: before, the node can return', async (format) => {
+  it.each([2, 3, 4, 5])('stays %i until this release may write: before, the node can return', async (format) => {
     const formatWith = await inFormat(format);
     expect([formatWith(tooOld, tooOld, tooOld), formatWith(now, before, tooOld)]).toEqual([format, format]);
-    expect(formatWith(now, now, tooOld)).toBe(5);
+    expect(formatWith(now, now, tooOld)).toBe(6);
   });
 });
 

@@ -1,18 +1,17 @@
 import { pack } from 'msgpackr';
 import { FatalError } from '../../contracts/errors.ts';
-import type { MetaChange, Random, Store, Transport } from '../../contracts/ports.ts';
+import type { MetaChange, Random, Store } from '../../contracts/ports.ts';
 import type { ClusterIdentity } from '../../core/cluster/cluster-identity.ts';
 import type { Addresses, ClusterState, Member } from '../../core/cluster/cluster-state.ts';
-import { membersBefore } from '../../core/cluster/member-status.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../../core/ids.ts';
-import { PROTOCOL_VERSION, RELEASE_MIN } from '../../rpc/protocol.ts';
+import { PROTOCOL_VERSION } from '../../rpc/protocol.ts';
 import { recordIn } from '../raft-group/command-codec.ts';
 import { upgradeLegacyIdentity } from './legacy-folder.ts';
 import { upgradeObstacle } from './skipped-release.ts';
 
 /** The format of new folders, and the first release that reads it. Earlier ones reject the folder. */
 const FORMAT = { format: 5, readFrom: '0.6.0' } as const;
-/** The format of a folder that may hold what the previous release cannot read: see {@link DataFolder.isUpgraded}. */
+/** The format of a folder whose node may write: see {@link DataFolder.isUpgraded}. */
 const UPGRADED_FORMAT = { format: 6, readFrom: '0.8.0' } as const;
 /** Legacy: earlier formats store tombstones with values. Can go when folders before format 4 need not open. */
 const FIRST_WITH_TOMBSTONES_APART = 4;
@@ -71,7 +70,6 @@ const ATTEMPTS_MAX = 256;
 export interface DataFolderDeps {
   readonly store: Store;
   readonly random: Random;
-  readonly transport: Pick<Transport, 'setMinVersion'>;
   /** Called when the folder's cluster becomes known or changes. `isConfirmed`: the node has an incarnation. */
   readonly onClusterIdentity: (clusterIdentity: ClusterIdentity, isConfirmed: boolean) => void;
 }
@@ -128,55 +126,40 @@ export class DataFolder {
   }
 
   /**
-   * Whether this node may store and send what the previous release cannot read. It stays true for the folder.
-   *
-   * 1. The first folder is upgraded when every member has started with this release.
-   * 2. An upgraded node has no connection to the previous release.
-   * 3. Every message of an upgraded node says so, and its receiver upgrades its own folder before it reads on.
-   *
-   * So such data reaches no folder that the previous release would open, and no node that could pass it on to that
-   * release. Why not let each node decide by its cluster state alone? It may be behind, or may skip the state in which
-   * all members had this release, if one was downgraded just then.
+   * Whether the folder has the current format (rule upgrade-before-data). Every message of its node says so, and the
+   * receiver upgrades its own folder before it reads on. So no data reaches a folder that an earlier release would open
+   * and misread. Why not let each node decide by its cluster state alone? That may be behind.
    */
   get isUpgraded(): boolean {
     return this.identity !== undefined && this.identity.format >= UPGRADED_FORMAT.format;
   }
 
-  /** The earliest release that this node works with. */
-  get releaseMin(): string {
-    return this.isUpgraded ? UPGRADED_FORMAT.readFrom : RELEASE_MIN;
-  }
-
   /**
-   * Gives the folder the format that is due in this state. None is due before this node may write, so a node that has
-   * skipped a release can return to its earlier one, with its folder as it was.
+   * Upgrades the folder if this node may write in this state. Until then, a node that has skipped a release can
+   * return to its earlier one, with its folder as it was.
    */
   raiseFormat(state: ClusterState): void {
     if (this.isUpgraded) return;
     const own = state.members.find(({ number }) => number === this.number);
     if (own === undefined || own.protocol < PROTOCOL_VERSION || upgradeObstacle(state) !== undefined) return;
-    // A cluster that was created with `sloppy` does not wait for its last founder: 0.7.0 would ignore it in a snapshot.
-    const isDue = membersBefore(state, PROTOCOL_VERSION).length === 0 || state.settings.sloppy !== undefined;
-    this.raiseTo(isDue ? UPGRADED_FORMAT : FORMAT);
+    this.upgrade();
   }
 
   /** Call it before a message of an upgraded node is read. A folder without a cluster gets no data, and stays free. */
   onUpgradedPeer(): void {
-    if (this.identity?.clusterId !== undefined) this.raiseTo(UPGRADED_FORMAT);
+    if (this.identity?.clusterId !== undefined) this.upgrade();
   }
 
-  private raiseTo(format: StoredFormat): void {
-    if (this.claimed.format >= format.format) return;
-    this.identity = { ...this.claimed, ...format };
+  private upgrade(): void {
+    if (this.isUpgraded) return;
+    this.identity = { ...this.claimed, ...UPGRADED_FORMAT };
     // No flush is needed: data in the new format follows this record in the log, so it is never durable without it.
     this.deps.store.applyMeta([identityRecord(this.identity)]);
     this.useFormat();
   }
 
   private useFormat(): void {
-    const { store, transport } = this.deps;
-    if (this.claimed.format >= FIRST_WITH_TOMBSTONES_APART) store.keepTombstonesApart();
-    if (this.isUpgraded) transport.setMinVersion(PROTOCOL_VERSION, this.releaseMin);
+    if (this.claimed.format >= FIRST_WITH_TOMBSTONES_APART) this.deps.store.keepTombstonesApart();
   }
 
   get clusterIdentity(): ClusterIdentity {

@@ -209,10 +209,7 @@ function membersIn(state: ClusterState | undefined, folder: DataFolder): readonl
   });
 }
 
-/**
- * The settings that must be the same in all files when the cluster is created. A founder with release 0.7.0, which
- * could not read `sloppy: false`, agrees only with files that leave it at the default.
- */
+/** The settings that must be the same in all files when the cluster is created. */
 export function foundingSettings({ cluster, partitions, replication, nodes, join }: ClusterConfig): string {
   if (join.length > 0) return '';
   return JSON.stringify([

@@ -115,7 +115,7 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
       if (reply?.kind !== 'new') continue;
       if (own.file !== '' && reply.file !== own.file) {
         // Only founders must agree. A node that is about to join a cluster has a file of its own.
-        if (knowACluster.length === 0 && listed.includes(node)) throw differentFiles(node, config);
+        if (knowACluster.length === 0 && listed.includes(node)) throw differentFiles(node);
         continue;
       }
       placements.set(node, reply.place);
@@ -191,10 +191,9 @@ function requireAgreement(reply: IntroductionReply, { config, removedError }: Jo
   }
 }
 
-function differentFiles(peer: NodeId, { replication }: ClusterConfig): FatalError {
-  const release = replication.sloppy ? '' : ', and `sloppy: false` needs release 0.8.0 or later on all of them';
+function differentFiles(peer: NodeId): FatalError {
   return new FatalError(
-    `the configuration differs from that of ${peer}: cluster, partitions, n, sloppy and the list of nodes must be the same on all nodes when the cluster is created${release}`,
+    `the configuration differs from that of ${peer}: cluster, partitions, n, sloppy and the list of nodes must be the same on all nodes when the cluster is created`,
     2,
   );
 }
@@ -311,7 +310,6 @@ export function creationCommand(
     clusterId,
     secret: random.bytes(SECRET_BYTES),
     n,
-    // The default is left out, so that founders with release 0.7.0 can read the command.
     settings: { r, w, ...(!sloppy && { sloppy }), durability: config.durability },
     members,
     ownership: planOwnership({ members: owning, partitions: config.partitions, n }),

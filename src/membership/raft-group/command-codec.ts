@@ -154,18 +154,10 @@ export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = 
 /**
  * The first protocol version whose nodes can read the command; 0 if the previous release reads it too. It is proposed
  * only once all members know that version, because a node that cannot read an entry of the log stops. Each kind that
- * the schema above gains needs an entry in {@link NEW_COMMANDS}, and each new field one in {@link newFieldIn}.
+ * the schema above gains needs an entry in {@link NEW_COMMANDS}, and a new field needs a check here.
  */
 export function readableFrom(command: Command): number {
-  return newFieldIn(command) === undefined ? (NEW_COMMANDS[command.kind] ?? 0) : NEW_FIELDS_FROM;
-}
-
-const NEW_FIELDS_FROM = 19;
-
-/** A setting or bucket property in the command that the previous release cannot read. */
-export function newFieldIn(command: Command): string | undefined {
-  const fields = command.kind === 'bucket' ? command.properties : 'settings' in command ? command.settings : {};
-  return ['writeR', 'sloppy'].find((name) => name in fields);
+  return NEW_COMMANDS[command.kind] ?? 0;
 }
 
 export function encodeCommand(value: Command): Uint8Array {

@@ -37,7 +37,7 @@ export interface MembershipOptions {
   readonly self: NodeId;
   readonly config: ClusterConfig;
   readonly store: Store;
-  readonly transport: Pick<Transport, 'setPeers' | 'identify' | 'setMinVersion'>;
+  readonly transport: Pick<Transport, 'setPeers' | 'identify'>;
   /** Default: this node has no secret. */
   readonly security?: PeerSecurity | undefined;
   readonly clock: Clock;

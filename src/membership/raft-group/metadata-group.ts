@@ -16,7 +16,7 @@ import type { Calls } from '../../rpc/calls.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import { ConversionGate } from '../conversion-gate.ts';
 import type { LostFolders } from '../joining/lost-folders.ts';
-import { decodeCommand, encodeCommand, encodeState, newFieldIn, readableFrom, unpackOrFail } from './command-codec.ts';
+import { decodeCommand, encodeCommand, encodeState, readableFrom, unpackOrFail } from './command-codec.ts';
 import { ProposalQueue, ReadIndexWaiters } from './group-callers.ts';
 import { ELECTION_TICKS, Leadership, type LeadershipDeps } from './leadership.ts';
 import { RaftIds } from './raft-ids.ts';
@@ -195,7 +195,7 @@ export class MetadataGroup {
     if (this.isStopped) return Promise.reject(new StoreError('no-leader', 'this node stops'));
     const without = this.membersTooOld(command);
     if (without.length > 0) {
-      const detail = `${newFieldIn(command) ?? 'this'} needs all members to run the release of ${this.options.self}: start ${without.join(', ')} with it first`;
+      const detail = `this needs all members to run the release of ${this.options.self}: start ${without.join(', ')} with it first`;
       return Promise.reject(new StoreError('conflict', detail, { retryable: false }));
     }
     const result = this.proposals.add(command, timeoutMs);

@@ -31,7 +31,6 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
   const { servingState, detector, catchUp, peerClocks } = membership;
   const currentView = () => membership.view;
   const confirmView = () => membership.refresh(CONFIRM_MS);
-  const isUpgraded = () => membership.folder.isUpgraded;
   const pacer = ports.pacer ?? new Pacer(clock);
   const common = {
     pacer,
@@ -42,7 +41,6 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
     logger,
     currentView,
     confirmView,
-    isUpgraded,
     servingState,
     properties: membership.properties,
     detector,

@@ -36,7 +36,6 @@ export function createReplicaLayer(base: NodeBase, hooks: Hooks) {
   const hints = new HintStore(store, clock, config.limits.hintBytes, logger, {
     changed: (...change) => fallback.hintChanged(...change),
     hasStrays: (partition, dots) => recovery.previous.hasStrays(partition, dots),
-    isUpgraded: common.isUpgraded,
   });
   const fallback: Fallback = new Fallback({ store, hints, replicas, versions });
   const recovery: Recovery = new Recovery({

@@ -55,11 +55,7 @@ export class HintRecords {
   private readonly cache = new Map<string, SizedHint>();
   private cachedBytes = 0;
 
-  /** `mayAppend`: the previous release would overlook deltas. */
-  constructor(
-    private readonly store: Store,
-    private readonly mayAppend: () => boolean,
-  ) {}
+  constructor(private readonly store: Store) {}
 
   /** Visits the hints of earlier processes. Call it first. Errors: storage-failed, if the store cannot be read at all. */
   load(visit: (name: string, found: (HintHeader & { readonly bytes: number }) | StoreError) => void): void {
@@ -98,7 +94,7 @@ export class HintRecords {
   prepareAppend(name: string, before: SizedHint, { writes, replacedBytes }: HintDelta): PreparedChange | undefined {
     const earlier = this.deltasOf(name);
     const spareBytes = before.bytes - earlier.bytes - earlier.weight - SMALL_BYTES;
-    if (replacedBytes >= spareBytes || !this.mayAppend()) return undefined;
+    if (replacedBytes >= spareBytes) return undefined;
     const key = deltaKey(name, earlier.count + 1);
     const value = Uint8Array.from(encodeHint({ ...before, writes }));
     const size = key.length + value.length;

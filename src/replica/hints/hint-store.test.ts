@@ -179,11 +179,6 @@ describe('a large hint', () => {
     restarted.discardDamaged(key(''));
     expect(test.store.metaWithPrefix('hint')).toEqual([]);
   });
-
-  it('stays one record while the previous release may have to read it', () => {
-    addAll(new HintStore(test.store, test.clock, ROOM, test.logger, { isUpgraded: () => false }), 1, 500);
-    expect(test.store.metaWithPrefix('hint')).toHaveLength(1);
-  });
 });
 
 describe('a hint that cannot be read', () => {

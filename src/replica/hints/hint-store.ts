@@ -50,8 +50,6 @@ export interface MissedWrite {
 export interface HintStoreHooks {
   readonly changed?: HintChanged;
   readonly hasStrays?: (partition: Partition, dots: DotSet) => boolean;
-  /** Whether every member runs this release. */
-  readonly isUpgraded?: () => boolean;
 }
 
 export interface HintTotals {
@@ -115,7 +113,7 @@ export class HintStore {
     logger: Logger,
     private readonly hooks: HintStoreHooks = {},
   ) {
-    this.records = new HintRecords(store, hooks.isUpgraded ?? (() => true));
+    this.records = new HintRecords(store);
     this.emptiedMs = clock.monotonicMs();
     this.damaged = new DamagedHints(clock, logger);
     this.load();

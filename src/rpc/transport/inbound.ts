@@ -142,11 +142,6 @@ export class Inbound {
       if (!connection.isEncrypted) destroy(connection);
   }
 
-  closeOlderThan(least: number): void {
-    for (const connection of this.connections.values())
-      if (connection.hello !== undefined && connection.hello.version < least) destroy(connection);
-  }
-
   /** Closes all connections. Nothing is received any more when this returns. */
   close(): void {
     for (const connection of this.handshaking) destroy(connection);

@@ -173,10 +173,6 @@ export class Outbound {
       this.abandon('an encrypted connection takes its place');
   }
 
-  closeOlderThan(least: number): void {
-    if (this.remote !== undefined && this.remote.version < least) this.abandon('the peer has an earlier release');
-  }
-
   private dialAgain(): void {
     const isWaiting = this.socket === undefined && this.timer !== undefined;
     if (this.isClosed || !isWaiting) return;

@@ -148,12 +148,6 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     for (const peer of this.outbound.values()) peer.onClusterIdentity(clusterIdentity);
   }
 
-  setMinVersion(least: number, release: string): void {
-    this.self = { ...this.self, versions: { ...this.self.versions, least, release } };
-    this.inbound.closeOlderThan(least);
-    for (const peer of this.outbound.values()) peer.closeOlderThan(least);
-  }
-
   setSecured(isSecured: boolean): void {
     if (this.keys.length === 0 || isSecured === this.isSecured) return;
     this.isSecured = isSecured;

@@ -131,8 +131,4 @@ it('loses no write, fails no request, and sets keep their expiry', async () => {
   }
   expect(await setAtEachNode('busy')).toEqual(lateSet('busy', ['first']));
   expect(await client.counter('plain', 'turns').get({ r: 'all' })).toBe(turns[2]);
-
-  await cluster.kill(['n1'], 'SIGTERM');
-  const { stderr } = await cluster.end(cluster.launch('n1', cluster.file, released));
-  expect(stderr).toContain('has format 6');
 });

@@ -1,6 +1,3 @@
-/** Until the last node is upgraded, each one can return to the previous release, with its data and all later writes. */
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { releasedProgram } from '../../support/releases.ts';
 import { eventually, headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
@@ -8,9 +5,7 @@ import { RealCluster } from '../support/real-cluster.ts';
 
 const released = await releasedProgram();
 const JSON_TYPE = { 'Content-Type': 'application/json' };
-const BUCKETS = { plain: {}, named: {}, last: { conflict: 'lww' }, locks: { conflict: 'refuse' } };
-const NEEDS_UPGRADE = [2, expect.stringContaining('has format 6: install release 0.8.0 or a later one')];
-const MESSAGE = 'kv/messages~room/7/first';
+const BUCKETS = { plain: {}, named: {}, 'chat~room': {}, last: { conflict: 'lww' }, locks: { conflict: 'refuse' } };
 
 describe('a node that returns to the release before', () => {
   let cluster: RealCluster;
@@ -98,19 +93,6 @@ describe('a node that returns to the release before', () => {
     expect(await contents('n1')).toEqual(await contents('n3'));
   });
 
-  it('keeps the others from accepting a bucket with partition keys', async () => {
-    const requests = [
-      [MESSAGE, { method: 'PUT', body: 'early' }],
-      ['kv/messages~room?prefix=7/', {}],
-      ['buckets/messages~room', { method: 'PUT', headers: JSON_TYPE, body: '{}' }],
-    ] as const;
-    for (const [path, sent] of requests) {
-      const refused = await send(cluster.httpPort('n1'), `/v1/${path}`, sent);
-      expect([path, refused.status, String(refused.body)]).toEqual([path, 409, expect.stringContaining('0.8.0')]);
-      expect((await send(cluster.httpPort('n3'), `/v1/${path}`, sent)).status).toBe(400);
-    }
-  });
-
   it('fetches its data from upgraded nodes if it has lost its folder', async () => {
     const before = await contents('n1');
     await cluster.kill(['n1'], 'SIGTERM');
@@ -119,36 +101,12 @@ describe('a node that returns to the release before', () => {
     await expect.poll(() => contents('n1'), { timeout: 60_000 }).toEqual(before);
   });
 
-  it('is told which release it needs after the last upgrade, and its folder stays intact', async () => {
+  it('can do so after the last upgrade too, since both releases have the same folder format', async () => {
     await restart('n1');
     await restart('n3');
     await write('new');
     const before = await contents('n1');
-    await cluster.kill(['n1'], 'SIGTERM');
-    const { code, stderr } = await cluster.end(cluster.launch('n1', cluster.file, released));
-    expect([code, stderr]).toEqual(NEEDS_UPGRADE);
-    await cluster.start(['n1']);
+    await restart('n1', released);
     expect(await contents('n1')).toEqual(before);
-  });
-
-  it('cannot restore or recover a bucket with partition keys, whose keys it would misplace', async () => {
-    await ask('n1', `${MESSAGE}?w=all`, { method: 'PUT', body: 'hello' });
-    for (const id of cluster.ids) expect(jsonOf(await ask(id, 'kv/messages~room?prefix=7/')).keys).toEqual(['7/first']);
-    const [backup, target] = [join(cluster.folder, 'backup'), join(cluster.folder, 'restored')];
-    expect((await cluster.end(cluster.run(['backup', backup, '--url', cluster.url('n1')]))).code).toBe(0);
-    await cluster.kill(cluster.ids, 'SIGTERM');
-    for (const args of [
-      ['restore', backup, '--data', target],
-      ['restore', backup, '--new-cluster', target],
-      ['restore', backup, '--new-cluster', target, '--partitions', '4096'],
-      ['recover', '--data', cluster.dataFolder('n1'), '--yes'],
-      ['recover', '--data', backup, '--yes'],
-    ]) {
-      const { code, stderr } = await cluster.end(cluster.run(args, released));
-      expect([code, stderr], args.join(' ')).toEqual(NEEDS_UPGRADE);
-      expect(existsSync(target)).toBe(false);
-    }
-    const args = ['restore', backup, '--new-cluster', target, '--partitions', '4096'];
-    expect((await cluster.end(cluster.run(args))).code).toBe(0);
   });
 });

@@ -42,7 +42,6 @@ it('a node whose release is too old is not taken for one that is down, and must 
   await shows('n3 is unreachable');
   cluster.versions.set('n3', { least: 13, latest: 14, release: '0.2.0' });
   await cluster.launch('n3');
-  // Once every member has run this release, the cluster accepts no earlier one.
   const problem = 'n3 runs a release before 0.8.0, which is incompatible with this one';
   expect((await judged(problem))?.action).toBe('Upgrade n3 to 0.8.0');
   expect(problems()).toEqual([problem]);

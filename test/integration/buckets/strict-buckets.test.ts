@@ -2,12 +2,10 @@
 
 import { describe, expect, it } from 'vitest';
 import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
-import { PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { put, remove } from '../../support/requests.ts';
 import { startWithBucket, touch } from '../../support/touches.ts';
 
-const PREVIOUS_RELEASE = { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION_MIN, release: '0.7.0' };
 const INCREMENT = {
   kind: 'operate',
   operation: { type: 'counter', steps: [{ kind: 'increment', field: '', by: 1 }] },
@@ -100,46 +98,15 @@ describe('the properties', () => {
   });
 });
 
-describe('beside the previous release', () => {
-  it('they are refused, with the reason, until the last member is upgraded', async () => {
-    const cluster = new InProcessCluster();
-    cluster.versions.set('n3', PREVIOUS_RELEASE);
-    await cluster.start();
-    await cluster.pass(1000);
-    const { api } = cluster.node('n1');
-    const changes = [
-      ['writeR', () => api.putBucket('a', { writeR: 1 }, 5000)],
-      ['sloppy', () => api.putBucket('b', { sloppy: false }, 5000)],
-      ['sloppy', () => api.putBucket('c', { sloppy: true, conflict: 'refuse' }, 5000)],
-      ['sloppy', () => api.putSettings({ sloppy: false }, 5000)],
-    ] as const;
-    for (const [name, change] of changes)
-      await expect(cluster.settle(change())).rejects.toMatchObject({
-        code: 'conflict',
-        message: `${name} needs all members to run the release of n1: start n3 with it first`,
-      });
-    expect(api.buckets()).toEqual([]);
-    await cluster.stop('n3');
-    cluster.versions.delete('n3');
-    await cluster.start(['n3']);
-    await cluster.pass(3000);
-    for (const [, change] of changes) await cluster.settle(change());
-    expect(cluster.node('n3').api.bucket('a')).toMatchObject({ writeR: 1, sloppy: false });
-  });
+it('no cluster is created from files that differ in `sloppy`', async () => {
+  const cluster = withStrictFiles(3, ['n1', 'n2']);
+  for (const id of cluster.ids) await cluster.launch(id);
+  await cluster.until(() => cluster.fatal.has('n1'), 'n1 to end');
+  expect(cluster.fatal.get('n1')?.message).toContain('the configuration differs from that of n3');
+});
 
-  it('no cluster is created with `sloppy: false`', async () => {
-    const cluster = withStrictFiles(3, ['n1', 'n2']);
-    cluster.versions.set('n3', PREVIOUS_RELEASE);
-    for (const id of cluster.ids) await cluster.launch(id);
-    await cluster.until(() => cluster.fatal.has('n1'), 'n1 to end');
-    expect(cluster.fatal.get('n1')?.message).toContain('`sloppy: false` needs release 0.8.0 or later');
-  });
-
-  it('a cluster that was created with `sloppy: false` is upgraded before its last founder starts', async () => {
-    const voters = ['n1', 'n2', 'n3', 'n4', 'n5'];
-    const cluster = withStrictFiles(6, voters);
-    await cluster.start(voters);
-    expect(cluster.node('n1').api.bucket('b').sloppy).toBe(false);
-    expect(cluster.node('n1').membership.folder.isUpgraded).toBe(true);
-  });
+it('a cluster is created with the `sloppy` of its files', async () => {
+  const cluster = withStrictFiles(3, ['n1', 'n2', 'n3']);
+  await cluster.start();
+  expect(cluster.node('n1').api.bucket('b').sloppy).toBe(false);
 });

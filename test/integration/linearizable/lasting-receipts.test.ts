@@ -3,8 +3,6 @@ import { expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { RECEIPTS_MS } from '../../../src/core/idempotency/receipts.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
-import { OWN_VERSIONS } from '../../../src/rpc/transport/handshake.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
@@ -18,9 +16,8 @@ const names = (prefix: string, count: number) => Array.from({ length: count }, (
 /** After a crash, an acceptor waits until its clock has passed the timestamps that it had reserved. */
 const RECOVERY_MS = 3000;
 
-async function start(options: InProcessOptions = {}, prepare = (_: InProcessCluster) => {}) {
+async function start(options: InProcessOptions = {}) {
   const cluster = new InProcessCluster({ partitions: 1, ...options });
-  prepare(cluster);
   await cluster.start();
   await cluster.settle(cluster.node('n1').api.putBucket(bucket, { conflict: 'refuse' }, 2000));
   await cluster.pass(400);
@@ -169,18 +166,4 @@ it('the archive is emptied after ten minutes, and writes without an Idempotency-
   for (const id of cluster.ids) cluster.wallAheadMs.set(id, RECEIPTS_MS + 60_000);
   await cluster.until(() => cluster.ids.every((id) => archived(id).length === 0), 'the receipts to go');
   await writeAll(['later']);
-});
-
-it('nothing is archived before all members are upgraded, and the keys of that time accept writes afterwards', async () => {
-  const previous = { ...OWN_VERSIONS, latest: PROTOCOL_VERSION_MIN };
-  const { cluster, write, writeAll, archived, restartAll, expectAllRemembered } = await start({}, ({ versions }) =>
-    versions.set('n3', previous),
-  );
-  for (const name of names('before', 30)) await write(keyed(name));
-  expect(cluster.ids.flatMap(archived)).toEqual([]);
-  cluster.versions.delete('n3');
-  await restartAll();
-  await writeAll(names('a', 30));
-  await restartAll();
-  await expectAllRemembered();
 });

@@ -2,12 +2,10 @@ import { expect, it, vi } from 'vitest';
 import type { ListKeysRequest } from '../../../src/coordinator/api.ts';
 import { Buckets } from '../../../src/redis/keys/buckets.ts';
 import { type KeySpace, scan } from '../../../src/redis/keys/key-space.ts';
-import { PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
-import { OWN_VERSIONS } from '../../../src/rpc/transport/handshake.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
-import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
+import { errorOf, put, valuesOf } from '../../support/requests.ts';
 
 const bucket = 'messages~room';
 const ROOM = ['b/1', 'b/2', 'b/3'];
@@ -89,30 +87,6 @@ it('it says when owners are missing, and fails without any', async () => {
   await cluster.crash(owners[0] ?? '');
   const { message } = await cluster.settle(errorOf(listing(outsider, { prefix: 'b/' })));
   expect(message).toBe('no owner of the partition key has responded');
-});
-
-it('the bucket is refused until every member runs this release', async () => {
-  const cluster = new InProcessCluster();
-  cluster.versions.set('n3', { ...OWN_VERSIONS, latest: PROTOCOL_VERSION_MIN });
-  await cluster.start();
-  const { api } = cluster.node('n1');
-  const requests = [
-    () => api.keys.write(put('b/1', 'v', { bucket })),
-    () => Promise.all(api.keys.writeAll([put('b/1', 'v', { bucket })])),
-    () => api.keys.get(get('b/1', { bucket })),
-    () => api.keys.list(LISTING),
-    () => api.putBucket(bucket, { ttl: '1h' }, 2000),
-    async () => api.feeds.begin({ bucket, prefix: undefined, since: 'now' }),
-  ];
-  for (const request of requests) {
-    const { code, message } = await cluster.settle(errorOf(request()));
-    expect([code, message]).toEqual(['conflict', expect.stringMatching(/has partition keys.* start n3 with it/)]);
-  }
-  await cluster.stop('n3');
-  cluster.versions.delete('n3');
-  await cluster.start(['n3']);
-  await cluster.pass(500);
-  for (const request of requests) await cluster.settle<unknown>(request());
 });
 
 it('a listing of the whole bucket reads a large partition key in few steps', async () => {

@@ -8,7 +8,6 @@ import { startWithBucket } from '../../support/touches.ts';
 const NOT_READY = { code: 'not-ready' };
 
 const raftLog: Loses = (_from, to, message) => to === 'n3' && isRaft(message);
-/** As beside peers of 0.7.0, which do not pass on bucket properties. */
 const allMetadata: Loses = (from, to, message) =>
   raftLog(from, to, message) || (from === 'n3' && isPropertyFetch(message));
 

@@ -7,8 +7,8 @@ export const RECEIPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'receipts that leave a linearizable version stay only in memory',
     file: 'features/linearizable/paxos/proposer.js',
-    find: 'this.local.isUpgraded() ? nextChunk(',
-    replace: 'false ? nextChunk(',
+    find: 'nextChunk(current, first, nowMs)',
+    replace: 'undefined',
     ...LASTING,
   },
   {

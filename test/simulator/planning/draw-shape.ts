@@ -14,8 +14,7 @@ export function drawShape(seed: number, features: Features): ClusterShape {
     ...(roll(seed, 18) < 0.8 ? {} : { remembersWrites: true as const }),
     ...drawRetirement(seed),
     ...(features.has('upgrade') && { upgraded: 1 + Math.floor(5 * roll(seed, 29)) }),
-    // Such buckets are refused until the last node is upgraded.
-    ...(features.has('partition-keys') && !features.has('upgrade') && { hasPartitionKeys: true as const }),
+    ...(features.has('partition-keys') && { hasPartitionKeys: true as const }),
   };
 }
 

@@ -295,9 +295,9 @@ export class LinearizableKeys implements Workload {
       .then(repeat);
   }
 
-  /** Without its age, a retry is recognised only by receipts that were archived, which needs the upgrade. */
+  /** Without its age, a retry is recognised only by receipts that were archived. */
   private tellsAge({ id }: LinearizableOperation): boolean {
-    return id % 4 < 2 || this.simulation.plan.shape.upgraded !== undefined;
+    return id % 4 < 2;
   }
 
   /** The version that was stored for a write: that of the last write of its round. */

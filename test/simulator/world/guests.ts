@@ -148,8 +148,6 @@ export class Guests {
     const machine = new Machine({
       ...like.options,
       index: GUEST_INDEX + like.index,
-      // An upgraded cluster would reject it for its release alone, and it would wait instead of ending.
-      startsAsPrevious: false,
       config: host === undefined ? elsewhere(config, like.id) : config,
       observer: { ...like.options.observer, died: (_, error) => this.ended(error) },
     });

@@ -288,11 +288,6 @@ export class SimulatedTransport implements Transport {
     this.network.dialAgain();
   }
 
-  /** No link has to be closed: simulated nodes are never downgraded, so none with an earlier version runs by then. */
-  setMinVersion(least: number, release: string): void {
-    this.identity = { ...this.identity, versions: { ...this.identity.versions, least, release } };
-  }
-
   setPeers(peers: ReadonlyMap<NodeId, readonly PeerAddress[]>): void {
     const former = [...this.peers.keys()].filter((peer) => !peers.has(peer));
     this.peers = peers;

@@ -116,8 +116,6 @@ export interface LocalKnowledge {
   historyOf(current: Sibling | undefined): KeyHistory;
   /** Searches the receipts that have left the version (./receipt-chunk.ts). */
   lookUpArchived(current: Sibling | undefined, idempotencyKey: string): ArchiveLookup;
-  /** Whether versions may have a chunk of receipts, which the previous release cannot read. */
-  isUpgraded(): boolean;
   paging?(): PageDrafts;
   /**
    * The floor of its acceptor. It has had each tombstone that was purged, since that requires all owners (rule
@@ -350,7 +348,7 @@ export class Proposer<N> {
     const { current, nowMs } = this.baseState;
     if (this.past.current !== current) this.past = { current, history: undefined, origins: undefined };
     const origins = this.origins.withoutOld(nowMs);
-    const receiptChunk = this.local.isUpgraded() ? nextChunk(current, first, nowMs) : undefined;
+    const receiptChunk = nextChunk(current, first, nowMs);
     const chain = new VersionChain(current, this.ballot, first, nowMs, origins, receiptChunk);
     const proposalBases = [...this.proposalBases];
     const hasUpdates = this.requests.some(({ write }) => write?.change.kind === 'update');

@@ -33,7 +33,7 @@ import {
   type RoundMessage,
 } from './round-machine.ts';
 
-export interface PaxosRoundDeps extends Pick<CoordinatorDeps, 'self' | 'hlc' | 'currentView' | 'isUpgraded'> {
+export interface PaxosRoundDeps extends Pick<CoordinatorDeps, 'self' | 'hlc' | 'currentView'> {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly peerClocks: { nowMs(): number };
   readonly random: Pick<Random, 'next'>;
@@ -79,7 +79,6 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
     this.machine = new RoundMachine(deps.self, tasks, {
       historyOf: (current) => deps.histories.historyOf(task.key, current),
       lookUpArchived: (current, idempotencyKey) => deps.archive.lookUp(task.key, current, idempotencyKey),
-      isUpgraded: deps.isUpgraded,
       paging: () => this.pages,
       floor: () => deps.promises.floorOf(task.partition),
       latest: () => deps.hlc.last,

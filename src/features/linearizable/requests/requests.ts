@@ -68,7 +68,7 @@ export interface LinearizableDeps extends ProposerDeps {
  * never mix.
  */
 function requireServing(deps: LinearizableDeps, bucket: string): void {
-  const { state } = requireClientView(deps, bucket);
+  const { state } = requireClientView(deps);
   checkNotDeleting(state, bucket);
   if (consistencyOf(state, bucket) !== 'converting') return;
   const detail = `${bucket} is becoming linearizable: if that change was interrupted, repeat it`;
@@ -208,7 +208,7 @@ function coordinate(
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
   const ageMs = ('ageMs' in request ? request.ageMs : undefined) ?? 0;
-  const sent = due ?? (isOfUnknownAge(deps, request) ? NO_TIMESTAMP : timestampAt(deps.peerClocks.nowMs() - ageMs));
+  const sent = due ?? (isOfUnknownAge(request) ? NO_TIMESTAMP : timestampAt(deps.peerClocks.nowMs() - ageMs));
   const withValue = !('change' in request) || request.returnValue;
   const task = { epoch: view.epoch, partition, key, write, level, sent, withValue };
   const machine = new RequestMachine({
@@ -237,9 +237,8 @@ function coordinate(
   );
 }
 
-/** Proposers of the previous release have no archive of receipts, so for them such a write must count as new. */
-const isOfUnknownAge = (deps: LinearizableDeps, request: GetRequest | WriteRequest): boolean =>
-  'change' in request && request.idempotencyKey !== undefined && request.ageMs === undefined && deps.isUpgraded();
+const isOfUnknownAge = (request: GetRequest | WriteRequest): boolean =>
+  'change' in request && request.idempotencyKey !== undefined && request.ageMs === undefined;
 
 const LARGE_UPDATE_BYTES = 2048;
 /** An update of this size, about two members of a sorted set, takes at most as long as one write of a batch. */

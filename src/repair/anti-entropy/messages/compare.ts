@@ -32,7 +32,7 @@ export const SCAN_BYTES = 256 * 1024;
  * What a page has of each key. The index of a mode is its byte in a request.
  *
  * `keys only` is for an owner that looks for keys which it has lost. It infers nothing from a missing key, so a damaged
- * owner replies too: otherwise two of them would wait for each other. Release 0.7.0 takes it for `unseen versions`.
+ * owner replies too: otherwise two of them would wait for each other.
  */
 export const COMPARE_MODES = ['unseen versions', 'all versions', 'keys only'] as const;
 
