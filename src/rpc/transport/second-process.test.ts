@@ -1,15 +1,20 @@
 /** A node that is started a second time elsewhere, and one that comes back before its peers have detected its end. */
+import { once } from 'node:events';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { systemClock } from '../../system/system-clock.ts';
 import { connect, createServer, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { until } from '../../../test/support/rpc-ports.ts';
 import { freePort, HOST, peersAt, silent, tcpTransport } from '../../../test/support/tcp-cluster.ts';
-import type { PeerRejection, TransportReceiver } from '../../contracts/ports.ts';
+import type { Clock, PeerRejection, TransportReceiver } from '../../contracts/ports.ts';
 import { type NodeId, nodeId } from '../../core/ids.ts';
 import { encodeFrame } from './frame.ts';
 import { encodeHello, NO_CLUSTER } from './handshake.ts';
 import type { TcpTransport } from './tcp-transport.ts';
 
 const B = nodeId('b');
+/** So long that only a manual clock reaches it, however busy the machine is. */
+const HANDSHAKE_MS = 600_000;
 const started: TcpTransport[] = [];
 const sockets: Socket[] = [];
 
@@ -18,7 +23,7 @@ afterEach(async () => {
   await Promise.all(started.splice(0).map((transport) => transport.stop()));
 });
 
-async function start(node: string, port: number, peers: Readonly<Record<string, number>>, handshakeMs = 2000) {
+async function start(node: string, port: number, peers: Readonly<Record<string, number>>, clock: Clock = systemClock) {
   const seen = { up: false, losses: 0, reason: '', received: [] as string[], rejections: [] as PeerRejection[] };
   const receiver: TransportReceiver = {
     ...silent,
@@ -33,7 +38,7 @@ async function start(node: string, port: number, peers: Readonly<Record<string, 
     received: (_: NodeId, message) => seen.received.push(Buffer.from(message).toString()),
     rejected: (_, rejection) => seen.rejections.push(rejection),
   };
-  const transport = tcpTransport(node, { port, limits: { handshakeMs } });
+  const transport = tcpTransport(node, { port, clock, limits: { handshakeMs: HANDSHAKE_MS } });
   await transport.start(receiver);
   started.push(transport);
   transport.setPeers(peersAt(peers));
@@ -118,15 +123,21 @@ describe('a node that was started again', () => {
 
   it('waits elsewhere while somebody listens at the known address and is silent, until that has ended', async () => {
     const [portA, portB] = [await freePort(), await freePort()];
-    await start('a', portA, { b: portB }, 100);
+    const clock = new ManualClock();
+    await start('a', portA, { b: portB }, clock);
     const before = await leftBehind(portA, portB);
-    const hung = createServer((socket) => sockets.push(socket));
+    const probes: Socket[] = [];
+    const hung = createServer((socket) => probes.push(socket));
     await new Promise<void>((resolve) => hung.listen(portB, HOST, resolve));
+    const probed = once(hung, 'connection');
     const again = await start('b', await freePort(), { a: portA });
+    await once((await probed)[0], 'data');
+    clock.advance(HANDSHAKE_MS / 2);
     await until(() => again.seen.reason !== '');
     expect(again.seen.reason).toContain(`b may run already, at ${HOST}:${portB}`);
     expect([again.seen.up, again.seen.rejections, before.isClosed]).toEqual([false, [], false]);
     hung.close();
+    for (const probe of probes) probe.destroy();
     await until(() => again.seen.up && before.isClosed);
   });
 });
