@@ -30,11 +30,11 @@ export function whyNoCoordinator({ servingState, currentView, detector, clock }:
 
 /**
  * Waits for the result of `whenCurrent`, and returns the request with the rest of its timeout. Errors: not-ready if
- * no time is left, or if the bucket has another `valueBytes` than the front end has checked.
+ * that is false or late, or if the bucket has another `valueBytes` than the front end has checked.
  */
 export async function afterWait<T extends { readonly bucket: string; readonly timeoutMs: number }>(
   { clock, currentView }: ClusterDeps,
-  current: Promise<void>,
+  current: Promise<boolean>,
   request: T,
 ): Promise<T> {
   const valueBytes = () => currentView()?.state.buckets.get(request.bucket)?.valueBytes ?? Number.POSITIVE_INFINITY;
@@ -42,9 +42,9 @@ export async function afterWait<T extends { readonly bucket: string; readonly ti
   // A timer may fire a moment early, so the time that is left does not tell which came first.
   const isCurrent = await new Promise<boolean>((resolve) => {
     const timer = clock.after(request.timeoutMs, () => resolve(false));
-    void current.then(() => {
+    void current.then((mayBegin) => {
       timer.cancel();
-      resolve(true);
+      resolve(mayBegin);
     });
   });
   const timeoutMs = Math.ceil(endMs - clock.monotonicMs());

@@ -302,7 +302,6 @@ export class Membership {
       leader: () => this.leader,
       onBeat: () => {
         this.metadata?.time.beat();
-        this.properties.onHeartbeat(this.options.self, this.properties.epoch);
         this.checkQuorums();
       },
     });

@@ -3,10 +3,10 @@
  * current-view-first). Raft alone does not ensure that: followers learn of a commit late, or not at all.
  *
  * 1. Before a change is acknowledged, the leader waits until each member has applied it, for up to {@link CONFIRM_MS}.
- * 2. So a node's properties are current if it has heard the leader within less than that time, and no peer has named
- *    a later epoch. Healthy requests cost only this check.
+ * 2. So a heartbeat of the leader is a lease: a node's properties are current for less than that time after it was
+ *    *sent*, unless a peer has named a later epoch. Healthy requests cost only this check.
  * 3. Otherwise a request first asks the peers, and the node takes later properties from any of them: they are
- *    committed. If no peer has any, it serves with its own.
+ *    committed. Only a node that is cut off serves without their replies.
  */
 
 import { pack } from 'msgpackr';
@@ -19,7 +19,7 @@ import { type ClusterState, type QuorumDefaults, quorumDefaults } from '../core/
 import { type Epoch, epoch as epochOf, type NodeId } from '../core/ids.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { defineMethod } from '../rpc/method.ts';
-import { type FailureDetector, HEARTBEAT_MS } from './failure-detection/failure-detector.ts';
+import { type FailureDetector, HEARTBEAT_MS, SUSPECT_AFTER_MS } from './failure-detection/failure-detector.ts';
 import type { PauseDetector } from './failure-detection/heartbeats.ts';
 import { unpackAs } from './raft-group/command-codec.ts';
 
@@ -29,11 +29,11 @@ const CONFIRM_EPOCH = defineMethod('confirmEpoch', 52);
 const FETCH_PROPERTIES = defineMethod('fetchProperties', 53);
 
 const CONFIRM_MS = 1000;
-/** Two heartbeats. The rest of {@link CONFIRM_MS} is for the time that a heartbeat is in flight. */
-const TRUST_MS = 700;
+/** Outlasts a round trip of 500 ms and the wait for the next heartbeat. The rest of {@link CONFIRM_MS} is for drift. */
+const LEASE_MS = 900;
 /** A member that Raft has not reached by then replies anyway: it now knows that its properties are outdated. */
 const APPLY_MS = CONFIRM_MS / 2;
-const FETCH_MS = 1000;
+const FETCH_MS = 5000;
 /** How often a round checks whether the peers that it waits for are still up. */
 const POLL_MS = 50;
 
@@ -75,22 +75,16 @@ export class PropertySync {
   private fetched: Properties | undefined;
   /** The latest epoch that a peer has named. */
   private peerEpoch = 0;
-  private trustedUntilMs = Number.NEGATIVE_INFINITY;
-  private distrustedUntilMs = Number.NEGATIVE_INFINITY;
+  private leaseEndMs = Number.NEGATIVE_INFINITY;
   /** Whether a heartbeat has caused a fetch that is still in flight. */
   private isFetching = false;
-  private round: Promise<void> | undefined;
+  private round: Promise<boolean> | undefined;
   /** The round for the requests that have come since {@link round} began, whose replies may be older than they. */
-  private nextRound: Promise<void> | undefined;
+  private nextRound: Promise<boolean> | undefined;
   /** Whether this process has had the properties of a peer that was not starting itself. */
   isInformed = false;
 
-  constructor(private readonly deps: PropertySyncDeps) {
-    // Heartbeats that have waited in a socket look new (rule no-leases).
-    deps.pauseDetector.onEnd((_, endedMs) => {
-      this.distrustedUntilMs = endedMs + CONFIRM_MS;
-    });
-  }
+  constructor(private readonly deps: PropertySyncDeps) {}
 
   /** The epoch of this node's properties. 0 if it has none. */
   get epoch(): number {
@@ -127,11 +121,9 @@ export class PropertySync {
     this.peerEpoch = Math.max(this.peerEpoch, epoch);
   }
 
-  /** Call it with each heartbeat, also with this node's own. Legacy: nodes of 0.7.0 send the epoch 0. */
   onHeartbeat(from: NodeId, epoch: number): void {
-    const { self, clock, leader, detector } = this.deps;
-    if (from === leader()) this.trustedUntilMs = clock.monotonicMs() + TRUST_MS;
-    if (from === self || epoch === 0 || this.epoch === 0) return;
+    const { detector } = this.deps;
+    if (epoch === 0 || this.epoch === 0) return;
     this.onPeerEpoch(epoch);
     if (epoch <= this.epoch) this.isInformed ||= detector.conditionOf(from).awaitsIncarnation !== true;
     else if (!this.isFetching) {
@@ -142,8 +134,8 @@ export class PropertySync {
     }
   }
 
-  /** Undefined if a request may begin now. Otherwise resolves when it may, in the order of the calls. */
-  whenCurrent(): Promise<void> | undefined {
+  /** Undefined if a request may begin now. Otherwise resolves to whether it may, in the order of the calls. */
+  whenCurrent(): Promise<boolean> | undefined {
     if (this.isCurrent) return this.nextRound ?? this.round;
     if (this.epoch === 0) return undefined;
     if (this.round === undefined) return this.beginRound();
@@ -172,7 +164,20 @@ export class PropertySync {
 
   private get isCurrent(): boolean {
     const nowMs = this.deps.pauseDetector.check();
-    return nowMs < this.trustedUntilMs && nowMs >= this.distrustedUntilMs && this.peerEpoch <= this.epoch;
+    if (nowMs >= this.leaseEndMs) this.leaseEndMs = this.leaseStartMs(nowMs) + LEASE_MS;
+    return nowMs < this.leaseEndMs && this.peerEpoch <= this.epoch;
+  }
+
+  /** It takes a majority of the voters too, since a leader with slow links learns late that it has been deposed. */
+  private leaseStartMs(nowMs: number): number {
+    const { self, detector, voters } = this.deps;
+    const inContactMs = (id: NodeId): number => (id === self ? nowMs : detector.inContactMs(id));
+    const latestFirst = voters()
+      .map(inContactMs)
+      .sort((a, b) => b - a);
+    const [leader, majorityMs] = [this.deps.leader(), latestFirst[latestFirst.length >> 1]];
+    if (leader === undefined || majorityMs === undefined) return Number.NEGATIVE_INFINITY;
+    return Math.min(inContactMs(leader), majorityMs);
   }
 
   /** Nodes trust the leader, so it must be the one that finds them unreachable. Without it, their trust has to end. */
@@ -183,8 +188,7 @@ export class PropertySync {
     if (leader === self) return this.confirmAtMembers(calls, epoch);
     const endMs = clock.monotonicMs() + CONFIRM_MS;
     const outcome = leader && (await calls.request(leader, CONFIRM_EPOCH, confirmation(epoch, true), 1.2 * CONFIRM_MS));
-    // Legacy: a leader of 0.7.0 refuses the request.
-    if (!outcome || outcome.kind === 'failed') await sleep(clock, Math.max(0, endMs - clock.monotonicMs()));
+    if (!outcome || outcome.kind !== 'reply') await sleep(clock, Math.max(0, endMs - clock.monotonicMs()));
   }
 
   private async confirmAtMembers(calls: Calls, epoch: Epoch): Promise<void> {
@@ -193,22 +197,21 @@ export class PropertySync {
   }
 
   /**
-   * A member that does not reply trusts this leader for a while after the last heartbeat that it may have got. One that
-   * has long been silent gets only the time of one message, in case it still hears the leader.
+   * Waits for the member's reply, or for the end of its lease. Heartbeats grant that much less for as long as it has been
+   * unheard. One without a lease still gets the time of one message, in case it hears the leader but cannot ask.
    */
   private async confirmAt(calls: Calls, member: NodeId, epoch: Epoch): Promise<void> {
     const { clock, detector } = this.deps;
     const askedMs = clock.monotonicMs();
-    const silentMs = Math.max(0, askedMs - (detector.heardMs(member) ?? askedMs) - HEARTBEAT_MS);
-    const waitMs = Math.max(HEARTBEAT_MS, CONFIRM_MS - silentMs);
+    const waitMs = Math.max(HEARTBEAT_MS, CONFIRM_MS - detector.unheardMs(member, askedMs));
     const outcome = await calls.request(member, CONFIRM_EPOCH, confirmation(epoch, false), waitMs);
     if (outcome.kind !== 'failed') return;
     const leftMs = Math.min(askedMs + waitMs, detector.connectedUntilMs(member) + CONFIRM_MS) - clock.monotonicMs();
     if (leftMs > 0) await sleep(clock, leftMs);
   }
 
-  private beginRound(): Promise<void> {
-    const round = this.askVoters().then(() => {
+  private beginRound(): Promise<boolean> {
+    const round = this.askVoters().finally(() => {
       if (this.round === round) this.round = undefined;
     });
     this.round = round;
@@ -217,41 +220,54 @@ export class PropertySync {
 
   /**
    * A majority of the voters includes one that has applied every acknowledged change, so a slow one delays no request.
-   * Without a majority, this waits for those that are up.
+   * Without a majority, this waits for all that are in reach. False if one of those has not replied in time.
    */
-  private askVoters(): Promise<void> {
-    const { self, clock, detector, isStarting } = this.deps;
+  private askVoters(): Promise<boolean> {
+    const { self, clock, isStarting } = this.deps;
     const voters = this.deps.voters();
     const pending = new Set(voters.filter((id) => id !== self));
+    const timedOut: NodeId[] = [];
     let informed = Number(voters.includes(self) && !isStarting());
     return new Promise((resolve) => {
-      const isDone = (): boolean =>
-        this.isCurrent ||
-        (informed > voters.length / 2 && this.peerEpoch <= this.epoch) ||
-        ![...pending].some((id) => detector.isUp(id, clock.monotonicMs()));
-      const poll = (): void => void (isDone() ? resolve() : clock.after(POLL_MS, poll));
+      const isInReach = (id: NodeId): boolean => this.isInReach(id);
+      const tryEnding = (): boolean => {
+        const isConfirmed = this.isCurrent || (informed > voters.length / 2 && this.peerEpoch <= this.epoch);
+        if (!isConfirmed && [...pending].some(isInReach)) return false;
+        resolve(isConfirmed || !timedOut.some(isInReach));
+        return true;
+      };
+      const poll = (): void => void (tryEnding() || clock.after(POLL_MS, poll));
       for (const id of pending)
-        void this.fetch(id).then((isInformed) => {
+        void this.fetch(id).then((outcome) => {
           pending.delete(id);
-          informed += Number(isInformed);
-          if (isDone()) resolve();
+          if (outcome === 'informed') informed++;
+          if (outcome === 'timeout') timedOut.push(id);
+          tryEnding();
         });
       poll();
     });
   }
 
-  /** Takes the peer's properties if they are later. Returns whether it has replied, and is not starting. */
-  private async fetch(peer: NodeId): Promise<boolean> {
+  /** A peer that does not hear this node will hardly reply. It is awaited only if later properties may exist. */
+  private isInReach(peer: NodeId): boolean {
+    const { clock, detector } = this.deps;
+    const { unheardMs = 0 } = detector.conditionOf(peer);
+    return detector.isUp(peer, clock.monotonicMs()) && (unheardMs < SUSPECT_AFTER_MS || this.peerEpoch > this.epoch);
+  }
+
+  /** Takes the peer's properties if they are later. `informed`: it has replied, and is not starting. */
+  private async fetch(peer: NodeId): Promise<'informed' | 'uninformed' | 'timeout'> {
     const body = new ByteWriter().varint(this.epoch).view();
     const outcome = await this.calls?.request(peer, FETCH_PROPERTIES, body, FETCH_MS);
+    if (outcome?.kind === 'failed' && outcome.reason === 'timeout') return 'timeout';
     const reply = outcome?.kind === 'reply' ? unpackAs(propertiesReply, outcome.body) : undefined;
-    if (reply === undefined) return false;
+    if (reply === undefined) return 'uninformed';
     if (reply.later !== undefined && reply.later.epoch > this.epoch) {
       this.fetched = reply.later;
       this.deps.onFetched();
     }
     this.isInformed ||= !reply.isStarting;
-    return !reply.isStarting;
+    return reply.isStarting ? 'uninformed' : 'informed';
   }
 
   private replyTo(body: ByteReader): Uint8Array {

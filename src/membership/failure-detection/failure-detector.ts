@@ -37,6 +37,8 @@ export interface Condition {
   /** It compacts its state file, or is about to. */
   readonly claimsCompaction?: boolean;
   readonly slowWritesMs?: number;
+  /** Its {@link FailureDetector.unheardMs} of the receiver. */
+  readonly unheardMs?: number;
 }
 
 interface Peer {
@@ -177,6 +179,20 @@ export class FailureDetector {
   heardMs(id: NodeId): number | undefined {
     const peer = this.peers.get(id);
     return peer?.connected === true ? peer.heardMs : undefined;
+  }
+
+  /** By how much the next heartbeat of a connected peer is overdue. */
+  unheardMs(id: NodeId, nowMs: number): number {
+    return Math.max(0, nowMs - (this.heardMs(id) ?? nowMs) - HEARTBEAT_MS);
+  }
+
+  /**
+   * A time at which the peer still heard this node, and had not yet sent its latest heartbeat, however long that took
+   * to arrive. Minus infinity if none is known.
+   */
+  inContactMs(id: NodeId): number {
+    const peer = this.peers.get(id);
+    return peer?.connected === true ? peer.sentAfterMs - (peer.condition.unheardMs ?? 0) : Number.NEGATIVE_INFINITY;
   }
 
   /** When the connection to the peer ended. Infinity if it is open, and minus infinity if there has been none. */

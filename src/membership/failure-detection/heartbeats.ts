@@ -46,8 +46,9 @@ const FLAGS = [
  * Sends every peer a heartbeat with this node's {@link Condition}, every {@link HEARTBEAT_MS}.
  *
  * ```
- * [u8 flags 0-7][u32 further flags][epoch][wall clock in ms][monotonic clock in ms][slowWritesMs][unused][vitals]
+ * [u8 flags 0-7][u32 further flags][epoch][wall clock in ms][monotonic clock in ms][slowWritesMs][unheardMs][vitals]
  * ```
+ * Legacy: release 0.8.0 ignores `unheardMs`, and sends the length of its pauses there, usually 0.
  *
  * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not
  * once for each, and its reply to the leader's Raft message goes into the same packet.
@@ -75,7 +76,7 @@ export class Heartbeats {
 
   /** Sends a heartbeat immediately. Call it when the node's condition has changed, too. */
   beat(): void {
-    const { calls, clock, pauseDetector, peers, condition, vitals, properties } = this.deps;
+    const { calls, clock, detector, pauseDetector, peers, condition, vitals, properties } = this.deps;
     const nowMs = pauseDetector.check();
     this.lastBeatMs = nowMs;
     const current = condition();
@@ -89,11 +90,10 @@ export class Heartbeats {
       .varint(Math.max(0, Math.floor(clock.wallMs())))
       .varint(Math.floor(nowMs))
       .varint(Math.floor(current.slowWritesMs ?? 0))
-      .varint(0)
       .copy();
     const append = vitals?.writer(nowMs);
     for (const peer of peers()) {
-      this.out.reset().raw(head);
+      this.out.reset().raw(head).varint(Math.ceil(detector.unheardMs(peer, nowMs)));
       append?.(this.out, peer);
       calls.notify(peer, HEARTBEAT, this.out.view());
     }
@@ -108,8 +108,7 @@ export class Heartbeats {
     const nowMs = pauseDetector.check();
     const sentMs = body.varint();
     calls.times.heard(from, sentMs, nowMs);
-    const slowWritesMs = body.varint();
-    body.varint();
+    const [slowWritesMs, unheardMs] = [body.varint(), body.varint()];
     detector.heard(from, nowMs, {
       mayCoordinate: has('mayCoordinate'),
       isStalled: has('isStalled'),
@@ -122,9 +121,10 @@ export class Heartbeats {
       isCutOff: has('isCutOff'),
       movesLackSpace: has('movesLackSpace'),
       slowWritesMs,
+      unheardMs,
     });
     const roundTripMs = vitals?.read(body, from, sentMs, nowMs);
-    if (roundTripMs !== undefined) detector.sentAfter(from, nowMs - roundTripMs);
+    if (roundTripMs !== undefined) detector.sentAfter(from, nowMs - Math.max(0, roundTripMs));
     // A node that has left the cluster may still run.
     if (peers().includes(from)) peerClocks.heard(from, wallMs, roundTripMs);
     properties?.onHeartbeat(from, epoch);

@@ -3,6 +3,7 @@ import type { BucketProperties } from '../../../src/core/cluster/bucket-properti
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { isPropertyFetch, isRaft } from '../../support/messages.ts';
 import { get, put } from '../../support/requests.ts';
+import { delayLinks } from '../../support/slow-links.ts';
 import { startWithBucket, touch } from '../../support/touches.ts';
 
 const INCREMENT = {
@@ -201,7 +202,7 @@ describe('current-view-first', () => {
     const outcomes = await cluster.settle(Promise.allSettled([batched, keys.write(hasty)]), 200);
     const refusal = { reason: { code: 'not-ready', details: { outcome: 'not_applied' } } };
     expect(outcomes).toMatchObject([refusal, refusal]);
-    await cluster.settle(Promise.resolve(patient));
+    await expect(cluster.settle(Promise.resolve(patient))).rejects.toMatchObject(refusal.reason);
   });
 
   it('does not acknowledge a change before a silent member has stopped trusting the leader', async () => {
@@ -220,4 +221,55 @@ it('a change with a timeout of half a second succeeds while a member hangs', asy
   cluster.resume(late);
   await write(put('k', 'v'), late);
   expect(await expiryOf('k')).toEqual([undefined]);
+});
+
+describe('the lease of a node with slow links', () => {
+  /** Gradually, so that heartbeats have no gap. */
+  async function slowDown({ cluster }: Started, node: string, delayMs: number): Promise<void> {
+    const startMs = cluster.clock.monotonicMs();
+    delayLinks(cluster, (_, to) => (to === node ? Math.min(delayMs, (cluster.clock.monotonicMs() - startMs) / 4) : 0));
+    await cluster.pass(5 * delayMs);
+  }
+
+  it.each([500, 1400, 3000])('does not outlast a change if messages to it take %i ms', async (delayMs) => {
+    const started = await start({ ttl: '1h' });
+    await slowDown(started, started.late, delayMs);
+    await started.change({});
+    await started.write(put('k', '', { change: INCREMENT, timeoutMs: 20_000 }), started.late);
+    expect(await started.expiryOf('k')).toEqual([undefined]);
+  });
+
+  it('is not replaced by a timeout', async () => {
+    const started = await start({ ttl: '1h' });
+    await slowDown(started, started.late, 7000);
+    await started.change({});
+    const write = started.write(put('k', 'v', { w: 1, timeoutMs: 30_000 }), started.late);
+    await expect(write).rejects.toMatchObject({ code: 'not-ready', details: { outcome: 'not_applied' } });
+  });
+
+  it('ends if the leader does not hear the node, and so hardly waits for it', async () => {
+    const { cluster, leader, late, change, write, expiryOf } = await start({ ttl: '1h' });
+    delayLinks(cluster, (from, to) => (from === late && to === leader ? 60_000 : to === late ? 450 : 0));
+    await cluster.pass(2000);
+    await change({});
+    await write(put('k', 'v', PATIENT), late);
+    expect(await expiryOf('k')).toEqual([undefined]);
+  });
+
+  it('is not needed by a node that nobody hears', async () => {
+    const { cluster, late, read } = await start({});
+    cluster.loses = (from) => from === late;
+    await cluster.pass(2000);
+    expect((await read('k', late, { r: 1, timeoutMs: 20 })).quorum.owners).toBe(1);
+  });
+
+  it('never ends if all messages take 200 ms', async () => {
+    const { cluster } = await start({}, 5);
+    delayLinks(cluster, () => 200);
+    await cluster.pass(2000);
+    for (let step = 0; step < 300; step++) {
+      await cluster.pass(10);
+      expect(cluster.ids.filter((id) => cluster.node(id).membership.properties.whenCurrent())).toEqual([]);
+    }
+  });
 });

@@ -19,8 +19,14 @@ export const PROPERTY_MUTATIONS: readonly Mutation[] = [
   {
     ...SYNC,
     name: 'a node that hears no leader trusts its properties',
-    find: 'nowMs < this.trustedUntilMs && ',
+    find: 'nowMs < this.leaseEndMs && ',
     replace: '',
+  },
+  {
+    ...SYNC,
+    name: 'a lease counts from the arrival of a heartbeat',
+    find: 'detector.inContactMs(id)',
+    replace: 'detector.heardMs(id) ?? -Infinity',
   },
   {
     ...SYNC,
