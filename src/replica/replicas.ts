@@ -2,6 +2,7 @@ import type { Sequence } from '../contracts/ports.ts';
 import { type Container, type CoordinatedWrite, fill } from '../core/causality/container.ts';
 import type { Actor, Dot } from '../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS } from '../core/causality/dot-set.ts';
+import type { HintedWrites } from '../core/causality/hinted-writes.ts';
 import { checkReplaced, restoreVersions } from '../core/causality/partial-container.ts';
 import type { Sibling, Siblings } from '../core/causality/sibling-list.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
@@ -31,6 +32,7 @@ import { CapacityGuard, isGrowth, type ObjectLimits, valueCount } from './writes
 import type { WriteToStore } from './writes/client-write.ts';
 import type { NewVersions } from './writes/new-versions.ts';
 import { Quotas } from './writes/quotas.ts';
+import { RecentDeltas } from './writes/recent-deltas.ts';
 import type { ReplicateRequest } from './writes/replicated-write.ts';
 
 /**
@@ -72,6 +74,8 @@ export interface ReplicasDeps extends PartitionReplicaDeps {
   readonly versions: NewVersions;
   /** The number of recent writes whose keys the node remembers, for the other owners. */
   readonly dotLogMax?: number | undefined;
+  /** The size up to which a key is sent whole to an owner that has missed a delta. */
+  readonly smallKeyBytes?: number | undefined;
 }
 
 /** Serves requests about keys from this node's replicas of partitions. Each change is one synchronous step. */
@@ -82,6 +86,7 @@ export class Replicas {
   readonly expiryIndex: ExpiryIndex;
   readonly retained: RetainedData;
   readonly damaged: DamageTotals;
+  readonly deltas: RecentDeltas;
   private readonly partitionDeps: PartitionReplicaDeps & SharedParts;
   private readonly byPartition = new PartitionMap<PartitionReplica>();
 
@@ -89,6 +94,7 @@ export class Replicas {
     const { store, currentView } = deps;
     this.ownership = new Ownership(deps.self, currentView, deps.clock);
     this.damaged = new DamageTotals(store.lostKeys);
+    this.deltas = new RecentDeltas(deps.smallKeyBytes);
     this.retained = new RetainedData({
       ...deps,
       siblingsOf: (partition, key) => this.of(partition).container(key).siblings,
@@ -166,6 +172,7 @@ export class Replicas {
     const delta = change.ownWrites.length === 0 ? made.delta : undefined;
     const deletes = delta === undefined ? [...ownDotsOf(change), ...replica.unsentDeletes.take(key)] : [];
     const sentDots = deletes.length === 0 ? dots : [...dots, ...deletes];
+    if (delta !== undefined && this.deltas.areKeptFor(stored)) this.deltas.add(write, delta, dots);
     return { dot, dots, sentDots, sums, filled, delta, covered, timestamp, sequence };
   }
 
@@ -204,10 +211,19 @@ export class Replicas {
   merge(request: ReplicateRequest): Sequence {
     const { partition, key, dots, writeBack } = request;
     const replica = this.of(partition);
-    if (request.deltaClock !== undefined) checkReplaced(request.container, dots, replica.causalClock);
     const mine = replica.container(key);
+    if (request.deltaClock !== undefined) {
+      if (this.deltas.areKeptFor(mine)) this.deltas.add(request, request.container, dots);
+      checkReplaced(request.container, dots, replica.causalClock);
+    }
     const theirs = restoreVersions(request.container, mine, replica.causalClock);
     return replica.merge(key, mine, theirs, dots, writeBack ? 'catchUp' : 'growing');
+  }
+
+  /** What a node that lacks these writes of the partition needs of the key. Undefined if only the whole key will do. */
+  deltasOf(address: KeyAddress, lacking: DotSet): HintedWrites | undefined {
+    const dots = this.of(address.partition).dotLog.writesTo(address.key, lacking);
+    return dots && this.deltas.merged(address, dots);
   }
 
   /** The siblings that a client sees: no tombstones, expired values or losers. */

@@ -222,6 +222,7 @@ export const REQUIRED_STATES: readonly string[] = [
   'a write was acknowledged by fallbacks alone',
   'log: hints delivered',
   'a hint was extended by a delta',
+  'a delta was passed on',
   'a hint was pruned',
   'a fallback changed a data type',
   'a removal waited for what it removes',

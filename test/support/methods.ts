@@ -39,6 +39,7 @@ export const METHOD = {
   fetchPages: 42,
   holdPages: 43,
   fetchReceipts: 44,
+  fetchDeltas: 45,
   counts: 50,
   confirmEpoch: 52,
   fetchProperties: 53,

@@ -17,7 +17,7 @@ export interface Channel<Message, Reply> {
   /** Sends the encoded message to another node, as `Calls.call` does. */
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone, message: Message): void;
   /** `body` is valid during the call only. Errors: DecodeError; the StoreError that the node has sent. */
-  decode(body: ByteReader, message: Message): Reply;
+  decode(body: ByteReader, message: Message, from: NodeId): Reply;
   /** Is told how long each reply took, also this node's, and those that come after the end of the request. */
   measured?(message: Message, tookMs: number, nowMs: number, from: NodeId): void;
 }

@@ -337,7 +337,7 @@ class OpenExchange<Message, Reply> implements Exchange<Message, Reply>, LocalLis
     if (outcome.kind !== 'reply') return this.driver.failed(this, failureOf(outcome));
     let reply: Reply;
     try {
-      reply = channel.decode(outcome.body, this.message);
+      reply = channel.decode(outcome.body, this.message, this.to);
     } catch (error) {
       return this.failed(error);
     }

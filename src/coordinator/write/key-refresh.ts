@@ -3,21 +3,25 @@
  *
  * A CRDT operation continues the value that its coordinator holds. If that owner has missed a change of the expiry, the
  * operation would revive an expired value, and no merge could tell. So an owner that may be behind first reads the
- * summaries of a majority, and then the key itself if they show writes that it lacks. Any owner does the same before it
- * rejects a write for the key's type.
+ * summaries of a majority, and if they show writes that it lacks, their deltas or the whole key. Any owner does the
+ * same before it rejects a write for the key's type.
  */
 
 import { StoreError } from '../../contracts/errors.ts';
 import { fill } from '../../core/causality/container.ts';
 import { actorMember } from '../../core/causality/dot.ts';
-import { type DotSet, EMPTY_DOTS, subtract } from '../../core/causality/dot-set.ts';
+import { type DotSet, dotsIn, EMPTY_DOTS, hasFloor, isSubset, subtract } from '../../core/causality/dot-set.ts';
+import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
+import { canMergeDelta } from '../../core/causality/partial-container.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
+import { FETCH_DELTAS, readDeltasReply, writeDeltasRequest } from '../../replica/messages/fetch-deltas.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { Rejection } from '../../rpc/transport/rejection.ts';
 import type { OutcomeListener } from '../api.ts';
+import { askNodes } from '../driver/ask-nodes.ts';
 import { drive } from '../driver/driver.ts';
 import { type ReadDeps, readMerged } from '../read/eventual-reads.ts';
 import { withFields } from './read-before-write.ts';
@@ -92,15 +96,16 @@ function mayBeBehind(deps: RefreshDeps, message: StoreMessage): boolean {
 }
 
 /**
- * Whether this node has that owner's writes, except those in flight: it has completed a sync with it, and has since
- * heard from it without a gap. Heartbeats and writes share a connection.
+ * Whether this node has that owner's writes, except those in flight: it has all that their latest sync has shown,
+ * and has since heard from it without a gap. Heartbeats and writes share a connection.
  */
 function keepsUpWith({ clock, detector, replicas }: RefreshDeps, { partition }: WriteToStore, owner: NodeId): boolean {
   const nowMs = clock.monotonicMs();
   const heardSinceMs = detector.heardSinceMs(owner, nowMs, nowMs - SUSPECT_AFTER_MS);
-  const { latestSync, completedSync } = replicas.of(partition).sync.peer(owner);
-  const hasSynced = completedSync !== undefined && completedSync === latestSync;
-  return heardSinceMs !== undefined && hasSynced && completedSync.startedMs >= heardSinceMs;
+  const { sync, causalClock } = replicas.of(partition);
+  const { latestSync } = sync.peer(owner);
+  const hasSynced = latestSync !== undefined && isSubset(latestSync.causalClock, causalClock);
+  return heardSinceMs !== undefined && hasSynced && latestSync.startedMs >= heardSinceMs;
 }
 
 /** Whether one of the writes that this node lacks may be more than in flight. */
@@ -133,19 +138,44 @@ async function refresh(
   const known = await new Promise<DotSet | undefined>((done, failed) =>
     drive(deps, { machine, channels, timeoutMs, done, failed }),
   );
+  if (known === undefined) return;
   const replica = replicas.of(partition);
-  const lacking = subtract(known ?? EMPTY_DOTS, fill(replica.container(key), replica.causalClock).context);
-  // A busy partition always has writes in flight. Reading the whole key for those would cost more than the operation.
+  const stored = replica.container(key);
+  const lacking = subtract(known, fill(stored, replica.causalClock).context);
+  // A busy partition always has writes in flight. Fetching those would cost more than the operation.
   if (reason === 'may be behind' ? !mayHaveMissed(deps, message, lacking) : lacking.length === 0) return;
-  const container = await readMerged(
-    deps,
-    { view, key, zone, quorum: majorityFor(write.w) },
-    Math.max(1, endMs - clock.monotonicMs()),
-  );
-  // The read has repaired this replica, unless hedges have completed it without this node.
-  const repair = { epoch: view.epoch, partition, key, container, dots: [], writeBack: true };
+  const leftMs = (): number => Math.max(1, endMs - clock.monotonicMs());
+  const deltas = replicas.deltas.areKeptFor(stored) ? await fetchDeltas(deps, message, known, leftMs() / 2) : undefined;
+  const dots = [...dotsIn(deltas?.dots ?? EMPTY_DOTS)];
+  // A read repairs this replica itself, unless hedges complete it without this node.
+  const missed =
+    deltas !== undefined && canMergeDelta(deltas.container, dots, replicas.of(partition).causalClock)
+      ? { container: deltas.container, dots, deltaClock: known }
+      : { container: await readMerged(deps, { view, key, zone, quorum: majorityFor(write.w) }, leftMs()), dots: [] };
+  const repair = { epoch: view.epoch, partition, key, writeBack: true, ...missed };
   deps.admit('replicate', repair);
   replicas.merge(repair);
+}
+
+/** The deltas of the key's writes among `known` that this node lacks, if the first owner to respond has them all. */
+async function fetchDeltas(
+  deps: RefreshDeps,
+  { view, write: { partition, key } }: StoreMessage,
+  known: DotSet,
+  timeoutMs: number,
+): Promise<HintedWrites | undefined> {
+  const { self, plans, replicas, hedge } = deps;
+  const lacking = subtract(known, replicas.of(partition).causalClock);
+  if (hasFloor(lacking)) return undefined;
+  const { replies } = await askNodes(deps, {
+    ...{ method: FETCH_DELTAS, timeoutMs, hedge },
+    nodes: plans.plan(view, partition, false).contacts.flatMap(({ node }) => (node.id === self ? [] : node.id)),
+    encode: (out) => writeDeltasRequest(out, { epoch: view.epoch, partition, key }, lacking),
+    decode: readDeltasReply,
+    isEnough: () => true,
+    isPossible: () => false,
+  });
+  return [...replies.values()][0];
 }
 
 const notRefreshed = (cause: StoreError): Rejection =>

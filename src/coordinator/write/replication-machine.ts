@@ -1,6 +1,7 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { Container } from '../../core/causality/container.ts';
-import { addDots } from '../../core/causality/dot-set.ts';
+import { addDots, dotsIn } from '../../core/causality/dot-set.ts';
+import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
@@ -67,7 +68,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     const { kind } = event.message;
     if (kind !== 'replicate' && kind !== 'hint' && kind !== 'flush') return NO_EFFECTS;
     const contact = this.contactOf(event.from);
-    if (event.kind === 'reply' && event.reply.kind === 'behind') return [this.wholeValueTo(contact)];
+    if (event.kind === 'reply' && event.reply.kind === 'behind') return [this.catchUp(contact, event.reply.deltas)];
     const effects = event.kind === 'reply' ? this.onAck(contact, event.ms) : this.onFailure(contact, event.reason);
     return kind !== 'flush' && --this.inFlight === 0 ? this.withHints(effects) : effects;
   }
@@ -79,7 +80,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     for (const contact of this.contacts) {
       if (contact === local) continue;
       sends.push(
-        isOwner(contact) ? { kind: 'send', to: contact.node.id, message } : this.hintTo(contact, written.delta),
+        isOwner(contact) ? { kind: 'send', to: contact.node.id, message } : this.sendTo(contact, message.request),
       );
     }
     this.inFlight = sends.length;
@@ -113,7 +114,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     if (fallback === undefined) return NO_EFFECTS;
     this.contacts = [...this.contacts, fallback];
     this.inFlight++;
-    return [this.hintTo(fallback, this.written.delta)];
+    return [this.sendTo(fallback, this.request(this.written.delta))];
   }
 
   private fail(when: string): WriteEffects {
@@ -137,14 +138,16 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     return [...effects, ...hints];
   }
 
-  private wholeValueTo(contact: Contact): WriteEffects[number] {
-    if (!isOwner(contact)) return this.hintTo(contact, undefined);
-    return { kind: 'send', to: contact.node.id, message: { kind: 'replicate', request: this.request() } };
+  private catchUp(contact: Contact, deltas: HintedWrites | undefined): WriteEffects[number] {
+    const request = this.request(deltas?.container);
+    return this.sendTo(contact, deltas === undefined ? request : { ...request, dots: [...dotsIn(deltas.dots)] }, true);
   }
 
-  private hintTo({ node, owner }: Contact, delta: Container | undefined): WriteEffects[number] {
-    const request = { ...this.request(), target: owner.number };
-    return { kind: 'send', to: node.id, message: { kind: 'hint', request, delta } };
+  private sendTo(contact: Contact, request: ReplicateRequest, isCatchUp = false): WriteEffects[number] {
+    const message: WriteMessage = isOwner(contact)
+      ? { kind: 'replicate', request, isCatchUp }
+      : { kind: 'hint', request: { ...request, target: contact.owner.number }, isCatchUp };
+    return { kind: 'send', to: contact.node.id, message };
   }
 
   /** Has the epoch of this node's view, which may differ from that of the forwarding node (rule staged-handover). */

@@ -1,15 +1,18 @@
 /** How the messages of a write reach this node and others. */
 
 import { messageOf, StoreError } from '../../contracts/errors.ts';
-import { EMPTY_DOTS } from '../../core/causality/dot-set.ts';
+import { addDots, dotsIn, subtract } from '../../core/causality/dot-set.ts';
+import { canMergeDelta } from '../../core/causality/partial-container.ts';
 import { readSummary } from '../../core/contexts/key-summary.ts';
 import { HedgeDelay, WRITES } from '../../core/hedging/hedge-delay.ts';
 import { invariant } from '../../core/invariant.ts';
 import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
-import { writeHintRequest } from '../../replica/hints/hint-messages.ts';
+import { readBehindReply, writeHintRequest } from '../../replica/hints/hint-messages.ts';
+import type { MissedWrite } from '../../replica/hints/hint-store.ts';
 import { writeSummaryRequest } from '../../replica/messages/key-summaries.ts';
 import { readLackingWrites, writeReplicateRequest } from '../../replica/messages/replicate.ts';
 import type { Channel, LocalChannel } from '../driver/channel.ts';
+import { DeltaRelay } from './delta-relay.ts';
 import { checkInTime, type RefreshDeps, storeWhenCurrent } from './key-refresh.ts';
 import type { StoreDeps } from './store-here.ts';
 import { readStoreReply, writeStoreRequest } from './store-message.ts';
@@ -19,17 +22,17 @@ type ChannelOf<Kind> = Channel<Extract<WriteMessage, { kind: Kind }>, WriteReply
 type LocalChannelOf<Kind> = LocalChannel<Extract<WriteMessage, { kind: Kind }>, WriteReply>;
 
 const ACK: WriteReply = { kind: 'ack' };
-const BEHIND: WriteReply = { kind: 'behind' };
 /** Batches and values above this size take longer, so they have a hedge delay of their own. */
 const BULK_BYTES = 64 * 1024;
 
 export function writeChannels(deps: RefreshDeps): WriteChannels {
   const channelOf: WriteChannels = (message) => (isBulk(message) ? bulk : channels[message.kind]);
+  const relay = new DeltaRelay(deps.replicas);
   const channels = {
     summary: summaryChannel(deps),
     store: storeChannel(deps, channelOf),
-    replicate: replicateChannel(deps),
-    hint: hintChannel(deps),
+    replicate: replicateChannel(deps, relay),
+    hint: hintChannel(deps, relay),
     flush: flushChannel(deps),
     keep: keepChannel(deps),
   };
@@ -63,27 +66,27 @@ const storeChannel = (deps: RefreshDeps, channels: WriteChannels): ChannelOf<'st
   decode: (body, { view }) => readStoreReply(body, view),
 });
 
-const replicateChannel = (deps: StoreDeps): ChannelOf<'replicate'> => ({
+const replicateChannel = (deps: StoreDeps, relay: DeltaRelay): ChannelOf<'replicate'> => ({
   local: notToSelf,
   encode: (out, { request }) => writeReplicateRequest(out, request),
   call: (to, body, timeoutMs, done) => deps.batched.replicate.call(to, body, timeoutMs, done),
   measured: (_, tookMs, nowMs, from) => deps.latencies.record('writes', from, tookMs, nowMs),
-  // An owner that got a delta names the writes that it lacks. If one may be of this key, it needs the whole value.
-  decode: (body, { request }) =>
-    body.remaining > 0 && deps.replicas.of(request.partition).dotLog.mayConcern(request.key, readLackingWrites(body))
-      ? BEHIND
-      : ACK,
+  decode(body, message, from) {
+    if (body.remaining === 0) return ACK;
+    const { request } = message;
+    // An owner that got a delta names all writes of the partition that it lacks.
+    const lacking = readLackingWrites(body);
+    const ofKey = deps.replicas.of(request.partition).dotLog.writesTo(request.key, lacking);
+    return ofKey?.length === 0 ? ACK : { kind: 'behind', deltas: relay.deltasFor(from, message, lacking) };
+  },
 });
 
-const hintChannel = ({ batched }: StoreDeps): ChannelOf<'hint'> => ({
+const hintChannel = (deps: StoreDeps, relay: DeltaRelay): ChannelOf<'hint'> => ({
   local: notToSelf,
-  encode(out, { request, delta }) {
-    const isDelta = delta !== undefined;
-    // A hint has no clock to compare, so the coordinator's is left out.
-    writeHintRequest(out, isDelta ? { ...request, container: delta, deltaClock: EMPTY_DOTS } : request);
-  },
-  call: (to, body, timeoutMs, done) => batched.hint.call(to, body, timeoutMs, done),
-  decode: (body) => (body.remaining > 0 ? BEHIND : ACK),
+  encode: (out, { request }) => writeHintRequest(out, request),
+  call: (to, body, timeoutMs, done) => deps.batched.hint.call(to, body, timeoutMs, done),
+  decode: (body, message, from) =>
+    body.remaining === 0 ? ACK : { kind: 'behind', deltas: relay.deltasFor(from, message, readBehindReply(body)) },
 });
 
 const flushChannel = (deps: StoreDeps): LocalChannelOf<'flush'> => ({
@@ -98,12 +101,26 @@ const flushChannel = (deps: StoreDeps): LocalChannelOf<'flush'> => ({
   },
 });
 
-const keepChannel = ({ hints, currentView }: StoreDeps): LocalChannelOf<'keep'> => ({
-  local({ owner, address, written }, _, listener) {
-    if (!mayBeDeleted(currentView(), address)) hints.addOptional(owner, address, written);
+const keepChannel = (deps: StoreDeps): LocalChannelOf<'keep'> => ({
+  local(message, _, listener) {
+    const { owner, address } = message;
+    if (!mayBeDeleted(deps.currentView(), address)) deps.hints.addOptional(owner, address, missedWrite(deps, message));
     listener.done(ACK);
   },
 });
+
+/** This node's hint lacks the operations of other coordinators. Without their deltas, it would need the whole value. */
+function missedWrite(
+  { hints, replicas }: StoreDeps,
+  { owner, address, written }: Extract<WriteMessage, { kind: 'keep' }>,
+): MissedWrite {
+  const { filled, delta, sentDots } = written;
+  if (delta === undefined || !replicas.deltas.areKeptFor(filled)) return written;
+  const seen = hints.extensibleContext(owner, address.key);
+  if (seen === undefined || canMergeDelta(delta, sentDots, seen)) return written;
+  const deltas = replicas.deltasOf(address, addDots(subtract(filled.context, seen), sentDots));
+  return deltas === undefined ? written : { filled, delta: deltas.container, sentDots: [...dotsIn(deltas.dots)] };
+}
 
 function notToSelf(): never {
   invariant(false, 'a coordinator has the write already');

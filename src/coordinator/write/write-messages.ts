@@ -4,6 +4,7 @@ import type { Durability, Sequence } from '../../contracts/ports.ts';
 import type { Container } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
+import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
@@ -40,9 +41,7 @@ export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' 
 export type WriteMessage =
   | SummaryMessage
   | StoreMessage
-  | { readonly kind: 'replicate'; readonly request: ReplicateRequest }
-  /** `delta` is sent instead of the request's container, once all members can take one. */
-  | { readonly kind: 'hint'; readonly request: HintRequest; readonly delta: Container | undefined }
+  | CopyMessage
   /** Only to this node: waits until its own copy is durable. */
   | { readonly kind: 'flush'; readonly sequence: Sequence; readonly durability: Durability; readonly asOwner: boolean }
   /** Only to this node: keeps the write for an owner that has not acknowledged it, if there is space. */
@@ -52,6 +51,11 @@ export type WriteMessage =
       readonly address: KeyAddress;
       readonly written: LocalWrite;
     };
+
+/** The stored write, for another owner or for a fallback. `isCatchUp`: that node has replied that it is behind. */
+export type CopyMessage =
+  | { readonly kind: 'replicate'; readonly request: ReplicateRequest; readonly isCatchUp?: boolean }
+  | { readonly kind: 'hint'; readonly request: HintRequest; readonly isCatchUp?: boolean };
 
 export interface SummaryMessage {
   readonly kind: 'summary';
@@ -85,8 +89,8 @@ export type WriteReply =
   /** Another node has coordinated the write, and its quorum is met. */
   | { readonly kind: 'applied'; readonly applied: AppliedWrite }
   | { readonly kind: 'ack' }
-  /** The owner or fallback cannot apply a delta, because it has missed earlier writes to the key. */
-  | { readonly kind: 'behind' };
+  /** The receiver of a delta has missed earlier writes to the key. Without `deltas`, it needs the whole value. */
+  | { readonly kind: 'behind'; readonly deltas: HintedWrites | undefined };
 
 /** This node has stored the write, and has yet to replicate it. */
 export interface StoredHere {

@@ -30,7 +30,7 @@ export interface NodePorts {
   readonly protocol?: number | undefined;
   /** Default: `SYNC_LIMITS`. */
   readonly exchange?: SyncLimits;
-  /** Up to this size, other nodes are always sent the whole container even if they ask for dots only. */
+  /** Up to this size, other nodes are always sent the whole container in place of its dots or missed deltas. */
   readonly fullReplyBytes?: number | undefined;
   /** The interval of retiring previous incarnations. Default: 30 s. */
   readonly retirementMs?: number | undefined;

@@ -8,6 +8,7 @@ import { Fallback } from '../../replica/hints/fallback.ts';
 import { hintHandler, KEEP_HINT, READ_HINT, readHintHandler } from '../../replica/hints/hint-messages.ts';
 import { HintStore } from '../../replica/hints/hint-store.ts';
 import { HybridClock } from '../../replica/hybrid-clock.ts';
+import { FETCH_DELTAS, fetchDeltasHandler } from '../../replica/messages/fetch-deltas.ts';
 import { KeySummaries, READ_SUMMARY, summaryHandler } from '../../replica/messages/key-summaries.ts';
 import { READ_KEY, readHandler } from '../../replica/messages/read.ts';
 import { REPLICATE, replicateHandler, writeIngester } from '../../replica/messages/replicate.ts';
@@ -62,6 +63,7 @@ export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer
   calls.serve(READ_KEY, readHandler(deps));
   calls.serve(READ_SUMMARY, summaryHandler(deps));
   calls.serve(REPLICATE, replicateHandler(replica.ingest, common.store));
+  calls.serve(FETCH_DELTAS, fetchDeltasHandler(deps));
   calls.serve(KEEP_HINT, hintHandler(deps));
   calls.serve(READ_HINT, readHintHandler(deps));
   replica.recovery.serve(calls);
@@ -100,6 +102,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     writingActor: (partition) => (currentView()?.owns(self, partition) ? servingState.actorOf(partition) : undefined),
     onOwnWriteLost: (partition) => membership.onLostWrite(partition),
     dotLogMax: ports.dotLogMax,
+    smallKeyBytes: ports.fullReplyBytes,
     observer,
     onUnsentDelete,
   });

@@ -14,6 +14,7 @@ import type { MemberNumber, ObjectKey } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
+import { hintKey } from '../../replica/hints/hint-format.ts';
 import { type ReplicateDeps, sendRepair } from '../../replica/messages/replicate.ts';
 import type { PacedJob } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
@@ -40,6 +41,8 @@ const KNOWN_PER_STEP = 32;
 const PACE = { pauseMs: 5 };
 /** The maximum number of hints in flight, to all targets together. */
 const IN_FLIGHT_MAX = 16;
+/** The rate at which one key is delivered to one target. */
+const KEY_BYTES_PER_MS = 100;
 
 /** The state of the delivery to one member. */
 interface Target {
@@ -61,6 +64,8 @@ export class HintedHandoff {
   private readonly ownerClocks: OwnerClocks;
   private pruning: HintPruning | undefined;
   private readonly targets = new Map<MemberNumber, Target>();
+  /** The names of large hints that were just delivered. */
+  private readonly resting = new Set<string>();
   private readonly task: PeriodicTask;
   private readonly job: PacedJob;
   private inFlight = 0;
@@ -133,7 +138,7 @@ export class HintedHandoff {
     this.job.beginStep();
     let known = 0;
     for (const key of hints.deliveryOrder(number)) {
-      if (target.busy.has(key)) continue;
+      if (target.busy.has(key) || this.resting.has(hintKey(number, key))) continue;
       if (this.removeIfKnown(number, key)) {
         if (++known < KNOWN_PER_STEP) continue;
         return this.deliverMoreSoon(number, target);
@@ -169,7 +174,8 @@ export class HintedHandoff {
   }
 
   private async deliver(number: MemberNumber, target: Target, key: ObjectKey): Promise<void> {
-    const { clock, random } = this.deps;
+    const { clock, random, hints } = this.deps;
+    const bytes = hints.sizeOf(number, key);
     target.busy.add(key);
     target.inFlight++;
     this.inFlight++;
@@ -184,11 +190,20 @@ export class HintedHandoff {
     if (isDelivered) {
       target.failures = 0;
       target.busy.delete(key);
+      this.rest(hintKey(number, key), bytes);
     } else {
       this.failures++;
       target.notBeforeMs = clock.monotonicMs() + jitteredBackoffMs(BACKOFF, target.failures++, random.next());
     }
     this.deliverMore(number, target);
+  }
+
+  /** A hint is sent whole, and a busy set gets the next one at once while some coordinator does not reach the target. */
+  private rest(name: string, bytes: number): void {
+    const restMs = Math.min(BACKOFF.maxMs, bytes / KEY_BYTES_PER_MS);
+    if (restMs < POLL_MS || this.task.isStopped) return;
+    this.resting.add(name);
+    this.deps.clock.after(restMs, () => this.resting.delete(name));
   }
 
   private targetOf(number: MemberNumber): Target {

@@ -50,7 +50,8 @@ export class Fallback {
 
   /**
    * Stores a write as a hint for its unreachable owner. The returned sequence must be durable before this is
-   * acknowledged. Undefined for a delta if the whole value is needed; nothing was stored. Errors: conflict (the views of the owners differ), overloaded (no space), disk-full.
+   * acknowledged. Undefined for a delta that the hint cannot take; nothing was stored. Errors: conflict (the
+   * views of the owners differ), overloaded (no space), disk-full.
    */
   storeHint(request: HintRequest): Sequence | undefined {
     const { target, key, container, dots } = request;

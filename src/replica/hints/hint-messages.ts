@@ -1,14 +1,20 @@
 /** The messages that a fallback gets in a sloppy quorum. */
 
 import { type ByteReader, ByteWriter } from '../../core/bytes.ts';
-import { runCount } from '../../core/causality/dot-set.ts';
+import { type DotSet, EMPTY_DOTS, runCount, subtract } from '../../core/causality/dot-set.ts';
 import { type HintedWrites, readHinted, writeHinted } from '../../core/causality/hinted-writes.ts';
 import { memberNumber } from '../../core/ids.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import type { Admit } from '../admission.ts';
 import { readReadRequest } from '../messages/read.ts';
-import { ACK, readReplicateRequest, writeReplicateRequest } from '../messages/replicate.ts';
+import {
+  ACK,
+  lackingWritesReply,
+  readLackingWrites,
+  readReplicateRequest,
+  writeReplicateRequest,
+} from '../messages/replicate.ts';
 import type { HintRequest } from '../writes/replicated-write.ts';
 import type { Fallback, FallbackDeps } from './fallback.ts';
 
@@ -17,7 +23,7 @@ export const KEEP_HINT = defineMethod('hint', 16, { batchId: 9, hasEpoch: true }
 /** Asks a fallback for what its hints hold of a key. The request is that of `READ_KEY`. */
 export const READ_HINT = defineMethod('readHint', 17, { hasEpoch: true });
 
-/** The reply to a delta that the hint cannot take. */
+/** The reply to a delta that no other deltas would let the hint take. Any list of lacking writes is longer. */
 const NEEDS_WHOLE_VALUE = Uint8Array.of(1);
 
 export interface HintHandlerDeps extends FallbackDeps {
@@ -25,16 +31,25 @@ export interface HintHandlerDeps extends FallbackDeps {
   readonly admit: Admit;
 }
 
-export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDeps): RequestHandler {
+export function hintHandler({ fallback, hints, store, admit, replicas }: HintHandlerDeps): RequestHandler {
   return (body, request) => {
     const hint = readHintRequest(body);
     admit('hint', hint);
     const sequence = fallback.storeHint(hint);
-    if (sequence === undefined) return request.reply(NEEDS_WHOLE_VALUE);
+    if (sequence === undefined) return request.reply(behindReply(hint, hints.extensibleContext(hint.target, hint.key)));
     const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
     return request.replyAfter(flush, ACK);
   };
 }
+
+function behindReply({ deltaClock = EMPTY_DOTS }: HintRequest, seen: DotSet | undefined): Uint8Array {
+  const lacking = seen === undefined ? EMPTY_DOTS : subtract(deltaClock, seen);
+  return lacking.length === 0 ? NEEDS_WHOLE_VALUE : lackingWritesReply(lacking);
+}
+
+/** The writes that a fallback lacks to take a delta. Undefined if it needs the whole value. */
+export const readBehindReply = (source: ByteReader): DotSet | undefined =>
+  source.remaining > NEEDS_WHOLE_VALUE.length ? readLackingWrites(source) : undefined;
 
 /**
  * Returns what the hints hold of a key, once that is durable. An empty reply does not mean that the key is absent. A

@@ -182,15 +182,19 @@ export class HintStore {
     return sequence;
   }
 
-  /**
-   * Whether the delta of a CRDT operation, with these dots, can be added in place of the whole value. Each delta leaves
-   * gaps in the hint's context, which only a whole value closes. So that is needed again after about as many deltas as
-   * the value has entries.
-   */
+  /** Whether the delta of a CRDT operation, with these dots, can be added in place of the whole value. */
   acceptsDelta(target: MemberNumber, key: ObjectKey, delta: Container, dots: readonly Dot[]): boolean {
+    const context = this.extensibleContext(target, key);
+    return context !== undefined && canMergeDelta(delta, dots, context);
+  }
+
+  /**
+   * The hint's context, if deltas may extend it. Each leaves gaps there, which only a whole value closes. So that is
+   * needed again after about as many deltas as the value has entries.
+   */
+  extensibleContext(target: MemberNumber, key: ObjectKey): DotSet | undefined {
     const container = this.hint(target, key)?.container;
-    if (container === undefined || isScattered(container.context, container)) return false;
-    return canMergeDelta(delta, dots, container.context);
+    return container === undefined || isScattered(container.context, container) ? undefined : container.context;
   }
 
   /** Whether it is not worth asking for the whole value of a hint. */
@@ -206,7 +210,7 @@ export class HintStore {
       if (due.length === countMax || bytes >= bytesMax) break;
       this.dueForPruning.delete(name);
       due.push(hint);
-      bytes += this.targets.get(hint.target)?.entries.get(hint.key)?.bytes ?? 0;
+      bytes += this.sizeOf(hint.target, hint.key);
     }
     return due;
   }
@@ -292,6 +296,11 @@ export class HintStore {
   /** Removes the unreadable hints of a deleted bucket, whose keys begin with this prefix. */
   discardDamaged(prefix: ObjectKey): void {
     for (const { target, key } of this.damaged.takeAll(prefix)) this.records.remove(hintKey(target, key));
+  }
+
+  /** In bytes; 0 if there is no such hint. */
+  sizeOf(target: MemberNumber, key: ObjectKey): number {
+    return this.targets.get(target)?.entries.get(key)?.bytes ?? 0;
   }
 
   /** Oldest first. */

@@ -3,7 +3,7 @@ import type { Store } from '../../contracts/ports.ts';
 import { type ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { readContainer, writeContainer } from '../../core/causality/container.ts';
 import { type Dot, readDot, writeDot } from '../../core/causality/dot.ts';
-import { type DotSet, readDotSet, subtract, writeDotSet } from '../../core/causality/dot-set.ts';
+import { type DotSet, EMPTY_DOTS, readDotSet, subtract, union, writeDotSet } from '../../core/causality/dot-set.ts';
 import { MissingVersions } from '../../core/causality/partial-container.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Calls } from '../../rpc/calls.ts';
@@ -23,9 +23,9 @@ export const ACK: Uint8Array = new Uint8Array(0);
 
 /**
  * The reply to a delta, if the owner lacks writes that its coordinator has. If one of them may be to the same key, the
- * coordinator then sends the whole container.
+ * coordinator then sends their deltas, or the whole container.
  */
-function lackingWritesReply(dots: DotSet): Uint8Array {
+export function lackingWritesReply(dots: DotSet): Uint8Array {
   const out = new ByteWriter();
   writeDotSet(out, dots);
   return out.view();
@@ -63,15 +63,17 @@ export function writeIngester({ replicas, store, admit }: IngestDeps): IngestWri
 }
 
 export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causalClock'>): RequestHandler {
+  const lackingOf = ({ deltaClock, partition }: ReplicateRequest): DotSet =>
+    deltaClock === undefined ? EMPTY_DOTS : subtract(deltaClock, store.causalClock(partition));
   return (body, request) => {
+    const write = readReplicateRequest(body);
     try {
-      const write = readReplicateRequest(body);
       const flush = ingest(write);
-      const lacking = write.deltaClock && subtract(write.deltaClock, store.causalClock(write.partition));
-      return request.replyAfter(flush, lacking?.length ? lackingWritesReply(lacking) : ACK);
+      const lacking = lackingOf(write);
+      return request.replyAfter(flush, lacking.length > 0 ? lackingWritesReply(lacking) : ACK);
     } catch (error) {
       if (!(error instanceof MissingVersions)) throw error;
-      request.reply(lackingWritesReply(error.dots));
+      request.reply(lackingWritesReply(union(error.dots, lackingOf(write))));
     }
   };
 }

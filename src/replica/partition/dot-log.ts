@@ -28,8 +28,8 @@ const GAP_MAX = 1024;
  * many dots of an actor's latest are reported: a replica that gets the latest also gets the effect of the others.
  */
 const DELETIONS_WINDOW = 64;
-/** Above this many missing writes, their keys are not looked up: a full comparison may leave thousands. */
-const DOTS_LOOKED_UP_MAX = 1000;
+/** Above this many missing writes, their keys are not looked up: a full comparison may leave millions. */
+const DOTS_LOOKED_UP_MAX = 8192;
 
 /** The logs of all partitions of a node, which share one limit. */
 export class DotLogs {
@@ -106,10 +106,10 @@ export class DotLog {
     return known?.keys[counter - known.first];
   }
 
-  /** Whether one of these writes may be to the key. */
-  mayConcern(key: ObjectKey, writes: DotSet): boolean {
+  /** Those of these writes that may be to the key. Undefined if they are too many to tell. */
+  writesTo(key: ObjectKey, writes: DotSet): readonly Dot[] | undefined {
     const named = withoutFloors(writes);
-    return dotCount(named) > DOTS_LOOKED_UP_MAX || this.dotsOf(key, named).length > 0;
+    return dotCount(named) > DOTS_LOOKED_UP_MAX ? undefined : this.dotsOf(key, named);
   }
 
   /** Those of the dots that are writes to this key, or whose key is forgotten. Hot path: others allocate nothing. */

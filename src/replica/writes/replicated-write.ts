@@ -14,7 +14,7 @@ export interface ReplicateRequest extends KeyAddress {
   readonly container: Container;
   /**
    * The coordinator's clock, if the container is only the delta of a CRDT operation. The reply has the dots of that
-   * clock which the owner lacks. If one of them may belong to this key, the owner needs the whole container.
+   * clock which the owner lacks. If one of them may belong to this key, the owner needs it too.
    */
   readonly deltaClock?: DotSet | undefined;
 }

@@ -70,6 +70,7 @@ export class CopyWatch {
 
   private noteHints(): void {
     const { machines, tally } = this.simulation;
+    if (machines.some(({ node }) => node?.replicas.deltas.relayed)) tally.note('a delta was passed on');
     if (machines.some(({ node }) => node?.hints.counts.appended)) tally.note('a hint was extended by a delta');
     if (machines.some(({ node }) => node?.hints.counts.pruned)) tally.note('a hint was pruned');
   }

@@ -119,8 +119,8 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     name: 'a hint takes a delta without the writes that it replaces',
     rule: 'crdt-counts-once',
     file: 'replica/hints/hint-store.js',
-    find: 'return canMergeDelta(delta, dots, container.context);',
-    replace: 'return true;',
+    find: ' && canMergeDelta(delta, dots, context)',
+    replace: '',
     test: 'src/replica/hints/fallback.test.ts',
   },
   {

@@ -53,7 +53,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     name: 'an owner counts as current as soon as it hears the others again',
     rule: 'current-key-first',
     file: 'coordinator/write/key-refresh.js',
-    find: ' && hasSynced && completedSync.startedMs >= heardSinceMs',
+    find: ' && hasSynced && latestSync.startedMs >= heardSinceMs',
     replace: '',
     test: STALE_COORDINATOR,
   },
