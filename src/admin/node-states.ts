@@ -42,7 +42,7 @@ export interface StateFigures {
   readonly diskBytes: number | null;
   /** The number of writes that it keeps for other nodes. */
   readonly hints: number;
-  /** What it retains while other members are unreachable. Absent before release 0.8.0. */
+  /** What it retains while other members are unreachable. */
   readonly retention?: Retention | undefined;
   /** Its largest partition, if a bucket with partition keys has made that far larger than the others. */
   readonly largePartition?: LargePartition | undefined;

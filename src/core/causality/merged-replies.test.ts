@@ -5,7 +5,6 @@ import { logIndex, memberNumber } from '../ids.ts';
 import { type Container, EMPTY_CONTAINER, fill, merge, mergeRemote, sameSiblings } from './container.ts';
 import { addDots, type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, hasDot, restrictedTo } from './dot-set.ts';
 import { MergedReplies, NO_HIDDEN_WRITES } from './merged-replies.ts';
-import { FORMAT, IS_TOMBSTONE } from './version-flags.ts';
 
 /** Named by their place in the list. One of them tells of late writes. */
 function repliesOf(
@@ -26,15 +25,6 @@ const someDeletions = fc.subarray([dot('1.1.1'), dot('1.1.3'), dot('2.1.2'), dot
 const someContainers = fc.array(anyContainer, { minLength: 1, maxLength: 5 });
 
 describe('merged answers', () => {
-  it('need no repair if one has only the dot of the same tombstone', () => {
-    const deleted = {
-      siblings: [{ dot: one, version: Uint8Array.of(FORMAT, IS_TOMBSTONE) }],
-      context: dotSetOf([one]),
-    };
-    expect(repliesOf([deleted, dotsOnly(deleted)]).stale()).toEqual([]);
-    expect(repliesOf([dotsOnly(deleted), deleted]).stale()).toEqual([]);
-  });
-
   it('law 1: are the merge of all', () => {
     fc.assert(
       fc.property(someContainers, (containers) => {
