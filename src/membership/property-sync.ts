@@ -128,7 +128,7 @@ export class PropertySync {
     if (epoch <= this.epoch) this.isInformed ||= detector.conditionOf(from).awaitsIncarnation !== true;
     else if (!this.isFetching) {
       this.isFetching = true;
-      void this.fetch(from).then(() => {
+      void this.fetch(from, SUSPECT_AFTER_MS).then(() => {
         this.isFetching = false;
       });
     }
@@ -188,7 +188,7 @@ export class PropertySync {
     if (leader === self) return this.confirmAtMembers(calls, epoch);
     const endMs = clock.monotonicMs() + CONFIRM_MS;
     const outcome = leader && (await calls.request(leader, CONFIRM_EPOCH, confirmation(epoch, true), 1.2 * CONFIRM_MS));
-    if (!outcome || outcome.kind !== 'reply') await sleep(clock, Math.max(0, endMs - clock.monotonicMs()));
+    if (outcome?.kind !== 'reply') await sleep(clock, Math.max(0, endMs - clock.monotonicMs()));
   }
 
   private async confirmAtMembers(calls: Calls, epoch: Epoch): Promise<void> {
@@ -238,7 +238,7 @@ export class PropertySync {
       };
       const poll = (): void => void (tryEnding() || clock.after(POLL_MS, poll));
       for (const id of pending)
-        void this.fetch(id).then((outcome) => {
+        void this.fetch(id, FETCH_MS).then((outcome) => {
           pending.delete(id);
           if (outcome === 'informed') informed++;
           if (outcome === 'timeout') timedOut.push(id);
@@ -248,17 +248,21 @@ export class PropertySync {
     });
   }
 
-  /** A peer that does not hear this node will hardly reply. It is awaited only if later properties may exist. */
+  /**
+   * A peer that has long not heard this node, although it ran, will hardly reply. It is awaited only if later properties
+   * may exist.
+   */
   private isInReach(peer: NodeId): boolean {
     const { clock, detector } = this.deps;
-    const { unheardMs = 0 } = detector.conditionOf(peer);
-    return detector.isUp(peer, clock.monotonicMs()) && (unheardMs < SUSPECT_AFTER_MS || this.peerEpoch > this.epoch);
+    const nowMs = clock.monotonicMs();
+    const unheardMs = Math.min(detector.conditionOf(peer).unheardMs ?? 0, nowMs - detector.resumedMs);
+    return detector.isUp(peer, nowMs) && (unheardMs < FETCH_MS || this.peerEpoch > this.epoch);
   }
 
   /** Takes the peer's properties if they are later. `informed`: it has replied, and is not starting. */
-  private async fetch(peer: NodeId): Promise<'informed' | 'uninformed' | 'timeout'> {
+  private async fetch(peer: NodeId, withinMs: number): Promise<'informed' | 'uninformed' | 'timeout'> {
     const body = new ByteWriter().varint(this.epoch).view();
-    const outcome = await this.calls?.request(peer, FETCH_PROPERTIES, body, FETCH_MS);
+    const outcome = await this.calls?.request(peer, FETCH_PROPERTIES, body, withinMs);
     if (outcome?.kind === 'failed' && outcome.reason === 'timeout') return 'timeout';
     const reply = outcome?.kind === 'reply' ? unpackAs(propertiesReply, outcome.body) : undefined;
     if (reply === undefined) return 'uninformed';

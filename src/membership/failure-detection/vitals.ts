@@ -54,7 +54,7 @@ class Peer {
 
 /**
  * Measures this node's pauses, flushes and round trips, and exchanges reports of them in heartbeats. The reports
- * serve only operators: no request depends on them.
+ * serve only operators: requests depend only on the round trip, which bounds the age of a heartbeat.
  *
  * ```
  * [u8 has transit][transit ms][report][count]([node][report])*

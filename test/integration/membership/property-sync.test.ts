@@ -256,10 +256,22 @@ describe('the lease of a node with slow links', () => {
     expect(await expiryOf('k')).toEqual([undefined]);
   });
 
+  it('is not renewed by the heartbeats that have waited during a long pause', async () => {
+    const { cluster, late, change, write, expiryOf } = await start({ ttl: '1h' });
+    cluster.pause(late);
+    await cluster.pass(8000);
+    delayLinks(cluster, (_, to) => (to === late ? 700 : 0));
+    await change({});
+    cluster.resume(late);
+    await cluster.pass(5);
+    await write(put('k', 'v', PATIENT), late);
+    expect(await expiryOf('k')).toEqual([undefined]);
+  });
+
   it('is not needed by a node that nobody hears', async () => {
     const { cluster, late, read } = await start({});
     cluster.loses = (from) => from === late;
-    await cluster.pass(2000);
+    await cluster.pass(6000);
     expect((await read('k', late, { r: 1, timeoutMs: 20 })).quorum.owners).toBe(1);
   });
 
