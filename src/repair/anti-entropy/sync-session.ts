@@ -230,6 +230,7 @@ export class SyncSession {
       const other = replica.sync.peer(peer);
       if (other.latestSync === undefined || !isSubset(other.latestSync.causalClock, replica.causalClock)) return false;
       other.completedSync = other.latestSync;
+      other.unfinished = undefined;
       return catchUp.isPending(partition) && lost.has(partition);
     });
     if (open.length === 0 || owner === undefined) return;

@@ -23,7 +23,7 @@ export interface Mismatch {
   isCorrupt: boolean;
 }
 
-/** The full comparisons that have ended early since the last complete one. */
+/** The full comparisons that have ended early since the last complete sync. */
 export interface UnfinishedComparisons {
   /** The furthest key that one has passed, and how many have got no further since. */
   readonly lastKey: ObjectKey | undefined;
