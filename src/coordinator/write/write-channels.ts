@@ -3,6 +3,7 @@
 import { messageOf, StoreError } from '../../contracts/errors.ts';
 import { addDots, dotsIn, subtract } from '../../core/causality/dot-set.ts';
 import { canMergeDelta } from '../../core/causality/partial-container.ts';
+import { dotsOfSiblings } from '../../core/causality/sibling-list.ts';
 import { readSummary } from '../../core/contexts/key-summary.ts';
 import { HedgeDelay, WRITES } from '../../core/hedging/hedge-delay.ts';
 import { invariant } from '../../core/invariant.ts';
@@ -118,7 +119,10 @@ function missedWrite(
   if (delta === undefined || !replicas.deltas.areKeptFor(filled)) return written;
   const seen = hints.extensibleContext(owner, address.key);
   if (seen === undefined || canMergeDelta(delta, sentDots, seen)) return written;
-  const deltas = replicas.deltasOf(address, addDots(subtract(filled.context, seen), sentDots));
+  const deltas = replicas.deltasOf(
+    address,
+    addDots(subtract(filled.context, seen), [...sentDots, ...dotsOfSiblings(delta.siblings)]),
+  );
   return deltas === undefined ? written : { filled, delta: deltas.container, sentDots: [...dotsIn(deltas.dots)] };
 }
 

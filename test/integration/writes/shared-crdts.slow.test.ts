@@ -3,6 +3,8 @@ import { describe, expect, it } from 'vitest';
 import type { Step } from '../../../src/core/crdt/operation.ts';
 import { add, increment } from '../../support/crdts.ts';
 import { InProcessCluster, randomOf } from '../../support/in-process-cluster.ts';
+import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 import { delayLinks } from '../../support/slow-links.ts';
 
@@ -96,4 +98,23 @@ describe.each([
       if (type === 'map') expect(value.visits).toBe(CLIENTS * TURNS);
     }
   });
+});
+
+it('overlapping operations take one message again after one was lost', async () => {
+  const { cluster, a, c, write } = await start('set', 3);
+  cluster.loses = (_, to, message) => to === c && requestMethod(message) === METHOD.replicate;
+  await cluster.settle(write(a, [add('lost')]));
+  let messages = 0;
+  delayLinks(cluster, (_, to, message) => {
+    if (to === c && requestMethod(message) === METHOD.replicate) messages++;
+    return 12;
+  });
+  const writes = [];
+  for (let turn = 0; turn < 20; turn++) {
+    if (turn === 10) messages = 0;
+    writes.push(write(a, [add(`new-${turn}`)]));
+    await cluster.pass(10);
+  }
+  await cluster.settle(Promise.all(writes));
+  expect(messages).toBe(10);
 });
