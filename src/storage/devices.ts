@@ -66,7 +66,7 @@ export interface StateTable {
 
 export interface RebuildableTable extends StateTable {
   /**
-   * Atomically replaces a table whose keys are out of order by a sorted one, with the entries that `keeps` accepts. A key
+   * Atomically replaces a damaged table by a sorted one, with the entries that `keeps` accepts. A key
    * that is there twice gets an empty value, since either may be outdated. Writes wait meanwhile.
    */
   rebuild(keeps: (entry: StateEntry) => boolean): Promise<void>;

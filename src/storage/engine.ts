@@ -127,7 +127,7 @@ export class StorageEngine implements Store, WatchedStore {
   /** Missing outlines and counts can wait: they must not take memory or disk space that writes need. */
   private get hasSpaceForUnlogged(): boolean {
     const { contents, settings, spaceMonitor } = this;
-    if (this.failure !== undefined || this.closing !== undefined) return false;
+    if (this.failure !== undefined || this.closing !== undefined || this.repair.isWaiting) return false;
     return (
       contents.bytes < settings.limits.checkpointBytes && contents.storedBytes < spaceMonitor.storedBytesMax.growing
     );
@@ -231,6 +231,8 @@ export class StorageEngine implements Store, WatchedStore {
   }
 
   hasSpaceFor(bytes: number | readonly number[], claim: SpaceClaim = 'growing'): boolean {
+    // No checkpoint empties the memtable meanwhile. Its other half is left for deletes.
+    if (this.repair.isWaiting && this.contents.bytes >= this.settings.limits.memtableBytesMax / 2) return false;
     const needed =
       typeof bytes === 'number' ? storedBytes(bytes) : bytes.reduce((sum, one) => sum + storedBytes(one), 0);
     if (this.contents.storedBytes + needed <= this.spaceMonitor.storedBytesMax[claim]) return true;
@@ -316,8 +318,9 @@ export class StorageEngine implements Store, WatchedStore {
   }
 
   /** If the disk has no space for a checkpoint, all changes stay in the log. */
-  private saveAll(): Promise<void> {
-    return this.contents.isFrozen ? this.log.durable(this.log.lastSequence, 'flush') : this.checkpoint();
+  private async saveAll(): Promise<void> {
+    if (!this.contents.isFrozen) await this.checkpoint();
+    if (this.failure === undefined) await this.log.durable(this.log.lastSequence, 'flush');
   }
 
   checkpointNow(): void {
@@ -328,7 +331,8 @@ export class StorageEngine implements Store, WatchedStore {
     if (this.checkpointing !== undefined) return;
     const { clock, limits } = this.settings;
     const { activeBytes, goneValues } = this.contents;
-    if (activeBytes >= limits.checkpointBytes || goneValues >= limits.goneValuesMax) this.startCheckpoint();
+    const isDue = activeBytes >= limits.checkpointBytes || goneValues >= limits.goneValuesMax;
+    if (isDue && !this.repair.isWaiting) this.startCheckpoint();
     else this.timer ??= clock.after(limits.checkpointDelayMs, () => this.startCheckpoint());
   }
 
@@ -345,15 +349,16 @@ export class StorageEngine implements Store, WatchedStore {
     this.checkpointing = this.checkpoint().finally(() => {
       this.checkpointing = undefined;
       const { hasUnlogged, lost } = this.contents;
-      const done = this.checkpointer.completed === this.log.lastSequence && !hasUnlogged && !lost.needsRepair;
+      const isIntact = !lost.needsRepair && !this.repair.isWaiting;
+      const done = this.checkpointer.completed === this.log.lastSequence && !hasUnlogged && isIntact;
       if (!done && this.failure === undefined && this.closing === undefined) this.checkpointLater();
     });
   }
 
   private async checkpoint(): Promise<void> {
-    const { checkpointer, contents, log, spaceMonitor } = this;
+    const { checkpointer, contents, log, repair, spaceMonitor } = this;
     try {
-      if (contents.lost.needsRepair) await this.repair.whileRunning(contents.written, contents.lost);
+      if (repair.isNeeded(contents.lost) && !(await repair.makeWritable(contents.written, contents.lost))) return;
       const through = log.lastSequence;
       const flushed = (): Promise<void> => log.durable(through, 'flush');
       if (await checkpointer.run(through, flushed, () => this.closing === undefined)) await log.recycle(through);

@@ -18,7 +18,8 @@ import { type StoreOptions, type StoreSettings, settingsOf } from './store-optio
  *
  * If the log may grow meanwhile, a large memtable is checkpointed in the background, as it would have been without the
  * crash. But after a torn end, the state gets the whole content of the log before the first new change is accepted. So
- * that end is never read again, and its sequences are reused only when no segment can still hold them.
+ * that end is never read again, and its sequences are reused only when no segment can still hold them. If a damaged
+ * state cannot be written yet, the torn end is erased instead.
  *
  * Throws `FatalError` when what was durable cannot be recovered.
  */
@@ -32,7 +33,9 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   const { completed, generation } = ownRecordOf(table);
   if (completed !== undefined && segments.length === 0) throw new FatalError(LOG_MISSING);
   const contents = new Contents(table, limits, generation, found);
-  const counts = contents.written.writes([], contents.written.vanished);
+  const mayWrite = async (): Promise<boolean> =>
+    !repair.isWaiting && repair.makeWritable(contents.written, contents.lost);
+  const counts = (await mayWrite()) ? contents.written.writes([], contents.written.vanished) : [];
   if (counts.length > 0) await state.write(counts);
 
   const checkpointer = new Checkpointer(completed ?? 0, settings, contents, table, () => segmentRing.dropSpares());
@@ -40,16 +43,19 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   const replayedBytesMax = Math.min(limits.memtableBytesMax, REPLAYED_CHECKPOINTS * limits.checkpointBytes);
   const take = async (first: Sequence, records: readonly LogRecord[]): Promise<void> => {
     for (const [i, record] of records.entries()) contents.apply(record, first + i);
-    if (contents.bytes >= replayedBytesMax) await checkpointer.run(undefined, onDisk);
+    if (contents.bytes >= replayedBytesMax && (await mayWrite())) await checkpointer.run(undefined, onDisk);
   };
-  const { last, replayed, isTorn } = await replayLog(settings, segments, completed ?? 0, take, logged);
+  const { last, replayed, tornEnd } = await replayLog(settings, segments, completed ?? 0, take, logged);
   const spaceMonitor = new SpaceMonitor(settings, contents, checkpointer);
   const hasSpare = segments.some((one) => !replayed.includes(one) && one.bytes === settings.log.segmentBytes);
   const mayGrow = replayed.length <= KEPT_SEGMENTS_MAX && hasSpare && (await spaceMonitor.hasAmpleSpace());
-  const isDeferred = !isTorn && mayGrow && contents.entries > limits.batchEntries;
+  const isReadOnly = !(await mayWrite());
+  if (isReadOnly && tornEnd !== undefined && replayed.includes(tornEnd.segment))
+    await tornEnd.segment.renew(tornEnd.content.fill(0, tornEnd.offset));
+  const isDeferred = isReadOnly || (tornEnd === undefined && mayGrow && contents.entries > limits.batchEntries);
   const hasWritten = !isDeferred && (await checkpointer.run(last, onDisk));
   // The log is about to be reused, and a killed process may have left its last commit only in the page cache.
-  if (!hasWritten && completed !== undefined)
+  if (!hasWritten && !isReadOnly && completed !== undefined)
     await state.write([table.entry(STORE_KEY, storeRecord(completed, generation))]);
 
   const full = isDeferred ? replayed.map((segment) => ({ segment, last })) : [];
@@ -79,7 +85,7 @@ interface Replay {
   readonly last: Sequence;
   /** The segments with changes that the state lacked. */
   readonly replayed: readonly LogSegment[];
-  readonly isTorn: boolean;
+  readonly tornEnd: LogPosition | undefined;
 }
 
 /**
@@ -138,7 +144,7 @@ async function replayLog(
     const fields = { segment: end.segment.name, offset: end.offset, wholeGroupBytes: droppedBytes, lastChange: last };
     logger.warn(fields, 'dropped the torn tail of the log: it had never been flushed');
   }
-  return { last, replayed, isTorn: end !== undefined };
+  return { last, replayed, tornEnd: end };
 }
 
 interface LogPosition {

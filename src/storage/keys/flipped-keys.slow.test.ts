@@ -1,4 +1,4 @@
-/** A real state file, in which one bit of one key flips. */
+/** A real state file, in which one bit of a key or of a length flips. */
 import { mkdtemp, open as openFile, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -156,6 +156,23 @@ describe.each([
     });
     const skipped = found === undefined ? [] : all.filter((one) => one !== i && !found.includes(name(one)));
     expect(skipped).toEqual([]);
+  });
+});
+
+// LMDB stores both lengths before the key, little-endian. It does not survive every flip of a higher bit.
+describe.each([
+  ['key', -2],
+  ['value', -8],
+])('a bit that flips in the length of a %s', (_, offset) => {
+  const cases = ['closed', 'open'].flatMap((state) => [2, 5, 11].map((bit) => [bit, state] as const));
+
+  it.each(cases)('damages no other record: bit %i, while the store is %s', async (bit, state) => {
+    if (state === 'open') await open();
+    const record = Buffer.concat([objectStateKey(p1, name(700)), value(700)]);
+    for (const at of placesOf(await readFile(statePath()), record)) await flipAt(at + offset + (bit >> 3), bit % 8);
+    if (state === 'closed') await open();
+    expect(unreadable(p1)).toContain(700);
+    await expectHealed([700]);
   });
 });
 

@@ -1,16 +1,17 @@
 /**
- * Repairs of a state table in which a key has changed on disk.
+ * Repairs of a state table in which a key or a length has changed on disk. A damaged page must not be edited (see
+ * `TableDamage`), so the table is rebuilt before anything else is written to it.
  *
- * Such a *stray* record has a bad checksum, and a key that was never written. If it still lies between its neighbours, it
- * is removed. Otherwise it misleads the searches of the B+tree: they miss other records, and a write can then store a key
- * twice. No search may reach the stray itself, so the table is rebuilt without it, before anything else is written.
+ * A *stray* record has a key that was never written. If it still lies between its neighbours, the table can be read, and
+ * the rebuild can wait for disk space. Otherwise it misleads the searches of the B+tree, which then miss other records.
  */
 
-import { messageOf, StoreError, tryStore } from '../../contracts/errors.ts';
+import { FatalError, messageOf, StoreError, tryStore } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
+import { backoffMs } from '../../core/backoff.ts';
 import { PartitionMap } from '../../core/partition-map.ts';
 import type { StateEntry } from '../devices.ts';
-import { isNoSpace } from '../disk.ts';
+import { TABLE_KEY_BYTES_MAX } from '../state/lmdb-file.ts';
 import {
   type CheckedTable,
   EVERYTHING,
@@ -30,10 +31,21 @@ import { type FoundKeys, storedDigests, type WrittenKeys, writtenDigest } from '
 
 /** Reading this many keys takes about a millisecond. */
 const KEYS_PER_TICK = 4000;
+/** The pause after a copy that has failed. */
+const RETRY = { firstMs: 1000, maxMs: 600_000 };
+
+export const REBUILD_WAITS = 'the state file is damaged, and cannot be rebuilt yet: changes stay in the log';
+
+type Keeps = (entry: StateEntry) => boolean;
 
 export class TableRepair {
+  /** Whether a rebuild is needed, and was not possible. The table is read-only meanwhile. */
+  isWaiting = false;
+  private failures = 0;
+  private retryAtMs = 0;
+
   constructor(
-    private readonly settings: Pick<StoreSettings, 'state' | 'clock' | 'logger'>,
+    private readonly settings: Pick<StoreSettings, 'state' | 'disk' | 'limits' | 'clock' | 'logger'>,
     private readonly table: CheckedTable,
   ) {}
 
@@ -52,18 +64,35 @@ export class TableRepair {
     const digests = ownRecordOf(table).hasDigests ? storedDigests(table) : undefined;
     const strays = digests === undefined ? [] : this.damagedWhereDiffering(walk.sets, digests);
     if (strays?.length === 0) return { sets: walk.sets, digests };
-    await (strays === undefined ? this.rebuild(keeps) : this.remove(strays, keeps));
+    if (strays === undefined) await this.rebuild(keeps);
+    else for (const key of strays) table.damage.addStray(key);
     return { sets: this.readKeys().sets, digests };
   }
 
-  /** Call it between checkpoints. Errors: storage-failed. */
-  async whileRunning(written: WrittenKeys, lost: LostKeyFinder): Promise<void> {
+  isNeeded(lost: LostKeyFinder): boolean {
+    return lost.needsRepair || this.table.damage.needsRebuild;
+  }
+
+  /** Call it between checkpoints. Resolves to whether the table may be written. Errors: storage-failed. */
+  async makeWritable(written: WrittenKeys, lost: LostKeyFinder): Promise<boolean> {
+    const { damage } = this.table;
     const isWritten = (key: Uint8Array): boolean => written.has(keyPartition(key), objectMark(key));
     // A damaged value stays, so that its key is still known. But a stray may have the key of an intact record.
     const isShadowed = (entry: StateEntry): boolean =>
       !this.table.isIntact(entry) && tryStore(() => this.table.get(entry.key, 'an object')) !== undefined;
     const keeps = (entry: StateEntry): boolean =>
       isObjectKey(entry.key) ? isWritten(entry.key) && !isShadowed(entry) : this.isWorthKeeping(entry);
+    if (lost.needsRepair) {
+      if (!(await this.findStrays(isWritten, lost))) await this.rebuild(keeps);
+      lost.onRepaired();
+    }
+    if (damage.needsRebuild) await this.rebuildOrWait(keeps);
+    return !damage.needsRebuild;
+  }
+
+  /** False if searches are misled. */
+  private async findStrays(isWritten: (key: Uint8Array) => boolean, lost: LostKeyFinder): Promise<boolean> {
+    const { damage } = this.table;
     const { detected } = lost;
     const strays: Uint8Array[] = [];
     let hasHiddenKeys = false;
@@ -72,16 +101,10 @@ export class TableRepair {
       if (!isWritten(key)) strays.push(key);
       else if (lost.isLost(keyPartition(key), objectFingerprint(key))) hasHiddenKeys = true;
     });
-    try {
-      const rebuilds = !isOrdered || hasHiddenKeys || lost.hasHiddenKeys;
-      if (rebuilds) await this.rebuild(keeps);
-      else if (strays.length > 0) await this.remove(strays, keeps);
-      // A fault that was found meanwhile may lie among the keys that had been visited.
-      if (rebuilds || lost.detected === detected) lost.onRepaired();
-    } catch (error) {
-      // Strays that are in order can wait, and the checkpoint may free space.
-      if (!isNoSpace(error)) throw error;
-    }
+    for (const key of strays) damage.addStray(key);
+    // A fault that was found meanwhile may lie among the keys that had been visited.
+    if (lost.detected !== detected) damage.needsRebuild = true;
+    return isOrdered && !hasHiddenKeys && !lost.hasHiddenKeys;
   }
 
   /** Visits all keys, some in each tick of the event loop. False if they are out of order. */
@@ -89,6 +112,7 @@ export class TableRepair {
     const [start, end] = EVERYTHING;
     for (let last: Uint8Array | undefined; ; await sleep(this.settings.clock, 0)) {
       let count = 0;
+      let hasMore = false;
       for (const key of this.table.keys([last === undefined ? start : Buffer.from(last), end], 'all keys')) {
         // A search that does not end at the last key has been misled.
         if (count++ === 0 && last !== undefined) {
@@ -98,9 +122,11 @@ export class TableRepair {
         if (last !== undefined && !isBefore(last, key)) return false;
         visit(key);
         last = key;
-        if (count === KEYS_PER_TICK) break;
+        // A damaged key may be too long to search for.
+        hasMore = count >= KEYS_PER_TICK && key.length <= TABLE_KEY_BYTES_MAX;
+        if (hasMore) break;
       }
-      if (count < KEYS_PER_TICK) return true;
+      if (!hasMore) return true;
     }
   }
 
@@ -139,23 +165,43 @@ export class TableRepair {
     return isEssentialKey(entry.key) || this.table.isIntact(entry);
   }
 
-  private async remove(strays: readonly Uint8Array[], keeps: (entry: StateEntry) => boolean): Promise<void> {
-    const { state, logger } = this.settings;
-    // A key can be in order, and yet beyond the range that its parent page gives to its page.
-    if (strays.some((key) => state.get(key) === undefined)) return this.rebuild(keeps);
-    await state.write(strays.map((key) => ({ key, value: undefined })));
-    logger.warn({ records: strays.length }, 'removed damaged records from the state file');
+  private async rebuildOrWait(keeps: Keeps): Promise<void> {
+    const { state, disk, limits, clock, logger } = this.settings;
+    if (clock.monotonicMs() < this.retryAtMs) return;
+    const { bytes, reusable } = state.space();
+    const neededBytes = bytes - reusable + limits.batchBytes;
+    // A copy that cannot succeed would take the space of the log. The space monitor reports a failed query.
+    const freeBytes = (await disk?.space().catch(() => undefined))?.free ?? Infinity;
+    if (freeBytes < neededBytes) {
+      if (!this.isWaiting) logger.error({ reason: 'no space for a copy', freeBytes, neededBytes }, REBUILD_WAITS);
+      this.isWaiting = true;
+      return;
+    }
+    try {
+      await this.rebuild(keeps);
+    } catch (error) {
+      if (error instanceof FatalError) throw error;
+      logger.error({ reason: messageOf(error) }, REBUILD_WAITS);
+      this.isWaiting = true;
+      this.retryAtMs = clock.monotonicMs() + backoffMs(RETRY, this.failures++);
+    }
   }
 
-  private async rebuild(keeps: (entry: StateEntry) => boolean): Promise<void> {
+  private async rebuild(keeps: Keeps): Promise<void> {
     const { state, logger } = this.settings;
-    logger.error({}, 'the keys of the state file are out of order: it is being rebuilt');
+    const { damage } = this.table;
+    logger.error({}, 'the state file is damaged: it is being rebuilt');
     try {
-      await state.rebuild(keeps);
+      await state.rebuild((entry) => !damage.isStray(entry.key) && keeps(entry));
     } catch (error) {
-      const reason = `its keys are out of order, and it could not be rebuilt: ${messageOf(error)}`;
+      if (error instanceof FatalError) throw error;
+      const reason = `the state file could not be rebuilt: ${messageOf(error)}`;
       throw new StoreError('storage-failed', `Stored data is damaged: ${reason}`);
     }
+    damage.onRebuilt();
+    this.isWaiting = false;
+    this.failures = 0;
+    this.retryAtMs = 0;
     logger.warn({}, 'rebuilt the state file');
   }
 }

@@ -81,6 +81,7 @@ export function storedBytes(entryBytes: number): number {
   return Math.ceil((PAGE_HEADER_BYTES + entryBytes) / PAGE_BYTES) * PAGE_BYTES;
 }
 
+export const TABLE_KEY_BYTES_MAX = 1978;
 const PAGE_BYTES = 4096;
 const PAGE_HEADER_BYTES = 24;
 const META_PAGES = 2;

@@ -6,7 +6,7 @@ import { EVERYTHING, isBefore } from './state-format.ts';
 const DAMAGED = new Uint8Array(0);
 
 /**
- * Fills an empty table from one whose keys are out of order, as `RebuildableTable.rebuild` describes. Nothing may write
+ * Fills an empty table from one whose keys may be out of order, as `RebuildableTable.rebuild` describes. Nothing may write
  * to the original meanwhile.
  *
  * One cursor reads all entries. Why not continue after the last key, as a compaction does? That takes a search.

@@ -27,6 +27,7 @@ import { type Fingerprint, fingerprintAt } from '../../core/key-fingerprint.ts';
 import { ASCENDING, type KeyOrder } from '../../core/key-order.ts';
 import type { Checksum32, StateEntry, StateTable, StateWrite } from '../devices.ts';
 import { type KeyDigest, type KeyMark, markOf } from '../keys/key-set.ts';
+import { TableDamage } from './table-damage.ts';
 
 export const STORE_KEY = Buffer.of(1);
 const CLOCKS = 2;
@@ -270,7 +271,7 @@ interface OwnRecord {
   readonly completed: Sequence | undefined;
   /** The generation of the outlines. If the record names none, a new one begins: sequences never decrease. */
   readonly generation: number;
-  /** Release 0.7.0 changes keys without their digests. It also rewrites this record at its start, without the flag. */
+  /** Legacy: false if a release before 0.8.0 wrote the table last. Can go when those folders need not open. */
   readonly hasDigests: boolean;
 }
 
@@ -296,6 +297,8 @@ export interface CheckedEntry {
  * key's value. An unreadable entry is a `StoreError`, which names `where`.
  */
 export class CheckedTable {
+  readonly damage = new TableDamage(({ key, value }) => this.contentOf(key, value) !== undefined);
+
   constructor(
     private readonly table: StateTable,
     private readonly checksum32: Checksum32,
@@ -308,7 +311,7 @@ export class CheckedTable {
     } catch (error) {
       throw unreadable(where, error);
     }
-    if (stored === undefined) return undefined;
+    if (stored === undefined || this.damage.isStray(key)) return undefined;
     const value = this.verified(key, stored);
     if (value === undefined) throw damaged(where);
     return value;
@@ -318,7 +321,7 @@ export class CheckedTable {
   *range([start, end]: Bounds, where: string, order = ASCENDING): Generator<CheckedEntry, void> {
     try {
       for (const { key, value } of this.table.range(start, end, order.isReverse))
-        yield { key, value: this.verified(key, value) };
+        if (!this.damage.isStray(key)) yield { key, value: this.verified(key, value) };
     } catch (error) {
       throw unreadable(where, error);
     }
@@ -327,7 +330,7 @@ export class CheckedTable {
   /** The keys of all entries, including damaged ones. */
   *keys([start, end]: Bounds, where: string): Generator<Uint8Array, void> {
     try {
-      yield* this.table.keys(start, end);
+      for (const key of this.table.keys(start, end)) if (!this.damage.isStray(key)) yield key;
     } catch (error) {
       throw unreadable(where, error);
     }
@@ -347,6 +350,7 @@ export class CheckedTable {
 
   /** The number of entries, including damaged ones. */
   count([start, end]: Bounds, where: string): number {
+    if (this.damage.hasStrays) return [...this.keys([start, end], where)].length;
     try {
       return this.table.count(start, end);
     } catch (error) {
@@ -368,6 +372,12 @@ export class CheckedTable {
   }
 
   private verified(key: Uint8Array, stored: Uint8Array): Uint8Array | undefined {
+    const content = this.contentOf(key, stored);
+    if (content === undefined) this.damage.onBadChecksum({ key, value: stored });
+    return content;
+  }
+
+  private contentOf(key: Uint8Array, stored: Uint8Array): Uint8Array | undefined {
     const value = bufferOf(stored);
     const length = value.length - CHECKSUM_BYTES;
     if (length < 0) return undefined;

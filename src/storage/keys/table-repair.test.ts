@@ -1,0 +1,85 @@
+import { describe, expect, it } from 'vitest';
+import { MemoryStateTable } from '../../../test/support/memory-devices.ts';
+import {
+  bytes,
+  CHECKPOINT_DELAY_MS,
+  checkpointed,
+  key,
+  openTestStore,
+  p1,
+  type TestStore,
+  text,
+  turn,
+} from '../../../test/support/storage.ts';
+import { EVERYTHING, objectStateKey } from '../state/state-format.ts';
+import { REBUILD_WAITS } from './table-repair.ts';
+
+const STRAY = objectStateKey(p1, key('bb'));
+const limits = { memtableBytesMax: 4000, batchBytes: 1e6 };
+
+describe.each(['closed', 'open'] as const)('without space for a copy, a store that is damaged while %s', (when) => {
+  async function damagedStore() {
+    const space = { free: limits.batchBytes, total: 2e6 };
+    const disk = { name: 'data', keptBytes: 0, space: async () => space };
+    const state = new MemoryStateTable();
+    const restart = ({ log }: TestStore, kept = (_: number) => 0) =>
+      openTestStore({ log: log.afterPowerCut(kept), state, disk, limits });
+    let world = await openTestStore({ state, disk, limits });
+    for (const name of ['a', 'b', 'c']) await put(world, name);
+    await checkpointed(world.store, world.clock);
+    state.misname(objectStateKey(p1, key('b')), STRAY);
+    const records = [...state.range(...EVERYTHING)];
+    if (when === 'closed') world = await restart(world);
+    expect(() => world.store.read(p1, key('b'))).toThrow('lost a record');
+    await pass(world);
+    await put(world, 'b');
+    return { world, space, restart, expectUnchanged: () => expect([...state.range(...EVERYTHING)]).toEqual(records) };
+  }
+
+  it('serves from its log, also after a restart, and is rebuilt once there is space', async () => {
+    const { world, space, restart, expectUnchanged } = await damagedStore();
+    await pass(world);
+    expect(valuesIn(world)).toEqual(['a', 'b', 'c']);
+    expect(world.logger.lines.filter(({ message }) => message === REBUILD_WAITS)).toHaveLength(1);
+    world.store.apply(p1, key('a'), undefined, []);
+    await world.store.close();
+    const next = await restart(world);
+    next.store.lostKeys.verify(p1);
+    expectUnchanged();
+    space.free = space.total;
+    await checkpointed(next.store, next.clock);
+    expect([...next.state.keys(...EVERYTHING)]).not.toContainEqual(STRAY);
+    const last = await restart(next);
+    expect([valuesIn(last), last.store.lostKeys.detected]).toEqual([['b', 'c'], 0]);
+  });
+
+  it('reports a full disk before its memtable is full', async () => {
+    const { world, space, expectUnchanged } = await damagedStore();
+    for (let i = 0; world.store.hasSpaceFor(1); i++) await put(world, `key ${i}`);
+    await pass(world);
+    expect(world.store.isBehind).toBe(false);
+    expectUnchanged();
+    space.free = space.total;
+    await checkpointed(world.store, world.clock);
+    expect(world.store.hasSpaceFor(1)).toBe(true);
+  });
+
+  it('does not take a torn end of its log for later changes (torn-tail-only)', async () => {
+    const { world, restart, expectUnchanged } = await damagedStore();
+    for (const name of ['torn', 'whole'])
+      await world.store.durable(world.store.apply(p1, key(name), bytes(name), []), 'os');
+    let writes = 0;
+    const next = await restart(world, (length) => (writes++ === 0 ? length - 4 : length));
+    for (const name of ['d', 'e']) await put(next, name);
+    expect(valuesIn(await restart(next))).toEqual(['a', 'b', 'c', 'd', 'e']);
+    expectUnchanged();
+  });
+});
+
+const put = ({ store }: TestStore, name: string) => store.durable(store.apply(p1, key(name), bytes(name), []), 'flush');
+const valuesIn = ({ store }: TestStore) => store.scan(p1, undefined, 10).map(({ object }) => text(object));
+
+async function pass({ clock }: TestStore): Promise<void> {
+  clock.advance(CHECKPOINT_DELAY_MS);
+  await turn();
+}
