@@ -176,6 +176,17 @@ describe.each([
   });
 });
 
+it.each(['closed', 'open'])('a key whose length becomes 0 while the store is %s hides no other', async (state) => {
+  if (state === 'open') await open();
+  const stateKey = objectStateKey(p1, name(700));
+  const bits = [0, 1, 2, 3, 4].filter((bit) => stateKey.length & (1 << bit));
+  for (const at of placesOf(await readFile(statePath()), Buffer.concat([stateKey, value(700)])))
+    for (const bit of bits) await flipAt(at - 2, bit);
+  if (state === 'closed') await open();
+  expect(unreadable(p1)).toContain(700);
+  await expectHealed([700]);
+});
+
 describe.each(['lower', 'higher'] as const)('a bit that makes a key of a branch page %s', (change) => {
   const scans = {
     objects: (after: ObjectKey) => store.scan(p1, after, 1),

@@ -9,6 +9,7 @@
 import { FatalError, messageOf, StoreError, tryStore } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import { backoffMs } from '../../core/backoff.ts';
+import { DESCENDING } from '../../core/key-order.ts';
 import { PartitionMap } from '../../core/partition-map.ts';
 import type { StateEntry } from '../devices.ts';
 import { TABLE_KEY_BYTES_MAX } from '../state/lmdb-file.ts';
@@ -126,7 +127,7 @@ export class TableRepair {
         hasMore = count >= KEYS_PER_TICK && key.length <= TABLE_KEY_BYTES_MAX;
         if (hasMore) break;
       }
-      if (!hasMore) return true;
+      if (!hasMore) return this.endsWith(last);
     }
   }
 
@@ -141,7 +142,13 @@ export class TableRepair {
       if (sets.get(partition) === undefined) sets.set(partition, new KeySet());
       sets.get(partition)?.add(objectMark(key));
     }
-    return { sets, isOrdered: true };
+    return { sets, isOrdered: this.endsWith(last) };
+  }
+
+  /** A walk may end too early: lmdb-js takes a key whose length has become 0 for the end of the table. */
+  private endsWith(key: Uint8Array | undefined): boolean {
+    const [last] = this.table.range(EVERYTHING, 'all keys', DESCENDING);
+    return last === undefined || (key !== undefined && Buffer.compare(last.key, key) === 0);
   }
 
   /** Undefined if a search finds other keys than the walk over all of them: a stray has misled it. */

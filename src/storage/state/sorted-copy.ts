@@ -20,11 +20,9 @@ export async function copySorted(
   let batch: StateWrite[] = [];
   let bytes = 0;
   let highest: Uint8Array | undefined;
-  let found = 0;
   const isCopied = (key: Uint8Array): boolean =>
     copy.get(key) !== undefined || batch.some((one) => Buffer.compare(one.key, key) === 0);
-  for (const entry of original.range(...EVERYTHING)) {
-    found++;
+  for (const entry of entriesOf(original)) {
     if (!keeps(entry)) continue;
     const { key, value } = entry;
     const isLast = highest === undefined || isBefore(highest, key);
@@ -35,6 +33,18 @@ export async function copySorted(
     await copy.write(batch);
     [batch, bytes] = [[], 0];
   }
-  if (found !== original.entries) throw new Error(`found ${found} of its ${original.entries} entries`);
   if (batch.length > 0) await copy.write(batch);
+}
+
+/** An empty key ends a cursor, so the entries behind it are read from the other end. Throws if more are missing. */
+function* entriesOf(table: CountedTable): Generator<StateEntry, void> {
+  let found = 0;
+  for (const isReverse of [false, true]) {
+    for (const entry of table.range(...EVERYTHING, isReverse)) {
+      found++;
+      yield entry;
+    }
+    if (found === (isReverse ? table.entries - 1 : table.entries)) return;
+  }
+  throw new Error(`found ${found} of its ${table.entries} entries`);
 }

@@ -35,9 +35,17 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
     name: 'a state file whose keys are out of order is not rebuilt',
     rule: 'loss-is-noticed',
     file: 'storage/keys/table-repair.js',
-    find: 'await state.rebuild(keeps);',
+    find: 'await state.rebuild((entry) => !damage.isStray(entry.key) && keeps(entry));',
     replace: '',
     test: FLIPPED_KEYS,
+  },
+  {
+    name: 'a store that waits for a rebuild keeps the torn end of its log',
+    rule: 'torn-tail-only',
+    file: 'storage/open-store.js',
+    find: 'tornEnd.content.fill(0, tornEnd.offset)',
+    replace: 'tornEnd.content',
+    test: 'src/storage/keys/table-repair.test.ts',
   },
   {
     name: 'a scan does not check where its search ends',
