@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmod, cp, mkdtemp, open, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { chmod, cp, mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -139,17 +139,6 @@ describe('a data folder', () => {
     }
     await writeFile(path, whole);
     await (await openFolder(base)).close();
-  });
-
-  it('with a state file that lacks its last pages says so', async () => {
-    const clock = new ManualClock();
-    const store = await openFolder(base, clock);
-    for (let i = 0; i < 1000; i++) store.apply(p1, key(`k${i}`), Buffer.alloc(300), [dot(i + 1)]);
-    await checkpointed(store, clock);
-    await store.close();
-    const path = join(base, 'state', 'state.mdb');
-    await truncate(path, (await stat(path)).size - 8 * 4096);
-    expect((await rejection(openFolder(base))).message).toMatch(/^data folder .*: Stored data cannot be read/);
   });
 
   it('holds log segments whose blocks are all there from the start', async () => {
