@@ -66,6 +66,14 @@ describe('the options of the benchmark', () => {
     expect((await parsed('--full', '--nodes', '2')).part).not.toContain('outage');
   });
 
+  it.each([
+    ['--nodes 3', 'autocannon'],
+    ['--url http://a:1', 'sessions'],
+    ['--generator autocannon --url http://a:1', 'autocannon'],
+  ])('%s choose %s: only the sessions fail over', async (given, generator) => {
+    expect((await parsed(...given.split(' '))).generator).toBe(generator);
+  });
+
   it('name a cluster that takes only HTTPS', async () => {
     expect((await parsed('--url', 'https://a:8081/')).url).toEqual(['https://a:8081']);
   });

@@ -128,7 +128,11 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
   ];
   const command = new Command('quorate bench')
     .description('measure a cluster: one that is started for it on this machine, or one that is there')
-    .option('--url <url>', 'drive this cluster instead of starting one; again for its other nodes', several(url))
+    .addOption(
+      new Option('--url <url>', 'drive this cluster instead of starting one; again for its other nodes')
+        .argParser(several(url))
+        .implies({ generator: 'sessions' }),
+    )
     .option(
       '--peer <peer>',
       'beside it, etcd=URL,... consul=URL,... or redis=HOST:PORT,...; again for more',
@@ -158,7 +162,7 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     .addOption(
       new Option('--generator <name>', 'what sends plain closed loops over HTTP; the built-in sessions send all else')
         .choices(GENERATORS)
-        .default('autocannon'),
+        .default('autocannon', 'autocannon; with --url, sessions, which fail over'),
     )
     .option('--json <file>', 'where the report goes as JSON')
     .option('--html <file>', 'where the report goes as a page')

@@ -76,6 +76,7 @@ describe('a server that answers from memory', () => {
 it.each<[string, Partial<Load>]>([
   ['autocannon', {}],
   ['autocannon', { store: ETCD }],
+  ['sessions', { valueBytes: 1024 }],
   ['sessions', { generator: 'sessions' }],
   ['sessions', { mix: READ_MODIFY_WRITE }],
   ['sessions', { loop: { kind: 'open', ratePerS: 1 } }],

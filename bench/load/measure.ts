@@ -35,6 +35,8 @@ export interface Load {
 }
 
 export const TIMEOUT_MS = 10_000;
+/** autocannon decodes each response as UTF-8. For larger random values, that dominates its processor time. */
+const AUTOCANNON_VALUE_BYTES_MAX = 512;
 const CLOSED: Loop = { kind: 'closed' };
 
 export type Generator = ReturnType<typeof generatorOf>;
@@ -87,7 +89,8 @@ function autocannonDialect(load: Load): HttpDialect | undefined {
   const { generator = 'autocannon', loop = CLOSED, store, addresses, mix, thinkMs, operate, call } = load;
   const isPlain = loop.kind === 'closed' && mix.readModifyWrite === 0 && !thinkMs && !operate && !call;
   const isSecured = addresses.some((address) => address.startsWith('https:'));
-  return generator === 'autocannon' && isPlain && !isSecured ? store.dialect : undefined;
+  const isSmall = load.valueBytes <= AUTOCANNON_VALUE_BYTES_MAX;
+  return generator === 'autocannon' && isPlain && isSmall && !isSecured ? store.dialect : undefined;
 }
 
 /** Sends a load in a single turn. */

@@ -1,5 +1,7 @@
 /** What each part of the benchmark measures. */
+import { constants } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
+import { onStopSignal } from '../../src/cli/process-signals.ts';
 import type { LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { memoryTarget } from '../command/memory-target.ts';
 import { type BenchOptions, OWN_PARTS, type Part, replicasOf, workloadProblem } from '../command/options.ts';
@@ -42,14 +44,26 @@ export async function runParts(runner: Runner, options: BenchOptions): Promise<v
 /** Returns the cluster with the bucket that the options ask for, once its keys are written. */
 async function filledBucket(runner: Runner, options: BenchOptions, cluster: Target): Promise<Target> {
   const conflict = options.conflict === 'linearizable' ? 'refuse' : options.conflict;
-  if (options.workload === 'timeline') {
-    const target = await inTimeline(cluster, conflict);
-    await runner.fill(target, { operationOf: (i): Operation => ({ kind: 'update', key: filledKey(i, options.keys) }) });
-    return target;
-  }
-  const target = conflict ? await inBucket(cluster, conflict) : cluster;
-  await runner.fill(target);
+  const isTimeline = options.workload === 'timeline';
+  const target = await (isTimeline ? inTimeline(cluster, conflict) : conflict ? inBucket(cluster, conflict) : cluster);
+  if (options.url.length + options.peer.length > 0) sayAtExit(leftKeysText(options, target));
+  const operationOf = (i: number): Operation => ({ kind: 'update', key: filledKey(i, options.keys) });
+  await runner.fill(target, isTimeline ? { operationOf } : {});
   return target;
+}
+
+/** Also if the run fails, or is interrupted. */
+function sayAtExit(text: string): void {
+  process.once('exit', () => process.stdout.write(text));
+  onStopSignal((signal) => process.exit(128 + constants.signals[signal]));
+}
+
+/** Says where keys stay in the stores that the benchmark has not started. */
+function leftKeysText({ url: [url], peer }: BenchOptions, { store: { bucket } }: Target): string {
+  const inPeers = peer.length > 0 ? 'The peers keep the written keys, under bench/.\n' : '';
+  if (url === undefined) return inPeers;
+  const command = `npx quorate bucket ${bucket} --delete --url ${url}`;
+  return `${inPeers}The written keys stay in the bucket ${bucket}. To delete it: ${command}\n`;
 }
 
 /** A PUT by a majority, and GETs by a majority and of one copy. */
@@ -134,7 +148,8 @@ const SHARED: Readonly<Record<Exclude<Part, OwnPart>, SharedPart>> = {
     const keys = 2000;
     for (const valueBytes of [100, 1024, 4096, 16_384, 65_536]) {
       await runner.fill(target, { keys, valueBytes });
-      await runner.runByMix(plain(target, { keys, valueBytes }), briefly(options));
+      // Large values need the sessions, and only rows of one generator are comparable.
+      await runner.runByMix(plain(target, { keys, valueBytes, generator: 'sessions' }), briefly(options));
     }
     await runner.fill(target, { keys });
   },

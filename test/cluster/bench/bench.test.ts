@@ -108,6 +108,13 @@ describe('the benchmark', () => {
     expect(series[0]?.median.serverCpuUs).toBeUndefined();
   });
 
+  it('ends with the command that deletes its bucket from a running cluster', async () => {
+    const [url = ''] = (await sharedCluster()).urls;
+    const { stdout } = await run(...SMALL, '--url', url, '--conflict', 'lww');
+    const lastLine = stdout.toString().trimEnd().split('\n').at(-1);
+    expect(lastLine).toContain(`npx quorate bucket bench-lww --delete --url ${url}`);
+  });
+
   it('measures one workload, with the latencies of its reads and writes', async () => {
     const { series } = await report('one', '--reads', '60', '--r', '1', '--w', 'all', '--conflict', 'linearizable');
     expect(series).toMatchObject([{ section: 'workload', workload: '60 % reads, linearizable', r: 1, w: 3 }]);
@@ -146,7 +153,7 @@ describe('the benchmark', () => {
     close();
     expect(code).toBe(1);
     expect(stderr).toMatch(/^quorate bench: the figures are invalid: .*100 % of [\d,]+ requests failed\n$/);
-    expect(stdout.toString()).toContain('503: ');
+    expect(stdout.toString()).toMatch(/503: .*bucket bench --delete/s);
     expect((await readReport(file)).series).toMatchObject([{ median: { operationsPerS: 0 } }]);
   });
 
