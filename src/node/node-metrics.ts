@@ -32,10 +32,13 @@ function metricsIn(registry: Registry) {
     registry,
     gauge,
     flag: (name: string, help: string, read: () => boolean | undefined) => gauge(name, help, () => (read() ? 1 : 0)),
-    /** The counter `NAME_total`, and the deprecated gauge `NAME` that releases up to 0.7.0 had instead. */
+    /**
+     * The counter `NAME_total`, and the deprecated gauge `NAME` that earlier releases had. Both have the family name
+     * `NAME`, and some collectors keep only the first, so that is the gauge. A new count is only a `liveCounter`.
+     */
     total(name: string, what: string, read: () => number): void {
-      liveCounter(registry, `quorate_${name}_total`, `${what}.`, [], () => [[{}, read()]]);
       gauge(name, `Deprecated: quorate_${name}_total as a gauge, counted since the start.`, read);
+      liveCounter(registry, `quorate_${name}_total`, `${what}.`, [], () => [[{}, read()]]);
     },
     duration: (name: string, help: string, readMs: () => number) =>
       liveDurations(registry, `quorate_${name}`, help, [], () => [[{}, readMs()]]),

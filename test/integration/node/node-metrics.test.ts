@@ -36,6 +36,13 @@ it('every count since the start is a counter, and its deprecated gauge has the s
   expect(metrics.find(({ name }) => name === 'quorate_log_lines_lost_total')?.values).toMatchObject([{ value: 3 }]);
 });
 
+it('only released gauges share the family name of a counter, and they come first', async () => {
+  const names = (await metricsOfOneNode()).map(({ name }) => name).filter((name) => name.startsWith('quorate_'));
+  const shared = names.filter((name) => names.includes(`${name}_total`));
+  expect(shared.filter((name) => names.indexOf(name) > names.indexOf(`${name}_total`))).toEqual([]);
+  expect(shared, 'a new count must be only a counter').toHaveLength(37);
+});
+
 it.each(['docs/grafana.json', 'docs/monitoring.md'])('%s uses no deprecated metric', async (path) => {
   const deprecated = (await metricsOfOneNode()).filter(({ help }) => help.startsWith('Deprecated'));
   const named = new Set(projectFile(path).text.match(/\bquorate_\w+/g));
