@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import { FEED_HEAD_BYTES_MAX } from '../../../src/http/http-limits.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { eventually, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
@@ -78,6 +79,17 @@ it.skipIf(!hasNginx)(
     for (let i = 0; i < 6; i++) expect(await statusOf(port, '/v1/kv/b/k')).toBe(200);
   },
 );
+
+it.skipIf(!hasNginx)('nginx passes all metadata, and the longest headers', async () => {
+  const port = await startNginx();
+  const client = new QuorateClient([`http://127.0.0.1:${port}`]);
+  const names = ['user_id', 'app.version', ...Array.from({ length: 700 }, (_, i) => i.toString(36))];
+  const meta = Object.fromEntries(names.map((name) => [name, '']));
+  await client.put('b', 'described', 'v', { meta });
+  expect(await client.get('b', 'described')).toMatchObject({ meta });
+  const long = await send(port, `/v1/changes/b?since=${'a'.repeat(FEED_HEAD_BYTES_MAX - 1000)}`);
+  expect(long.headers['quorate-node']).toBeDefined();
+});
 
 it('a node that is cut off fails the check of its quorum, and a client reads from the others', async () => {
   const statuses = (path: string) => Promise.all(cluster.ids.map((id) => statusOf(cluster.httpPort(id), path)));
