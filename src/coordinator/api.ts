@@ -88,8 +88,8 @@ export interface ListKeysResult {
   /** False if too few owners of some partitions have replied: their keys may be missing. */
   readonly isComplete: boolean;
   /**
-   * Without `r`, a linearizable bucket needs a majority. Any other tries for the bucket's `r`, but is complete with one
-   * owner of each partition. This is set if it had fewer than it tried for.
+   * Without `r`, a linearizable bucket needs a majority, and a strict one its `r`. Any other tries for its `r`, but is
+   * complete with one owner of each partition. This is set if it had fewer than it tried for.
    */
   readonly isDegraded?: boolean | undefined;
   /** Set with `explain`. */

@@ -35,7 +35,7 @@ export class Workload {
   private readonly readsOneShare: number;
   private ids = 0;
 
-  /** `layout` draws all that concerns partition keys, so that it does not change what `dice` draws. */
+  /** `layout` draws partition keys and strict buckets, so that it does not change what `dice` draws. */
   constructor(
     private readonly dice: Dice,
     private readonly layout: Dice,
@@ -43,8 +43,9 @@ export class Workload {
     private readonly nextNode: () => Machine,
   ) {
     const suffix = layout.chance(0.3) ? '~group' : '';
+    const isStrict = layout.chance(0.15);
     const all = (['siblings', 'lww', 'linearizable'] as const).map(
-      (conflict, at) => new Bucket(`b${at}${suffix}`, { conflict }),
+      (conflict, at) => new Bucket(`b${at}${suffix}`, { conflict, ...(isStrict && { sloppy: false }) }),
     );
     const kinds = dice.chance(0.5) ? all : [dice.pick(all)];
     for (let count = dice.pick([1, 2, 5, 9]); count > 0; count--) {

@@ -2,20 +2,22 @@ import type { PartitionQuery } from '../../coordinator/queries/query-machine.ts'
 import type { RequestPlan } from '../../coordinator/routing/request-plan.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId, Partition } from '../../core/ids.ts';
-import { type QuorumLevel, type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
+import type { QuorumLevel, QuorumRequirement } from '../../core/quorum/quorum-spec.ts';
 
 /** How many owners of each partition a listing asks. */
-export type ListingQuorum =
-  /** With fewer, the listing is incomplete. */
-  | { readonly kind: 'required'; readonly level: number }
-  /** With fewer, it is degraded. It is complete with one. */
-  | { readonly kind: 'preferred'; readonly level: QuorumLevel };
+export interface ListingQuorum {
+  /** With fewer than `required`, the listing is incomplete. With fewer than `preferred`, it is degraded: it needs one. */
+  readonly kind: 'required' | 'preferred';
+  readonly level: QuorumLevel;
+}
 
 /** The owners of one partition that have responded for one page. */
 export class PartitionTally implements PartitionQuery {
   readonly owners: readonly NodeId[];
   missing: number;
   readonly responded = new Set<NodeId>();
+  /** The owners that count for the quorum, and have yet to reply. */
+  private pending: readonly NodeId[];
   private readonly requirements: readonly QuorumRequirement<Member>[];
 
   constructor(
@@ -26,20 +28,24 @@ export class PartitionTally implements PartitionQuery {
   ) {
     this.owners = plan.contacts.map(({ node }) => node.id);
     this.requirements = plan.requirementsOf({ total: quorum.level, owners: 0 }, zone);
-    // Owners are asked nearest first, so only all of them are sure to include a majority of each zone.
-    const wanted = this.requirements.length > 1 ? this.owners.length : requiredBy(this.requirements);
-    const live = plan.contacts.filter(({ status }) => status !== 'suspect').length;
-    this.missing = quorum.kind === 'required' ? quorum.level : Math.max(1, Math.min(wanted, live));
+    this.pending = this.owners.filter((owner) => this.requirements.some(({ of }) => of.some(({ id }) => id === owner)));
+    this.missing = this.wanted();
   }
 
   add(owner: NodeId): void {
     this.responded.add(owner);
-    this.missing = Math.max(0, this.missing - 1);
+    this.dismiss(owner);
+    this.missing = this.wanted();
+  }
+
+  /** Stops waiting for an owner. */
+  dismiss(owner: NodeId): void {
+    this.pending = this.pending.filter((one) => one !== owner);
   }
 
   /** The owners whose response would still count. */
   get awaited(): readonly NodeId[] {
-    return this.missing === 0 ? [] : this.owners.filter((owner) => !this.responded.has(owner));
+    return this.missing === 0 ? [] : this.pending;
   }
 
   get count(): number {
@@ -47,16 +53,30 @@ export class PartitionTally implements PartitionQuery {
   }
 
   get isComplete(): boolean {
-    return this.count >= (this.quorum.kind === 'required' ? this.quorum.level : 1);
+    return this.quorum.kind === 'required' ? this.shortfall() === 0 : this.count > 0;
   }
 
   get isDegraded(): boolean {
-    if (this.quorum.kind === 'required') return false;
-    return this.requirements.some(({ of, total }) => of.filter(({ id }) => this.responded.has(id)).length < total);
+    return this.quorum.kind === 'preferred' && this.shortfall() > 0;
   }
 
   /** The quorum for reading a key on which the owners differ. */
   get readLevel(): QuorumLevel {
     return this.isDegraded ? this.count : this.quorum.level;
+  }
+
+  /** How many more owners to ask. */
+  private wanted(): number {
+    const [shortfall, left] = [this.shortfall(), this.owners.length - this.count];
+    // Owners are asked nearest first, so only all of them are sure to include a majority of each zone.
+    return shortfall > 0 && this.requirements.length > 1 ? left : Math.min(shortfall, left);
+  }
+
+  /** How many responses the quorum lacks. */
+  private shortfall(): number {
+    let sum = 0;
+    for (const { of, total } of this.requirements)
+      sum += Math.max(0, total - of.filter(({ id }) => this.responded.has(id)).length);
+    return sum;
   }
 }

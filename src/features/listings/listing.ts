@@ -10,13 +10,13 @@ import { contextOfRead, visibleSiblings } from '../../coordinator/visible-siblin
 import { sameSiblings } from '../../core/causality/container.ts';
 import { type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
 import { touchIn } from '../../core/causality/touch.ts';
-import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
+import { consistencyOf, isSloppyBucket } from '../../core/cluster/bucket-properties.ts';
 import { bucketOf, keyOf, type NodeId, type ObjectKey, type Partition, partition } from '../../core/ids.ts';
 import { type KeyOrder, keyOrder } from '../../core/key-order.ts';
 import { type KeyPage, mergePages } from '../../core/key-page.ts';
 import { ALL_KEYS, type KeyRange, keyRange } from '../../core/key-range.ts';
 import { groupedBy } from '../../core/lists.ts';
-import { type QuorumLevel, resolveLevel } from '../../core/quorum/quorum-spec.ts';
+import { isWithin, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
 import { pagedHeadIn } from '../../core/versions/version.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
@@ -46,6 +46,8 @@ export interface ListingDeps extends CoordinatorDeps {
 const READS_MAX = 16;
 /** How often a listing that could do without some owners checks whether they are still alive. */
 const LIVENESS_POLL_MS = 50;
+/** In this last part of its time, a listing does without optional owners, so that it can still read divergent keys. */
+const RESERVED_SHARE = 0.1;
 
 /**
  * Lists keys in byte order or its reverse, merged from `r` live owners of each partition. Keys on which they differ get
@@ -66,13 +68,18 @@ export async function listKeys(
   checkNotDeleting(view.state, bucket);
   const search = new KeySearch(deps, view, request, sharedPartitionKey(whole));
   const { quorum, isEventual } = search;
-  const { entries, next, isComplete } = await search.find(range, limit);
+  const { isComplete, isDegraded, ...page } = await search.find(range, limit);
   const needsPages = (entry: ListedKey): boolean => values === true && !isEventual && hasPagedValue(entry);
   const isRequired = quorum.kind === 'required';
   const mayRead = isComplete || !isRequired;
-  const divergent = entries.filter((entry) => needsPages(entry) || (mayRead && search.divergent.has(entry.key)));
+  const divergent = page.entries.filter((entry) => needsPages(entry) || (mayRead && search.divergent.has(entry.key)));
   const read = await readAll(keys, divergent, search, values === true ? deps.valueBytes : undefined);
-  const hasReadAll = read.size === divergent.length;
+  const unread = divergent.find(({ key }) => !read.has(key));
+  // Keys that there was no time to read are left to the next page, unless this one would then make no progress.
+  const isCut = unread !== undefined && search.isLate && unread !== page.entries[0];
+  const entries = isCut ? page.entries.slice(0, page.entries.indexOf(unread)) : page.entries;
+  const next = isCut ? order.before(unread.key) : page.next;
+  const hasReadAll = isCut || unread === undefined;
   return {
     entries: entries.flatMap((entry) => {
       const found = read.get(entry.key);
@@ -81,21 +88,24 @@ export async function listKeys(
     }),
     cursor: next && sealListCursor(bucket, next, order, macOf),
     isComplete: isComplete && (hasReadAll || !isRequired),
-    ...(!isRequired && (search.isDegraded || !hasReadAll) && { isDegraded: true }),
+    ...(!isRequired && (isDegraded || !hasReadAll) && { isDegraded: true }),
     ...(request.explain === true && { explanation: search.explain(view) }),
   };
 }
 
-/** Errors: bad-parameter. */
+/** The request's `r`, or else the bucket's, which a strict bucket requires (rule strict-buckets). Errors: bad-parameter. */
 function quorumOf(view: MembershipView, { bucket, r }: ListKeysRequest): ListingQuorum {
-  if (r === undefined && consistencyOf(view.state, bucket) === 'eventual')
-    return { kind: 'preferred', level: requireQuorum(view, 'r', bucket, undefined).total };
-  const level = resolveLevel(r ?? 'quorum', view.state.n);
-  if (level === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
+  const { state } = view;
+  if (r === undefined && consistencyOf(state, bucket) === 'eventual') {
+    const kind = isSloppyBucket(state, bucket) ? 'preferred' : 'required';
+    return { kind, level: requireQuorum(view, 'r', bucket, undefined).total };
+  }
+  const level = r ?? 'quorum';
+  if (!isWithin(level, state.n)) throw new StoreError('bad-parameter', `r: expected 1..${state.n}`, { field: 'r' });
   return { kind: 'required', level };
 }
 
-/** Omits the keys whose read fails. Unless the quorum is required, it ends at the first failure. */
+/** Omits the keys whose read fails. It ends at the deadline, and at the first failure unless the quorum is required. */
 async function readAll(
   keys: Pick<KeyApi, 'get'>,
   entries: readonly ListedKey[],
@@ -105,8 +115,8 @@ async function readAll(
   const { quorum, divergent } = search;
   const read = new Map<ObjectKey, ListedEntry['found']>();
   for (let at = 0; at < entries.length; at += READS_MAX) {
-    const timeoutMs = quorum.kind === 'preferred' ? search.leftMs / 2 : search.leftMs;
-    if (quorum.kind === 'preferred' && (read.size < at || timeoutMs < 1)) break;
+    const timeoutMs = search.leftMs;
+    if (timeoutMs < 1 || (quorum.kind === 'preferred' && read.size < at)) break;
     const reads = entries.slice(at, at + READS_MAX).map(async ({ key }) => {
       const found = await readFrom(keys, key, divergent.get(key) ?? quorum.level, timeoutMs, valueBytes);
       if (found !== undefined) read.set(key, found);
@@ -161,6 +171,8 @@ export function listedEntry(deps: CoordinatorDeps, view: MembershipView, { key, 
 interface Found extends KeyPage<ListedKey> {
   /** False if too few owners of some partitions responded: their keys may be missing. */
   readonly isComplete: boolean;
+  /** Whether some partition had fewer owners than a preferred quorum asks for. */
+  readonly isDegraded: boolean;
 }
 
 type WantedPage = Pick<ListRequest, 'epoch' | 'range' | 'limit'>;
@@ -184,8 +196,6 @@ class KeySearch {
   private readonly startMs: number;
   /** The keys on which owners differ, with the quorum for their reads. */
   readonly divergent = new Map<ObjectKey, QuorumLevel>();
-  /** Whether some partition had fewer owners than a preferred quorum asks for. */
-  isDegraded = false;
 
   constructor(
     private readonly deps: ListingDeps,
@@ -211,21 +221,22 @@ class KeySearch {
     let found = await this.findPage(range, limit);
     // A client that lists the partitions one by one would stop at an error, and miss the keys of all the others.
     const isPartOfScan = this.request.partition !== undefined || (this.partitions.length === 1 && !this.partitionKey);
-    if (found === undefined && isPartOfScan) return { entries: [], next: undefined, isComplete: false };
+    if (found === undefined && isPartOfScan)
+      return { entries: [], next: undefined, isComplete: false, isDegraded: false };
     if (found === undefined) throw this.noReplyError();
     const wanted = this.request.values ? 1 : limit;
     while (found.next !== undefined && found.entries.length < wanted && this.leftMs > this.request.timeoutMs / 2) {
       const rest = await this.findPage(this.order.rest(range, found.next), limit - found.entries.length);
-      if (rest === undefined) break;
-      const isComplete: boolean = found.isComplete && rest.isComplete;
-      found = { entries: [...found.entries, ...rest.entries], next: rest.next, isComplete };
+      // These owners have had less time. The next request gives them all of it.
+      if (rest === undefined || (found.isComplete && !rest.isComplete) || (rest.isDegraded && !found.isDegraded)) break;
+      found = { ...found, entries: [...found.entries, ...rest.entries], next: rest.next };
     }
     return found;
   }
 
   /** Undefined if no owner responds. */
   private async findPage(range: KeyRange, limit: number): Promise<Found | undefined> {
-    const { self, plans, ownerQueries } = this.deps;
+    const { plans } = this.deps;
     const view = requireView(this.deps);
     const zone = localZone(this.deps, view);
     const wanted = { epoch: view.epoch, range, limit };
@@ -236,32 +247,44 @@ class KeySearch {
     const clocks = asksSeveral && this.isEventual ? await this.locallyListable(view, tallies) : NO_CLOCKS;
     const local = tallies.filter(({ partition }) => clocks.has(partition));
     const shared = tallies.filter(({ partition }) => !clocks.has(partition));
-    const [reported, own]: [OwnedPage[], OwnedPage | undefined] = await Promise.all([
-      shared.length === 0 ? [] : this.queryPages(shared, wanted),
-      // If this node's disk hangs, the other owners must be asked in time.
-      local.length === 0
-        ? undefined
-        : fetchPage(ownerQueries, self, this.requestFor(local, wanted), this.leftMs, 'until late'),
+    const listingAlone = this.listAlone(local, clocks, wanted);
+    const [own, ...queried] = await Promise.all([
+      listingAlone,
+      this.queryPages(shared, wanted),
+      // This node may be late, or some partitions may have become unreadable here.
+      listingAlone.then(() => this.queryPages(local, wanted)),
     ]);
-    const listed = new Set(own?.partitions);
-    for (const tally of local)
-      if (listed.has(tally.partition))
-        for (const owner of [self, ...(clocks.get(tally.partition)?.keys() ?? [])]) tally.add(owner);
-    // Some partitions may have become unreadable on this node.
-    const left = local.filter(({ missing }) => missing > 0);
-    if (left.length > 0) reported.push(...(await this.queryPages(left, wanted)));
+    const reported = queried.flat();
     const pages = own === undefined ? reported : [...reported, own];
     if (pages.length === 0) return undefined;
     const page = mergePages(pages, { limit, order: this.order });
-    if (asksSeveral) this.recordDivergent(page.entries, tallies, reported, clocks);
+    if (tallies.some(({ count }) => count > 1)) this.recordDivergent(page.entries, tallies, reported, clocks);
     if (this.request.explain === true)
       for (const owner of tallies.flatMap(({ responded }) => [...responded])) this.responded.add(owner);
-    this.isDegraded ||= tallies.some(({ isDegraded }) => isDegraded);
-    return { ...page, isComplete: tallies.every(({ isComplete }) => isComplete) };
+    const isComplete = tallies.every((tally) => tally.isComplete);
+    return { ...page, isComplete, isDegraded: tallies.some((tally) => tally.isDegraded) };
+  }
+
+  /** This node's page counts for the owners that have sent their clocks, too. */
+  private async listAlone(
+    tallies: readonly PartitionTally[],
+    clocks: Clocks,
+    wanted: WantedPage,
+  ): Promise<OwnedPage | undefined> {
+    if (tallies.length === 0) return undefined;
+    const { self, ownerQueries } = this.deps;
+    // If this node's disk hangs, the other owners must be asked in time.
+    const page = await fetchPage(ownerQueries, self, this.requestFor(tallies, wanted), this.leftMs, 'until late');
+    const listed = new Set(page?.partitions);
+    for (const tally of tallies)
+      if (listed.has(tally.partition))
+        for (const owner of [self, ...(clocks.get(tally.partition)?.keys() ?? [])]) tally.add(owner);
+    return page;
   }
 
   /** Queries as many owners of each partition as must respond, and others in place of those that fail or are late. */
   private async queryPages(tallies: readonly PartitionTally[], wanted: WantedPage): Promise<OwnedPage[]> {
+    if (tallies.every(({ missing }) => missing === 0)) return [];
     const pages: OwnedPage[] = [];
     let onComplete = (): void => {};
     const complete = new Promise<void>((resolve) => {
@@ -275,6 +298,7 @@ class KeySearch {
       accept(owner, batch, page) {
         const listed = new Set(page.partitions);
         const served = batch.filter(({ partition }) => listed.has(partition));
+        for (const tally of batch) if (!listed.has(tally.partition)) tally.dismiss(owner);
         if (served.every(({ missing }) => missing === 0)) return;
         for (const tally of served) tally.add(owner);
         pages.push(page);
@@ -290,14 +314,21 @@ class KeySearch {
   }
 
   /**
-   * Waits for at most half of the listing's time. A short, fixed wait would fail when it matters most: the owners are
-   * busiest just after this node has returned.
+   * Live owners get nearly all of the listing's time: they, and this node, are busiest just after it has returned. A
+   * suspect gets one poll interval, because its heartbeats may only be waiting for this node to read them.
    */
   private async waitForLiveOwners(tallies: readonly PartitionTally[], asking: Promise<void>): Promise<void> {
+    const awaitsLive = (): boolean => tallies.some(({ awaited }) => awaited.some((owner) => this.isLive(owner)));
+    for (;;) {
+      const hasAwaitedLive = awaitsLive();
+      if (await endsWithin(this.deps.clock, Math.min(LIVENESS_POLL_MS, this.leftMs / 2), asking)) return;
+      if (this.isLate || !(hasAwaitedLive || awaitsLive())) return;
+    }
+  }
+
+  private isLive(owner: NodeId): boolean {
     const { self, clock, detector } = this.deps;
-    const isLive = (owner: NodeId): boolean => owner === self || detector.isUp(owner, clock.monotonicMs());
-    while (!(await endsWithin(clock, Math.min(LIVENESS_POLL_MS, this.leftMs / 2), asking)))
-      if (this.leftMs <= this.request.timeoutMs / 2 || !tallies.some(({ awaited }) => awaited.some(isLive))) return;
+    return owner === self || detector.isUp(owner, clock.monotonicMs());
   }
 
   private requestFor(pending: readonly PartitionTally[], { epoch, range, limit }: WantedPage): ListRequest {
@@ -307,9 +338,11 @@ class KeySearch {
   }
 
   /** Returns the partitions that this node can list alone, with the clocks of the other owners that count. */
-  private async locallyListable({ epoch }: MembershipView, tallies: readonly PartitionTally[]): Promise<Clocks> {
+  private async locallyListable({ epoch, state }: MembershipView, tallies: readonly PartitionTally[]): Promise<Clocks> {
     const { self, ownerQueries } = this.deps;
+    const live = new Set(state.members.map(({ id }) => id).filter((id) => this.isLive(id)));
     const queries = tallies
+      .map(({ partition, awaited, missing }) => ({ partition, missing, owners: awaited.filter((id) => live.has(id)) }))
       .filter(({ owners, missing }) => owners[0] === self && owners.length >= missing)
       .map(({ partition, owners, missing }) => ({
         partition,
@@ -371,6 +404,10 @@ class KeySearch {
 
   get leftMs(): number {
     return this.startMs + this.request.timeoutMs - this.deps.clock.monotonicMs();
+  }
+
+  get isLate(): boolean {
+    return this.leftMs <= RESERVED_SHARE * this.request.timeoutMs;
   }
 
   private noReplyError(): StoreError {

@@ -57,6 +57,14 @@ export const PROPERTY_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...STRICT,
+    test: 'test/integration/listings/listing-quorum.test.ts',
+    name: 'a listing of a strict bucket is complete with one owner',
+    file: 'features/listings/listing.js',
+    find: 'isSloppyBucket(state, bucket)',
+    replace: 'true',
+  },
+  {
+    ...STRICT,
     name: 'requests count fallbacks in a strict cluster',
     file: 'core/cluster/bucket-properties.js',
     find: ' ?? settings.sloppy ?? true',

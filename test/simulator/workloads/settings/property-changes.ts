@@ -56,6 +56,31 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
     this.read(node, bucket, key, quorums, (read) => {
       for (const [index, writer] of writers.entries()) this.write(update, writer, `v${id}.${index}`, read);
     });
+    if (quorums === 'bucket') this.list(node, bucket);
+  }
+
+  /** A strict bucket's listing has its quorum, or is incomplete (rule strict-buckets). */
+  private list(node: number, bucket: string): void {
+    let wasCutOff = false;
+    let since = 0;
+    send(
+      this.simulation,
+      node,
+      `list ${bucket}`,
+      ({ keys, membership }, leftOf) => {
+        wasCutOff = this.isCutOff(node);
+        since = membership.properties.epoch;
+        return keys.list({ bucket, limit: 100, values: false, timeoutMs: leftOf(TIMEOUT_MS) });
+      },
+      ({ isDegraded }, call) => {
+        const request = { call, isCutOff: () => wasCutOff || this.isCutOff(node) };
+        const verdict = this.historyOf(bucket).verdictOn(request, ({ sloppy = this.mayBeSloppy(since) }) => {
+          if (sloppy) return undefined;
+          return isDegraded ? { broken: 'is degraded, and the bucket is strict' } : 'kept';
+        });
+        this.judge(call.name, verdict);
+      },
+    );
   }
 
   private read(node: number, bucket: string, key: string, quorums: Quorums, onDone: (read: Read) => void): Call {
