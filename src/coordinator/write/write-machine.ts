@@ -22,7 +22,7 @@ import {
 } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { StoreAttempts } from './store-attempts.ts';
-import { SummaryRead } from './summary-read.ts';
+import { majorityFor, SummaryRead } from './summary-read.ts';
 import type {
   AppliedWrite,
   StoreMessage,
@@ -73,18 +73,20 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private state: State = { name: 'storing', mode: 'tentative' };
   /** The client's write, with the context, timestamp and idempotency key that it has been given since. */
   write: WriteToStore;
-  private readonly attempts = new StoreAttempts();
+  private attempts = new StoreAttempts();
   /** The write must pass `confirming` before it is forwarded: see {@link WriteMachine.onMajority}. */
   private needsConfirmation = false;
   /** An LWW write took so long to travel that its timestamp was too old. One owner stamps it on arrival instead. */
   private isStampedByOwner = false;
+  /** The write's `r` has asked for less than a majority. */
+  private hasChosenMinority = false;
   /** For metrics only: the write wanted the summaries of a majority, and went on without. */
   isUnchecked = false;
   hedges = 0;
 
   constructor(
     private readonly queries: WriteQueries,
-    private readonly task: WriteTask,
+    private task: WriteTask,
   ) {
     this.write = task.write;
   }
@@ -142,7 +144,22 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
       attempts.forget(failure.from);
       return this.store('final');
     }
+    if (this.hasChosenMinority && attempts.decision?.code === 'sibling-limit' && !attempts.mayHaveStored)
+      return this.restartWithMajority();
     return state.name === 'storing' ? this.store(state.mode) : NO_EFFECTS;
+  }
+
+  /**
+   * Racing puts that have read a minority become siblings, so a burst of them fills the key. Of those that have read a
+   * majority, only one stays. No copy of this write was stored, so it may take another context (rule hedge-same-write).
+   */
+  private restartWithMajority(): WriteEffects {
+    const { write } = this.task;
+    this.task = { ...this.task, r: majorityFor(write.w).total };
+    this.write = write;
+    this.attempts = new StoreAttempts();
+    this.hasChosenMinority = false;
+    return this.readSummaries('reading');
   }
 
   private readSummaries(name: 'reading' | 'confirming'): WriteEffects {
@@ -202,6 +219,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     const { isLww, write, arrivedAt } = this.task;
     if (!isLww && write.change.kind === 'put' && write.context === undefined && isAheadOfRetries(this.task, summary))
       this.write = withFields(this.write, { rank: arrivedAt });
+    this.hasChosenMinority = wantsMinority;
     this.isUnchecked = !wantsMinority;
     return this.store('final');
   }

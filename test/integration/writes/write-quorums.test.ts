@@ -72,12 +72,39 @@ describe('a write with r=1 (read-before-write)', () => {
     expect(await read()).toEqual(['["b"]']);
   });
 
-  it('keeps all puts that race', async () => {
+  it('keeps puts that race as siblings', async () => {
     await cluster.settle(
       Promise.all([first, second].map((id) => cluster.node(id).api.keys.write(put('k', id, { r: 1 })))),
     );
     await cluster.pass(3000);
     expect(await read()).toEqual([first, second].toSorted());
+  });
+
+  it.each([
+    { w: 1, down: 0 },
+    { w: 2, down: 0 },
+    { w: 2, down: 1 },
+  ])('reads a majority instead of exceeding the limit of siblings: %j', async ({ w, down }) => {
+    await configure({ writeR: 1 });
+    if (down > 0) await cluster.crash(third);
+    const { keys } = cluster.node(outsider).api;
+    await cluster.settle(Promise.all(Array.from({ length: 100 }, (_, i) => keys.write(put('k', `v${i}`, { w })))));
+    await write(first, put('k', 'last', { r: 'all' }));
+    expect(await read()).toEqual(['last']);
+  });
+
+  it('reads a majority only once, and is not applied if that does not help', async () => {
+    for (const id of [second, third]) await cluster.crash(id);
+    await cluster.pass(2000);
+    const writes = Array.from({ length: 100 }, (_, i) =>
+      cluster.node(outsider).api.keys.write(put('k', `v${i}`, { r: 1 })),
+    );
+    const results = await cluster.settle(Promise.allSettled(writes));
+    const failed = results.flatMap((result, i) => (result.status === 'rejected' ? `v${i}` : []));
+    expect(results.at(-1)).toMatchObject({ reason: { code: 'sibling-limit', details: { outcome: 'not_applied' } } });
+    await cluster.start([second, third]);
+    await cluster.pass(5000);
+    expect((await read()).filter((value) => failed.includes(value))).toEqual([]);
   });
 
   it('leaves one value after sequential writes with r + w > n', async () => {
