@@ -96,7 +96,7 @@ export class Collection {
         return { url, body };
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
-        // Only a missing key has an epoch. Without one, the node is of a release that lacks this route.
+        // Only a missing key has an epoch. Without one, it is the path that was not found, maybe by a proxy.
         if (error.code === 'not-found' && error.problem.epoch !== undefined) return undefined;
         if (!NODE_FAILED.has(error.code) && !isTimeout(error)) throw error;
         nodes.failed(url);

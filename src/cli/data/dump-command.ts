@@ -71,7 +71,7 @@ async function dumpLines(bucket: string, { url, prefix, output }: DumpOptions, w
   return exitCodeOf(isComplete);
 }
 
-/** An ETag has no meaning in another bucket, and `load` before 0.7.0 rejects the field. */
+/** An ETag has no meaning in another bucket. */
 function withoutEtags(lines: Uint8Array): Uint8Array {
   if (!bufferOf(lines).includes('"context":"","etag":')) return lines;
   const head = /^(\{"key":"(?:[^"\\]|\\.)*","context":""),"etag":"[^,]*"/gm;

@@ -29,7 +29,7 @@ const STEADY_MS = 10_000;
 const ROUNDS = 2;
 /** The request itself is invalid, or its token: all other nodes would reject it too. */
 const FINAL: ReadonlySet<number | undefined> = new Set([400, 401, 403]);
-/** The cursor is too long for a proxy or an older node. Another node may accept it. */
+/** The cursor is too long for a proxy. Another node may accept it. */
 const TOO_LONG = 413;
 
 /**

@@ -98,12 +98,6 @@ describe('a node is ready', () => {
     expect(server.requests.map(({ target }) => target)).toEqual(['/readyz?quorum=true']);
   });
 
-  it.each([200, 503])('by the plain check, with %i, if its release rejects the parameter', async (status) => {
-    const server = await CannedServer.start(({ target }) => ({ status: target === '/readyz' ? status : 400 }));
-    servers.push(server);
-    expect(await readyCheck()(`http://${server.address}`)).toBe(status === 200);
-  });
-
   it('not if nobody listens', async () => {
     expect(await readyCheck()(`http://${await closedAddress()}`)).toBe(false);
   });

@@ -82,12 +82,9 @@ const TIMEOUT_MS = 5000;
 /** Checks that the node is ready, and not cut off. Only a server error means no: a proxy may reserve this path. */
 export function readyCheck(credentials?: Credentials): ReadyCheck {
   return async (url) => {
-    const statusOf = async (target: string): Promise<number> =>
-      (await getInBackground(new ConnectionPool(url, credentials), target, TIMEOUT_MS)).status;
     try {
-      const status = await statusOf('/readyz?quorum=true');
-      // Legacy: nodes before 0.8.0 reject the parameter.
-      return (status === 400 ? await statusOf('/readyz') : status) < 500;
+      const { status } = await getInBackground(new ConnectionPool(url, credentials), '/readyz?quorum=true', TIMEOUT_MS);
+      return status < 500;
     } catch {
       return false;
     }
