@@ -162,7 +162,7 @@ export interface KeysOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'> {
   readonly reverse?: boolean | undefined;
   /**
    * How many owners of each partition must respond. Default: a majority in a linearizable bucket. Elsewhere the bucket's
-   * `r` if that many respond, and otherwise at least one.
+   * `r`. If fewer respond, one is enough, unless the bucket has `sloppy: false`.
    */
   readonly r?: CountLevel | undefined;
   /**

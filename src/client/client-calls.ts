@@ -94,34 +94,42 @@ export class ClientCalls {
   /**
    * A read whose successful response may have gaps, such as the failed items of a batch. Then other nodes are asked,
    * within the timeout of the call. Returns the result with the fewest gaps.
+   *
+   * For a degraded result, only one other node is asked, and none that has failed. The first is avoided only if the other
+   * does better: while owners are down, the results of all healthy nodes are degraded.
    */
   async readAll<Result>(
     call: Call,
     resultOf: (response: NodeResponse) => Result,
     gapsIn: (result: Result) => number,
+    isDegraded: (result: Result) => boolean = () => false,
   ): Promise<Result> {
+    const { order } = this.transport;
     const endMs = performance.now() + this.deadlineOf(call);
     const asked: string[] = [];
-    const ask = async (): Promise<Result> => {
-      const response = await this.send(call, Math.ceil(endMs - performance.now()));
+    const ask = async (sent: Call) => {
+      const response = await this.send(sent, Math.ceil(endMs - performance.now()));
       if (response.status !== 200) throw problemOf(response);
       const result = resultOf(response);
+      const gaps = gapsIn(result);
       asked.push(response.url);
-      if (gapsIn(result) > 0) this.transport.avoid(response);
-      return result;
+      if (gaps > 0) order.failed(response.url);
+      return { result, gaps, url: response.url };
     };
-    const hasOtherNode = (): boolean => !asked.includes(this.transport.order.urlsFor(call.use)[0] ?? '');
-    let best = await ask();
-    while (gapsIn(best) > 0 && asked.length < NODES_MAX && performance.now() < endMs && hasOtherNode()) {
-      try {
-        const next = await ask();
-        if (gapsIn(next) < gapsIn(best)) best = next;
-      } catch (error) {
-        if (!(error instanceof ClientError) || error.code === 'aborted') throw error;
-        break;
-      }
+    const askAgain = (sent: Call) => (performance.now() < endMs ? ask(sent).catch(ignoreFailure) : undefined);
+    let best = await ask(call);
+    while (best.gaps > 0 && asked.length < NODES_MAX && !asked.includes(order.urlsFor(call.use)[0] ?? '')) {
+      const next = await askAgain(call);
+      if (next === undefined) break;
+      if (next.gaps < best.gaps) best = next;
     }
-    return best;
+    if (best.gaps > 0 || !isDegraded(best.result)) return best.result;
+    const other = order.urlsFor(call.use).find((url) => !asked.includes(url) && !order.hasFailed(url));
+    // With the first node as its last resort, the request does not wait for the other one if that is down.
+    const next = other === undefined ? undefined : await askAgain({ ...call, use: undefined, urls: [other, best.url] });
+    if (next === undefined || next.gaps > 0 || isDegraded(next.result)) return best.result;
+    if (next.url !== best.url) order.failed(best.url);
+    return next.result;
   }
 
   private deadlineOf({ timeoutMs }: Call): number {
@@ -140,6 +148,7 @@ export class ClientCalls {
       deadlineMs,
       signal: call.signal,
       use: use && isLocal ? { ...use, isLocal } : use,
+      urls: call.urls,
       hedgeAs: call.hedgeAs,
       isRead: call.isRead,
       hasIdempotencyKey: call.hasIdempotencyKey,
@@ -147,6 +156,12 @@ export class ClientCalls {
       isFirstAttempt: call.isFirstAttempt,
     } satisfies Record<keyof TransportRequest, unknown>);
   }
+}
+
+/** For a request that could only have improved a result. */
+function ignoreFailure(error: unknown): undefined {
+  if (!(error instanceof ClientError) || error.code === 'aborted') throw error;
+  return undefined;
 }
 
 export type SentOptions = PutOptions & Pick<TouchOptions, 'r'> & Partial<Omit<WriteId, 'idempotencyKey'>>;
@@ -191,7 +206,6 @@ function headerValue(name: string, text: unknown): string {
   return headerBytes(text);
 }
 
-/** Legacy: nodes before 0.5.0 read URLSearchParams' `+` as a plus. It can be used once they are unsupported. */
 export function queryString(query: Query): string {
   const parameters = definedEntries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
   return parameters.length === 0 ? '' : `?${parameters.join('&')}`;

@@ -416,8 +416,11 @@ export class QuorateClient extends ClusterAdmin {
     const path = bucketPath(bucket);
     const use = { bucket, key: listedPartitionKey(bucket, options), partition: options.partition };
     const call = { path, query, timeoutMs, signal, headers: { accept }, use };
-    return this.calls.readAll({ method: 'GET', hedgeAs: 'listing', ...call }, pageOf, (page) =>
-      page.complete ? 0 : 1,
+    return this.calls.readAll(
+      { method: 'GET', hedgeAs: 'listing', ...call },
+      pageOf,
+      (page) => (page.complete ? 0 : 1),
+      (page) => page.degraded === true,
     );
   }
 

@@ -132,7 +132,13 @@ describe('the changes of a bucket', () => {
       await aNode(feed([{ cursor: 'c1' }, { cursor: 'c2' }], true)),
     ];
     const urls = [second, first].map(({ address }) => `http://${address}`);
-    const nodes = { urlsFor: () => urls, peersAmong: () => [], served: () => {}, failed: () => {} };
+    const nodes = {
+      urlsFor: () => urls,
+      peersAmong: () => [],
+      served: () => {},
+      failed: () => {},
+      hasFailed: () => false,
+    };
     const tried = { bucket: 'carts', target: '/v1/changes/carts', since: 'now', signal: undefined };
     const kinds: string[] = [];
     for await (const { kind } of changeFeed(tried, nodes, { headers: {} }, undefined, 0)) {

@@ -15,7 +15,7 @@ export interface ListPage {
   readonly entries: readonly ListedEntry[];
   /** The cursor of the next page; missing on the last one. Even a short or empty page may have one. */
   readonly cursor?: string;
-  /** False: the keys of some partitions are missing, because none of their owners responded. */
+  /** False: keys may be missing or outdated, because too few owners of some partitions responded. */
   readonly complete: boolean;
   /** Without `r`: fewer owners responded than the bucket's `r`, so recent writes may be missing. */
   readonly degraded?: true;

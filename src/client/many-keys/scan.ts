@@ -6,6 +6,7 @@ import { type ListedLines, NEWLINE } from './listing.ts';
 export interface ScannedPage {
   readonly cursor?: string;
   readonly complete: boolean;
+  readonly degraded?: true;
 }
 
 export type ScanPosition = Pick<ListOptions, 'partition' | 'cursor' | 'start' | 'limit' | 'signal'>;

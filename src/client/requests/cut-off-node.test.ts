@@ -29,6 +29,7 @@ const ok = (body: string | Uint8Array): CannedAnswer => ({ status: 200, headers:
 const batchOf = (...items: readonly object[]): CannedAnswer => ok(packDocument({ items }));
 const page = (complete: boolean): CannedAnswer => ok(JSON.stringify({ keys: [], complete }));
 
+const DEGRADED = ok(JSON.stringify({ keys: ['old'], complete: true, degraded: true }));
 const TIMEOUT = problem(504, 'deadline-exceeded', 'Deadline exceeded', '1 of 2');
 const UNKNOWN = problem(504, 'quorum-not-met', 'Write quorum not met', '1 of 2', { outcome: 'unknown' });
 const WRITTEN: CannedAnswer = { status: 204, headers: FACTS };
@@ -50,6 +51,7 @@ describe('a read goes to the next node, and later ones avoid the first', () => {
     ['a counter', async (client) => [await client.counter('b', 'k').get()], [TIMEOUT, ok('7')], [7], {}],
     ['a listing', (client) => client.list('b'), [TIMEOUT, page(true)], { complete: true }, {}],
     ['an incomplete listing', (client) => client.list('b'), [page(false), page(true)], { complete: true }, {}],
+    ['a degraded listing', (client) => client.list('b'), [DEGRADED, page(true)], { keys: [] }, {}],
     ['a batch of gets', kindsOfBatch, BATCHES, ['missing', 'missing'], {}],
     ['gets with `batch: true`', kindsOfGets, BATCHES, ['missing', 'missing'], { batch: true }],
   ])('%s', async (_name, call, answers, result, options) => {
@@ -82,6 +84,19 @@ describe('if no node can serve a read', () => {
   ])('a listing stays incomplete after the requests %j', async (requests, count) => {
     const { client, asked } = await start(Array(count).fill(page(false)));
     expect(await client.list('b')).toMatchObject({ complete: false });
+    expect(asked()).toEqual(requests);
+  });
+});
+
+describe('a degraded page is accepted, and its node stays the first', () => {
+  it.each<readonly [string, readonly CannedAnswer[], readonly number[]]>([
+    ['without another node', [DEGRADED], [2]],
+    ['if one other node has no better page', [DEGRADED, DEGRADED, DEGRADED], [2, 2, 0]],
+    ['if the other page is incomplete', [DEGRADED, page(false)], [2, 1]],
+    ['without asking a node again that has failed', [TIMEOUT, DEGRADED], [1, 2]],
+  ])('%s', async (_name, answers, requests) => {
+    const { client, asked } = await start(answers);
+    for (let i = 0; i < 2; i++) expect(await client.list('b')).toMatchObject({ degraded: true });
     expect(asked()).toEqual(requests);
   });
 });

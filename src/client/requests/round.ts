@@ -21,6 +21,8 @@ import { isNotFound, type NodeResponse, problemOf } from './response.ts';
 export interface RoundRequest extends NodeRequest {
   /** Without it, the request is about the node itself, and is not hedged. */
   readonly use?: KeyUse | undefined;
+  /** The nodes to ask, in place of the client's order. */
+  readonly urls?: readonly string[] | undefined;
   /** Default: only the handshake of a write is hedged. */
   readonly hedgeAs?: HedgedRequest | undefined;
   readonly firstSentMs: number;
@@ -96,8 +98,7 @@ export class Round {
     private readonly deadline: Deadline,
     private readonly resolve: (result: RoundResult) => void,
   ) {
-    const { use } = request;
-    const urls = nodes.order.urlsFor(use);
+    const { use, urls = nodes.order.urlsFor(use) } = request;
     this.hedging = use && urls.length > 1 ? nodes.hedging : undefined;
     this.peers = use && this.hedging?.isWarm ? this.hedging.fastestFirst(nodes.order.peersAmong(urls, use)) : [];
     this.urls = [...this.peers, ...urls.filter((url) => !this.peers.includes(url))];

@@ -99,10 +99,23 @@ export class Transport implements RoundNodes {
 
 /** Names each field: on the path of every call, spreads and rest properties cost microseconds each (Node 20). */
 function roundRequestOf(call: TransportRequest): RoundRequest {
-  const { method, target, headers, body, timeoutMs, use, hedgeAs, isFirstAttempt } = call;
+  const { method, target, headers, body, timeoutMs, use, urls, hedgeAs, isFirstAttempt } = call;
   const { isRead = method === 'GET', hasIdempotencyKey = false, firstSentMs = performance.now() } = call;
   const isIdempotent = isRead || hasIdempotencyKey;
-  return { method, target, headers, body, timeoutMs, use, hedgeAs, isRead, isIdempotent, firstSentMs, isFirstAttempt };
+  return {
+    method,
+    target,
+    headers,
+    body,
+    timeoutMs,
+    use,
+    urls,
+    hedgeAs,
+    isRead,
+    isIdempotent,
+    firstSentMs,
+    isFirstAttempt,
+  };
 }
 
 /** If the earlier round may have applied a write, an error of the later one does not change that. */

@@ -17,6 +17,8 @@ export interface NodeOrder {
   served(url: string, facts?: NodeFacts): void;
   /** Call it if the node was unreachable, did not respond, rejected what others may accept, or is about to stop. */
   failed(url: string): void;
+  /** Whether the node has failed, and is not known to be back. */
+  hasFailed(url: string): boolean;
 }
 
 export interface NodeFacts {
@@ -68,6 +70,10 @@ export class FixedOrder implements NodeOrder {
 
   failed(url: string): void {
     this.failures.add(url);
+  }
+
+  hasFailed(url: string): boolean {
+    return this.failures.has(url);
   }
 }
 

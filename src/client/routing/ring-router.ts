@@ -100,6 +100,10 @@ export class RingRouter implements NodeOrder {
     this.failures.add(url);
   }
 
+  hasFailed(url: string): boolean {
+    return this.failures.has(url);
+  }
+
   /** A predicate for the preferred nodes: those in the client's zone, or all if zones do not matter. */
   private nearness(ring: RingMap, isLocal = false): (url: string) => boolean {
     if (!ring.isLocal && !isLocal) return () => true;
