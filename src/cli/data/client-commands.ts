@@ -75,7 +75,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
         const { prefix, yes, ...call } = options;
         if ((key === undefined) === (prefix === undefined)) return command.error('expected either KEY or --prefix');
         if (key !== undefined) return write(call, (client, requested) => client.delete(bucket, key, requested));
-        const ofOneKey = ['r', 'context', 'ifMatch', 'idempotencyKey', 'timeout', 'showContext', 'json'] as const;
+        const ofOneKey = ['context', 'ifMatch', 'idempotencyKey', 'timeout', 'showContext', 'json'] as const;
         const given = ofOneKey.find((name) => call[name] !== undefined);
         const flag = command.options.find((option) => option.attributeName() === given)?.long;
         if (flag !== undefined) return command.error(`${flag} works for one key, not for a prefix`);
@@ -110,6 +110,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .argument('[file]', 'stdin by default')
     .option('--key <name>', 'the column of a table, or the field of the objects, that contains the keys')
     .option('--encoding <name>', 'such as windows-1252; UTF-8 and UTF-16 are detected', encoding)
+    .option('--r <level>', 'replace only what so many replicas have; default: a majority', levelFrom(1))
     .option('--w <level>', 'replicas that must acknowledge each write', levelFrom(1))
     .action(exitWith(load));
 }
@@ -123,7 +124,7 @@ function withWrite(command: Command): Command {
   return withQuorum(withOutput(command))
     .option(
       '--r <level>',
-      'without --context: replace only what so many replicas have; default: a majority',
+      "without --context: replace only what so many replicas have; default: a majority, or for one key the bucket's writeR",
       levelFrom(1),
     )
     .option('--context <token>', 'replace only the versions that the read with this context returned')

@@ -1,13 +1,14 @@
-import type { DeleteOptions, ScanOptions } from '../../client/call-options.ts';
+import type { BatchOptions, ScanOptions } from '../../client/call-options.ts';
 import { checkComplete } from '../../client/many-keys/listing.ts';
 import { FatalError } from '../../contracts/errors.ts';
+import { isByZone } from '../../core/quorum/quorum-spec.ts';
 import { EXIT } from '../exit-codes.ts';
 import { countOf, progressText, readableCount } from '../progress.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';
 import { confirmDeletion, forTerminal, LiveLines, ownCommand, print, say } from '../terminal.ts';
 import { BULK_TIMEOUT_MS, KeyWriter } from './key-writer.ts';
 
-export interface DeletePrefixOptions extends Pick<DeleteOptions, 'w' | 'pw' | 'sloppy'>, UrlOptions {
+export interface DeletePrefixOptions extends Pick<BatchOptions, 'r' | 'w' | 'pw' | 'sloppy'>, UrlOptions {
   readonly yes?: true;
 }
 
@@ -16,10 +17,10 @@ export interface DeletePrefixOptions extends Pick<DeleteOptions, 'w' | 'pw' | 's
  * Errors: ClientError `incomplete`, if keys cannot be counted; FatalError (2), if there is no terminal to ask.
  */
 export async function deletePrefix(bucket: string, prefix: string, options: DeletePrefixOptions): Promise<number> {
-  const { url, yes, w, pw, sloppy } = options;
+  const { url, yes, r, w, pw, sloppy } = options;
   const client = clientOf({ url }, { ringAware: 'checked', batch: true });
-  // With a quorum, since an owner that has just come back may not have all keys yet.
-  const wanted: ScanOptions = { prefix, r: 'quorum', timeoutMs: BULK_TIMEOUT_MS };
+  // An owner that has just come back may not have all keys yet. Listings accept no level by zone.
+  const wanted: ScanOptions = { prefix, r: r === undefined || isByZone(r) ? 'quorum' : r, timeoutMs: BULK_TIMEOUT_MS };
   let total = 0;
   for await (const page of client.scan(bucket, wanted)) {
     checkComplete(page);
@@ -36,7 +37,7 @@ export async function deletePrefix(bucket: string, prefix: string, options: Dele
     throw new FatalError(`${yes ? '--yes needs a prefix: ' : ''}this would delete ${which}. ${instead}`, EXIT.usage);
   }
   if (!yes && !(await confirmDeletion(which))) return EXIT.error;
-  const writer = await KeyWriter.of(client, bucket, { w, pw, sloppy });
+  const writer = await KeyWriter.of(client, bucket, { r, w, pw, sloppy });
   const status = new LiveLines({ isDelayed: true });
   const { isTerminal } = status;
   const beganMs = performance.now();

@@ -56,6 +56,9 @@ type Writes = () => readonly Promise<unknown>[];
  * if the new one is rejected. Only a large collection takes several steps, one for each piece.
  *
  * So writes can be retried even if they may have been applied, which the client never does by itself.
+ *
+ * It replaces what a majority has, unless it is given an `r`. With the bucket's `r` or `writeR`, it could report a key
+ * as replaced or deleted although a value that one owner had missed is still there.
  */
 export class KeyWriter {
   errors = 0;
@@ -71,14 +74,16 @@ export class KeyWriter {
   private keepsSiblings = false;
   private progressMs = performance.now();
   private readonly options: BatchOptions;
+  private readonly r: BatchOptions['r'];
   private readonly pieces: PieceWrites;
 
   private constructor(
     private readonly client: QuorateClient,
     private readonly bucket: string,
-    options: BatchOptions,
+    { r, ...options }: BatchOptions,
     { hash64 }: Hashes,
   ) {
+    this.r = r ?? (options.w === 'all' ? 'all' : 'quorum');
     this.options = { ...options, timeoutMs: BULK_TIMEOUT_MS };
     this.pieces = new PieceWrites(client, bucket, this.options);
     this.done = new KeyCount(hash64);
@@ -302,20 +307,20 @@ export class KeyWriter {
     return () => [this.remove(key, context), operate()];
   }
 
-  private find({ key }: DumpedKey, r?: 'all'): Promise<ReadResult> {
+  private find({ key }: DumpedKey, r = this.r): Promise<ReadResult> {
     return this.client.get(this.bucket, key, { r, timeoutMs: BULK_TIMEOUT_MS });
   }
 
   private remove(key: string, context?: string): Promise<unknown> {
     const { w, pw, sloppy, timeoutMs } = this.options;
-    return this.client.delete(this.bucket, key, { w, pw, sloppy, timeoutMs, context });
+    return this.client.delete(this.bucket, key, { writeR: this.r, w, pw, sloppy, timeoutMs, context });
   }
 
   private put(key: string, version: DumpedVersion, context?: string): Promise<unknown> {
     const { value, contentType, meta, ttl, expires } = version;
     // Without a spread, which would take a tenth of the time of a load.
     const { w, pw, sloppy, timeoutMs } = this.options;
-    const options = { w, pw, sloppy, timeoutMs, context, contentType, meta, ttl, expires };
+    const options = { writeR: this.r, w, pw, sloppy, timeoutMs, context, contentType, meta, ttl, expires };
     return this.client.put(this.bucket, key, value, options);
   }
 }

@@ -8,7 +8,7 @@ import { quorate } from '../../../test/support/command-line.ts';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
 import { StoreError } from '../../contracts/errors.ts';
-import type { WriteRequest, WriteResult } from '../../coordinator/api.ts';
+import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 
 /**
@@ -16,8 +16,16 @@ import { MemoryStore } from '../../testing/memory-store.ts';
  */
 class BusyStore extends MemoryStore {
   private readonly failures = new Map<string, number>();
+  /** The `r` of all reads, and of the writes that read first. */
+  readonly readLevels = new Set<GetRequest['r']>();
+
+  override get(request: GetRequest): Promise<GetResult> {
+    this.readLevels.add(request.r);
+    return super.get(request);
+  }
 
   override async write(request: WriteRequest): Promise<WriteResult> {
+    if (request.context === undefined) this.readLevels.add(request.r);
     const { key } = request;
     const times = this.failures.get(key) ?? 0;
     this.failures.set(key, times + 1);
@@ -31,10 +39,12 @@ class BusyStore extends MemoryStore {
 const folder = mkdtempSync(join(tmpdir(), 'quorate-load-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
+let store: BusyStore;
 let http: TestServer;
 let client: QuorateClient;
 beforeEach(async () => {
-  http = await startHttp(new BusyStore(), { valueBytes: 1000 });
+  store = new BusyStore();
+  http = await startHttp(store, { valueBytes: 1000 });
   client = new QuorateClient([`127.0.0.1:${http.port}`]);
 });
 afterEach(() => http.server.close());
@@ -243,4 +253,19 @@ describe('quorate delete --prefix', () => {
     expect(done).toEqual({ code: 0, text: 'deleted 2 keys of b that begin with "x/"\n', stderr: '' });
     expect((await client.list('b')).keys).toEqual(['y']);
   });
+});
+
+it.each([
+  [[], 'quorum'],
+  [['--w', 'all'], 'all'],
+  [['--r', '1'], 1],
+])("load and delete --prefix with %j read with r=%s, whatever the bucket's defaults", async (flags, r) => {
+  const input = lines(
+    { key: 'x/value', value: 'v' },
+    { key: 'x/siblings', siblings: [{ value: '1' }, { value: '2' }] },
+    { key: 'x/set', type: 'set', operation: { add: ['a'] } },
+  );
+  expect(await run(['load', 'b', ...flags], input)).toMatchObject({ code: 0 });
+  expect(await run(['delete', 'b', '--prefix', 'x/', '--yes', ...flags])).toMatchObject({ code: 0 });
+  expect([...store.readLevels]).toEqual([r]);
 });

@@ -1,5 +1,5 @@
 import { createReadStream, fstatSync, openSync } from 'node:fs';
-import type { PutOptions } from '../../client/call-options.ts';
+import type { BatchOptions } from '../../client/call-options.ts';
 import { bucketPath } from '../../client/object-path.ts';
 import { FatalError, messageOf } from '../../contracts/errors.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
@@ -13,7 +13,7 @@ import { LiveLines, print } from '../terminal.ts';
 import { FileDecoder } from './file-decoder.ts';
 import { KeyReader } from './key-reader.ts';
 
-export interface LoadOptions extends Pick<PutOptions, 'w'>, UrlOptions {
+export interface LoadOptions extends Pick<BatchOptions, 'r' | 'w'>, UrlOptions {
   readonly key?: string;
   readonly encoding?: string;
 }
@@ -30,13 +30,13 @@ const CHUNK_BYTES = 1024 * 1024;
  * ClientError, if the node does not respond; FatalError, if the file cannot be read or too many lines fail.
  */
 export async function load(bucket: string, file: string | undefined, options: LoadOptions): Promise<number> {
-  const { url, w } = options;
+  const { url, r, w } = options;
   // Checked first, so that an error which affects all lines is reported once.
   bucketPath(bucket);
   const source = file === undefined ? { chunks: process.stdin, bytes: undefined } : open(file);
   const client = clientOf({ url }, { ringAware: 'checked', batch: true });
   await client.cluster();
-  const writer = await KeyWriter.of(client, bucket, { w });
+  const writer = await KeyWriter.of(client, bucket, { r, w });
   const status = new LiveLines({ isDelayed: true });
   try {
     await loadAll(source, writer, options, (text) => status.show([`loading ${bucket}: ${text}`]), status.isTerminal);

@@ -303,7 +303,6 @@ describe('wrong usage', () => {
     [['counter', 'b', 'k', '--increment', '1.5'], /Expected a whole number/],
     [['counter', 'b', 'k', '--ttl', '1h'], /--w, --ttl, --expires and --idempotency-key apply only to changes/],
     [['counter', 'b', 'k', '--w', 'all'], /--w, --ttl, --expires and --idempotency-key apply only to changes/],
-    [['delete', 'b', '--prefix', 'k', '--r', '1'], /--r works for one key/],
     [['load', 'a bucket'], /Bad bucket/],
     [['map', 'b', 'k', '--update', '[1]'], /Expected a JSON object/],
     [['get', 'b', 'k', '--contxt', 'x'], /unknown option '--contxt'/],
