@@ -20,16 +20,16 @@ const LINEARIZABLE_MAX = 60;
  */
 export function drawDensePlan(seed: number): Plan {
   const dice = new Dice(mix(seed, DENSE));
-  const shape = drawShape(dice);
+  // With room for one value, a put that has read one owner often finds its key full, and then reads a majority.
+  const fillsKeys = new Dice(mix(seed, DENSE) + 1).chance(0.05);
+  const shape = { ...drawShape(dice), ...(fillsKeys && { siblings: 1 }) };
   const healMs = dice.pick([600, 1000, 2000]);
   const agreedOperations = dice.chance(0.2)
     ? drawLinearizableOperations({ seed, shape, healMs }).slice(-LINEARIZABLE_MAX)
     : [];
   const outages = drawOutages(dice, shape, healMs);
-  const habits = drawHabits(
-    dice,
-    outages.some(({ kind }) => kind === 'wipe'),
-  );
+  const losesFolder = outages.some(({ kind }) => kind === 'wipe');
+  const habits = { ...drawHabits(dice, losesFolder), ...(fillsKeys && { lww: 0, keyed: 0, blind: 1, readsOne: 0.8 }) };
   const races = Array.from({ length: agreedOperations.length > 0 ? 0 : RACES }, (_, key) =>
     drawRace(dice, shape, habits, key, between(dice, START_MS, 0.8 * healMs)),
   );
