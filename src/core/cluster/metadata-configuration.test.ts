@@ -117,11 +117,20 @@ function membersOf(texts: readonly string[]): readonly Member[] {
 }
 
 /** Every configuration on the way, the present one first, while only `current` nodes are reachable. */
-function path(members: readonly Member[], voters: readonly RaftId[], current: readonly RaftId[]) {
+function path(
+  members: readonly Member[],
+  voters: readonly RaftId[],
+  current: readonly RaftId[],
+  dead: readonly number[] = [],
+) {
   const learners = members.map(({ raft }) => raft).filter((id) => !voters.includes(id));
   const taken: MetadataConfiguration[] = [{ voters, learners }];
   for (let metadata = taken[0]; metadata !== undefined; ) {
-    metadata = nextConfiguration({ members, metadata }, (id) => current.includes(id));
+    metadata = nextConfiguration(
+      { members, metadata },
+      (id) => current.includes(id),
+      (id) => dead.includes(id),
+    );
     if (metadata !== undefined) taken.push(metadata);
     if (taken.length > 30) throw new Error(`no end: ${taken.map((each) => each.voters.join(' ')).join(', ')}`);
   }
@@ -138,6 +147,8 @@ describe('the voters', () => {
     ['in another zone, where two were in one', ['a', 'a', 'b', 'c'], [1, 2, 3], [], ['1 2 3 4', '1 3 4']],
     ['on another machine, where two were on one', ['a/x', 'a/x', 'a/y', 'a/z'], [1, 2, 3], [], ['1 2 3 4', '1 3 4']],
     ['as before, while the member in another zone joins', ['a', 'a', 'b', 'c:joining'], [1, 2, 3], [], []],
+    ['not spread while one of them cannot be reached', ['a', 'a', 'b', 'c'], [1, 2, 3], [3], []],
+    ['not fewer by a live one while another may be dead', ['a', 'b', 'c', 'a'], [1, 2, 3, 4], [3], []],
     ['replaced before they leave', ['a', 'b', 'c:leaving', 'c'], [1, 2, 3], [], ['1 2 3 4', '1 2 4']],
     ['fewer before one leaves, where nobody takes its place', ['a', 'b', 'c:leaving'], [1, 2, 3], [], ['1 2', '1']],
     ['kept although they leave, where nobody stays', ['a:leaving', 'b:leaving'], [1], [], []],
@@ -153,6 +164,42 @@ describe('the voters', () => {
     );
   });
 
+  it.each([
+    ['replaced, even the only one of a zone', 'a b c a', [1, 2, 3], [3], ['1 2 3 4', '1 2 4']],
+    ['replaced from the zone with the fewest', 'a a b b c a c', [1, 2, 3, 4, 5], [5], ['1 2 3 4 5 7', '1 2 3 4 7']],
+    ['kept without a live learner', 'a b c a', [1, 2, 3], [3, 4], []],
+    ['the first to go of too many', 'a b c a', [1, 2, 3, 4], [3], ['1 2 4']],
+    ['no obstacle to one that leaves', 'a:leaving b c a', [1, 2, 4], [3], ['2 4']],
+    ['replaced in a group that cannot grow yet', 'a a a a a', [1, 2, 3], [3, 5], ['1 2 3 4', '1 2 4']],
+  ])('that are dead are %s', (_, texts, voters, dead, expected) => {
+    const members = membersOf(texts.split(' '));
+    const live = members.map(({ raft }) => raft).filter((id) => !dead.includes(id));
+    const [, ...taken] = path(members, ids(...voters), live, dead);
+    expect(taken.map(votersIn)).toEqual(expected);
+  });
+
+  it('keep their number, their live ones and their fault tolerance while one is dead (law 7, replace-dead-voters)', () => {
+    const zones = fc.array(fc.constantFrom('a', 'b', 'c'), { minLength: 5, maxLength: 9 });
+    fc.assert(
+      fc.property(zones, fc.subarray([1, 2, 6, 7]), (texts, dead) => {
+        const members = membersOf(texts);
+        const isLive = (id: RaftId) => !dead.includes(id);
+        const live = members.map(({ raft }) => raft).filter(isLive);
+        const margin = (voters: readonly RaftId[]) => voters.filter(isLive).length - Math.floor(voters.length / 2);
+        const taken = path(members, ids(1, 2, 3, 4, 5), live, dead).map(({ voters }) => voters);
+        for (const [i, before] of taken.entries()) {
+          if (before.every(isLive)) break;
+          const after = taken[i + 1] ?? before;
+          expect(after).toEqual(expect.arrayContaining(before.filter(isLive)));
+          expect([5, 6]).toContain(after.length);
+          expect(margin(after)).toBeGreaterThanOrEqual(margin(before));
+        }
+        expect(taken.at(-1)).toHaveLength(5);
+        expect(taken.at(-1)?.filter(isLive)).toHaveLength(Math.min(5, live.length));
+      }),
+    );
+  });
+
   const member = fc
     .tuple(
       fc.constantFrom('a', 'a/x', 'a/y', 'b', 'b/x', 'c', 'd'),
@@ -163,17 +210,18 @@ describe('the voters', () => {
     texts: fc.array(member, { minLength: 1, maxLength: 9 }),
     voters: fc.uniqueArray(fc.integer({ min: 1, max: 11 }), { minLength: 1, maxLength: VOTERS_MAX }),
     away: fc.uniqueArray(fc.integer({ min: 1, max: 11 }), { maxLength: 4 }),
+    deaths: fc.nat(4),
   });
 
   it('change one at a time, and a majority of them can always be reached (laws 1-4, one-voter-at-a-time, vote-by-log)', () => {
     fc.assert(
-      fc.property(group, ({ texts, voters, away }) => {
+      fc.property(group, ({ texts, voters, away, deaths }) => {
         const members = membersOf(texts);
         const present = members.filter(({ state }) => state !== 'down');
         const current = ids(...Array.from({ length: 11 }, (_, i) => i + 1)).filter((id) => !ids(...away).includes(id));
         const isLed = ({ voters: each }: MetadataConfiguration) =>
           each.filter((id) => current.includes(id)).length > each.length / 2;
-        const taken = path(members, ids(...voters.toSorted((a, b) => a - b)), current);
+        const taken = path(members, ids(...voters.toSorted((a, b) => a - b)), current, away.slice(0, deaths));
         fc.pre(taken[0] !== undefined && isLed(taken[0]) && present.length > 0);
         for (const [i, step] of taken.entries()) {
           const before = taken[i - 1] ?? step;

@@ -13,9 +13,12 @@
  *    replacement has come, unless its Raft id is obsolete: then its vote is lost anyway.
  * 4. The steps come to an end. Then the voters are spread over zones as evenly as possible, and so over the machines of
  *    each zone. None of them is leaving, unless all members are: whoever is gone cannot vote.
- * 5. A voter stays unless it is lost or leaves, there are too many, or another one improves the spread. So members that
- *    join or come back do not reshuffle the group.
+ * 5. A live voter stays unless it leaves, there are too many, or another one improves the spread while all voters can
+ *    be reached. So members that join or come back do not reshuffle the group.
  * 6. An id that a member has relinquished is never reused.
+ * 7. A dead voter becomes a learner once a live learner has replaced it, from whichever zone (rule
+ *    replace-dead-voters). Neither step lowers the number of further failures that the group tolerates. The other order
+ *    would: of three voters two are left in between, and if one of them is lost, the return of the third does not help.
  */
 import type { LogIndex } from '../ids.ts';
 import { type RaftId, raftId } from '../raft/types.ts';
@@ -48,10 +51,14 @@ export function foundingConfiguration(ids: readonly RaftId[]): MetadataConfigura
   return { voters: ids.slice(0, VOTERS_MAX), learners: ids.slice(VOTERS_MAX) };
 }
 
-/** The next step, or undefined if none is due. `isCaughtUp`: the node was heard from lately, and has the log. */
+/**
+ * The next step, or undefined if none is due. `isCaughtUp`: the node was heard from lately, and has the log. `isDead`:
+ * it has long been silent. A node that lags or restarts is neither.
+ */
 export function nextConfiguration(
   { members: all, metadata }: Pick<ClusterState, 'members' | 'metadata'>,
   isCaughtUp: (id: RaftId) => boolean,
+  isDead: (id: RaftId) => boolean = () => false,
 ): MetadataConfiguration | undefined {
   const { voters, learners } = metadata;
   const members = all.filter(({ state }) => state !== 'down');
@@ -63,7 +70,9 @@ export function nextConfiguration(
   const promotable = members.filter(
     ({ raft, state }) => learners.includes(raft) && state !== 'leaving' && isCaughtUp(raft),
   );
-  const newcomers = best([...voting, ...promotable], size, votes).filter((member) => !votes(member));
+  const dead = voters.filter(isDead);
+  const live = voting.filter(({ raft }) => !isDead(raft));
+  const newcomers = best([...live, ...promotable], size, votes).filter((member) => !votes(member));
   const withVoters = (next: readonly RaftId[]): MetadataConfiguration => ({
     voters: ascending(next),
     learners: ascending(members.map(({ raft }) => raft).filter((id) => !next.includes(id))),
@@ -71,14 +80,18 @@ export function nextConfiguration(
 
   const hasLeaving = voting.some(({ state }) => state === 'leaving');
   const isEven = voters.length % 2 === 0;
-  const isOneTooMany = voters.length > size || (isEven && hasLeaving && newcomers.length === 0);
-  const spare = isOneTooMany && voting.length > 1 ? [worst(voting, isCaughtUp)] : [];
+  const hasLiveLearner = staying.some((member) => !votes(member) && !isDead(member.raft));
+  const shrinks = hasLiveLearner
+    ? isEven && hasLeaving && newcomers.length === 0
+    : hasLeaving || (isEven && dead.length > 0);
+  const spare = voters.length > size || shrinks ? spareVoters(voting, dead, isCaughtUp) : [];
   const removed = [...departed, ...spare].find((id) => hasMajority(without(voters, id), isCaughtUp));
   if (removed !== undefined) return withVoters(without(voters, removed));
 
   const [newcomer] = newcomers;
-  const isReplacement = voters.length === size || hasLeaving || departed.length > 0;
-  if (newcomer !== undefined && voters.length <= size && (isEven || isReplacement || newcomers.length > 1))
+  const isReplacement = hasLeaving || departed.length > 0 || dead.length > 0;
+  const isImprovement = voters.length === size ? voters.every(isCaughtUp) : newcomers.length > 1;
+  if (newcomer !== undefined && voters.length <= size && (isEven || isReplacement || isImprovement))
     return withVoters([...voters, newcomer.raft]);
   const next = withVoters(voters);
   return sameConfiguration(next, metadata) ? undefined : next;
@@ -131,10 +144,22 @@ function voterPenalty(member: Member, isPreferred: (member: Member) => boolean):
   return member.state === 'joining' && !isPreferred(member) ? 1 : 0;
 }
 
-/** The voter to remove: between equals, an unreachable one. */
-function worst(voting: readonly Member[], isCaughtUp: (id: RaftId) => boolean): RaftId {
-  const kept = best(voting, voting.length - 1, ({ raft }) => isCaughtUp(raft));
-  return voting.find((member) => !kept.includes(member))?.raft ?? raftId(0);
+/**
+ * Of too many voters, those that may go: one that leaves, else the dead, else the worst for the spread, and between
+ * equals an unreachable one. A live one does not go for the spread while another may turn out to be dead.
+ */
+function spareVoters(
+  voting: readonly Member[],
+  dead: readonly RaftId[],
+  isCaughtUp: (id: RaftId) => boolean,
+): readonly RaftId[] {
+  const isReached = ({ raft }: Member): boolean => isCaughtUp(raft);
+  const kept = best(voting, Math.max(1, voting.length - 1), isReached);
+  const worst = voting.find((member) => !kept.includes(member));
+  if (worst === undefined) return [];
+  if (worst.state === 'leaving') return [worst.raft];
+  if (dead.length > 0) return dead;
+  return !isReached(worst) || voting.every(isReached) ? [worst.raft] : [];
 }
 
 function hasMajority(voters: readonly RaftId[], isCaughtUp: (id: RaftId) => boolean): boolean {

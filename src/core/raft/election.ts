@@ -19,6 +19,7 @@ export function tick(raft: RaftState): void {
 }
 
 function tickLeader(raft: RaftState): void {
+  for (const [id, progress] of raft.progress) if (id !== raft.id) progress.silentTicks++;
   if (raft.electionElapsed >= raft.config.electionTicks) {
     raft.electionElapsed = 0;
     raft.transferee = undefined;

@@ -3,7 +3,7 @@ import { invariant } from '../invariant.ts';
 
 /**
  * A leader's knowledge of one member's log, and its way of sending to that member. Other files read the fields; except
- * for `recentlyActive` and `sentCommit` they change them only through the methods.
+ * for `recentlyActive`, `silentTicks` and `sentCommit` they change them only through the methods.
  *
  * - `probe`: it is not known where the logs match. One append at a time, until the member replies to it or a heartbeat.
  * - `replicate`: appends are sent before earlier ones are acknowledged, at most `inflightMax` of them (rule
@@ -18,6 +18,8 @@ export class Progress {
   inflight: readonly LogIndex[] = [];
   /** Whether the member was heard from since the leader last checked its quorum. */
   recentlyActive = false;
+  /** Ticks since the member was last heard from, or since this leader was elected. */
+  silentTicks = 0;
   /** The highest commit index that the member was sent. A higher one may need an empty append to tell it. */
   sentCommit: LogIndex = logIndex(0);
   /** Whether sending waits for a reply: a probe is unanswered, or the window of appends is full. */

@@ -223,8 +223,8 @@ export class RaftNode {
     const { id, role, term, vote, leader, transferee, configuration, isHalted, electionElapsed, log } = this.raft;
     const { committed: commit, applied, firstIndex, lastIndex, uncommittedBytes } = log;
     const followers = [...this.raft.progress].map(([member, progress]) => {
-      const { match, next, state, isPaused, inflight, recentlyActive } = progress;
-      return { id: member, match, next, state, isPaused, inflight, recentlyActive };
+      const { match, next, state, isPaused, inflight, recentlyActive, silentTicks } = progress;
+      return { id: member, match, next, state, isPaused, inflight, recentlyActive, silentTicks };
     });
     // One literal: V8 makes a slow object of two that are spread, five times as slow to build.
     // biome-ignore format: a list of names

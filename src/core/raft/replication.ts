@@ -167,7 +167,9 @@ export function handleHeartbeatReply(raft: RaftState, { from, round }: MessageOf
 /** The sender's progress, marked as active. Undefined if this node does not lead or the sender is not a member. */
 function heardFrom(raft: RaftState, id: RaftId): Progress | undefined {
   const progress = raft.progress.get(id);
-  if (progress !== undefined) progress.recentlyActive = true;
+  if (progress === undefined) return undefined;
+  progress.recentlyActive = true;
+  progress.silentTicks = 0;
   return progress;
 }
 

@@ -10,6 +10,11 @@ import type { RaftIds } from './raft-ids.ts';
 
 /** The shortest election timeout: 1.2 s, or 0.9 s in an idle group, where three ticks may pass at once. */
 export const ELECTION_TICKS = 12;
+/**
+ * A member that has not replied to the leader for 7 s counts as dead. That is longer than a quick restart. A mistake
+ * costs two log entries: the member stays a learner, and keeps its partitions.
+ */
+const DEAD_TICKS = 70;
 
 export interface LeadershipDeps {
   readonly logger: Logger;
@@ -44,7 +49,9 @@ export class Leadership {
     const isCaughtUp = (member: RaftId): boolean =>
       member === self ||
       followers.some(({ id, match, recentlyActive }) => id === member && recentlyActive && match >= commit);
-    const to = nextConfiguration(state, isCaughtUp);
+    const isDead = (member: RaftId): boolean =>
+      followers.some(({ id, silentTicks }) => id === member && silentTicks >= DEAD_TICKS);
+    const to = nextConfiguration(state, isCaughtUp, isDead);
     if (to === undefined) return;
     // This leader is to lose its vote. It tries once in its term to hand over, so that its successor makes the change
     // without an election timeout. If that fails, it makes the change itself, and steps down (rule
@@ -54,7 +61,11 @@ export class Leadership {
       if (this.transferLeadership(to.voters)) return;
     }
     const outcome = this.raft.proposeReconfiguration(encodeCommand({ kind: 'reconfigure', from: state.metadata, to }));
-    if (outcome.kind === 'appended') logger.info(to, 'the metadata group changes');
+    if (outcome.kind !== 'appended') return;
+    logger.info(to, 'the metadata group changes');
+    const demoted = state.metadata.voters.find((id) => isDead(id) && to.learners.includes(id));
+    if (demoted !== undefined)
+      logger.warn({ peer: this.raftIds.nodeOf(demoted) }, 'an unreachable member loses its vote');
   }
 
   /** Transfers the leadership to another of these voters, if this node leads. Returns whether that is in progress. */
