@@ -73,6 +73,14 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     seedsMax: 100,
   },
   {
+    name: 'the short absences of a voter add up to its death',
+    rule: 'replace-dead-voters',
+    file: 'core/raft/replication.js',
+    find: 'progress.silentTicks = 0;',
+    replace: '',
+    test: 'test/integration/membership/dead-voters.test.ts',
+  },
+  {
     name: 'metadata is read from memory without asking a quorum',
     rule: 'no-leases',
     file: 'membership/membership.js',

@@ -147,6 +147,11 @@ const OTHERS: Partial<Record<Feature, (dice: Dice, plan: Plan) => readonly Fault
     const { node, atMs } = target(dice, plan, 0.8);
     return [{ kind: 'recover', atMs, node: node % VOTERS }];
   },
+  'voter-deaths': (dice, { shape, healMs }) => {
+    const voters = shape.nodes < VOTERS ? 3 : VOTERS;
+    const [first, apartMs] = [dice.whole(0, voters - 1), dice.whole(5000, Math.floor(healMs / 3))];
+    return [0, 1, 2].flatMap((turn) => drawDeath(dice, shape, (first + turn) % voters, 500 + turn * apartMs));
+  },
   fewer: (dice, plan) => [{ kind: 'fewer', ...target(dice, plan, 0.6), forMs: plan.healMs }],
   move: (dice, plan) =>
     several(dice.whole(1, 4), () => ({
@@ -156,6 +161,24 @@ const OTHERS: Partial<Record<Feature, (dice: Dice, plan: Plan) => readonly Fault
       n: dice.chance(0.6) ? undefined : dice.whole(2, 5),
     })),
 };
+
+/** A voter is silent for about as long as the leader waits, or longer. It may flap, or return without its folder. */
+function drawDeath(dice: Dice, shape: ClusterShape, node: number, atMs: number): readonly Fault[] {
+  const downMs = dice.whole(6500, 11_000);
+  const crash = { ...EPISODES.crash(dice, shape, atMs), node };
+  const others = Array.from({ length: shape.nodes }, (_, other) => other).filter((other) => other !== node);
+  const links = others.flatMap((other) => [[node, other] as const, [other, node] as const]);
+  return dice.pick<readonly Fault[]>([
+    [{ ...crash, forMs: 3 * downMs }],
+    [{ kind: 'cut', atMs, links, forMs: downMs, flapMs: 0 }],
+    [{ kind: 'stutter', atMs, node, stoppedMs: downMs, runningMs: dice.whole(5, 1500), forMs: 3 * downMs }],
+    [{ kind: 'restore', atMs, node, liveMs: 2000, downMs }],
+    [
+      { ...crash, forMs: downMs + 1500 },
+      { kind: 'wipe', atMs: atMs + downMs, node },
+    ],
+  ]);
+}
 
 /** Halves, one node alone, a bridge between two groups, or one way only. */
 function drawCut(dice: Dice, nodes: number): [number, number][] {

@@ -61,7 +61,7 @@ export function drawPlan(seed: number, wanted?: readonly Feature[]): Plan {
     seed,
     features: [...features],
     shape: drawShape(seed, features),
-    healMs: Math.round(4000 + 10_000 * roll(seed)),
+    healMs: Math.round(4000 + 10_000 * roll(seed)) + (features.has('voter-deaths') ? 30_000 : 0),
     operations: [],
     faults: [],
     feedReaders: 0,

@@ -5,7 +5,7 @@ import type { Features } from './swarm.ts';
 /** The cluster of an ordinary plan. Its limits are often small, so that a short run reaches them. */
 export function drawShape(seed: number, features: Features): ClusterShape {
   return {
-    ...drawNodes(new Dice(seed)),
+    ...drawNodes(new Dice(seed), features),
     ...drawMetadataLog(seed),
     ...drawExchange(seed),
     ...drawHintBytes(seed),
@@ -27,8 +27,9 @@ const UP_TO_1024 = [
   ...[8, 8, 8, 8, 8, 8, 8, 1024],
 ];
 
-function drawNodes(dice: Dice): ClusterShape {
-  const nodes = dice.chance(0.6) ? 3 : dice.whole(3, 9);
+function drawNodes(dice: Dice, features: Features): ClusterShape {
+  const usual = dice.chance(0.6) ? 3 : dice.whole(3, 9);
+  const nodes = features.has('voter-deaths') ? dice.pick([4, 4, 6, 7]) : usual;
   const n = dice.chance(0.7) ? 3 : dice.whole(1, Math.min(5, nodes));
   const drift = dice.chance(0.3) ? 0.05 : 0.001;
   const offset = dice.chance(0.3) ? 60_000 : 200;

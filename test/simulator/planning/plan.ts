@@ -279,7 +279,14 @@ export type Fault =
   | { readonly kind: 'leave'; readonly atMs: number; readonly node: number }
   /** The node is lost for good, if nothing is on its disk alone, and the spare takes its place. */
   | { readonly kind: 'replace'; readonly atMs: number; readonly node: number; readonly by: number }
-  | { readonly kind: 'restore'; readonly atMs: number; readonly node: number; readonly liveMs: number };
+  /** The folder is copied, and put back after the node has run for `liveMs`, and then been down for `downMs`. */
+  | {
+      readonly kind: 'restore';
+      readonly atMs: number;
+      readonly node: number;
+      readonly liveMs: number;
+      readonly downMs?: number;
+    };
 
 /** An operation or a fault. Times are in ms after the cluster was first ready. */
 export interface Scheduled {

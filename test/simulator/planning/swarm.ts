@@ -58,6 +58,8 @@ const FAULTS = {
   backups: 0.15,
   hosts: 0.08,
   'member-changes': 0.15,
+  /** Makes the run longer, and its cluster one with learners. */
+  'voter-deaths': 0.05,
   upgrade: 0.2,
   'long-faults': 0.2,
   'short-lifetimes': 0.8,

@@ -10,7 +10,7 @@ import type { Simulation } from '../simulation.ts';
 import { roll } from './chance.ts';
 import { Guests } from './guests.ts';
 import { Hosts } from './hosts.ts';
-import type { Machine } from './machine.ts';
+import { type Machine, settledVoters } from './machine.ts';
 import { haveFewerCopies, MemberChanges } from './member-changes.ts';
 import { incarnationOf } from './moments.ts';
 import { Recoveries } from './recoveries.ts';
@@ -115,7 +115,7 @@ export class Faults {
       case 'replace':
         return this.memberChanges.replace(fault);
       case 'restore':
-        return this.restore(this.machine(fault.node), fault.liveMs);
+        return this.restore(fault);
     }
   }
 
@@ -243,6 +243,7 @@ export class Faults {
       if (retries === 0) return this.simulation.tally.note('a loss was left out');
       return this.later(LOSS_RETRY_MS, () => this.wipe(machine, restored, retries - 1));
     }
+    if (this.isAbsentLearner(machine)) this.simulation.tally.note('a learner returned with an empty folder');
     const voice = machine.node?.membership.metadata?.id;
     if (voice !== undefined) machine.forsworn.add(voice);
     this.ledger.loses(machine);
@@ -274,7 +275,8 @@ export class Faults {
   }
 
   /** The folder as it is now is kept, the node runs on for a while, and then the old folder is put back. */
-  private restore(machine: Machine, liveMs: number): void {
+  private restore({ node, liveMs, downMs }: Extract<Fault, { kind: 'restore' }>): void {
+    const machine = this.machine(node);
     if (machine.isLost || !machine.isRunning) return;
     machine.crash(false, false);
     const image = machine.disk.image();
@@ -286,16 +288,22 @@ export class Faults {
       for (const voice of machine.forsworn) if (!forsworn.has(voice)) machine.forsworn.delete(voice);
     };
     machine.start();
-    this.later(liveMs, () => this.goBack(machine, putBack, LOSS_RETRIES));
+    // Before the node had a new grant the old folder is as good as the new one.
+    const hasLived = () => machine.node?.membership.servingState.actor !== undefined;
+    this.later(liveMs, () => {
+      if (downMs === undefined || !hasLived()) return this.goBack(machine, putBack, hasLived);
+      const forMs = downMs + LOSS_RETRIES * LOSS_RETRY_MS;
+      this.crashNow(machine, { power: false, silent: false, forMs, moment: 'now' });
+      this.later(downMs, () => this.goBack(machine, putBack, () => !machine.isLost));
+    });
   }
 
-  private goBack(machine: Machine, putBack: () => void, retries: number): void {
-    // Before the node had a new grant the old folder is as good as the new one.
-    const hasLived = machine.node?.membership.servingState.actor !== undefined;
-    if (!hasLived || !this.ledger.canGoBack(machine)) {
+  private goBack(machine: Machine, putBack: () => void, isDue: () => boolean, retries = LOSS_RETRIES): void {
+    if (!isDue() || !this.ledger.canGoBack(machine)) {
       if (retries === 0) return this.simulation.tally.note('a loss was left out');
-      return this.later(LOSS_RETRY_MS, () => this.goBack(machine, putBack, retries - 1));
+      return this.later(LOSS_RETRY_MS, () => this.goBack(machine, putBack, isDue, retries - 1));
     }
+    if (this.isAbsentLearner(machine)) this.simulation.tally.note('a learner returned with an older folder');
     this.ledger.loses(machine);
     machine.crash(false, false);
     putBack();
@@ -354,6 +362,10 @@ export class Faults {
       const other = this.simulation.members.find((machine) => machine !== lost && machine.node !== undefined);
       if (other !== undefined) void haveFewerCopies(this.simulation, other);
     });
+  }
+
+  private isAbsentLearner(machine: Machine): boolean {
+    return !machine.isRunning && !settledVoters(this.simulation.machines).includes(machine);
   }
 
   private startAgain(machine: Machine): void {
