@@ -81,8 +81,8 @@ export interface StoreApi {
   drain(isDraining: boolean): DrainView;
   /** Undefined when the node is ready, otherwise what is missing, as text. */
   notReady(): string | undefined;
-  /** Whether the node reaches too few others to serve majority quorums now. */
-  readonly isCutOff: boolean;
+  /** Undefined while the node has its own data, reaches a majority and does not drain. Otherwise why not, as text. */
+  notServing(): string | undefined;
   /** Set while no write can succeed here, because the node has started without a majority. */
   whyNoCoordinator(): string | undefined;
 }

@@ -152,7 +152,7 @@ export class LocalApi implements StoreApi {
     // A member with weight 0 only votes, and may be far away.
     const owning = members.filter(({ weight }) => weight > 0);
     // The peers that a cut-off node still reaches are usually cut off with it.
-    const { isCutOff } = this;
+    const { isCutOff } = this.membership;
     return (owning.length === 0 ? members : owning).map((member) => {
       const { id, number, rpc, grant: incarnation } = member;
       const isStopping = id === this.deps.self && this.isDraining;
@@ -298,12 +298,12 @@ export class LocalApi implements StoreApi {
     return this.readiness.notReady();
   }
 
-  whyNoCoordinator(): string | undefined {
-    return whyNoCoordinator(this.deps);
+  notServing(): string | undefined {
+    return this.readiness.notServing();
   }
 
-  get isCutOff(): boolean {
-    return this.membership.isCutOff;
+  whyNoCoordinator(): string | undefined {
+    return whyNoCoordinator(this.deps);
   }
 
   get isDraining(): boolean {

@@ -154,9 +154,10 @@ export class HttpContext implements Service {
     return missing;
   }
 
-  /** Why load balancers should send no requests here, if there is a reason. */
-  notReadyReason(): string | undefined {
-    return this.draining || this.api.isDraining ? 'the node is draining' : this.startupProblem();
+  /** Why load balancers should send no requests here, if there is a reason. `quorum`: as at `/readyz`. */
+  notReadyReason({ quorum = false } = {}): string | undefined {
+    if (this.draining || this.api.isDraining) return 'the node is draining';
+    return quorum ? this.api.notServing() : this.startupProblem();
   }
 
   /** The machine, if the request was sent to its shared address: then it concerns all processes there. */

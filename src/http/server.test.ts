@@ -188,6 +188,12 @@ describe('readiness', () => {
     expect((await http.request('GET', '/readyz')).status).toBe(200);
   });
 
+  test('is not needed for `quorum=true`', async () => {
+    missing = 'the default quorums have not been reachable yet';
+    const http = await start(new StartingStore());
+    expect((await http.request('GET', '/readyz?quorum=true')).status).toBe(200);
+  });
+
   test('tells a client to come back when its request fails for want of it', async () => {
     missing = 'the default quorums have not been reachable yet';
     class LonelyStore extends StartingStore {

@@ -84,6 +84,10 @@ export class HttpServer {
     return this.http.notReadyReason() === undefined;
   }
 
+  get hasQuorum(): boolean {
+    return this.http.notReadyReason({ quorum: true }) === undefined;
+  }
+
   /** Serves a connection that was accepted elsewhere as if this server had accepted it. */
   take(socket: Socket): void {
     if (this.sockets >= this.socketsMax) {

@@ -174,7 +174,7 @@ async function serveClients(
           channel: process,
           serve: (socket) => server.take(socket),
           isReady: () => server.isReady,
-          isCutOff: () => membership.isCutOff,
+          hasQuorum: () => server.hasQuorum,
           isFull: () => server.isFull,
         });
   // A node without the cluster state reports that over plain HTTP too, so that clients switch to another one.

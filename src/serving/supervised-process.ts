@@ -14,7 +14,7 @@ export type ProcessMessage =
   | {
       readonly kind: 'state';
       readonly isReady: boolean;
-      readonly isCutOff: boolean;
+      readonly hasQuorum: boolean;
       readonly isFull: boolean;
       readonly open: number;
     }
@@ -29,7 +29,7 @@ export type ProcessMessage =
 export type SupervisorMessage =
   /** Carries the socket, unless the client has closed it meanwhile. */
   | { readonly kind: 'connection'; readonly number: number }
-  /** Whether any process of the machine is ready, and whether one of these is not cut off. */
+  /** Whether any process of the machine passes `/readyz`, and whether any passes `/readyz?quorum=true`. */
   | { readonly kind: 'machine'; readonly isReady: boolean; readonly hasQuorum: boolean }
   /** Requests `own-metrics`. */
   | { readonly kind: 'tell-metrics'; readonly request: number }
@@ -47,7 +47,7 @@ export interface MachineProcessDeps {
   readonly channel: Channel;
   readonly serve: (socket: Socket) => void;
   readonly isReady: () => boolean;
-  readonly isCutOff: () => boolean;
+  readonly hasQuorum: () => boolean;
   readonly isFull: () => boolean;
 }
 
@@ -168,11 +168,11 @@ export class SupervisedProcess {
   }
 
   private report(): void {
-    const { isReady, isCutOff, isFull } = this.deps;
+    const { isReady, hasQuorum, isFull } = this.deps;
     const state: ProcessMessage = {
       kind: 'state',
       isReady: isReady(),
-      isCutOff: isCutOff(),
+      hasQuorum: hasQuorum(),
       isFull: isFull(),
       open: this.open,
     };

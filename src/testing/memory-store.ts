@@ -84,7 +84,6 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   };
   readonly requests = new RequestHistory(systemClock);
   isDraining = false;
-  isCutOff = false;
   access: ClusterAccess = UNSECURED;
   private readonly entries = new Map<ObjectKey, Entry>();
   private readonly signal = new ChangeSignal();
@@ -346,6 +345,10 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   }
 
   notReady(): string | undefined {
+    return undefined;
+  }
+
+  notServing(): string | undefined {
     return undefined;
   }
 

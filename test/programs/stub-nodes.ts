@@ -28,7 +28,7 @@ async function runNode(config: ClusterConfig, id: string, logLevel: string): Pro
   const alive = setInterval(() => undefined, 1000);
   if (behaviour === 'broken') setImmediate(() => invariant(false, `${id} has a broken invariant`));
   if (behaviour === 'rejects') void Promise.reject(new FatalError(`${id}: the disk failed`, 3));
-  const state: ProcessMessage = { kind: 'state', isReady: true, isCutOff: false, isFull: false, open: 0 };
+  const state: ProcessMessage = { kind: 'state', isReady: true, hasQuorum: true, isFull: false, open: 0 };
   if (behaviour === 'serves') process.send?.(state);
   const { drainNoticeMs } = config.timeouts;
   const facts = `pid ${process.pid} data ${nodeOf(config, id).data} log ${logLevel} notice ${drainNoticeMs} memtable ${config.limits.memtableBytes}`;

@@ -11,18 +11,41 @@ import type { CatchUpView, DrainView, HintsView } from '../api.ts';
 import { byNumber, defaultLevels, hasQuorum, named, type Reachability } from '../seen-members.ts';
 import { type HealthContext, problemTexts } from './problems.ts';
 
+const DRAINING = 'the node is draining';
+const CUT_OFF = 'this node is cut off from a majority of the nodes';
+
 export class Readiness {
   private hasBeenReady = false;
 
   constructor(private readonly context: HealthContext) {}
 
   notReady(): string | undefined {
-    if (this.context.membership.isDraining) return 'the node is draining';
+    if (this.context.membership.isDraining) return DRAINING;
     if (this.hasBeenReady) return undefined;
     const missing = this.missing();
     this.hasBeenReady = missing === undefined;
     if (missing === undefined) return undefined;
     return [missing, problemTexts(this.context).join('; ')].filter((text) => text !== '').join(': ');
+  }
+
+  /**
+   * Why clients should use another node now. It depends on no earlier state, so a restart does not change it. Nor does it
+   * ask for the quorums of all partitions: with two nodes down, every other one would fail.
+   */
+  notServing(): string | undefined {
+    const { node, membership } = this.context;
+    if (membership.isDraining) return DRAINING;
+    const view = node.currentView();
+    if (view === undefined) return membership.whyNoView;
+    return this.missingHere(view) ?? (membership.isCutOff ? CUT_OFF : undefined);
+  }
+
+  private missingHere(view: MembershipView): string | undefined {
+    const { node, membership } = this.context;
+    if (!membership.servingState.mayRead) return NO_INCARNATION;
+    const { catchUp } = membership;
+    const lacksData = !catchUp.isDone && view.partitionsOf(node.self).some((partition) => catchUp.isPending(partition));
+    return lacksData ? `this node ${CATCHING_UP}` : undefined;
   }
 
   /**
@@ -36,9 +59,8 @@ export class Readiness {
     const { node, membership, members } = this.context;
     const view = node.currentView();
     if (view === undefined) return membership.whyNoView;
-    if (!membership.servingState.mayRead) return NO_INCARNATION;
-    if (view.partitionsOf(node.self).some((partition) => membership.catchUp.isPending(partition)))
-      return `this node ${CATCHING_UP}`;
+    const missingHere = this.missingHere(view);
+    if (missingHere !== undefined) return missingHere;
     const index = this.partitionWithoutQuorum(view);
     if (index !== undefined) return `the default quorum of partition ${index} has not been reachable yet`;
     // With `local_quorum`, a coordinator in another zone reports on that zone's quorums, which this node does not need.

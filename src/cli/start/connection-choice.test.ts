@@ -4,7 +4,7 @@ import { type Candidate, chooseProcess } from './connection-choice.ts';
 
 const process = (more: Partial<Candidate> = {}): Candidate => ({
   isReady: true,
-  isCutOff: false,
+  hasQuorum: true,
   isSilent: false,
   isFull: false,
   open: 0,
@@ -23,9 +23,14 @@ it('gives a connection to a process that has the fewest', () => {
 });
 
 it('passes over processes that are full, cut off, not ready or silent, as long as there are others', () => {
-  const worstFirst = [{ isSilent: true }, { isReady: false }, { isCutOff: true }, { isFull: true }, { open: 100 }].map(
-    process,
-  );
+  const worstFirst = [
+    { isSilent: true },
+    { isReady: false, hasQuorum: false },
+    { hasQuorum: false },
+    { isFull: true },
+    { open: 100 },
+    { isReady: false },
+  ].map(process);
   for (const [index, best] of worstFirst.entries()) expect(chooseProcess(worstFirst.slice(0, index + 1))).toBe(best);
   expect(chooseProcess([])).toBeUndefined();
 });

@@ -1,6 +1,7 @@
 export interface Candidate {
   readonly isReady: boolean;
-  readonly isCutOff: boolean;
+  /** Whether it passes `/readyz?quorum=true`. Then it serves like the others, even if it has never been ready. */
+  readonly hasQuorum: boolean;
   readonly isSilent: boolean;
   /** Whether it has reached its limit of connections, including those to its own port. */
   readonly isFull: boolean;
@@ -19,8 +20,8 @@ export function chooseProcess<One extends Candidate>(candidates: Iterable<One>):
 function preference(a: Candidate, b: Candidate): number {
   return (
     Number(a.isSilent) - Number(b.isSilent) ||
-    Number(b.isReady) - Number(a.isReady) ||
-    Number(a.isCutOff) - Number(b.isCutOff) ||
+    Number(b.hasQuorum) - Number(a.hasQuorum) ||
+    Number(b.hasQuorum || b.isReady) - Number(a.hasQuorum || a.isReady) ||
     Number(a.isFull) - Number(b.isFull) ||
     a.open + a.waiting - b.open - b.waiting
   );

@@ -77,9 +77,9 @@ export class SharedListener {
   /** Reports the machine's readiness, and reassigns the connections that wait for silent processes. */
   private rebalance(): void {
     const all = [...this.processes];
-    const ready = all.filter((one) => one.isReady && !one.isSilent);
-    const hasQuorum = ready.some((one) => !one.isCutOff);
-    for (const one of all) one.send({ kind: 'machine', isReady: ready.length > 0, hasQuorum });
+    const isReady = all.some((one) => one.isReady && !one.isSilent);
+    const hasQuorum = all.some((one) => one.hasQuorum && !one.isSilent);
+    for (const one of all) one.send({ kind: 'machine', isReady, hasQuorum });
     for (const socket of all.flatMap((one) => (one.isSilent ? one.takeBackUnsent() : []))) this.handOver(socket);
   }
 
@@ -101,7 +101,7 @@ export class SharedListener {
 
 class ServingProcess implements Candidate {
   isReady = false;
-  isCutOff = false;
+  hasQuorum = false;
   isSilent = false;
   isFull = false;
   open = 0;
@@ -170,10 +170,11 @@ class ServingProcess implements Candidate {
         if (message.number === this.lastConnection) this.sendNext();
         return false;
       case 'state': {
-        const hasChanged = !this.hasReported || this.isReady !== message.isReady || this.isCutOff !== message.isCutOff;
+        const hasChanged =
+          !this.hasReported || this.isReady !== message.isReady || this.hasQuorum !== message.hasQuorum;
         this.hasReported = true;
         this.isReady = message.isReady;
-        this.isCutOff = message.isCutOff;
+        this.hasQuorum = message.hasQuorum;
         this.isFull = message.isFull;
         this.open = message.open;
         return hasChanged;

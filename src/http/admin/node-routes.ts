@@ -16,7 +16,6 @@ const EXCEPTION = fieldsOnly({ except: z.string() });
 const READY_QUERY = z.object({
   quorum: parameter((text) => (text === 'true' || text === 'false' ? text === 'true' : undefined), 'true or false'),
 });
-const CUT_OFF = 'this node is cut off from a majority of the nodes';
 
 /** Rejects a command whose client may have stopped waiting for it. Errors: `not-ready`. */
 const inTime = createMiddleware<Environment>((c, next) => {
@@ -38,7 +37,7 @@ export const nodeRoutes = new Hono<Environment>()
     const { quorum = false } = c.req.valid('query');
     const machine = http.addressedMachine(ctx);
     if (quorum ? machine?.hasQuorum : machine?.isReady) return c.json({ status: 'ready' });
-    const missing = http.notReadyReason() ?? (quorum && http.api.isCutOff ? CUT_OFF : undefined);
+    const missing = http.notReadyReason({ quorum });
     if (missing !== undefined) throw new StoreError('not-ready', missing);
     return c.json({ status: 'ready' });
   })

@@ -37,7 +37,7 @@ const SUMMARIES: Readonly<Record<string, Summary>> = {
   'GET /readyz': [
     'node',
     'checkReady',
-    'Check that the node should get requests, and with `quorum` that it is not cut off',
+    'Check that the node has become ready, or with `quorum` that it has its data and is not cut off',
     status('ready'),
   ],
   'GET /metrics': ['node', 'getMetrics', 'Read the metrics', METRICS],

@@ -24,7 +24,10 @@ const SECTIONS: Readonly<Record<string, (context: InfoSource) => Fields>> = {
     arch_bits: 64,
   }),
   Clients: ({ clients, waiting }) => ({ connected_clients: clients().length, blocked_clients: waiting.count }),
-  Persistence: ({ service }) => ({ loading: service.api.notReady() === undefined ? 0 : 1, aof_enabled: 1 }),
+  Persistence: ({ service: { api } }) => ({
+    loading: api.notServing() === undefined || api.notReady() === undefined ? 0 : 1,
+    aof_enabled: 1,
+  }),
   Replication: () => ({ role: 'master', connected_slaves: 0 }),
   /** Programs for a single server reject a cluster, or use only one database. */
   Cluster: () => ({ cluster_enabled: 0 }),

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isHeartbeat } from '../../support/messages.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
@@ -30,6 +31,26 @@ it('nodes are ready without one that is down for good, also when both start anew
   expect(cluster.isRunning('n3')).toBe(false);
 });
 
+it('a node serves after a restart as before it, while two of five are down', async () => {
+  const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 16 });
+  await cluster.start();
+  for (const id of ['n4', 'n5']) await cluster.crash(id);
+  await cluster.pass(2000);
+  expect(cluster.node('n1').api.notServing()).toBeUndefined();
+  await cluster.stop('n1');
+  await cluster.launch('n1');
+  const { api } = cluster.node('n1');
+  expect(api.notServing()).toBeDefined();
+  await cluster.until(() => api.notServing() === undefined, 'n1 to serve');
+  expect(api.notReady()).toContain('has not been reachable yet');
+  expect(await cluster.settle(connectRedis(cluster, 'n1')('INFO'))).toContain('loading:0');
+  api.drain(true);
+  expect(api.notServing()).toContain('draining');
+  api.drain(false);
+  await cluster.crash('n3');
+  await cluster.until(() => api.notServing()?.includes('cut off') === true, 'n1 to be cut off');
+});
+
 /** Launches all nodes while these messages are lost, and returns the first one. */
 async function launched(cluster: InProcessCluster, isLost: (to: string, message: Uint8Array) => boolean) {
   cluster.loses = (_, to, message) => isLost(to, message);
@@ -48,6 +69,7 @@ it('a node that returns with an empty folder is ready once it has its data, thou
     await cluster.launch(id);
     await cluster.until(() => cluster.node(id).membership.servingState.mayRead, `${id} to have a grant`);
     expect(cluster.node(id).api.notReady()).toContain('compares its data with other owners');
+    expect(cluster.node(id).api.notServing()).toContain('compares its data with other owners');
     const voters = () => cluster.node('n1').membership.view?.state.metadata.voters ?? [];
     await cluster.until(() => voters().length === 3, `${id} to vote`);
   }
