@@ -43,6 +43,8 @@ interface Properties extends Pick<ClusterState, 'epoch' | 'buckets'>, QuorumDefa
 /** `later` is trusted like a Raft snapshot. It is absent unless the peer has a later epoch. */
 const propertiesReply = z.object({
   isStarting: z.boolean(),
+  /** Legacy: absent from nodes of 0.8.0. */
+  voters: z.array(z.string()).optional(),
   later: z
     .object({
       epoch: z.int().min(1).transform(epochOf),
@@ -259,8 +261,9 @@ export class PropertySync {
     return detector.isUp(peer, nowMs) && (unheardMs < FETCH_MS || this.peerEpoch > this.epoch);
   }
 
-  /** Takes the peer's properties if they are later. `informed`: it has replied, and is not starting. */
+  /** Takes later properties. `informed`: the peer has replied, is not starting, and knows the same voters. */
   private async fetch(peer: NodeId, withinMs: number): Promise<'informed' | 'uninformed' | 'timeout'> {
+    const voters = this.deps.voters();
     const body = new ByteWriter().varint(this.epoch).view();
     const outcome = await this.calls?.request(peer, FETCH_PROPERTIES, body, withinMs);
     if (outcome?.kind === 'failed' && outcome.reason === 'timeout') return 'timeout';
@@ -271,14 +274,16 @@ export class PropertySync {
       this.deps.onFetched();
     }
     this.isInformed ||= !reply.isStarting;
-    return reply.isStarting ? 'uninformed' : 'informed';
+    // Voters that have since been replaced may all have missed a change.
+    return reply.isStarting || String(reply.voters ?? voters) !== String(voters) ? 'uninformed' : 'informed';
   }
 
   private replyTo(body: ByteReader): Uint8Array {
     const { epoch } = this;
-    const [state, isStarting] = [this.deps.state(), this.deps.isStarting()];
-    if (state === undefined || body.varint() >= epoch) return pack({ isStarting });
-    return pack({ isStarting, later: { epoch, buckets: [...state.buckets], ...quorumDefaults(state.settings) } });
+    const state = this.deps.state();
+    const own = { isStarting: this.deps.isStarting(), voters: this.deps.voters() };
+    if (state === undefined || body.varint() >= epoch) return pack(own);
+    return pack({ ...own, later: { epoch, buckets: [...state.buckets], ...quorumDefaults(state.settings) } });
   }
 }
 
