@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { OPERATION_STATES } from './simulator/planning/operation-coverage.ts';
-import { poolOfSuite, QUICK_SEEDS, seeds, testSeeds } from './simulator/seed-tests.ts';
+import { poolOfSuite, seeds, testSeeds } from './simulator/seed-tests.ts';
 import { Tally } from './simulator/totals.ts';
 import { times } from './support/times.ts';
 
@@ -10,7 +10,7 @@ const SEEDS = times({ all: 25, long: 100 });
 
 describe('simulated', () => {
   const pool = poolOfSuite();
-  const reports = testSeeds(pool, 'ordinary', seeds(SEEDS).slice(QUICK_SEEDS.ordinary));
+  const reports = testSeeds(pool, 'ordinary', seeds(SEEDS));
 
   it('ordinary seeds draw every route and cluster command', { timeout: 1_200_000 }, async () => {
     const reached = new Tally();

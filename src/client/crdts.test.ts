@@ -114,8 +114,13 @@ describe('an object that is awaited', () => {
   const warnings: string[] = [];
   const listen = ({ message }: Error): void => void warnings.push(message);
   const aTurn = () => new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
-  beforeAll(() => void process.on('warning', listen));
-  afterAll(() => void process.off('warning', listen));
+  // Node's own listener would print the warning.
+  const printers = process.listeners('warning');
+  beforeAll(() => void process.removeAllListeners('warning').on('warning', listen));
+  afterAll(() => {
+    process.off('warning', listen);
+    for (const printer of printers) process.on('warning', printer);
+  });
 
   it('is itself, and a warning names put if nothing else is done with it', async () => {
     const { client, requests } = await answering(showing(['a'], 'C'));

@@ -8,8 +8,8 @@ import { replayCommand } from './report.ts';
 import type { Job, Report } from './run-seed.ts';
 
 export const RUN_OPTIONS = { timeout: 600_000 };
-/** How many seeds `npm test` runs. The slow files continue after them. */
-export const QUICK_SEEDS = { ordinary: 1, dense: 10 };
+/** How many dense seeds `npm test` runs. A slow file continues after them. */
+export const QUICK_SEEDS = 2;
 
 /** As with property tests (test/support/same-draw.ts): a change is not judged by the draw. */
 const FIRST = Number(process.env.QUORATE_SEED ?? (looksForNewCases() ? randomInt(2 ** 31) : 1));

@@ -5,7 +5,7 @@ const STALE_COORDINATOR = 'test/integration/writes/stale-coordinator.test.ts';
 const MISSING_KEYS = 'test/integration/linearizable/missing-keys.test.ts';
 const FULL_DISK = 'test/integration/coordinator/full-disk.test.ts';
 const RETAINED_DATA = 'test/integration/coordinator/retained-data.slow.test.ts';
-const EXPIRY_ENTRY = 'src/core/crdt/expiry-entry.test.ts';
+const EXPIRY_ENTRY = 'src/core/crdt/expiry-entry.slow.test.ts';
 
 /** Writes while owners are down, or have just returned. */
 export const OUTAGE_MUTATIONS: readonly Mutation[] = [

@@ -202,7 +202,7 @@ export const REQUEST_PARAMETERS: Readonly<Record<string, Parameter>> = {
   'Content-Range': { testedIn: 'src/http/data/kv-write.test.ts' },
   'Transfer-Encoding': { testedIn: 'src/http/request/request-head.test.ts' },
   Origin: { testedIn: 'src/http/browser/cors.test.ts' },
-  Authorization: { testedIn: 'src/http/access.test.ts' },
+  Authorization: { testedIn: 'src/http/access.slow.test.ts' },
   Host: { testedIn: 'src/http/browser/origin-policy.test.ts' },
   'Sec-Fetch-Site': { testedIn: 'src/http/browser/origin-policy.test.ts' },
   traceparent: { testedIn: 'src/http/request/traceparent.test.ts' },
