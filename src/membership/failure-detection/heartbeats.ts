@@ -93,7 +93,10 @@ export class Heartbeats {
       .copy();
     const append = vitals?.writer(nowMs);
     for (const peer of peers()) {
-      this.out.reset().raw(head).varint(Math.ceil(detector.unheardMs(peer, nowMs)));
+      this.out
+        .reset()
+        .raw(head)
+        .varint(Math.ceil(detector.unheardMs(peer, nowMs)));
       append?.(this.out, peer);
       calls.notify(peer, HEARTBEAT, this.out.view());
     }

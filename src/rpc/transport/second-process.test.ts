@@ -1,13 +1,13 @@
 /** A node that is started a second time elsewhere, and one that comes back before its peers have detected its end. */
 import { once } from 'node:events';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { systemClock } from '../../system/system-clock.ts';
 import { connect, createServer, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { until } from '../../../test/support/rpc-ports.ts';
 import { freePort, HOST, peersAt, silent, tcpTransport } from '../../../test/support/tcp-cluster.ts';
 import type { Clock, PeerRejection, TransportReceiver } from '../../contracts/ports.ts';
 import { type NodeId, nodeId } from '../../core/ids.ts';
+import { systemClock } from '../../system/system-clock.ts';
 import { encodeFrame } from './frame.ts';
 import { encodeHello, NO_CLUSTER } from './handshake.ts';
 import type { TcpTransport } from './tcp-transport.ts';
