@@ -11,6 +11,7 @@ import {
   text,
   turn,
 } from '../../../test/support/storage.ts';
+import { fingerprintOf } from '../../core/key-fingerprint.ts';
 import { EVERYTHING, objectStateKey } from '../state/state-format.ts';
 import { REBUILD_WAITS } from './table-repair.ts';
 
@@ -62,6 +63,22 @@ describe.each(['closed', 'open'] as const)('without space for a copy, a store th
     space.free = space.total;
     await checkpointed(world.store, world.clock);
     expect(world.store.hasSpaceFor(1)).toBe(true);
+  });
+
+  it('forgets no key that was lost during a walk of the table, until the next walk', async () => {
+    const { world } = await damagedStore();
+    const lose = (name: string): void => {
+      world.state.spoil(objectStateKey(p1, key(name)), undefined);
+      expect(() => world.store.read(p1, key(name))).toThrow('lost a record');
+    };
+    const forget = () => world.store.lostKeys.forget(p1, fingerprintOf(key('a')));
+    lose('c');
+    const walked = pass(world);
+    lose('a');
+    await walked;
+    expect(forget()).toBe(false);
+    await pass(world);
+    expect(forget()).toBe(true);
   });
 
   it('does not take a torn end of its log for later changes (torn-tail-only)', async () => {

@@ -84,17 +84,20 @@ export class TableRepair {
     const keeps = (entry: StateEntry): boolean =>
       isObjectKey(entry.key) ? isWritten(entry.key) && !isShadowed(entry) : this.isWorthKeeping(entry);
     if (lost.needsRepair) {
-      if (!(await this.findStrays(isWritten, lost))) await this.rebuild(keeps);
-      lost.onRepaired();
+      const { detected } = lost;
+      const isMisled = !(await this.findStrays(isWritten, lost));
+      if (isMisled) await this.rebuild(keeps);
+      // A fault that was found during the walk may lie among the keys that had been visited, and hide intact ones.
+      if (isMisled || lost.detected === detected) lost.onRepaired();
+      else damage.needsRebuild = true;
     }
-    if (damage.needsRebuild) await this.rebuildOrWait(keeps);
+    if (damage.needsRebuild && (await this.tryRebuild(keeps))) lost.onRepaired();
     return !damage.needsRebuild;
   }
 
   /** False if searches are misled. */
   private async findStrays(isWritten: (key: Uint8Array) => boolean, lost: LostKeyFinder): Promise<boolean> {
     const { damage } = this.table;
-    const { detected } = lost;
     const strays: Uint8Array[] = [];
     let hasHiddenKeys = false;
     const isOrdered = await this.visitKeys((key) => {
@@ -103,8 +106,6 @@ export class TableRepair {
       else if (lost.isLost(keyPartition(key), objectFingerprint(key))) hasHiddenKeys = true;
     });
     for (const key of strays) damage.addStray(key);
-    // A fault that was found meanwhile may lie among the keys that had been visited.
-    if (lost.detected !== detected) damage.needsRebuild = true;
     return isOrdered && !hasHiddenKeys && !lost.hasHiddenKeys;
   }
 
@@ -172,9 +173,9 @@ export class TableRepair {
     return isEssentialKey(entry.key) || this.table.isIntact(entry);
   }
 
-  private async rebuildOrWait(keeps: Keeps): Promise<void> {
+  private async tryRebuild(keeps: Keeps): Promise<boolean> {
     const { state, disk, limits, clock, logger } = this.settings;
-    if (clock.monotonicMs() < this.retryAtMs) return;
+    if (clock.monotonicMs() < this.retryAtMs) return false;
     const { bytes, reusable } = state.space();
     const neededBytes = bytes - reusable + limits.batchBytes;
     // A copy that cannot succeed would take the space of the log. The space monitor reports a failed query.
@@ -182,15 +183,17 @@ export class TableRepair {
     if (freeBytes < neededBytes) {
       if (!this.isWaiting) logger.error({ reason: 'no space for a copy', freeBytes, neededBytes }, REBUILD_WAITS);
       this.isWaiting = true;
-      return;
+      return false;
     }
     try {
       await this.rebuild(keeps);
+      return true;
     } catch (error) {
       if (error instanceof FatalError) throw error;
       logger.error({ reason: messageOf(error) }, REBUILD_WAITS);
       this.isWaiting = true;
       this.retryAtMs = clock.monotonicMs() + backoffMs(RETRY, this.failures++);
+      return false;
     }
   }
 
