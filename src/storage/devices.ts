@@ -66,11 +66,14 @@ export interface StateTable {
 
 export interface RebuildableTable extends StateTable {
   /**
-   * Atomically replaces a damaged table by a sorted one, with the entries that `keeps` accepts. A key
+   * Atomically replaces a damaged table by a sorted one, with the entries that `salvage` returns. A key
    * that is there twice gets an empty value, since either may be outdated. Writes wait meanwhile.
    */
-  rebuild(keeps: (entry: StateEntry) => boolean): Promise<void>;
+  rebuild(salvage: Salvage): Promise<void>;
 }
+
+/** What a rebuild copies in place of an entry. Undefined drops it. */
+export type Salvage = (entry: StateEntry) => StateEntry | undefined;
 
 export interface CountedTable extends StateTable {
   /** The number of entries, as the table has recorded it: without a scan. */

@@ -6,6 +6,7 @@ import type {
   LogDevice,
   LogSegment,
   RebuildableTable,
+  Salvage,
   StateEntry,
   StateSpace,
   StateWrite,
@@ -222,14 +223,14 @@ export class MemoryStateTable implements RebuildableTable {
       .map(nameOf);
   }
 
-  async rebuild(keeps: (entry: StateEntry) => boolean): Promise<void> {
+  async rebuild(salvage: Salvage): Promise<void> {
     await this.settle('commit', 0);
     for (const [place, value] of [...this.records]) {
-      const key = nameOf(place);
-      const isKept = keeps({ key, value });
-      if (isKept && !place.includes(MISNAMED)) continue;
+      const found = { key: nameOf(place), value };
+      const kept = salvage(found);
+      if (kept === found && !place.includes(MISNAMED)) continue;
       this.set(place, undefined);
-      if (isKept) this.set(textOf(key), this.records.has(textOf(key)) ? new Uint8Array(0) : value);
+      if (kept) this.set(textOf(kept.key), this.records.has(textOf(kept.key)) ? new Uint8Array(0) : kept.value);
     }
   }
 

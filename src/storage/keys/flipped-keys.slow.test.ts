@@ -12,7 +12,7 @@ import { fingerprintOf } from '../../core/key-fingerprint.ts';
 import { ASCENDING, DESCENDING } from '../../core/key-order.ts';
 import { loadHashes } from '../../system/hash.ts';
 import type { StorageEngine } from '../engine.ts';
-import { countKey, countValue, objectStateKey } from '../state/state-format.ts';
+import { countKey, countValue, metaStateKey, objectStateKey } from '../state/state-format.ts';
 import { openStoreFolder } from '../store-folder.ts';
 
 const { checksum32 } = await loadHashes();
@@ -173,6 +173,18 @@ describe.each([
     if (state === 'closed') await open();
     expect(unreadable(p1)).toContain(700);
     await expectHealed([700]);
+  });
+
+  it('is corrected in a record that no other node could restore', async () => {
+    await open();
+    store.applyMeta([{ key: 'vote', value: value(1) }]);
+    await close();
+    const record = Buffer.concat([metaStateKey('vote'), value(1)]);
+    for (const at of placesOf(await readFile(statePath()), record)) await flipAt(at + offset + 1, 3);
+    await open();
+    expect(() => store.metaWithPrefix('vote')).toThrow('damaged');
+    await expectHealed([]);
+    expect(store.metaWithPrefix('vote')).toEqual([{ key: 'vote', value: value(1) }]);
   });
 });
 

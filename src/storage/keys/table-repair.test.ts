@@ -12,7 +12,7 @@ import {
   turn,
 } from '../../../test/support/storage.ts';
 import { fingerprintOf } from '../../core/key-fingerprint.ts';
-import { EVERYTHING, objectStateKey } from '../state/state-format.ts';
+import { EVERYTHING, metaStateKey, objectStateKey } from '../state/state-format.ts';
 import { REBUILD_WAITS } from './table-repair.ts';
 
 const STRAY = objectStateKey(p1, key('bb'));
@@ -91,6 +91,23 @@ describe.each(['closed', 'open'] as const)('without space for a copy, a store th
     expect(valuesIn(await restart(next))).toEqual(['a', 'b', 'c', 'd', 'e']);
     expectUnchanged();
   });
+});
+
+it('a rebuild drops a record with an overlong key that has been written again', async () => {
+  const { store, state, clock } = await openTestStore();
+  const vote = async (value: string): Promise<void> => {
+    store.applyMeta([{ key: 'vote', value: bytes(value) }]);
+    await checkpointed(store, clock);
+  };
+  await vote('old');
+  const stateKey = metaStateKey('vote');
+  const page = Buffer.concat([stateKey, state.get(stateKey) ?? bytes(''), Buffer.alloc(2)]);
+  state.spoil(stateKey, page.subarray(stateKey.length + 2));
+  state.misname(stateKey, page.subarray(0, stateKey.length + 2));
+  await vote('new');
+  expect(() => store.metaWithPrefix('vote')).toThrow('damaged');
+  await store.close();
+  expect(store.metaWithPrefix('vote').map(({ value }) => text(value))).toEqual(['new']);
 });
 
 const put = ({ store }: TestStore, name: string) => store.durable(store.apply(p1, key(name), bytes(name), []), 'flush');

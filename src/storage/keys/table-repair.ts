@@ -37,7 +37,8 @@ const RETRY = { firstMs: 1000, maxMs: 600_000 };
 
 export const REBUILD_WAITS = 'the state file is damaged, and cannot be rebuilt yet: changes stay in the log';
 
-type Keeps = (entry: StateEntry) => boolean;
+/** Whether a rebuild keeps an object. */
+type Keeps = (key: Uint8Array, isIntact: boolean) => boolean;
 
 export class TableRepair {
   /** Whether a rebuild is needed, and was not possible. The table is read-only meanwhile. */
@@ -56,7 +57,7 @@ export class TableRepair {
    */
   async atStart(): Promise<FoundKeys> {
     const { table } = this;
-    const keeps = (entry: StateEntry): boolean => this.isWorthKeeping(entry);
+    const keeps: Keeps = (_, isIntact) => isIntact;
     let walk = this.readKeys();
     if (!walk.isOrdered) {
       await this.rebuild(keeps);
@@ -77,21 +78,17 @@ export class TableRepair {
   /** Call it between checkpoints. Resolves to whether the table may be written. Errors: storage-failed. */
   async makeWritable(written: WrittenKeys, lost: LostKeyFinder): Promise<boolean> {
     const { damage } = this.table;
+    // A damaged value stays, so that its key is still known.
     const isWritten = (key: Uint8Array): boolean => written.has(keyPartition(key), objectMark(key));
-    // A damaged value stays, so that its key is still known. But a stray may have the key of an intact record.
-    const isShadowed = (entry: StateEntry): boolean =>
-      !this.table.isIntact(entry) && tryStore(() => this.table.get(entry.key, 'an object')) !== undefined;
-    const keeps = (entry: StateEntry): boolean =>
-      isObjectKey(entry.key) ? isWritten(entry.key) && !isShadowed(entry) : this.isWorthKeeping(entry);
     if (lost.needsRepair) {
       const { detected } = lost;
       const isMisled = !(await this.findStrays(isWritten, lost));
-      if (isMisled) await this.rebuild(keeps);
+      if (isMisled) await this.rebuild(isWritten);
       // A fault that was found during the walk may lie among the keys that had been visited, and hide intact ones.
       if (isMisled || lost.detected === detected) lost.onRepaired();
       else damage.needsRebuild = true;
     }
-    if (damage.needsRebuild && (await this.tryRebuild(keeps))) lost.onRepaired();
+    if (damage.needsRebuild && (await this.tryRebuild(isWritten))) lost.onRepaired();
     return !damage.needsRebuild;
   }
 
@@ -168,9 +165,19 @@ export class TableRepair {
     return damaged;
   }
 
-  /** A damaged record that cannot be restored or derived must stay, so that its use fails. */
-  private isWorthKeeping(entry: StateEntry): boolean {
-    return isEssentialKey(entry.key) || this.table.isIntact(entry);
+  private salvage(found: StateEntry, keeps: Keeps): StateEntry | undefined {
+    const { table } = this;
+    if (table.damage.isStray(found.key)) return undefined;
+    const isIntact = table.isIntact(found);
+    if (isObjectKey(found.key) && !keeps(found.key, isIntact)) return undefined;
+    if (isIntact) return found;
+    const corrected = table.damage.corrected(found);
+    const entry = corrected ?? found;
+    // A damaged record that cannot be restored or derived must stay, so that its use fails.
+    if (isEssentialKey(entry.key) && corrected === undefined) return found;
+    if (!isEssentialKey(entry.key) && !isObjectKey(entry.key)) return undefined;
+    // A stray may have the key of an intact record, and a corrected key may have been written again.
+    return tryStore(() => table.get(entry.key, 'a record')) === undefined ? entry : undefined;
   }
 
   private async tryRebuild(keeps: Keeps): Promise<boolean> {
@@ -202,7 +209,7 @@ export class TableRepair {
     const { damage } = this.table;
     logger.error({}, 'the state file is damaged: it is being rebuilt');
     try {
-      await state.rebuild((entry) => !damage.isStray(entry.key) && keeps(entry));
+      await state.rebuild((entry) => this.salvage(entry, keeps));
     } catch (error) {
       if (error instanceof FatalError) throw error;
       const reason = `the state file could not be rebuilt: ${messageOf(error)}`;

@@ -1,5 +1,13 @@
 import { FatalError } from '../../contracts/errors.ts';
-import type { CountedTable, RebuildableTable, StateCopy, StateEntry, StateSpace, StateWrite } from '../devices.ts';
+import type {
+  CountedTable,
+  RebuildableTable,
+  Salvage,
+  StateCopy,
+  StateEntry,
+  StateSpace,
+  StateWrite,
+} from '../devices.ts';
 import type { StoreLimits } from '../store-options.ts';
 import { copySorted } from './sorted-copy.ts';
 import { EVERYTHING, keyAfter } from './state-format.ts';
@@ -85,11 +93,11 @@ export class CompactingTable implements RebuildableTable {
   }
 
   /** Ends a compaction, which cannot copy such a table. Errors: as {@link CompactingTable.compact}. */
-  rebuild(keeps: (entry: StateEntry) => boolean): Promise<void> {
+  rebuild(salvage: Salvage): Promise<void> {
     void this.mirror?.fail(new Error('the state file is being rebuilt'));
     const fill = (copy: StateCopy): Promise<void> =>
       this.afterWrites(async () => {
-        await copySorted(this.table, copy.table, keeps, this.limits);
+        await copySorted(this.table, copy.table, salvage, this.limits);
         await this.switchTo(copy);
       });
     return this.moveTo(fill);

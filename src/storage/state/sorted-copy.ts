@@ -1,4 +1,4 @@
-import type { CountedTable, StateEntry, StateWrite } from '../devices.ts';
+import type { CountedTable, Salvage, StateEntry, StateWrite } from '../devices.ts';
 import type { StoreLimits } from '../store-options.ts';
 import { EVERYTHING, isBefore } from './state-format.ts';
 
@@ -14,7 +14,7 @@ const DAMAGED = new Uint8Array(0);
 export async function copySorted(
   original: CountedTable,
   copy: CountedTable,
-  keeps: (entry: StateEntry) => boolean,
+  salvage: Salvage,
   { batchEntries, batchBytes }: Pick<StoreLimits, 'batchEntries' | 'batchBytes'>,
 ): Promise<void> {
   let batch: StateWrite[] = [];
@@ -22,8 +22,9 @@ export async function copySorted(
   let highest: Uint8Array | undefined;
   const isCopied = (key: Uint8Array): boolean =>
     copy.get(key) !== undefined || batch.some((one) => Buffer.compare(one.key, key) === 0);
-  for (const entry of entriesOf(original)) {
-    if (!keeps(entry)) continue;
+  for (const found of entriesOf(original)) {
+    const entry = salvage(found);
+    if (entry === undefined) continue;
     const { key, value } = entry;
     const isLast = highest === undefined || isBefore(highest, key);
     if (isLast) highest = key;

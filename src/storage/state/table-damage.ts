@@ -10,8 +10,6 @@ import type { StateEntry } from '../devices.ts';
 export class TableDamage {
   needsRebuild = false;
   private readonly strays = new Set<string>();
-  /** These are kept after a rebuild: their copies read the same, but have the space that their lengths claim. */
-  private readonly overlong = new Set<string>();
 
   constructor(private readonly isIntact: (entry: StateEntry) => boolean) {}
 
@@ -31,9 +29,7 @@ export class TableDamage {
 
   /** Most damage is within a value. Its page is intact then, and the record can be replaced without a rebuild. */
   onBadChecksum(entry: StateEntry): void {
-    if (this.overlong.has(textOf(entry.key)) || !this.isOverlong(entry)) return;
-    this.overlong.add(textOf(entry.key));
-    this.needsRebuild = true;
+    this.needsRebuild ||= this.corrected(entry) !== undefined;
   }
 
   onRebuilt(): void {
@@ -41,16 +37,19 @@ export class TableDamage {
     this.needsRebuild = false;
   }
 
-  /** Whether the checksum matches once a bit is cleared in one of the lengths. In a page, the value follows the key. */
-  private isOverlong({ key, value }: StateEntry): boolean {
+  /** The entry as it was written, if one of its lengths has gained a bit. In a page, the value follows the key. */
+  corrected({ key, value }: StateEntry): StateEntry | undefined {
     const bytes = Buffer.concat([key, value]);
-    const matches = (keyBytes: number, valueBytes: number): boolean =>
-      this.isIntact({ key: bytes.subarray(0, keyBytes), value: bytes.subarray(keyBytes, keyBytes + valueBytes) });
+    const withLengths = (keyBytes: number, valueBytes: number): StateEntry => ({
+      key: bytes.subarray(0, keyBytes),
+      value: bytes.subarray(keyBytes, keyBytes + valueBytes),
+    });
+    const candidates: StateEntry[] = [];
     for (let bit = 1; bit < bytes.length; bit *= 2) {
-      if (key.length & bit && matches(key.length - bit, value.length)) return true;
-      if (value.length & bit && matches(key.length, value.length - bit)) return true;
+      if (key.length & bit) candidates.push(withLengths(key.length - bit, value.length));
+      if (value.length & bit) candidates.push(withLengths(key.length, value.length - bit));
     }
-    return false;
+    return candidates.find(this.isIntact);
   }
 }
 

@@ -35,7 +35,7 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
     name: 'a state file whose keys are out of order is not rebuilt',
     rule: 'loss-is-noticed',
     file: 'storage/keys/table-repair.js',
-    find: 'await state.rebuild((entry) => !damage.isStray(entry.key) && keeps(entry));',
+    find: 'await state.rebuild((entry) => this.salvage(entry, keeps));',
     replace: '',
     test: FLIPPED_KEYS,
   },

@@ -1,6 +1,6 @@
 import type { Sequence } from '../../../src/contracts/ports.ts';
 import type { Partition } from '../../../src/core/ids.ts';
-import type { RebuildableTable, StateEntry, StateSpace, StateWrite } from '../../../src/storage/devices.ts';
+import type { RebuildableTable, Salvage, StateEntry, StateSpace, StateWrite } from '../../../src/storage/devices.ts';
 import type { DiskSpace } from '../../../src/storage/disk.ts';
 import {
   CHECKSUM_BYTES,
@@ -266,8 +266,8 @@ class FaultyReads implements RebuildableTable {
     return this.inner.keys(start, end);
   }
 
-  rebuild(keeps: (entry: StateEntry) => boolean): Promise<void> {
-    return this.inner.rebuild(keeps);
+  rebuild(salvage: Salvage): Promise<void> {
+    return this.inner.rebuild(salvage);
   }
 
   count(start: Uint8Array, end: Uint8Array): number {
