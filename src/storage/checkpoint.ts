@@ -5,6 +5,7 @@ import type { ObjectKey, Partition } from '../core/ids.ts';
 import type { Contents } from './contents.ts';
 import type { StateWrite } from './devices.ts';
 import { isNoSpace, NO_SPACE_MS } from './disk.ts';
+import type { TableRepair } from './keys/table-repair.ts';
 import type { Memtable, Region } from './memtable.ts';
 import { storedBytes } from './state/lmdb-file.ts';
 import {
@@ -42,6 +43,7 @@ export class Checkpointer {
     private readonly settings: StoreSettings,
     private readonly contents: Contents,
     private readonly table: CheckedTable,
+    private readonly repair: TableRepair,
     private readonly freeSpace: () => Promise<void>,
   ) {}
 
@@ -148,6 +150,7 @@ export class Checkpointer {
     const batch = chunks.reduce((all, chunk) => all.concat(chunk));
     for (;;) {
       try {
+        if (this.table.damage.needsRebuild) await this.repair.duringCheckpoint(this.contents.written);
         if (!(await endsWithin(clock, limits.commitTimeoutMs, state.write(batch))))
           throw new StoreError(
             'storage-failed',

@@ -38,7 +38,9 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   const counts = (await mayWrite()) ? contents.written.writes([], contents.written.vanished) : [];
   if (counts.length > 0) await state.write(counts);
 
-  const checkpointer = new Checkpointer(completed ?? 0, settings, contents, table, () => segmentRing.dropSpares());
+  const checkpointer = new Checkpointer(completed ?? 0, settings, contents, table, repair, () =>
+    segmentRing.dropSpares(),
+  );
   const logged = new LoggedWrites();
   const replayedBytesMax = Math.min(limits.memtableBytesMax, REPLAYED_CHECKPOINTS * limits.checkpointBytes);
   const take = async (first: Sequence, records: readonly LogRecord[]): Promise<void> => {

@@ -4,6 +4,7 @@ import {
   bytes,
   CHECKPOINT_DELAY_MS,
   checkpointed,
+  checksum32,
   key,
   openTestStore,
   p1,
@@ -12,7 +13,7 @@ import {
   turn,
 } from '../../../test/support/storage.ts';
 import { fingerprintOf } from '../../core/key-fingerprint.ts';
-import { EVERYTHING, metaStateKey, objectStateKey } from '../state/state-format.ts';
+import { CheckedTable, EVERYTHING, metaStateKey, objectStateKey, outlineStateKey } from '../state/state-format.ts';
 import { REBUILD_WAITS } from './table-repair.ts';
 
 const STRAY = objectStateKey(p1, key('bb'));
@@ -108,6 +109,23 @@ it('a rebuild drops a record with an overlong key that has been written again', 
   expect(() => store.metaWithPrefix('vote')).toThrow('damaged');
   await store.close();
   expect(store.metaWithPrefix('vote').map(({ value }) => text(value))).toEqual(['new']);
+});
+
+it.each(['space', 'a stop'])('a checkpoint that finds an overlong record waits for %s', async (end) => {
+  const space = { free: limits.batchBytes, total: 2e6 };
+  const world = await openTestStore({ limits, disk: { name: 'data', keptBytes: 0, space: async () => space } });
+  const { store, state, clock } = world;
+  const outline = new CheckedTable(state, checksum32).entry(outlineStateKey(0, p1, key('a')), bytes('outline'));
+  state.spoil(outline.key, Buffer.concat([outline.value ?? bytes(''), Buffer.alloc(32)]));
+  const records = [...state.range(...EVERYTHING)];
+  await put(world, 'a');
+  await pass(world);
+  if (end === 'a stop') await Promise.all([store.close(), pass(world)]);
+  expect([...state.range(...EVERYTHING)]).toEqual(records);
+  space.free = space.total;
+  if (end === 'space') await checkpointed(store, clock);
+  const next = await openTestStore(world);
+  expect([valuesIn(next), state.get(outline.key), world.failures]).toEqual([['a'], undefined, []]);
 });
 
 const put = ({ store }: TestStore, name: string) => store.durable(store.apply(p1, key(name), bytes(name), []), 'flush');

@@ -92,6 +92,16 @@ export class TableRepair {
     return !damage.needsRebuild;
   }
 
+  /**
+   * For damage that is found during a checkpoint. `written` is ahead of the table then, so all intact objects stay.
+   *
+   * Errors: that of a full disk, if the table must not be written yet.
+   */
+  async duringCheckpoint(written: WrittenKeys): Promise<void> {
+    const keeps: Keeps = (key, isIntact) => isIntact || written.has(keyPartition(key), objectMark(key));
+    if (!(await this.tryRebuild(keeps))) throw Object.assign(new Error(REBUILD_WAITS), { code: 'ENOSPC' });
+  }
+
   /** False if searches are misled. */
   private async findStrays(isWritten: (key: Uint8Array) => boolean, lost: LostKeyFinder): Promise<boolean> {
     const { damage } = this.table;
