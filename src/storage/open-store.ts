@@ -19,7 +19,8 @@ import { type StoreOptions, type StoreSettings, settingsOf } from './store-optio
  * If the log may grow meanwhile, a large memtable is checkpointed in the background, as it would have been without the
  * crash. But after a torn end, the state gets the whole content of the log before the first new change is accepted. So
  * that end is never read again, and its sequences are reused only when no segment can still hold them. If a damaged
- * state cannot be written yet, the torn end is erased instead.
+ * state cannot be written yet, the torn end is erased instead, and the log continues there: no checkpoint would free a
+ * segment that each start adds.
  *
  * Throws `FatalError` when what was durable cannot be recovered.
  */
@@ -47,7 +48,7 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
     for (const [i, record] of records.entries()) contents.apply(record, first + i);
     if (contents.bytes >= replayedBytesMax && (await mayWrite())) await checkpointer.run(undefined, onDisk);
   };
-  const { last, replayed, tornEnd } = await replayLog(settings, segments, completed ?? 0, take, logged);
+  const { last, replayed, endOffset, tornEnd } = await replayLog(settings, segments, completed ?? 0, take, logged);
   const spaceMonitor = new SpaceMonitor(settings, contents, checkpointer);
   const hasSpare = segments.some((one) => !replayed.includes(one) && one.bytes === settings.log.segmentBytes);
   const mayGrow = replayed.length <= KEPT_SEGMENTS_MAX && hasSpare && (await spaceMonitor.hasAmpleSpace());
@@ -61,7 +62,13 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
     await state.write([table.entry(STORE_KEY, storeRecord(completed, generation))]);
 
   const full = isDeferred ? replayed.map((segment) => ({ segment, last })) : [];
-  const segmentRing = await SegmentRing.adopt(settings, spaceMonitor, segments, full);
+  const segmentRing = await SegmentRing.adopt(
+    settings,
+    spaceMonitor,
+    segments,
+    full,
+    isReadOnly ? endOffset : undefined,
+  );
   if (completed === undefined) await state.write([table.entry(STORE_KEY, storeRecord(0, generation))]);
   const log = new WriteAheadLog(settings, segmentRing, last, (error) => engine.fail(error));
   const engine = new StorageEngine(settings, contents, log, checkpointer, spaceMonitor, repair, logged.latest);
@@ -87,6 +94,8 @@ interface Replay {
   readonly last: Sequence;
   /** The segments with changes that the state lacked. */
   readonly replayed: readonly LogSegment[];
+  /** Where the changes end in the last of them, if there is one. */
+  readonly endOffset: number | undefined;
   readonly tornEnd: LogPosition | undefined;
 }
 
@@ -110,6 +119,7 @@ async function replayLog(
 ): Promise<Replay> {
   let last = completed;
   let end: LogPosition | undefined;
+  let endOffset: number | undefined;
   let droppedBytes = 0;
   const replayed: LogSegment[] = [];
   for await (const position of scanLog(segments, checksum32)) {
@@ -134,6 +144,7 @@ async function replayLog(
       logged.add(records);
       await take(first, records.slice(first - group.first));
       last = groupLast;
+      endOffset = group.end;
       end = undefined;
       continue;
     }
@@ -146,7 +157,7 @@ async function replayLog(
     const fields = { segment: end.segment.name, offset: end.offset, wholeGroupBytes: droppedBytes, lastChange: last };
     logger.warn(fields, 'dropped the torn tail of the log: it had never been flushed');
   }
-  return { last, replayed, tornEnd: end };
+  return { last, replayed, endOffset, tornEnd: end };
 }
 
 interface LogPosition {

@@ -82,14 +82,29 @@ describe.each(['closed', 'open'] as const)('without space for a copy, a store th
     expect(forget()).toBe(true);
   });
 
+  it('takes no further log segment for each restart', async () => {
+    let { world, restart } = await damagedStore();
+    const { segmentCount } = world.log;
+    for (const name of 'defgh') {
+      world = await restart(world);
+      await put(world, name);
+    }
+    expect(world.log.segmentCount).toBe(segmentCount);
+    world = await restart(world);
+    const large = 'i'.repeat(world.log.segmentBytes / 2);
+    await put(world, large);
+    expect(valuesIn(await restart(world))).toEqual([...'abcdefgh', large]);
+  });
+
   it('does not take a torn end of its log for later changes (torn-tail-only)', async () => {
     const { world, restart, expectUnchanged } = await damagedStore();
     for (const name of ['torn', 'whole'])
       await world.store.durable(world.store.apply(p1, key(name), bytes(name), []), 'os');
     let writes = 0;
     const next = await restart(world, (length) => (writes++ === 0 ? length - 4 : length));
-    for (const name of ['d', 'e']) await put(next, name);
-    expect(valuesIn(await restart(next))).toEqual(['a', 'b', 'c', 'd', 'e']);
+    // As long as the torn change, so that it does not overwrite the whole one.
+    await put(next, 'next');
+    expect(valuesIn(await restart(next))).toEqual(['a', 'b', 'c', 'next']);
     expectUnchanged();
   });
 });

@@ -45,12 +45,15 @@ export class SegmentRing {
    * Adopts the segments of the last process. The state has all their changes, except those in the `full` ones. The
    * others get new numbers immediately: after a torn end there may be complete groups that were never flushed, which
    * the next start must not find among new changes.
+   *
+   * With `resumeAt`, the log continues at that offset of the last full segment, which must have no group behind it.
    */
   static async adopt(
     settings: StoreSettings,
     spaceMonitor: SpaceMonitor,
     all: readonly LogSegment[],
     full: FullSegment[],
+    resumeAt?: number,
   ): Promise<SegmentRing> {
     const { log: device, limits } = settings;
     let number = Math.max(0, ...all.map((segment) => segment.number));
@@ -63,10 +66,14 @@ export class SegmentRing {
     }
     const [last, ...others] = old.filter((segment) => !kept.includes(segment));
     for (const segment of others) await segment.remove();
-    const first = kept.shift() ?? (await device.create(++number, device.segmentBytes));
+    const resumed = resumeAt === undefined ? undefined : full.pop();
+    const first = resumed?.segment ?? kept.shift() ?? (await device.create(++number, device.segmentBytes));
     // Removed last, since a log that was ever used always has a segment: that reveals its loss.
     await last?.remove();
-    return new SegmentRing(settings, spaceMonitor, kept, full, first);
+    const ring = new SegmentRing(settings, spaceMonitor, kept, full, first);
+    ring.offset = resumeAt ?? 0;
+    ring.last = resumed?.last ?? 0;
+    return ring;
   }
 
   /** The segment for the next `bytes`: another one begins if they do not fit. */
