@@ -231,8 +231,11 @@ export class StorageEngine implements Store, WatchedStore {
   }
 
   hasSpaceFor(bytes: number | readonly number[], claim: SpaceClaim = 'growing'): boolean {
-    // No checkpoint empties the memtable meanwhile. Its other half is left for deletes.
-    if (this.repair.isWaiting && this.contents.bytes >= this.settings.limits.memtableBytesMax / 2) return false;
+    if (this.repair.isWaiting) {
+      // No checkpoint empties the memtable meanwhile. Its last quarter is left for changes that claim no space.
+      const share = claim === 'shrinking' || claim === 'copying' ? 3 / 4 : 1 / 2;
+      if (this.contents.bytes >= share * this.settings.limits.memtableBytesMax) return false;
+    }
     const needed =
       typeof bytes === 'number' ? storedBytes(bytes) : bytes.reduce((sum, one) => sum + storedBytes(one), 0);
     if (this.contents.storedBytes + needed <= this.spaceMonitor.storedBytesMax[claim]) return true;

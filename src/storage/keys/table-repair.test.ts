@@ -58,6 +58,8 @@ describe.each(['closed', 'open'] as const)('without space for a copy, a store th
   it('reports a full disk before its memtable is full', async () => {
     const { world, space, expectUnchanged } = await damagedStore();
     for (let i = 0; world.store.hasSpaceFor(1); i++) await put(world, `key ${i}`);
+    expect([world.store.hasSpaceFor(1, 'copying'), world.store.hasSpaceFor(1, 'shrinking')]).toEqual([true, true]);
+    for (let i = 0; world.store.hasSpaceFor(1, 'shrinking'); i++) await put(world, `smaller ${i}`);
     await pass(world);
     expect(world.store.isBehind).toBe(false);
     expectUnchanged();
