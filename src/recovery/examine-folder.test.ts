@@ -10,7 +10,7 @@ import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { epoch, logIndex, memberNumber, objectKey, type Partition, partition } from '../core/ids.ts';
 import { CatchUp } from '../membership/joining/catch-up.ts';
 import { HintStore } from '../replica/hints/hint-store.ts';
-import { examineFolder } from './examine-folder.ts';
+import { examineFolder, WAITS_FOR_STORE } from './examine-folder.ts';
 import { PreviousIncarnations } from './previous-incarnations.ts';
 
 const [p0, p1] = [partition(0), partition(1)];
@@ -87,6 +87,14 @@ describe('a folder that is put back', () => {
     expect([keysOf(p0), test.store.causalClock(p0)]).toEqual([0, EMPTY_DOTS]);
     expect([keysOf(p1), test.store.causalClock(p1)]).toEqual([1, dots('1.3.1')]);
     expect([catchUp.isPending(p0), catchUp.isPending(p1), catchUp.isUnexamined]).toEqual([true, true, false]);
+  });
+
+  it('says once that it waits for a store that is behind', async () => {
+    store(p0, 'lost', '1.3.3');
+    let checks = 0;
+    Object.defineProperty(test.store, 'isBehind', { get: () => ++checks < 5 });
+    await examine();
+    expect(test.logger.lines.filter(({ message }) => message === WAITS_FOR_STORE)).toHaveLength(1);
   });
 
   it('drops the partitions that other nodes own by now, and goes on without them', async () => {

@@ -17,6 +17,8 @@ export interface FolderDeps extends RepairDeps<'self' | 'store' | 'hints' | 'pac
   readonly isStopped: () => boolean;
 }
 
+export const WAITS_FOR_STORE = 'the start waits for a checkpoint: the disk is slow, or needs more free space';
+
 const KEYS_PER_STEP = 100;
 const STEP_BYTES = 1 << 20;
 /** The node serves no requests yet, but heartbeats and messages of the metadata group need the pauses. */
@@ -34,15 +36,20 @@ type Steps<Result = void> = Generator<Sequence | undefined, Result>;
  * marked as examined last.
  */
 export async function examineFolder(deps: FolderDeps, state: ClusterState): Promise<void> {
-  const { store, pacer, isStopped } = deps;
+  const { store, pacer, logger, isStopped } = deps;
   const job = pacer.job(PACE);
+  let hasWaited = false;
   for (const sequence of examine(deps, new MembershipView(state))) {
     if (sequence !== undefined) {
       await store.durable(sequence, 'flush');
       job.beginStep();
     } else {
-      do await job.rest();
-      while (store.isBehind && !isStopped());
+      await job.rest();
+      while (store.isBehind && !isStopped()) {
+        if (!hasWaited) logger.warn({}, WAITS_FOR_STORE);
+        hasWaited = true;
+        await job.rest();
+      }
     }
     if (isStopped()) return;
   }
