@@ -266,7 +266,7 @@ export class PropertySync {
     const voters = this.deps.voters();
     const body = new ByteWriter().varint(this.epoch).view();
     const outcome = await this.calls?.request(peer, FETCH_PROPERTIES, body, withinMs);
-    if (outcome?.kind === 'failed' && outcome.reason === 'timeout') return 'timeout';
+    if (outcome?.kind === 'failed' && (outcome.reason === 'timeout' || outcome.reason === 'full')) return 'timeout';
     const reply = outcome?.kind === 'reply' ? unpackAs(propertiesReply, outcome.body) : undefined;
     if (reply === undefined) return 'uninformed';
     if (reply.later !== undefined && reply.later.epoch > this.epoch) {

@@ -56,6 +56,8 @@ interface Peer {
   hintlessSinceMs: number;
   /** A round trip has shown that its latest heartbeat was sent after this time, on this node's monotonic clock. */
   sentAfterMs: number;
+  /** See {@link FailureDetector.inContactMs}. */
+  inContactMs: number;
 }
 
 const UNKNOWN: Condition = { mayCoordinate: false };
@@ -66,6 +68,7 @@ const UNHEARD = {
   steadySinceMs: 0,
   hintlessSinceMs: 0,
   sentAfterMs: Number.NEGATIVE_INFINITY,
+  inContactMs: Number.NEGATIVE_INFINITY,
 };
 
 /**
@@ -119,7 +122,9 @@ export class FailureDetector {
 
   sentAfter(id: NodeId, ms: number): void {
     const peer = this.peers.get(id);
-    if (peer !== undefined) peer.sentAfterMs = ms;
+    if (peer === undefined) return;
+    peer.sentAfterMs = ms;
+    peer.inContactMs = ms - (peer.condition.unheardMs ?? 0);
   }
 
   /**
@@ -191,8 +196,7 @@ export class FailureDetector {
    * to arrive. Minus infinity if none is known.
    */
   inContactMs(id: NodeId): number {
-    const peer = this.peers.get(id);
-    return peer?.connected === true ? peer.sentAfterMs - (peer.condition.unheardMs ?? 0) : Number.NEGATIVE_INFINITY;
+    return this.peers.get(id)?.inContactMs ?? Number.NEGATIVE_INFINITY;
   }
 
   /** When the connection to the peer ended. Infinity if it is open, and minus infinity if there has been none. */

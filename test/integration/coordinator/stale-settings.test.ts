@@ -15,8 +15,12 @@ async function start(properties: BucketProperties, role: 'leader' | 'follower' =
     ...world,
     stale,
     other,
-    /** The stale node gets heartbeats and data, but nothing of the metadata group, not even from its peers. */
+    /**
+     * The stale node gets heartbeats and data, but nothing of the metadata group, not even from its peers. Its requests
+     * begin anyway, as if it were cut off at that moment: no data may depend on its lease.
+     */
     withholdMetadata(): void {
+      cluster.node(stale).membership.properties.whenCurrent = () => undefined;
       cluster.loses = (from, to, message) =>
         (to === stale && isRaft(message)) || (from === stale && isPropertyFetch(message));
     },
