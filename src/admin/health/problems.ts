@@ -12,7 +12,6 @@ import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
 import type { Membership } from '../../membership/membership.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { CATCHING_UP } from '../../membership/serving-state.ts';
-import { RELEASE_MIN } from '../../rpc/protocol.ts';
 import type { RequestHistory } from '../request-history.ts';
 import type { SeenMember, SeenMembers } from '../seen-members.ts';
 import { hasCorruptReplicas, ownersAhead } from '../sync-view.ts';
@@ -82,9 +81,7 @@ const MEMBERS: ProblemKinds<JudgedMember> = {
     problem: (id, { neededRelease }) =>
       `${id} runs a release before ${neededRelease}, which is incompatible with this one`,
     action: (id, { neededRelease }) =>
-      neededRelease === RELEASE_MIN
-        ? `Upgrade ${id} to ${RELEASE_MIN} first. If this node cannot serve until then, return it to ${RELEASE_MIN}`
-        : `Upgrade ${id} to ${neededRelease}`,
+      `Upgrade ${id} to ${neededRelease} first. If this node cannot serve until then, return it to ${neededRelease}`,
   },
   'not-started': {
     applies: ({ seen, member, neededRelease }) => seen === 'down' && member.grant === 0 && neededRelease === undefined,
