@@ -141,7 +141,7 @@ function* dropStrayWrites(deps: FolderDeps, view: MembershipView): Steps {
 /** Removes all objects, and the clock last. */
 function* clearPartition(deps: FolderDeps, partition: Partition): Steps {
   const { store } = deps;
-  for (let found = firstKeys(store, partition); found.length > 0; found = firstKeys(store, partition)) {
+  for (let found = keysAfter(store, partition); found.length > 0; found = keysAfter(store, partition, found)) {
     for (const { key } of found) store.apply(partition, key, undefined, []);
     yield;
   }
@@ -151,8 +151,8 @@ function* clearPartition(deps: FolderDeps, partition: Partition): Steps {
 const isEmpty = ({ store }: FolderDeps, partition: Partition): boolean =>
   store.causalClock(partition).length === 0 && store.scan(partition, undefined, 1).length === 0;
 
-const firstKeys = (store: Store, partition: Partition): readonly StoredObject[] =>
-  store.scan(partition, undefined, KEYS_PER_STEP, STEP_BYTES);
+const keysAfter = (store: Store, partition: Partition, page: readonly StoredObject[] = []): readonly StoredObject[] =>
+  store.scan(partition, page.at(-1)?.key, KEYS_PER_STEP, STEP_BYTES);
 
 /**
  * Removes from the clocks the dots of keys that have vanished from the disk (rule loss-is-noticed, rule

@@ -92,12 +92,14 @@ export class Checkpointer {
       batchBytes = 0;
       if (chunks.length < pace.chunks && chunksBytes < limits.batchBytes) continue;
       await pace.yieldDuring(this.commit(chunks, mayRest));
+      contents.written.onCommitted();
       chunks = [];
       chunksBytes = 0;
       if (mayRest()) await pace.rest();
     }
     const last = [...contents.written.writes(partitions, vanished), ...this.lastWrites(clocks, through)];
     await this.commit([...chunks, [...batch, ...contents.buckets.lastWrites(), ...last]], mayRest);
+    contents.written.onCommitted();
     contents.release();
     this.moved = 0;
     this.completed = through ?? this.completed;

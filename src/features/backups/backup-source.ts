@@ -20,6 +20,7 @@ import type { RepairDeps } from '../../repair/repair-deps.ts';
 import { hintKey } from '../../replica/hints/hint-format.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
+import { isLastPage } from '../../storage/last-page.ts';
 import type { LogRecord, ObjectRecord } from '../../storage/log/log-format.ts';
 import { encodeMetadata, FrameWriter } from './backup-stream.ts';
 import { PageAudit } from './page-audit.ts';
@@ -176,26 +177,28 @@ export class BackupSource {
     const changed = new Set<ObjectKey>();
     let passed: ObjectKey | undefined;
     let isPassed = false;
+    const verification = store.lostKeys.verify(partitionId);
+    let isVerified = false;
     const unwatch = store.watch(partitionId, (key) => {
       if (isPassed || (passed !== undefined && compareKeys(key, passed) <= 0)) changed.add(key);
       audit.onChanged(key);
     });
     try {
       // After the pass each step may read twice as much as the one before, so this converges however fast keys change.
-      for (let bytesMax = STEP_BYTES; ; bytesMax *= isPassed ? 2 : 1) {
+      for (let bytesMax = STEP_BYTES; ; bytesMax *= isVerified ? 2 : 1) {
         const records = this.readAgain(partitionId, changed, bytesMax);
         if (!isPassed) {
           const found = store.scan(partitionId, passed, KEYS_PER_STEP, STEP_BYTES);
           for (const { key, object } of found) records.push(objectRecord(partitionId, key, object));
           passed = found.at(-1)?.key ?? passed;
-          isPassed = found.length === 0;
-          // After a restore, a key that the scan has missed would count as deleted (rule loss-is-noticed).
-          if (isPassed) store.lostKeys.verify(partitionId);
+          isPassed = isLastPage(store, partitionId, found, KEYS_PER_STEP);
         }
+        // After a restore, a key that the scan has missed would count as deleted (rule loss-is-noticed).
+        isVerified ||= isPassed && verification.next().done === true;
         for (const { key, object } of records) audit.onCopied(key, object);
         // The audit ends only if it outpaces the writes, so it reads twice what they made this step copy.
         if (isPassed) audit.advance(records.reduce((sum, { object }) => sum + 2 * costOf(object), STEP_BYTES));
-        if (isPassed && changed.size === 0 && audit.isFinished) {
+        if (isVerified && changed.size === 0 && audit.isFinished) {
           const causalClock = store.causalClock(partitionId);
           // Without a clock, the objects are what is left of a dropped replica, and are never restored.
           const lacking = causalClock.length === 0 ? [] : [...audit.incomplete];

@@ -7,6 +7,7 @@ import { bucketOf, keyOf, type ObjectKey, type Partition } from '../../core/ids.
 import type { ServingState } from '../../membership/serving-state.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
+import { isLastPage } from '../../storage/last-page.ts';
 import type { RepairDeps } from '../repair-deps.ts';
 
 export interface ContentScanDeps
@@ -31,6 +32,8 @@ export const COUNTS_CORRECTED = 'the counts of keys and bytes in a partition wer
 interface Pass {
   readonly partition: Partition;
   readonly recount: Recount | undefined;
+  /** The check for lost keys, which follows the last key. */
+  readonly verification: Iterator<undefined>;
   lastKey: ObjectKey | undefined;
   isIntact: boolean;
 }
@@ -98,7 +101,9 @@ export class ContentScan {
     const replica = this.deps.replicas.of(partition);
     replica.scan.begin();
     replica.content.beginScan();
-    const pass = { partition, recount: this.deps.store.recount(partition), lastKey: undefined, isIntact: true };
+    const { store } = this.deps;
+    const verification = store.lostKeys.verify(partition);
+    const pass = { partition, recount: store.recount(partition), verification, lastKey: undefined, isIntact: true };
     this.latest.set(partition, pass);
     return pass;
   }
@@ -144,11 +149,11 @@ export class ContentScan {
     for (;;) {
       if (this.latest.get(partition) !== pass) return true;
       const found = store.scan(partition, pass.lastKey, keys, STEP_BYTES);
-      if (found.length === 0) break;
       for (const { key, object } of found) pass.isIntact = this.note(partition, key, object) && pass.isIntact;
       for (const { key, object } of found) pass.recount?.add(key, object);
       for (const one of found) this.purgeIfObsolete(partition, one);
-      pass.lastKey = found.at(-1)?.key;
+      pass.lastKey = found.at(-1)?.key ?? pass.lastKey;
+      if (isLastPage(store, partition, found, keys) && this.verifyNext(pass)) break;
       await job.rest();
       if (this.isStopped) {
         replicas.of(partition).content.abortScan();
@@ -157,15 +162,26 @@ export class ContentScan {
       if (clock.monotonicMs() >= endMs) return false;
     }
     const replica = replicas.of(partition);
-    replica.scan.end();
-    store.lostKeys.verify(partition);
     if (pass.isIntact && pass.recount?.end() === 'corrected') this.deps.logger.warn({ partition }, COUNTS_CORRECTED);
     if (!pass.isIntact) replica.content.abortScan();
     else if (!replica.content.endScan()) {
       this.mismatches++;
       this.deps.logger.error({ partition }, CONTENT_MISMATCH);
     }
+    if (pass.lastKey !== undefined) await job.rest();
     return true;
+  }
+
+  /** Takes one step of the verification. False if more must follow. Errors: storage-failed. */
+  private verifyNext({ partition, verification }: Pass): boolean {
+    let hasEnded = true;
+    try {
+      hasEnded = verification.next().done === true;
+      return hasEnded;
+    } finally {
+      // The records that a failed verification has found are known as lost from now on.
+      if (hasEnded) this.deps.replicas.of(partition).scan.end();
+    }
   }
 
   /** Deletes values that a restore has brought back into a linearizable bucket. */

@@ -15,6 +15,7 @@ import type { UnfinishedComparisons } from '../../replica/partition/peer-replica
 import type { FullComparison, Pull } from '../../replica/partition/replica-sync.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { PacedJob } from '../../scheduling/pacer.ts';
+import { isLastPage } from '../../storage/last-page.ts';
 import type { RepairDeps } from '../repair-deps.ts';
 import {
   COMPARE,
@@ -216,8 +217,7 @@ export class PartitionPull implements Pull {
     const end = page.isLast ? undefined : page.keys.at(-1)?.key;
     const reached = mine.at(-1)?.key;
     const isPastEnd = reached === undefined || (end !== undefined && compareKeys(reached, end) >= 0);
-    // A scan may return fewer keys than requested even if more follow.
-    const isPassed = isPastEnd || (mine.length < SCAN_KEYS && this.isLastHere(reached));
+    const isPassed = isPastEnd || isLastPage(this.deps.store, this.partition, mine, SCAN_KEYS);
     const bound = isPassed ? end : reached;
     const isWithin = ({ key }: { readonly key: ObjectKey }): boolean =>
       bound === undefined || compareKeys(key, bound) <= 0;
@@ -248,10 +248,6 @@ export class PartitionPull implements Pull {
       if (error instanceof StoreError || error instanceof MissingVersions) return undefined;
       throw error;
     }
-  }
-
-  private isLastHere(key: ObjectKey): boolean {
-    return this.deps.store.scan(this.partition, key, 1).length === 0;
   }
 
   private requestCompare(after: ObjectKey | undefined, mode: CompareMode = 'unseen versions') {

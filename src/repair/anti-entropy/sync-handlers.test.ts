@@ -79,6 +79,7 @@ async function query(
 ): Promise<ByteReader> {
   const handler = HANDLERS.get(method)?.({
     ...{ replicas, store, clock: disk.clock, limits: { ...SYNC_LIMITS, dots: dotsMax }, digest, runId: 1 },
+    ...{ pacer: disk.pacer, calls: { isStopped: false } },
     admit: () => {
       if (!hasIncarnation) throw new StoreError('not-ready', 'no grant');
     },

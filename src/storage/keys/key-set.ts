@@ -28,6 +28,10 @@ export class KeyDigest {
     this.check = (this.check + other.check) >>> 0;
   }
 
+  without(other: KeyDigest): KeyDigest {
+    return new KeyDigest((this.sum - other.sum + MARK_END) % MARK_END, (this.check - other.check) >>> 0);
+  }
+
   add(mark: KeyMark): void {
     this.sum += mark;
     if (this.sum >= MARK_END) this.sum -= MARK_END;
@@ -46,8 +50,8 @@ export class KeyDigest {
 
   /** The key that `found` lacks. Undefined unless that is the only difference. */
   onlyMissingIn(found: KeyDigest): KeyMark | undefined {
-    const mark = (this.sum - found.sum + MARK_END) % MARK_END;
-    return fingerprintIn(mark) > 0 && checkOf(mark) === (this.check - found.check) >>> 0 ? mark : undefined;
+    const { sum: mark, check } = this.without(found);
+    return fingerprintIn(mark) > 0 && checkOf(mark) === check ? mark : undefined;
   }
 }
 
@@ -116,6 +120,9 @@ export class KeySet {
   private resize(): void {
     const old = this.slots;
     this.slots = new Float64Array(Math.max(SLOTS_MIN, 2 * (this.size + 1)));
-    for (const mark of old) if (mark !== FREE) this.slots[this.find(mark, FREE)] = mark;
+    for (let at = 0; at < old.length; at++) {
+      const mark = old[at] ?? FREE;
+      if (mark !== FREE) this.slots[this.find(mark, FREE)] = mark;
+    }
   }
 }

@@ -1,5 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { LostKeys } from '../../contracts/ports.ts';
+import { bufferOf } from '../../core/bytes.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { type Fingerprint, fingerprintOf } from '../../core/key-fingerprint.ts';
 import { ASCENDING } from '../../core/key-order.ts';
@@ -92,38 +93,56 @@ export class LostKeyFinder implements LostKeys {
     throw new StoreError('storage-failed', `Stored data is damaged: keys are out of order (partition ${partition}).`);
   }
 
-  verify(partition: Partition): void {
+  *verify(partition: Partition): Generator<undefined, void> {
+    const { written } = this.deps;
+    written.dropRanges(partition);
+    if (this.byPartition.has(partition)) return this.verifyMarks(partition);
+    yield* this.prepareRanges(partition);
+    written.dropRanges(partition);
+  }
+
+  *prepareRanges(partition: Partition): Generator<undefined, void> {
+    for (; ; yield) {
+      if (this.byPartition.has(partition)) throw lostRecord(partition);
+      const ranges = this.deps.written.rangesOf(partition);
+      if (!ranges.divideNext(this.readerOf(partition))) return this.verifyMarks(partition);
+      if (ranges.isDivided) return;
+    }
+  }
+
+  verifyRange(partition: Partition, after: ObjectKey | undefined, last: ObjectKey | undefined): void {
+    if (this.byPartition.has(partition)) throw lostRecord(partition);
+    const { written } = this.deps;
+    const isIntact = (all: Bounds, stateKeyOf: typeof objectStateKey): boolean => {
+      const [from, end] = boundsAfter(all, after, ASCENDING);
+      const to = last === undefined ? end : stateKeyOf(partition, last);
+      return written.rangesOf(partition).verify(from, to, this.readerOf(partition));
+    };
+    const areAllThere =
+      isIntact(valueBounds(partition), objectStateKey) &&
+      (!written.hasTombstonesIn(partition) || isIntact(tombstoneBounds(partition), tombstoneStateKey));
+    if (!areAllThere) this.verifyMarks(partition);
+    if (last === undefined) written.dropRanges(partition);
+  }
+
+  /** A digest only shows that something is wrong. The marks of the whole partition tell what is missing. */
+  private verifyMarks(partition: Partition): void {
     this.deps.written.dropRanges(partition);
     if (!this.compare(partition) || this.byPartition.has(partition)) throw lostRecord(partition);
   }
 
-  verifyRange(partition: Partition, after: ObjectKey | undefined, last: ObjectKey): void {
-    if (this.byPartition.has(partition)) throw lostRecord(partition);
+  private readerOf(partition: Partition): RangeReader {
     const { table, written } = this.deps;
-    const reader: RangeReader = {
-      stored: (bounds) => table.keys(bounds, `partition ${partition}`),
-      pending: (bounds) => this.pendingKeys(partition, bounds),
+    const where = `partition ${partition}`;
+    const isWritten = (key: Uint8Array): boolean => written.has(partition, objectMark(key));
+    const isStored = (key: Uint8Array): boolean => table.count([bufferOf(key), keyAfter(key)], where) > 0;
+    const pending = ([start, end]: Bounds): PendingKeys => {
+      const keys = written.uncommitted.filter(
+        (key) => !isBefore(key, start) && isBefore(key, end) && isWritten(key) !== isStored(key),
+      );
+      return { added: keys.filter(isWritten), removed: keys.filter((key) => !isWritten(key)) };
     };
-    const isIntact = (all: Bounds, to: Buffer): boolean =>
-      written.rangesOf(partition).verify(boundsAfter(all, after, ASCENDING)[0], to, reader);
-    const areAllThere =
-      isIntact(valueBounds(partition), objectStateKey(partition, last)) &&
-      (!written.hasTombstonesIn(partition) || isIntact(tombstoneBounds(partition), tombstoneStateKey(partition, last)));
-    // Only the marks of the whole partition tell what is missing.
-    if (!areAllThere) this.verify(partition);
-  }
-
-  private pendingKeys(partition: Partition, [start, end]: Bounds): PendingKeys {
-    const { table, written, recentKeys } = this.deps;
-    const keys = [...new Set(recentKeys(partition))]
-      .flatMap((key) => [objectStateKey(partition, key), tombstoneStateKey(partition, key)])
-      .filter((key) => !isBefore(key, start) && isBefore(key, end));
-    const isWritten = (key: Buffer): boolean => written.has(partition, objectMark(key));
-    const isStored = (key: Buffer): boolean => table.count([key, keyAfter(key)], `partition ${partition}`) > 0;
-    return {
-      added: keys.filter((key) => isWritten(key) && !isStored(key)),
-      removed: keys.filter((key) => !isWritten(key) && isStored(key)),
-    };
+    return { stored: (bounds) => table.keys(bounds, where), pending, isWritten };
   }
 
   forget(partition: Partition, fingerprint: Fingerprint): boolean {

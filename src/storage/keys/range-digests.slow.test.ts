@@ -28,10 +28,11 @@ const tombstone = encodeContainer({
 class CountedTable extends MemoryStateTable {
   keysRead = 0;
 
-  override keys(start: Uint8Array, end: Uint8Array): Iterable<Uint8Array> {
-    const keys = [...super.keys(start, end)];
-    this.keysRead += keys.length;
-    return keys;
+  override *keys(start: Uint8Array, end: Uint8Array): Iterable<Uint8Array> {
+    for (const one of super.keys(start, end)) {
+      this.keysRead++;
+      yield one;
+    }
   }
 }
 
@@ -80,5 +81,44 @@ describe('the verification of a page', () => {
     await checkpointed(store, clock);
     expect(keysReadByAllPages()).toBeLessThan(6 * KEYS);
     expect(store.lostKeys.detected).toBe(0);
+  });
+});
+
+describe('the verification of a partition', () => {
+  it('reads a part of the keys in each step, while checkpoints change keys before and behind it', async () => {
+    const { store, clock, state, commits } = await begun();
+    let steps = 0;
+    state.keysRead = 0;
+    for (const _ of store.lostKeys.verify(p1)) {
+      expect(state.keysRead).toBeLessThan(KEYS / 2);
+      commits.areHeld = false;
+      await commits.held.releaseAll();
+      await checkpointed(store, clock);
+      for (let i = steps++; i < KEYS; i += 100) {
+        store.apply(p1, name(i), undefined, []);
+        store.apply(p1, key(`k${i}-new`), bytes('value'), []);
+      }
+      commits.areHeld = true;
+      for (clock.advance(CHECKPOINT_DELAY_MS); commits.held.waiting.length === 0; clock.advance(1)) await turn();
+      state.keysRead = 0;
+    }
+    expect([steps, store.lostKeys.detected]).toEqual([2, 0]);
+    expect(state.keysRead).toBeLessThan(KEYS / 2);
+  });
+
+  it.each([1, 3073, 5999])('finds that key %i is lost', async (i) => {
+    const { store, state } = await begun();
+    state.spoil(objectStateKey(p1, name(i)), undefined);
+    expect(() => [...store.lostKeys.verify(p1)]).toThrow('lost a record');
+  });
+
+  it('divides a range again that has grown', async () => {
+    const { store, clock, state } = await begun();
+    for (let i = 0; i < KEYS; i++) store.apply(p1, key(`k3000-${i}`), bytes('value'), []);
+    await checkpointed(store, clock);
+    expect([...store.lostKeys.prepareRanges(p1)]).toHaveLength(2);
+    state.keysRead = 0;
+    store.lostKeys.verifyRange(p1, name(2990), name(3000));
+    expect(state.keysRead).toBeLessThan(KEYS / 10);
   });
 });

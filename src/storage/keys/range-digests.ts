@@ -3,79 +3,109 @@ import { KeyDigest } from './key-set.ts';
 
 /** Reading this many keys takes a fifth of the time that a page of a full comparison takes. */
 const KEYS_PER_RANGE = 128;
+/** Reading this many takes a few milliseconds. */
+const KEYS_PER_STEP = 2048;
 
 /** It ends where the next one starts. */
 interface Range {
   readonly start: Buffer;
   readonly digest: KeyDigest;
+  /** The keys that were added since it was read. */
+  added: number;
 }
 
-/** Where the table may differ from the written keys without any loss, since a change of them is on its way. */
+/** Where the table differs from the written keys without any loss, since their commit is on its way. */
 export interface PendingKeys {
   readonly added: readonly Uint8Array[];
   readonly removed: readonly Uint8Array[];
 }
 
-/** The table's keys within the bounds. */
 export interface RangeReader {
   stored(bounds: Bounds): Iterable<Uint8Array>;
   pending(bounds: Bounds): PendingKeys;
+  isWritten(key: Uint8Array): boolean;
 }
 
 /**
  * The digest of a partition's written keys, divided into ranges. So a part of the partition can be verified without
  * reading all its keys.
  *
- * At first there is one range. A verification reads the ranges that it touches, and splits those that are long.
+ * At first there is one long range. Each step reads its first keys, gives them short ranges, and leaves the rest of the
+ * digest to the rest of the range. So a key that any step has missed shows in the last one.
  */
 export class RangeDigests {
-  private ranges: readonly Range[];
+  private readonly ranges: Range[];
+  private readonly long: Set<Range>;
   private readonly end: Buffer;
 
   constructor([start, end]: Bounds, { sum, check }: KeyDigest) {
-    this.ranges = [{ start, digest: new KeyDigest(sum, check) }];
+    this.ranges = [rangeFrom(start, new KeyDigest(sum, check))];
+    this.long = new Set(this.ranges);
     this.end = end;
   }
 
+  get isDivided(): boolean {
+    return this.long.size === 0;
+  }
+
   add(key: Uint8Array): void {
-    digestAt(this.ranges, key)?.add(objectMark(key));
+    const range = rangeAt(this.ranges, key);
+    range?.digest.add(objectMark(key));
+    if (range !== undefined && ++range.added > 4 * KEYS_PER_RANGE) this.long.add(range);
   }
 
   delete(key: Uint8Array): void {
-    digestAt(this.ranges, key)?.delete(objectMark(key));
+    rangeAt(this.ranges, key)?.digest.delete(objectMark(key));
+  }
+
+  /** One step. False if the table differs from the written keys: then the digests are of no further use. */
+  divideNext(reader: RangeReader): boolean {
+    const [range] = this.long;
+    if (range === undefined) return true;
+    const at = indexAt(this.ranges, range.start);
+    const read = readRanges([range.start, this.ranges[at + 1]?.start ?? this.end], reader, KEYS_PER_STEP);
+    if (read === undefined) return false;
+    const { found, unread } = read;
+    const rest = unread === undefined ? [] : [rangeFrom(unread, range.digest.without(totalOf(found)))];
+    this.ranges.splice(at, 1, ...found, ...rest);
+    this.long.delete(range);
+    for (const one of rest) this.long.add(one);
+    return unread !== undefined || totalOf(found).equals(range.digest);
   }
 
   /** Whether the table has exactly the written keys, in order, in all ranges from that of `from` to that of `to`. */
   verify(from: Buffer, to: Buffer, reader: RangeReader): boolean {
+    while (!this.isDivided) if (!this.divideNext(reader)) return false;
     const { ranges } = this;
     const [first, next] = [indexAt(ranges, from), indexAt(ranges, to) + 1];
-    const bounds: Bounds = [ranges[first]?.start ?? from, ranges[next]?.start ?? this.end];
-    const written = totalOf(ranges.slice(first, next));
-    const found = split(bounds[0], reader.stored(bounds));
-    if (found === undefined) return false;
-    if (!totalOf(found).equals(written)) {
-      const { added, removed } = reader.pending(bounds);
-      for (const key of added) digestAt(found, key)?.add(objectMark(key));
-      for (const key of removed) digestAt(found, key)?.delete(objectMark(key));
-      if (!totalOf(found).equals(written)) return false;
-    }
-    if (found.length > next - first) this.ranges = ranges.slice(0, first).concat(found, ranges.slice(next));
-    return true;
+    const read = readRanges([ranges[first]?.start ?? from, ranges[next]?.start ?? this.end], reader, Infinity);
+    return read !== undefined && totalOf(read.found).equals(totalOf(ranges.slice(first, next)));
   }
 }
 
-/** Undefined if the keys are out of order. */
-function split(start: Buffer, keys: Iterable<Uint8Array>): readonly Range[] | undefined {
-  const ranges: Range[] = [{ start, digest: new KeyDigest() }];
+const rangeFrom = (start: Buffer, digest = new KeyDigest()): Range => ({ start, digest, added: 0 });
+
+/** Reads about `limit` keys. `unread` is the first one after them. Undefined if they are out of order. */
+function readRanges([start, end]: Bounds, reader: RangeReader, limit: number) {
+  const found = [rangeFrom(start)];
+  let unread: Buffer | undefined;
   let last: Uint8Array | undefined;
   let count = 0;
-  for (const key of keys) {
+  for (const key of reader.stored([start, end])) {
     if (last === undefined ? isBefore(key, start) : !isBefore(last, key)) return undefined;
-    if (count++ === ranges.length * KEYS_PER_RANGE) ranges.push({ start: Buffer.from(key), digest: new KeyDigest() });
-    ranges.at(-1)?.digest.add(objectMark(key));
+    // A damaged key is no place to continue: it may be too long to search for.
+    if (count >= limit && reader.isWritten(key)) {
+      unread = Buffer.from(key);
+      break;
+    }
+    if (count++ === found.length * KEYS_PER_RANGE) found.push(rangeFrom(Buffer.from(key)));
+    found.at(-1)?.digest.add(objectMark(key));
     last = key;
   }
-  return ranges;
+  const { added, removed } = reader.pending([start, unread ?? end]);
+  for (const key of added) rangeAt(found, key)?.digest.add(objectMark(key));
+  for (const key of removed) rangeAt(found, key)?.digest.delete(objectMark(key));
+  return { found, unread };
 }
 
 function totalOf(ranges: readonly Range[]): KeyDigest {
@@ -84,8 +114,7 @@ function totalOf(ranges: readonly Range[]): KeyDigest {
   return total;
 }
 
-const digestAt = (ranges: readonly Range[], key: Uint8Array): KeyDigest | undefined =>
-  ranges[indexAt(ranges, key)]?.digest;
+const rangeAt = (ranges: readonly Range[], key: Uint8Array): Range | undefined => ranges[indexAt(ranges, key)];
 
 /** Binary search for the last range that does not start after the key. */
 function indexAt(ranges: readonly Range[], key: Uint8Array): number {

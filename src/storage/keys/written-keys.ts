@@ -41,6 +41,8 @@ export class WrittenKeys {
   readonly vanished = new Set<Partition>();
   /** The partitions that lacked one key at the start. Its mark is in their set. */
   readonly missingAtStart = new Map<Partition, KeyMark>();
+  /** The keys whose marks were added or removed for a transaction that has not ended yet. */
+  uncommitted: Uint8Array[] = [];
   private readonly sets: PartitionMap<KeySet>;
   private readonly ranges = new Map<Partition, RangeDigests>();
   private changed = new Set<Partition>();
@@ -118,8 +120,15 @@ export class WrittenKeys {
     if (after !== undefined) {
       keys.add(objectMark(after));
       ranges?.add(after);
+      this.uncommitted.push(after);
     }
+    if (before !== undefined && before !== after) this.uncommitted.push(before);
     this.changed.add(partition);
+  }
+
+  /** Call it when the table has all that {@link WrittenKeys.replace} has noted. */
+  onCommitted(): void {
+    this.uncommitted = [];
   }
 
   /** Removes the mark of an object whose key is not known. */

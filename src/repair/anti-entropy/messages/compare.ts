@@ -20,6 +20,7 @@ import { decodeStored } from '../../../replica/partition/damaged-records.ts';
 import type { Replicas } from '../../../replica/replicas.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { defineMethod } from '../../../rpc/method.ts';
+import { isLastPage } from '../../../storage/last-page.ts';
 import type { SyncHandlerDeps } from './handler-deps.ts';
 import { type ReceivedKey, readObject, sizeOf, writeDots, writeObject } from './sent-keys.ts';
 
@@ -27,6 +28,7 @@ export const COMPARE = defineMethod('compare', 22, { hasEpoch: true });
 
 /** Stored bytes that one step of a full comparison reads: most of them need not be sent. */
 export const SCAN_BYTES = 256 * 1024;
+const PACE = { pauseMs: 1 };
 
 /**
  * What a page has of each key. The index of a mode is its byte in a request.
@@ -60,15 +62,18 @@ export interface CompareReply<Key = ReceivedKey> {
   readonly isLast: boolean;
 }
 
-/**
- * Omits the versions that the requester has, according to the clock in its preceding `missing` request. The requests
- * here carry no clock, because during a comparison it has thousands of gaps, one for nearly every merged key.
- */
+/** Omits the versions that the requester has, according to the clock in its preceding `missing` request. */
 export function compareHandler(deps: SyncHandlerDeps): RequestHandler {
   const { replicas, store, runId, limits, contents, admit } = deps;
   return async (body, request) => {
     const { epoch, partition, after, mode } = readCompareRequest(body);
     admit('compare', { epoch, partition });
+    const job = deps.pacer.job(PACE);
+    for (const _ of mode === 'keys only' ? [] : store.lostKeys.prepareRanges(partition)) {
+      await job.rest();
+      if (deps.calls.isStopped) return;
+      admit('compare', { epoch, partition });
+    }
     const replica = replicas.of(partition);
     const shrunkContexts = replica.contexts.pin(request.from);
     const { causalClock } = replica;
@@ -81,13 +86,10 @@ export function compareHandler(deps: SyncHandlerDeps): RequestHandler {
             .map(({ key }) => ({ key, object: undefined, omitted: [] }))
         : keysAfter(deps, partition, after, seen ?? EMPTY_DOTS);
     const last = keys.at(-1)?.key;
-    const isLast = last === undefined || (keys.length < limits.keys && store.scan(partition, last, 1).length === 0);
+    const isLast = isLastPage(store, partition, keys, limits.keys);
     if (isLast) replica.contexts.unpin(request.from);
     // The requester deletes the keys that a page lacks (rule loss-is-noticed).
-    if (mode !== 'keys only') {
-      if (isLast) store.lostKeys.verify(partition);
-      else store.lostKeys.verifyRange(partition, after, last);
-    }
+    if (mode !== 'keys only') store.lostKeys.verifyRange(partition, after, isLast ? undefined : last);
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
     writeCompareReply(out, { runId: (runId + shrunkContexts) >>> 0, causalClock, content, keys, isLast });

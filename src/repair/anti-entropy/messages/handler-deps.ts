@@ -12,7 +12,7 @@ import type { SyncLimits } from './sent-keys.ts';
  * For the handlers in this folder. Each reply shows clock and objects of one moment, and is sent once that state is
  * flushed: otherwise a power cut could take back a write that the peer believes to be here (rule sync-flushed-only).
  */
-export interface SyncHandlerDeps extends RepairDeps<'store' | 'replicas'> {
+export interface SyncHandlerDeps extends RepairDeps<'store' | 'replicas' | 'pacer' | 'calls'> {
   readonly limits: SyncLimits;
   readonly digest: (causalClock: DotSet) => bigint;
   readonly retirements: () => Iterable<Retirement>;
