@@ -63,7 +63,8 @@ export class LostKeySearch {
     const unnamed = new Set(store.lostKeys.byPartition.get(partition));
     const others = view.holdersOf(partition).filter(({ id }) => id !== self);
     if (others.length === 0 || !view.holds(self, partition)) return this.forget(partition, unnamed);
-    const { causalClock, damaged } = replicas.of(partition);
+    const causalClock = store.causalClock(partition);
+    const { damaged } = replicas.of(partition);
     const dropNamed = (): void => {
       for (const { key } of damaged.list()) unnamed.delete(fingerprintOf(key));
     };

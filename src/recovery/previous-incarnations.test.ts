@@ -124,22 +124,22 @@ describe('folding in the store', () => {
   it('takes the place of the entries that it stands for, durably, in every partition that covers them', () => {
     disk.store.apply(p0, key, undefined, [dot('1.3.1'), dot('1.3.2'), dot('2.1.1')]);
     retirements.set(first, retirement(3, entries));
-    expect(pruneRetired(disk.store, view(), nodeId('n2'))).toBe(1);
+    expect(pruneRetired(disk.store, view(), view().partitionsOf(nodeId('n2')))).toBe(1);
     expect(disk.store.causalClock(p0)).toEqual([...floor(1, 3), ...dots('2.1.1')]);
     expect(disk.store.causalClock(partition(3))).toEqual(floor(1, 3));
-    expect(pruneRetired(disk.store, view(), nodeId('n2'))).toBe(0);
+    expect(pruneRetired(disk.store, view(), view().partitionsOf(nodeId('n2')))).toBe(0);
   });
 
   it('goes on where it ended', () => {
     retirements.set(first, retirement(3, EMPTY_DOTS));
-    for (let i = 0; i < 2; i++) pruneRetired(disk.store, view(), nodeId('n2'), 2);
+    for (let i = 0; i < 2; i++) pruneRetired(disk.store, view(), view().partitionsOf(nodeId('n2')), 2);
     expect([0, 1, 2, 3].map((at) => disk.store.causalClock(partition(at)))).toEqual(Array(4).fill(floor(1, 3)));
   });
 
   it('waits for what is missing', () => {
     disk.store.apply(p0, key, undefined, [dot('1.3.1')]);
     retirements.set(first, retirement(3, entries));
-    expect(pruneRetired(disk.store, view(), nodeId('n2'))).toBe(0);
+    expect(pruneRetired(disk.store, view(), view().partitionsOf(nodeId('n2')))).toBe(0);
     expect(disk.store.causalClock(p0)).toEqual(dots('1.3.1'));
   });
 });

@@ -28,7 +28,7 @@ import {
   readPartitionDots,
   writePartitionDots,
 } from '../core/causality/retirement.ts';
-import { type LogIndex, logIndex, type MemberNumber, memberNumber, type NodeId, type Partition } from '../core/ids.ts';
+import { type LogIndex, logIndex, type MemberNumber, memberNumber, type Partition } from '../core/ids.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { RepairDeps } from '../repair/repair-deps.ts';
 import type { HintStore, StoredHint } from '../replica/hints/hint-store.ts';
@@ -128,12 +128,17 @@ const CLOCKS_MAX = 1000;
  * agreed entries. Other clocks wait for anti-entropy (rule agreed-retirement), and those beyond the limit for the next
  * call. Returns the number of entries removed.
  */
-export function pruneRetired(store: Store, view: MembershipView, self: NodeId, limit = CLOCKS_MAX): number {
+export function pruneRetired(
+  store: Store,
+  view: MembershipView,
+  partitions: readonly Partition[],
+  limit = CLOCKS_MAX,
+): number {
   const retirements = [...view.state.retirements.values()];
   if (retirements.length === 0) return 0;
   let pruned = 0;
   let clocks = 0;
-  for (const partition of view.partitionsOf(self)) {
+  for (const partition of partitions) {
     const causalClock = store.causalClock(partition);
     const floors = adoptableFloors(causalClock, partition, retirements);
     if (floors.length === 0) continue;

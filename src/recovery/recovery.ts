@@ -83,7 +83,9 @@ export class Recovery {
     const { store, self, currentView, isStopped } = this.deps;
     const view = currentView();
     if (view === undefined || isStopped()) return;
-    this.pruned += pruneRetired(store, view, self);
+    // During a full comparison, the stored clock is long and keeps changing.
+    const partitions = view.partitionsOf(self).filter((one) => !this.deps.replicas.of(one).sync.hasDeferredDots);
+    this.pruned += pruneRetired(store, view, partitions);
     this.retiredHints.discard(view.state.retirements);
   }
 

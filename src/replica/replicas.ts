@@ -256,7 +256,7 @@ export class Replicas {
   beginDrop(partition: Partition): void {
     const replica = this.of(partition);
     const actor = this.deps.ownActor();
-    if (replica.causalClock.length === 0) return;
+    if (this.deps.store.causalClock(partition).length === 0) return;
     if (actor !== undefined) replica.ownDots.noteOutsideClock({ actor, counter: replica.lastOwnCounter(actor) });
     this.deps.store.replaceClock(partition, EMPTY_DOTS);
     this.recreate(partition);

@@ -1,14 +1,14 @@
 import { StoreError } from '../contracts/errors.ts';
 import type { OutlineScan, Sequence, StoredObject } from '../contracts/ports.ts';
-import { addDots, type DotSet, EMPTY_DOTS, union } from '../core/causality/dot-set.ts';
+import { type DotSet, union } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { fingerprintOf } from '../core/key-fingerprint.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
-import { PartitionMap } from '../core/partition-map.ts';
 import { NO_WEIGHT, type Weight, weightOf } from '../core/reduction/weight.ts';
 import { isTombstoneRecord } from '../core/versions/tombstone.ts';
 import { StoredCounts } from './bucket-counts.ts';
+import { CausalClocks } from './causal-clocks.ts';
 import { markOf } from './keys/key-set.ts';
 import { LostKeyFinder } from './keys/lost-keys.ts';
 import { verifiedRange } from './keys/verified-range.ts';
@@ -63,7 +63,7 @@ export class Contents {
   readonly outlines: Outlines;
   objects: number;
   private readonly splicedBytes: number;
-  private readonly clocks = new PartitionMap<DotSet>();
+  private readonly clocks = new CausalClocks();
   private active = new Memtable();
   private frozen: Memtable | undefined;
   /** Legacy: false before folder format 4, which stored tombstones with values. Can go when those need not open. */
@@ -84,7 +84,7 @@ export class Contents {
       if (value === undefined) throw damaged(`the clock of partition ${partition}`);
       this.clocks.set(partition, readClock(value));
     }
-    this.written = new WrittenKeys(table, found, this.clocks.keys());
+    this.written = new WrittenKeys(table, found, this.clocks.partitions);
     this.buckets = new StoredCounts(table, generation, this.written.partitions);
     for (const partition of this.written.vanished) this.buckets.invalidate(partition);
     this.lost = new LostKeyFinder({
@@ -118,7 +118,7 @@ export class Contents {
         this.lost.onChanged(partition, key);
         const added = logged[0]?.kind === 'splice' ? insertedBytes(logged) : (object?.length ?? 0);
         this.active.putObject(partition, key, object, sequence, before, after, added);
-        if (dots.length > 0) this.clocks.set(partition, addDots(this.causalClock(partition), dots));
+        if (dots.length > 0) this.clocks.add(partition, dots);
         return;
       }
       case 'splice': {
@@ -158,7 +158,7 @@ export class Contents {
   }
 
   causalClock(partition: Partition): DotSet {
-    return this.clocks.get(partition) ?? EMPTY_DOTS;
+    return this.clocks.get(partition);
   }
 
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined {

@@ -223,6 +223,7 @@ export const REQUIRED_STATES: readonly string[] = [
   'log: hints delivered',
   'a hint was extended by a delta',
   'a delta was passed on',
+  'dots were deferred',
   'a hint was pruned',
   'a fallback changed a data type',
   'a removal waited for what it removes',

@@ -37,6 +37,7 @@ import {
   readDotSet,
   runCount,
   subtract,
+  subtractWithin,
   union,
   writeDotSet,
 } from './dot-set.ts';
@@ -55,21 +56,30 @@ export function fill({ siblings, context }: Container, causalClock: DotSet): Con
   return { siblings, context: union(context, causalClock) };
 }
 
-/** Removes the clock's dots from the context, unless the clock has so many gaps that this would enlarge it. */
-export function strip({ siblings, context }: Container, causalClock: DotSet): Container {
-  const rest = subtract(context, causalClock);
-  const isScattered = rest.length > 0 && runCount(rest) > runCount(context) + EXTRA_RUNS_MAX;
-  return { siblings, context: isScattered ? context : rest };
+/**
+ * Removes from the context the dots of the clock, and those that it is about to gain. The context stays as it is if
+ * the clock has so many gaps that this would enlarge it.
+ */
+export function strip({ siblings, context }: Container, causalClock: DotSet, gained = EMPTY_DOTS): Container {
+  const unknown = gained.length === 0 ? context : subtract(context, gained);
+  return { siblings, context: subtractWithin(unknown, causalClock, runCount(context) + EXTRA_RUNS_MAX) ?? context };
 }
 
 const EXTRA_RUNS_MAX = 16;
 
-export function merge(a: Container, b: Container): Container {
+export const merge = (a: Container, b: Container): Container => mergeStripped(a, EMPTY_DOTS, b);
+
+/** Merges as if `a` were filled with the clock, which it only looks dots up in: a clock may have many gaps. */
+function mergeStripped(a: Container, causalClock: DotSet, b: Container): Container {
   const removed = filtered(siblingsIn(a.siblings, b.context), ({ dot }) => !hasSibling(b, dot));
-  const added = filtered(b.siblings, ({ dot }) => !hasDot(a.context, dot) && !hasSibling(a, dot));
+  const added = filtered(b.siblings, ({ dot }) => !hasSeen(a, causalClock, dot) && !hasSibling(a, dot));
   const siblings = withLaterCopies(replaced(a.siblings, removed, added), b.siblings);
   return { siblings, context: union(a.context, b.context) };
 }
+
+/** Whether a stripped container shows the effect of a write. */
+export const hasSeen = ({ context }: Container, causalClock: DotSet, dot: Dot): boolean =>
+  hasDot(causalClock, dot) || hasDot(context, dot);
 
 function withLaterCopies(siblings: Siblings, others: Siblings): Siblings {
   let list = siblings;
@@ -126,10 +136,13 @@ export function mergeRemote(
   dots: readonly Dot[],
 ): MergedWrite | undefined {
   const named = filtered(dots, (dot) => !hasDot(causalClock, dot));
-  const withNamed = addDots(causalClock, named);
-  const others = filtered(dotsOfSiblings(remote.siblings), (dot) => !hasDot(withNamed, dot));
+  const namedSet = addDots(EMPTY_DOTS, named);
+  const others = filtered(
+    dotsOfSiblings(remote.siblings),
+    (dot) => !hasDot(namedSet, dot) && !hasDot(causalClock, dot),
+  );
   const added = others.length === 0 ? named : [...named, ...others];
-  const merged = strip(merge(fill(stored, causalClock), remote), addDots(withNamed, others));
+  const merged = strip(mergeStripped(stored, causalClock, remote), causalClock, addDots(namedSet, others));
   const isSame = added.length === 0 && sameSiblings(stored, merged) && equalDotSets(stored.context, merged.context);
   return isSame ? undefined : { stored: merged, added };
 }

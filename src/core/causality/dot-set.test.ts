@@ -29,6 +29,7 @@ import {
   readDotSet,
   runCount,
   subtract,
+  subtractWithin,
   union,
   writeDotSet,
 } from './dot-set.ts';
@@ -254,5 +255,23 @@ describe('dot set', () => {
     const nought: Dot = { actor: actor(1), counter: 0 };
     expect(() => addDot(EMPTY_DOTS, nought)).toThrow('a dot counts from 1');
     expect(() => dotSetOf(Array(10).fill(nought))).toThrow('a dot counts from 1');
+  });
+});
+
+describe('sets with many gaps', () => {
+  const anySet = fc
+    .array(fc.tuple(fc.integer({ min: 1, max: 150 }), fc.constantFrom(1, 1, 1, 2, 40)), { maxLength: 30, size: 'max' })
+    .map((all) => all.flatMap(([first, length]) => Array.from({ length }, (_, i) => dot(`1.1.${first + i}`))))
+    .map(dotSetOf);
+
+  it('are compared, joined and subtracted like naive ones', () => {
+    const property = fc.property(anySet, anySet, fc.nat(10), (a, b, runsMax) => {
+      const [inA, inB, rest] = [walk(a), walk(b), subtract(a, b)];
+      expect(walk(rest)).toEqual(new Set([...inA].filter((one) => !inB.has(one))));
+      expect(walk(union(a, b))).toEqual(new Set([...inA, ...inB]));
+      expect([isSubset(a, b), isSubset(a, union(a, b))]).toEqual([rest.length === 0, true]);
+      expect(subtractWithin(a, b, runsMax)).toEqual(runCount(rest) > runsMax ? undefined : rest);
+    });
+    fc.assert(property, { seed: 1, numRuns: runs(300) });
   });
 });

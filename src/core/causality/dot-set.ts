@@ -45,6 +45,7 @@ import {
   type Runs,
   readRuns,
   runEnd,
+  runsLeftMin,
   subtractRuns,
   unionRuns,
   writeRuns,
@@ -181,6 +182,14 @@ export function subtract(a: DotSet, b: DotSet): DotSet {
     isUnchanged &&= left === runs;
   }
   return isUnchanged ? a : rest;
+}
+
+/** `a \ b`, unless that has more than `runsMax` runs. Its cost does not grow with the gaps of `b`. */
+export function subtractWithin(a: DotSet, b: DotSet, runsMax: number): DotSet | undefined {
+  if (isSubset(a, b)) return EMPTY_DOTS;
+  if (a.some(({ actor, runs }) => runsLeftMin(runs, runsOf(b, actor) ?? []) > runsMax)) return undefined;
+  const rest = subtract(a, b);
+  return runCount(rest) > runsMax ? undefined : rest;
 }
 
 /** Removes dots, and any floor that covers one of them: a context that covers too little is always safe. */

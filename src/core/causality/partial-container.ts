@@ -21,9 +21,9 @@
  * it might lack the second of three increments, and keep the first, which is in the third as well.
  */
 
-import { type Container, fill, versionOf } from './container.ts';
+import { type Container, hasSeen, versionOf } from './container.ts';
 import type { Dot } from './dot.ts';
-import { type DotSet, dotSetOf, hasDot, subtract } from './dot-set.ts';
+import { type DotSet, dotSetOf, subtract } from './dot-set.ts';
 import type { Sibling } from './sibling-list.ts';
 import { dotsOfSiblings } from './sibling-list.ts';
 import { mayBeLaterCopy } from './touch.ts';
@@ -68,9 +68,8 @@ export class MissingVersions extends Error {
  */
 export function restoreVersions(partial: Container, mine: Container, causalClock: DotSet): Container {
   if (partial.siblings.every(hasVersion)) return partial;
-  const seen = fill(mine, causalClock).context;
   const { siblings, context } = addVersions(partial, mine);
-  const missing = siblings.filter((sibling) => !hasVersion(sibling) && !hasDot(seen, sibling.dot));
+  const missing = siblings.filter((sibling) => !hasVersion(sibling) && !hasSeen(mine, causalClock, sibling.dot));
   if (missing.length > 0) throw new MissingVersions(dotSetOf(dotsOfSiblings(missing)));
   return { siblings: siblings.filter(hasVersion), context };
 }

@@ -49,6 +49,7 @@ export function unionRuns(a: Runs, b: Runs): Runs {
   if (includesRuns(a, b)) return a;
   if (includesRuns(b, a)) return b;
   if (b.length <= FEW_BOUNDS && a.length > FEW_BOUNDS) return withRuns(a, b);
+  if (a.length <= FEW_BOUNDS && b.length > FEW_BOUNDS) return withRuns(b, a);
   const merged: number[] = [];
   let i = 0;
   let j = 0;
@@ -85,12 +86,10 @@ export function subtractRuns(a: Runs, b: Runs): Runs {
   if (isAll(a)) return a;
   const rest: number[] = [];
   let isUnchanged = true;
-  let j = 0;
   for (let i = 0; i < a.length; i += 2) {
     let first = a[i] ?? 0;
     const last = a[i + 1] ?? 0;
-    while (j < b.length && (b[j + 1] ?? 0) < first) j += 2;
-    for (let k = j; k < b.length && (b[k] ?? 0) <= last && first <= last; k += 2) {
+    for (let k = boundAt(b, first) & ~1; k < b.length && (b[k] ?? 0) <= last && first <= last; k += 2) {
       isUnchanged = false;
       if ((b[k] ?? 0) > first) rest.push(first, (b[k] ?? 0) - 1);
       first = Math.max(first, (b[k + 1] ?? 0) + 1);
@@ -100,13 +99,24 @@ export function subtractRuns(a: Runs, b: Runs): Runs {
   return isUnchanged ? a : rest;
 }
 
+/** A lower bound of the number of runs in `a \ b`, found without visiting those of `b`. */
+export function runsLeftMin(a: Runs, b: Runs): number {
+  if (isAll(a) || b.length === 2) return 0;
+  let count = 0;
+  for (let i = 0; i < a.length; i += 2) count += (boundAt(b, a[i + 1] ?? 0) - boundAt(b, a[i] ?? 0)) >> 1;
+  return count;
+}
+
 export function includesRuns(outer: Runs, inner: Runs): boolean {
   // Nearly every comparison is of one run with one run.
   if (outer.length === 2 && inner.length === 2) {
     return (outer[0] ?? 0) <= (inner[0] ?? 0) && (inner[1] ?? 0) <= (outer[1] ?? 0);
   }
   for (let i = 0; i < inner.length; i += 2) {
-    if (runEnd(outer, inner[i] ?? 0) < (inner[i + 1] ?? 0)) return false;
+    const end = runEnd(outer, inner[i] ?? 0);
+    if (end < (inner[i + 1] ?? 0)) return false;
+    // Skips all further runs that this one includes.
+    if (i + 3 < inner.length && (inner[i + 3] ?? 0) <= end) i = (boundAt(inner, end + 1) & ~1) - 2;
   }
   return true;
 }

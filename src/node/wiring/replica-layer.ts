@@ -62,7 +62,7 @@ export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer
   const deps = { ...common, ...replica, fullReplyBytes: ports.fullReplyBytes };
   calls.serve(READ_KEY, readHandler(deps));
   calls.serve(READ_SUMMARY, summaryHandler(deps));
-  calls.serve(REPLICATE, replicateHandler(replica.ingest, common.store));
+  calls.serve(REPLICATE, replicateHandler(replica.ingest, replica.replicas));
   calls.serve(FETCH_DELTAS, fetchDeltasHandler(deps));
   calls.serve(KEEP_HINT, hintHandler(deps));
   calls.serve(READ_HINT, readHintHandler(deps));

@@ -35,6 +35,8 @@ const SLOW_MS = 300;
 /** Keys per partition and round that are checked for a context which the clock now covers; and keys per step. */
 const STRIPPED_PER_ROUND = 500;
 const STRIPPED_PER_STEP = 50;
+/** While contexts go, stripping continues for this long in each round. */
+const STRIP_SLICE_MS = 1000;
 const STRIP_PACE = { pauseMs: 2 };
 
 /**
@@ -205,9 +207,11 @@ export class AntiEntropy {
     const current = inSync.current();
     if (isSameSyncPoint(this.cleanedAt, current)) return;
     let isClean = true;
+    const endMs = this.deps.clock.monotonicMs() + STRIP_SLICE_MS;
     for (const replica of replicas.all()) replica.sync.forgetFormerPeers(view, self);
     for (const partition of view.partitionsOf(self)) {
-      if (replicas.of(partition).contexts.count > 0) await runOrLog(logger, partition, () => this.strip(partition));
+      if (replicas.of(partition).contexts.count > 0)
+        await runOrLog(logger, partition, () => this.strip(partition, endMs));
       if (this.task.isStopped) return;
       const replica = replicas.of(partition);
       const hasLosers = !replica.dropLosers();
@@ -222,14 +226,18 @@ export class AntiEntropy {
 
   /**
    * A full comparison leaves a context with every key that it merges, and each is written once more without it. So this
-   * runs in steps, and waits until the pull is complete: before that, the clock has gaps.
+   * runs in steps, and waits until the pull is complete: before that, the clock covers none.
    */
-  private async strip(partition: Partition): Promise<void> {
-    const { replicas, pacer } = this.deps;
+  private async strip(partition: Partition, endMs: number): Promise<void> {
+    const { replicas, pacer, clock, store } = this.deps;
     if (replicas.of(partition).sync.pull !== undefined) return;
     const job = pacer.job(STRIP_PACE);
-    for (let keys = 0; keys < STRIPPED_PER_ROUND && !this.task.isStopped; keys += STRIPPED_PER_STEP) {
-      if (replicas.of(partition).contexts.strip(STRIPPED_PER_STEP) < STRIPPED_PER_STEP) return;
+    for (let keys = STRIPPED_PER_STEP; !this.task.isStopped; keys += STRIPPED_PER_STEP) {
+      const { contexts } = replicas.of(partition);
+      const { count } = contexts;
+      const hasMore = contexts.strip(STRIPPED_PER_STEP) >= STRIPPED_PER_STEP && keys < STRIPPED_PER_ROUND;
+      const makesProgress = contexts.count > 0 && contexts.count < count;
+      if (!hasMore && !(makesProgress && clock.monotonicMs() < endMs && !store.isBehind)) return;
       await job.rest();
     }
   }

@@ -298,8 +298,13 @@ export class PartitionPull implements Pull {
 
   /** Also waits until the disk has caught up: a pull must not cause writes to be rejected. */
   private async pause(keys: readonly Pick<ReceivedKey, 'bytes'>[]): Promise<void> {
-    do await this.job.rest(this.throttle.pauseAfter(keys, this.deps.calls));
-    while (this.deps.store.isBehind && !this.deps.calls.isStopped);
+    const { calls, clock, store } = this.deps;
+    const begunMs = clock.monotonicMs();
+    do {
+      await this.job.rest(this.throttle.pauseAfter(keys, calls));
+      // Other owners may be waiting for this node's clock.
+      if (clock.monotonicMs() - begunMs > PULL_CALL_MS) this.replica.sync.endDeferral();
+    } while (store.isBehind && !calls.isStopped);
   }
 }
 

@@ -79,7 +79,7 @@ async function nodeOf(self: NodeId, network: MemoryNetwork, view: MembershipView
   const transport = network.transport(self);
   transport.setPeers(peersInMemory(...names.filter((id) => id !== self)));
   const ingest = writeIngester({ replicas, store, admit: () => {} });
-  const replicate = replicateHandler(ingest, store);
+  const replicate = replicateHandler(ingest, replicas);
   const calls = new Calls({ transport, clock, random: seededRandom(1), logger: memoryLogger(), pendingMax: 10 });
   calls.serve(REPLICATE, (...message) => {
     if (rejects()) throw new StoreError('overloaded', 'not now');

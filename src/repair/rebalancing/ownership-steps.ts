@@ -131,7 +131,7 @@ export class OwnershipSteps {
   private async hasDropped(view: MembershipView, partition: Partition, endMs: number): Promise<boolean> {
     const { replicas, store, clock, logger } = this.deps;
     if (!replicas.ownership.rejectsEarlierStages(partition, view.epoch)) return false;
-    const { causalClock } = replicas.of(partition);
+    const causalClock = store.causalClock(partition);
     if (causalClock.length > 0) {
       const since = view.since(partition);
       const isCovered = view.allOwnersOf(partition).every(({ id, state }) => {

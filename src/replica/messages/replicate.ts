@@ -62,9 +62,9 @@ export function writeIngester({ replicas, store, admit }: IngestDeps): IngestWri
   };
 }
 
-export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causalClock'>): RequestHandler {
+export function replicateHandler(ingest: IngestWrite, replicas: Replicas): RequestHandler {
   const lackingOf = ({ deltaClock, partition }: ReplicateRequest): DotSet =>
-    deltaClock === undefined ? EMPTY_DOTS : subtract(deltaClock, store.causalClock(partition));
+    deltaClock === undefined ? EMPTY_DOTS : subtract(deltaClock, replicas.of(partition).causalClock);
   return (body, request) => {
     const write = readReplicateRequest(body);
     try {

@@ -37,7 +37,7 @@ export class DotLogs {
   /** Slots in memory, including empty ones. */
   size = 0;
 
-  constructor(private readonly slotsMax = SLOTS_MAX) {}
+  constructor(readonly slotsMax = SLOTS_MAX) {}
 
   add(): DotLog {
     const log = new DotLog(this);

@@ -2,7 +2,7 @@ import { tryStore } from '../../contracts/errors.ts';
 import type { Clock, Sequence } from '../../contracts/ports.ts';
 import { type Container, dotsOf, EMPTY_CONTAINER, hasSibling } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
-import { type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
+import { addDots, type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
 import { areSame, difference, dotsOfSiblings, type Sibling, type Siblings } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../core/causality/timestamp.ts';
 import { moveIndex } from '../../core/crdt/entry-index.ts';
@@ -111,12 +111,13 @@ export class PartitionReplica implements ReplicaKeys {
     this.content = new ContentHash(deps.hashOf);
     this.dotLog = deps.dotLogs.add();
     this.damaged = new DamagedKeys(partition, deps.damaged);
-    this.contexts = new StoredContexts(this, deps.clock);
+    this.contexts = new StoredContexts(this, deps);
     this.sync = new ReplicaSync(this, deps);
   }
 
+  /** It is right for each key, but lacks the dots that a full comparison defers (rule deferred-dots). */
   get causalClock(): DotSet {
-    return this.deps.store.causalClock(this.partition);
+    return this.sync.causalClock;
   }
 
   get undecidedCount(): number {
@@ -188,7 +189,9 @@ export class PartitionReplica implements ReplicaKeys {
     const writes = this.canMakeOwedWrite(key);
     const dots = writes ? allDots(this.withUpkeep(key, keyChange(after, added))) : added;
     if (writes) this.undecided.markWritten(key);
-    return this.replace(key, before, this.contexts.withPinned(before, after), dots);
+    const deferred = this.sync.deferredOf(dots);
+    const stored = deferred.length === 0 ? after : { ...after, context: addDots(after.context, deferred) };
+    return this.replace(key, before, this.contexts.withPinned(before, stored), dots);
   }
 
   private canMakeOwedWrite(key: ObjectKey): boolean {
@@ -201,12 +204,12 @@ export class PartitionReplica implements ReplicaKeys {
     const first = before.siblings[0];
     if (first !== undefined && after.siblings.length === 0) observer?.beforeRemoval(this.partition, key, first);
     const sequence = containers.replace(this.partition, key, before, after, added);
+    this.sync.onChanged(key, added);
     const changed = difference(before.siblings, after.siblings);
     moveIndex(before.siblings, after.siblings, changed);
     expiryIndex.changed(this.partition, key, before, after, changed);
     retained.onChanged(this.partition, key, changed.removed, after.siblings);
     this.content.changed(key, before, after, changed);
-    this.sync.onChanged(key);
     if (this.damaged.size > 0) this.scan.markRepaired(key);
     this.contexts.note(key, after);
     this.noteUndecided(key, after);
@@ -322,7 +325,7 @@ export class PartitionReplica implements ReplicaKeys {
     if (before === undefined) this.content.invalidate();
     const added = before?.siblings.length === 0 ? [] : allDots(this.withUpkeep(key, keyChange(EMPTY_CONTAINER, [])));
     this.apply(key, before ?? EMPTY_CONTAINER, EMPTY_CONTAINER, added);
-    return !this.contexts.has(key);
+    return this.bytesOf(key) === undefined;
   }
 
   /**

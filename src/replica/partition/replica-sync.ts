@@ -2,12 +2,12 @@ import type { Sequence, Store } from '../../contracts/ports.ts';
 import { fillForKey, repairSiblings, withoutReplaced } from '../../core/causality/anti-entropy.ts';
 import { type Container, fill, hasSibling } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
-import { type DotSet, hasDot, lastCounter, subtract } from '../../core/causality/dot-set.ts';
-import { areSame } from '../../core/causality/sibling-list.ts';
+import { addDots, type DotSet, hasDot, lastCounter, subtract } from '../../core/causality/dot-set.ts';
+import { areSame, type Sibling } from '../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import { withoutSupersededSums } from '../../core/crdt/sums.ts';
 import type { NodeId, ObjectKey } from '../../core/ids.ts';
-import { masksOlder } from '../../core/reduction/reduction.ts';
+import { masksOlder, permanent } from '../../core/reduction/reduction.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { hasScanned } from './content-hash.ts';
 import { PeerReplica } from './peer-replica.ts';
@@ -34,12 +34,16 @@ export interface Pull {
   readonly receivedBytes: number;
 }
 
+const NO_DOTS: readonly Dot[] = [];
+
 /** A replica's side of anti-entropy: what it knows of the other replicas, and how it merges what they send. */
 export class ReplicaSync {
   private readonly known = new Map<NodeId, PeerReplica>();
   readonly peers: ReadonlyMap<NodeId, PeerReplica> = this.known;
   private currentPull: Pull | undefined;
   private comparison: FullComparison | undefined;
+  /** Defined while dots are deferred: the stored clock without them. */
+  private shortClock: DotSet | undefined;
   /** Defined during a repair: the keys that have changed since it began to compare them. */
   private changedKeys: Set<ObjectKey> | undefined;
 
@@ -86,17 +90,23 @@ export class ReplicaSync {
    * replaced may be unknown here or still in flight, and if the comparison is interrupted, nothing else would reveal
    * that they are gone: with its dot in this clock, the sibling is not sent again. The same holds for the older writes
    * that a tombstone still guards against, when it goes.
+   *
+   * A delete brings no dot at all. If its source were lost before the comparison ends, the other owners would never
+   * fetch it, and a repair would restore their value here. So this owner adds a write of its own.
    */
   mergeKey(key: ObjectKey, theirs: Container, theirClock: DotSet, dots: readonly Dot[]): Sequence {
-    const mine = this.replica.container(key);
-    this.replica.content.noteClock(theirClock);
-    const { causalClock } = this.replica;
-    const isNew = dots.length === 0 && theirs.siblings.some(({ dot }) => !hasDot(causalClock, dot));
+    const { replica, causalClock } = this;
+    const mine = replica.container(key);
+    replica.content.noteClock(theirClock);
+    if (dots.length > 0) return replica.merge(key, mine, fillForKey(theirs, theirClock, mine, dots), dots);
+    const isNew = theirs.siblings.some(({ dot }) => !hasDot(causalClock, dot));
     const until = this.deps.lwwUntil(key);
-    const isMaskGone =
-      dots.length === 0 && mine.siblings.some((one) => masksOlder(one, until) && !hasSibling(theirs, one.dot));
+    const isMaskGone = mine.siblings.some((one) => masksOlder(one, until) && !hasSibling(theirs, one.dot));
     const remote = isNew || isMaskGone ? fill(theirs, theirClock) : fillForKey(theirs, theirClock, mine, dots);
-    return this.replica.merge(key, mine, remote, dots);
+    const sequence = replica.merge(key, mine, remote, dots);
+    const isDeleted = ({ dot }: Sibling): boolean => hasDot(remote.context, dot) && !hasSibling(theirs, dot);
+    if (!isNew && permanent(mine.siblings).some(isDeleted)) replica.writeAsOwner(key, [], []);
+    return sequence;
   }
 
   /** Merges the clock of an owner with which every key has been compared. */
@@ -114,7 +124,40 @@ export class ReplicaSync {
   }
 
   endComparison(comparison: FullComparison): void {
-    if (this.comparison === comparison) this.comparison = undefined;
+    if (this.comparison !== comparison) return;
+    this.comparison = undefined;
+    this.endDeferral();
+  }
+
+  /** The clock by which the replica's keys are read and changed. Only the store's clock names all of its writes. */
+  get causalClock(): DotSet {
+    return this.shortClock ?? this.deps.store.causalClock(this.replica.partition);
+  }
+
+  get hasDeferredDots(): boolean {
+    return this.shortClock !== undefined;
+  }
+
+  /**
+   * The dots of a change that must stay in its key's context for now (rule deferred-dots): those that the running
+   * comparison will adopt anyway. Keys arrive in another order than they were written, so each would add a gap to the
+   * clock, which every request copies and sends. The stored clock does get them, so that a crash changes nothing.
+   */
+  deferredOf(added: readonly Dot[]): readonly Dot[] {
+    const { comparison } = this;
+    if (comparison === undefined) return NO_DOTS;
+    const deferred = added.filter((dot) => this.isDeferred(dot, comparison));
+    if (deferred.length > 0) this.shortClock = this.causalClock;
+    return deferred;
+  }
+
+  /** This process takes its next dot from the clock. */
+  private isDeferred(dot: Dot, { startClock }: FullComparison): boolean {
+    return hasDot(startClock, dot) && dot.actor !== this.deps.ownActor();
+  }
+
+  endDeferral(): void {
+    this.shortClock = undefined;
   }
 
   get isComparing(): boolean {
@@ -146,8 +189,12 @@ export class ReplicaSync {
     this.changedKeys = undefined;
   }
 
-  onChanged(key: ObjectKey): void {
-    this.changedKeys?.add(key);
+  onChanged(key: ObjectKey, added: readonly Dot[]): void {
+    const { changedKeys, shortClock, comparison } = this;
+    changedKeys?.add(key);
+    if (shortClock === undefined || comparison === undefined) return;
+    const undeferred = added.filter((dot) => !this.isDeferred(dot, comparison));
+    this.shortClock = addDots(shortClock, undeferred);
   }
 
   /** Restores the siblings that this replica has lost ({@link repairSiblings}). False if there are none. */

@@ -1,58 +1,97 @@
-import type { Clock } from '../../contracts/ports.ts';
+import type { Clock, Store } from '../../contracts/ports.ts';
 import { type Container, strip } from '../../core/causality/container.ts';
 import { isSubset, union } from '../../core/causality/dot-set.ts';
 import type { NodeId, ObjectKey } from '../../core/ids.ts';
+import { isLastPage } from '../../storage/last-page.ts';
+import type { DotLogs } from './dot-log.ts';
 import type { ReplicaKeys } from './replica-keys.ts';
 
 /** In a full comparison, the peer requests the next chunk long before this, unless its disk is slow. */
 const CONTEXT_PIN_MS = 10_000;
+/** With this many partitions, a node lists as many keys here as in its dot logs. */
+const USUAL_PARTITIONS = 256;
+const SWEPT_BYTES = 1 << 20;
+
+interface StoredContextsDeps {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly store: Pick<Store, 'scan'>;
+  readonly dotLogs: Pick<DotLogs, 'slotsMax'>;
+}
+
+/** A scan of the partition for keys that are not listed. It expects `left` more. */
+interface Sweep {
+  lastKey: ObjectKey | undefined;
+  left: number;
+}
 
 /**
  * The keys of a replica that are stored with a context, because the causal clock lacks some of its dots: the
  * non-stripped keys of DottedDB. Once the clock has caught up, they are written again without it.
+ *
+ * A full comparison leaves a context with every key. So only some are listed in memory, and a sweep finds the others.
  */
 export class StoredContexts {
   private keys: Set<ObjectKey> | undefined;
+  /** How often a key could not be listed, since the last sweep began. */
+  private unlisted = 0;
+  private sweep: Sweep | undefined;
   /** For each peer whose full comparison is under way, when it counts as abandoned. */
   private pinnedUntilMs: Map<NodeId, number> | undefined;
   private shrunkContexts = 0;
 
   constructor(
     private readonly replica: ReplicaKeys,
-    private readonly clock: Pick<Clock, 'monotonicMs'>,
+    private readonly deps: StoredContextsDeps,
   ) {}
 
+  /** An estimate while some are not listed, but never 0 then. */
   get count(): number {
-    return this.keys?.size ?? 0;
-  }
-
-  has(key: ObjectKey): boolean {
-    return this.keys?.has(key) === true;
+    return (this.keys?.size ?? 0) + this.unlisted + (this.sweep?.left ?? 0);
   }
 
   /** Call it with each container that is stored or scanned. */
   note(key: ObjectKey, { context }: Container): void {
     if (context.length === 0) this.keys?.delete(key);
-    else this.keys = (this.keys ?? new Set<ObjectKey>()).add(key);
+    else if ((this.keys?.size ?? 0) < this.deps.dotLogs.slotsMax / USUAL_PARTITIONS)
+      this.keys = (this.keys ?? new Set<ObjectKey>()).add(key);
+    else if (!this.keys?.has(key)) this.unlisted++;
   }
 
-  /** Strips the contexts of up to `limit` keys, round-robin, after the clock has grown. Returns how many it checked. */
+  /** Strips up to `limit` listed keys and as many others, round-robin. Returns how many it checked. */
   strip(limit: number): number {
     if (this.arePinned) return 0;
-    const { causalClock } = this.replica;
-    const checked = Math.min(limit, this.count);
-    let left = checked;
-    for (const key of this.keys ?? []) {
-      if (left-- === 0) break;
-      // The key leaves the set or moves to its end, so that it cannot block the others.
-      this.keys?.delete(key);
-      const stored = this.replica.container(key);
-      const stripped = strip(stored, causalClock);
-      if (stripped.context !== stored.context)
-        this.replica.apply(key, stored, this.replica.reduceAndMark(key, stripped), []);
-      else this.note(key, stored);
+    const listed = [...(this.keys ?? [])].slice(0, limit);
+    for (const key of listed) this.stripKey(key);
+    return listed.length + this.sweepNext(limit);
+  }
+
+  private sweepNext(limit: number): number {
+    if (this.sweep === undefined) {
+      if (this.unlisted === 0) return 0;
+      this.sweep = { lastKey: undefined, left: this.unlisted };
+      this.unlisted = 0;
     }
-    return checked;
+    const { sweep, deps, replica } = this;
+    const found = deps.store.scan(replica.partition, sweep.lastKey, limit, SWEPT_BYTES);
+    for (const { key } of found) {
+      sweep.lastKey = key;
+      if (!this.keys?.has(key) && this.stripKey(key)) sweep.left = Math.max(1, sweep.left - 1);
+    }
+    if (isLastPage(deps.store, replica.partition, found, limit)) this.sweep = undefined;
+    return found.length;
+  }
+
+  /** Returns whether the key had a context. */
+  private stripKey(key: ObjectKey): boolean {
+    const { replica } = this;
+    // The key leaves the list or moves to its end, so that it cannot block the others.
+    this.keys?.delete(key);
+    const stored = replica.container(key);
+    if (stored.context.length === 0) return false;
+    const stripped = strip(stored, replica.causalClock);
+    if (stripped.context === stored.context) this.note(key, stored);
+    else replica.apply(key, stored, replica.reduceAndMark(key, stripped), []);
+    return true;
   }
 
   /**
@@ -64,7 +103,7 @@ export class StoredContexts {
    */
   pin(peer: NodeId): number {
     this.pinnedUntilMs ??= new Map();
-    this.pinnedUntilMs.set(peer, this.clock.monotonicMs() + CONTEXT_PIN_MS);
+    this.pinnedUntilMs.set(peer, this.deps.clock.monotonicMs() + CONTEXT_PIN_MS);
     return this.shrunkContexts;
   }
 
@@ -83,7 +122,7 @@ export class StoredContexts {
 
   private get arePinned(): boolean {
     for (const [peer, untilMs] of this.pinnedUntilMs ?? []) {
-      if (this.clock.monotonicMs() < untilMs) return true;
+      if (this.deps.clock.monotonicMs() < untilMs) return true;
       this.unpin(peer);
     }
     return false;

@@ -40,7 +40,7 @@ export interface AcceptorsDeps {
     readonly ownership: Pick<Replicas['ownership'], 'check'>;
     readonly capacity: Pick<Replicas['capacity'], 'checkDisk'>;
   };
-  readonly store: Pick<Store, 'unflushed' | 'isBehind' | 'hasSpaceFor'>;
+  readonly store: Pick<Store, 'causalClock' | 'unflushed' | 'isBehind' | 'hasSpaceFor'>;
   readonly promises: PromiseStore;
   readonly histories: KeyHistories;
   readonly hlc: HybridClock;
@@ -173,7 +173,7 @@ export class Acceptors {
     this.actorOf({ partition });
     this.checkClockSkew({ timestamp: floor });
     promises.raiseFloor(partition, floor);
-    return replicas.of(partition).causalClock;
+    return this.deps.store.causalClock(partition);
   }
 
   private afterAccept(

@@ -5,6 +5,7 @@ import { type ByteReader, ByteWriter, DecodeError, readList } from '../../../cor
 import { type Dot, readDot } from '../../../core/causality/dot.ts';
 import {
   type DotSet,
+  dotCount,
   dotsIn,
   hasFloor,
   readDotSet,
@@ -29,6 +30,9 @@ import type { SyncHandlerDeps } from './handler-deps.ts';
 import { type ReceivedKey, readObject, sizeOf, writeDots, writeObject } from './sent-keys.ts';
 
 export const SEND_MISSING = defineMethod('missing', 21, { hasEpoch: true });
+
+/** Each reply costs a look at all missing dots. So it has room for at least one in this many. */
+const REPLIES_MAX = 256;
 
 export interface MissingRequest {
   readonly epoch: Epoch;
@@ -60,9 +64,8 @@ export function missingHandler(deps: SyncHandlerDeps): RequestHandler {
     const out = new ByteWriter();
     // A peer that only has not pruned retired actors yet lacks nothing.
     const missing = subtract(causalClock, union(theirs, adoptableFloors(theirs, partition, retirements())));
-    const keys = hasFloor(missing)
-      ? undefined
-      : keysOfDots(replica.dotLog, readableDots(replica, missing), limits.dots);
+    const dotsMax = Math.max(limits.dots, dotCount(missing) / REPLIES_MAX);
+    const keys = hasFloor(missing) ? undefined : keysOfDots(replica.dotLog, readableDots(replica, missing), dotsMax);
     if (keys === undefined) {
       writeMissingReply(out, { kind: 'unknown' });
     } else {

@@ -89,12 +89,13 @@ interface ComparedPartition extends PartitionDigest {
 
 /**
  * A next owner takes this clock as all that it must fetch. So it is shown only once this node rejects the writes of
- * earlier views, which would otherwise be missing from it (rule staged-handover).
+ * earlier views, which would otherwise be missing from it (rule staged-handover). Nor is it shown while it lacks
+ * writes that are stored here (rule deferred-dots).
  */
 function mayShareClock(replicas: Replicas, epoch: Epoch, partition: Partition): boolean {
   try {
     replicas.ownership.check({ epoch, partition }, 'holder');
-    return replicas.ownership.rejectsEarlierStages(partition, epoch);
+    return replicas.ownership.rejectsEarlierStages(partition, epoch) && !replicas.of(partition).sync.hasDeferredDots;
   } catch (error) {
     if (error instanceof StoreError) return false;
     throw error;
