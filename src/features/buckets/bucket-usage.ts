@@ -110,7 +110,7 @@ interface Poll {
   /** How many more exact replies are wanted. */
   missing: number;
   readonly replies: PartitionCounts[];
-  /** A reply that is not exact. It is summed only if no exact one comes. */
+  /** A reply that is not exact. It only names buckets: its numbers may count a restored record twice. */
   stale: PartitionCounts | undefined;
 }
 
@@ -185,8 +185,8 @@ class Sums {
     this.missingPartitions = polls.filter(({ replies }) => replies.length === 0).length;
     this.hasMajorities = polls.every(({ missing }) => missing === 0);
     for (const { replies, stale } of polls) {
-      const [best = stale, ...others] = replies.toSorted((a, b) => dotCount(b.causalClock) - dotCount(a.causalClock));
-      for (const row of best?.rows ?? []) this.add(row);
+      const [best, ...others] = replies.toSorted((a, b) => dotCount(b.causalClock) - dotCount(a.causalClock));
+      for (const row of best?.rows ?? stale?.rows.map((one) => ({ ...one, keys: 0, bytes: 0 })) ?? []) this.add(row);
       for (const { rows } of others) this.compare(best?.rows ?? [], rows);
     }
   }

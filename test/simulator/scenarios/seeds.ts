@@ -405,4 +405,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '2104212284.json.gz',
     failsOn: '7001f8be',
   },
+  {
+    name: 'All owners had restored a damaged record, and a partial count had its key twice.',
+    file: '1895096403.json.gz',
+    failsOn: '52a9d37e',
+  },
 ];
