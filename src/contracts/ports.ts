@@ -283,15 +283,18 @@ export interface LostKeys {
   readonly byPartition: ReadonlyMap<Partition, ReadonlySet<Fingerprint>>;
   /** How often a partition was found to lack objects, since the store began to open. */
   readonly detected: number;
-  /** Looks for lost objects among all keys of the partition. Yields between steps. Errors: storage-failed, if any. */
-  verify(partition: Partition): IterableIterator<undefined>;
+  /**
+   * Looks for lost objects among all keys of the partition, and yields between steps. Concurrent callers name different
+   * jobs. Errors: storage-failed, if it finds any.
+   */
+  verify(partition: Partition, job: string): IterableIterator<undefined>;
   /** Run it before each `verifyRange`. The first run is like `verify`, and keeps a few bytes of memory for each key. */
-  prepareRanges(partition: Partition): Iterable<undefined>;
+  prepareRanges(partition: Partition, job: string): Iterable<undefined>;
   /**
    * Verifies one page of a scan, in one step: the keys after `after`, up to `last`. Without `last` it is the last page,
    * and the memory is freed.
    */
-  verifyRange(partition: Partition, after: ObjectKey | undefined, last: ObjectKey | undefined): void;
+  verifyRange(partition: Partition, job: string, after: ObjectKey | undefined, last: ObjectKey | undefined): void;
   /** Lets the object count as absent. False if it is not lost, or if a pending repair of the store may yet find it. */
   forget(partition: Partition, fingerprint: Fingerprint): boolean;
 }

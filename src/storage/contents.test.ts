@@ -200,8 +200,8 @@ describe('an object that the disk loses (loss-is-noticed)', () => {
   it('is found without a read of it', async () => {
     const world = await filled();
     vanish(world, A3);
-    Array.from(world.store.lostKeys.verify(p2));
-    expect(() => Array.from(world.store.lostKeys.verify(p1))).toThrow('lost a record');
+    Array.from(world.store.lostKeys.verify(p2, 'test'));
+    expect(() => Array.from(world.store.lostKeys.verify(p1, 'test'))).toThrow('lost a record');
     expect(world.store.lostKeys.byPartition).toEqual(LOST);
   });
 

@@ -3,7 +3,7 @@
  * (rule latest-touch-wins). There the value counts as deleted, but no write says so. Other owners would keep it,
  * although their clocks are equal to that one.
  */
-import { type Container, type MergedWrite, versionOf } from './container.ts';
+import { type Container, hasSibling, type MergedWrite, versionOf } from './container.ts';
 import { type DotSet, hasDot } from './dot-set.ts';
 import type { Sibling } from './sibling-list.ts';
 import { hasTouch, isFinal, touchIn } from './touch.ts';
@@ -27,5 +27,7 @@ export function revealsLateTouch(
   };
   if (theirs.siblings.some((one) => isGone(one) && !hasDot(causalClock, touchIn(one.version)?.dot ?? one.dot)))
     return true;
-  return added.length === 0 && mine.siblings.some((one) => isGone(one) && !hasAnyFlag(one.version, IS_TOMBSTONE));
+  // The clock may gain the dot of a sibling that was here before (rule deferred-dots).
+  if (added.some((dot) => !hasSibling(mine, dot))) return false;
+  return mine.siblings.some((one) => isGone(one) && !hasAnyFlag(one.version, IS_TOMBSTONE));
 }

@@ -177,7 +177,7 @@ export class BackupSource {
     const changed = new Set<ObjectKey>();
     let passed: ObjectKey | undefined;
     let isPassed = false;
-    const verification = store.lostKeys.verify(partitionId);
+    const verification = store.lostKeys.verify(partitionId, 'a backup');
     let isVerified = false;
     const unwatch = store.watch(partitionId, (key) => {
       if (isPassed || (passed !== undefined && compareKeys(key, passed) <= 0)) changed.add(key);

@@ -12,7 +12,9 @@
 
 import { type Clock, type Random, sleep } from '../../contracts/ports.ts';
 import type { NodeId, Partition } from '../../core/ids.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
+import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import { isSameSyncPoint, type SyncPoint } from './in-sync-peers.ts';
 import { runOrLog, SyncSession, type SyncSessionDeps } from './sync-session.ts';
@@ -215,13 +217,27 @@ export class AntiEntropy {
       if (this.task.isStopped) return;
       const replica = replicas.of(partition);
       const hasLosers = !replica.dropLosers();
-      isClean &&= !hasLosers && replica.contexts.count === 0 && !replica.dotLog.isHalfFull;
+      const areDeletesNamed = this.nameDeletes(view, replica);
+      isClean &&= !hasLosers && areDeletesNamed && replica.contexts.count === 0 && !replica.dotLog.isHalfFull;
       if (!replica.dotLog.isHalfFull) continue;
       const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
       const known = others.map(({ id }) => replica.sync.peer(id).theirs).filter((theirs) => theirs !== undefined);
       if (known.length === others.length) replica.dotLog.forgetKnown(known);
     }
     this.cleanedAt = isClean ? current : undefined;
+  }
+
+  /** False if deletes from a full comparison still have no dot. */
+  private nameDeletes(view: MembershipView, replica: PartitionReplica): boolean {
+    const { self, servingState } = this.deps;
+    const { partition, sync } = replica;
+    if (!sync.unnamedDeletes.exist) return true;
+    const actor = servingState.actorOf(partition);
+    if (actor === undefined || sync.pull !== undefined || view !== this.deps.currentView()) return false;
+    const others = view.allOwnersOf(partition).filter(({ id, state }) => id !== self && state !== 'down');
+    const peers = others.map(({ id }) => sync.peer(id));
+    sync.unnamedDeletes.nameIfLost(peers, replica.nextDot(actor));
+    return !sync.unnamedDeletes.exist;
   }
 
   /**

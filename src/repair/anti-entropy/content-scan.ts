@@ -102,7 +102,7 @@ export class ContentScan {
     replica.scan.begin();
     replica.content.beginScan();
     const { store } = this.deps;
-    const verification = store.lostKeys.verify(partition);
+    const verification = store.lostKeys.verify(partition, 'a scan');
     const pass = { partition, recount: store.recount(partition), verification, lastKey: undefined, isIntact: true };
     this.latest.set(partition, pass);
     return pass;

@@ -156,6 +156,7 @@ export class SyncSession {
       const pull = new PartitionPull(this.deps, view, peer, partition, this.pulled);
       await runOrLog(logger, partition, () => pull.run());
       if (this.isStopped) return false;
+      replica.sync.unnamedDeletes.forgetIfNamed();
       // What one owner has sent may be everything that others have shown.
       for (const other of peerClocks.keys()) this.completeCovered(round, other, [partition]);
       if (!store.hasSpaceFor(1)) return false;

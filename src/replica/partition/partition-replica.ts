@@ -1,5 +1,5 @@
 import { tryStore } from '../../contracts/errors.ts';
-import type { Clock, Sequence } from '../../contracts/ports.ts';
+import type { Sequence } from '../../contracts/ports.ts';
 import { type Container, dotsOf, EMPTY_CONTAINER, hasSibling } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
 import { addDots, type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
@@ -59,7 +59,6 @@ export interface SharedParts {
 }
 
 export interface PartitionReplicaDeps extends ReplicaSyncDeps, KeyContextDeps {
-  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly hashOf: SiblingHash;
   readonly observer?: ReplicaObserver;
   readonly onUnsentDelete?: (partition: Partition, key: ObjectKey) => void;
@@ -189,7 +188,7 @@ export class PartitionReplica implements ReplicaKeys {
     const writes = this.canMakeOwedWrite(key);
     const dots = writes ? allDots(this.withUpkeep(key, keyChange(after, added))) : added;
     if (writes) this.undecided.markWritten(key);
-    const deferred = this.sync.deferredOf(dots);
+    const deferred = this.sync.defer(dots);
     const stored = deferred.length === 0 ? after : { ...after, context: addDots(after.context, deferred) };
     return this.replace(key, before, this.contexts.withPinned(before, stored), dots);
   }

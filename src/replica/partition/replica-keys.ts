@@ -18,6 +18,5 @@ export interface ReplicaKeys {
   reduceAndMark(key: ObjectKey, container: Container): Container;
   apply(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence;
   merge(key: ObjectKey, mine: Container, remote: Container, dots: readonly Dot[]): Sequence;
-  writeAsOwner(key: ObjectKey, covered: readonly Dot[], versions: readonly Uint8Array[]): boolean;
   checkOwnDot(dot: Dot): void;
 }

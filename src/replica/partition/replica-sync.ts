@@ -1,4 +1,4 @@
-import type { Sequence, Store } from '../../contracts/ports.ts';
+import type { Sequence } from '../../contracts/ports.ts';
 import { fillForKey, repairSiblings, withoutReplaced } from '../../core/causality/anti-entropy.ts';
 import { type Container, fill, hasSibling } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
@@ -7,14 +7,14 @@ import { areSame, type Sibling } from '../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import { withoutSupersededSums } from '../../core/crdt/sums.ts';
 import type { NodeId, ObjectKey } from '../../core/ids.ts';
-import { masksOlder, permanent } from '../../core/reduction/reduction.ts';
+import { masksOlder } from '../../core/reduction/reduction.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { hasScanned } from './content-hash.ts';
 import { PeerReplica } from './peer-replica.ts';
 import type { ReplicaKeys } from './replica-keys.ts';
+import { UnnamedDeletes, type UnnamedDeletesDeps } from './unnamed-deletes.ts';
 
-export interface ReplicaSyncDeps {
-  readonly store: Store;
+export interface ReplicaSyncDeps extends UnnamedDeletesDeps {
   /** The timestamp up to which the key's bucket uses last-write-wins (LWW). */
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   readonly ownActor: () => Actor | undefined;
@@ -40,6 +40,7 @@ const NO_DOTS: readonly Dot[] = [];
 export class ReplicaSync {
   private readonly known = new Map<NodeId, PeerReplica>();
   readonly peers: ReadonlyMap<NodeId, PeerReplica> = this.known;
+  readonly unnamedDeletes: UnnamedDeletes;
   private currentPull: Pull | undefined;
   private comparison: FullComparison | undefined;
   /** Defined while dots are deferred: the stored clock without them. */
@@ -50,7 +51,9 @@ export class ReplicaSync {
   constructor(
     private readonly replica: ReplicaKeys,
     private readonly deps: ReplicaSyncDeps,
-  ) {}
+  ) {
+    this.unnamedDeletes = new UnnamedDeletes(replica, deps);
+  }
 
   peer(id: NodeId): PeerReplica {
     let peer = this.known.get(id);
@@ -90,9 +93,6 @@ export class ReplicaSync {
    * replaced may be unknown here or still in flight, and if the comparison is interrupted, nothing else would reveal
    * that they are gone: with its dot in this clock, the sibling is not sent again. The same holds for the older writes
    * that a tombstone still guards against, when it goes.
-   *
-   * A delete brings no dot at all. If its source were lost before the comparison ends, the other owners would never
-   * fetch it, and a repair would restore their value here. So this owner adds a write of its own.
    */
   mergeKey(key: ObjectKey, theirs: Container, theirClock: DotSet, dots: readonly Dot[]): Sequence {
     const { replica, causalClock } = this;
@@ -103,10 +103,9 @@ export class ReplicaSync {
     const until = this.deps.lwwUntil(key);
     const isMaskGone = mine.siblings.some((one) => masksOlder(one, until) && !hasSibling(theirs, one.dot));
     const remote = isNew || isMaskGone ? fill(theirs, theirClock) : fillForKey(theirs, theirClock, mine, dots);
-    const sequence = replica.merge(key, mine, remote, dots);
     const isDeleted = ({ dot }: Sibling): boolean => hasDot(remote.context, dot) && !hasSibling(theirs, dot);
-    if (!isNew && permanent(mine.siblings).some(isDeleted)) replica.writeAsOwner(key, [], []);
-    return sequence;
+    if (mine.siblings.some(isDeleted)) this.unnamedDeletes.add(theirClock);
+    return replica.merge(key, mine, remote, dots);
   }
 
   /** Merges the clock of an owner with which every key has been compared. */
@@ -139,11 +138,11 @@ export class ReplicaSync {
   }
 
   /**
-   * The dots of a change that must stay in its key's context for now (rule deferred-dots): those that the running
+   * Returns the dots of a change that stay in its key's context for now (rule deferred-dots): those that the running
    * comparison will adopt anyway. Keys arrive in another order than they were written, so each would add a gap to the
    * clock, which every request copies and sends. The stored clock does get them, so that a crash changes nothing.
    */
-  deferredOf(added: readonly Dot[]): readonly Dot[] {
+  defer(added: readonly Dot[]): readonly Dot[] {
     const { comparison } = this;
     if (comparison === undefined) return NO_DOTS;
     const deferred = added.filter((dot) => this.isDeferred(dot, comparison));

@@ -138,7 +138,7 @@ describe.each([
     await flip(i, byte, bit);
     const failed = unreadable(p1);
     expect(failed).toContain(i);
-    expect(() => Array.from(store.lostKeys.verify(p1))).toThrow('lost a record');
+    expect(() => Array.from(store.lostKeys.verify(p1, 'test'))).toThrow('lost a record');
     for (const one of unreadable(p2)) store.apply(p2, name(one), value(one), []);
     await expectHealed(failed);
   });
@@ -234,7 +234,7 @@ it.each(['closed', 'open'])('a count whose key becomes that of an object while t
   for (const at of places) await flipAt(at, 0);
   if (state === 'closed') await open();
   // The stray follows the objects of the last partition.
-  else expect(() => Array.from(store.lostKeys.verify(p2))).toThrow('lost a record');
+  else expect(() => Array.from(store.lostKeys.verify(p2, 'test'))).toThrow('lost a record');
   await expectHealed([]);
 });
 

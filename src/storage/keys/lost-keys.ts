@@ -93,41 +93,41 @@ export class LostKeyFinder implements LostKeys {
     throw new StoreError('storage-failed', `Stored data is damaged: keys are out of order (partition ${partition}).`);
   }
 
-  *verify(partition: Partition): Generator<undefined, void> {
+  *verify(partition: Partition, job: string): Generator<undefined, void> {
     const { written } = this.deps;
-    written.dropRanges(partition);
-    if (this.byPartition.has(partition)) return this.verifyMarks(partition);
-    yield* this.prepareRanges(partition);
-    written.dropRanges(partition);
+    written.dropRanges(partition, job);
+    if (this.byPartition.has(partition)) return this.verifyMarks(partition, job);
+    yield* this.prepareRanges(partition, job);
+    written.dropRanges(partition, job);
   }
 
-  *prepareRanges(partition: Partition): Generator<undefined, void> {
+  *prepareRanges(partition: Partition, job: string): Generator<undefined, void> {
     for (; ; yield) {
       if (this.byPartition.has(partition)) throw lostRecord(partition);
-      const ranges = this.deps.written.rangesOf(partition);
-      if (!ranges.divideNext(this.readerOf(partition))) return this.verifyMarks(partition);
+      const ranges = this.deps.written.rangesOf(partition, job);
+      if (!ranges.divideNext(this.readerOf(partition))) return this.verifyMarks(partition, job);
       if (ranges.isDivided) return;
     }
   }
 
-  verifyRange(partition: Partition, after: ObjectKey | undefined, last: ObjectKey | undefined): void {
+  verifyRange(partition: Partition, job: string, after: ObjectKey | undefined, last: ObjectKey | undefined): void {
     if (this.byPartition.has(partition)) throw lostRecord(partition);
     const { written } = this.deps;
     const isIntact = (all: Bounds, stateKeyOf: typeof objectStateKey): boolean => {
       const [from, end] = boundsAfter(all, after, ASCENDING);
       const to = last === undefined ? end : stateKeyOf(partition, last);
-      return written.rangesOf(partition).verify(from, to, this.readerOf(partition));
+      return written.rangesOf(partition, job).verify(from, to, this.readerOf(partition));
     };
     const areAllThere =
       isIntact(valueBounds(partition), objectStateKey) &&
       (!written.hasTombstonesIn(partition) || isIntact(tombstoneBounds(partition), tombstoneStateKey));
-    if (!areAllThere) this.verifyMarks(partition);
-    if (last === undefined) written.dropRanges(partition);
+    if (!areAllThere) this.verifyMarks(partition, job);
+    if (last === undefined) written.dropRanges(partition, job);
   }
 
   /** A digest only shows that something is wrong. The marks of the whole partition tell what is missing. */
-  private verifyMarks(partition: Partition): void {
-    this.deps.written.dropRanges(partition);
+  private verifyMarks(partition: Partition, job: string): void {
+    this.deps.written.dropRanges(partition, job);
     if (!this.compare(partition) || this.byPartition.has(partition)) throw lostRecord(partition);
   }
 

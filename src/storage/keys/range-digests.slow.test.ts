@@ -44,8 +44,8 @@ async function begun() {
   store.keepTombstonesApart();
   for (let i = 0; i < KEYS; i++) store.apply(p1, name(i), i % 3 === 0 ? tombstone : bytes('value'), []);
   await checkpointed(store, clock);
-  store.lostKeys.verifyRange(p1, undefined, name(PAGE));
-  const verifyPage = (after: number): void => store.lostKeys.verifyRange(p1, name(after), name(after + PAGE));
+  store.lostKeys.verifyRange(p1, 'test', undefined, name(PAGE));
+  const verifyPage = (after: number): void => store.lostKeys.verifyRange(p1, 'test', name(after), name(after + PAGE));
   const keysReadByAllPages = (): number => {
     state.keysRead = 0;
     for (let after = PAGE; after < KEYS; after += PAGE) verifyPage(after);
@@ -89,7 +89,7 @@ describe('the verification of a partition', () => {
     const { store, clock, state, commits } = await begun();
     let steps = 0;
     state.keysRead = 0;
-    for (const _ of store.lostKeys.verify(p1)) {
+    for (const _ of store.lostKeys.verify(p1, 'test')) {
       expect(state.keysRead).toBeLessThan(KEYS / 2);
       commits.areHeld = false;
       await commits.held.releaseAll();
@@ -109,16 +109,16 @@ describe('the verification of a partition', () => {
   it.each([1, 3073, 5999])('finds that key %i is lost', async (i) => {
     const { store, state } = await begun();
     state.spoil(objectStateKey(p1, name(i)), undefined);
-    expect(() => [...store.lostKeys.verify(p1)]).toThrow('lost a record');
+    expect(() => [...store.lostKeys.verify(p1, 'test')]).toThrow('lost a record');
   });
 
   it('divides a range again that has grown', async () => {
     const { store, clock, state } = await begun();
     for (let i = 0; i < KEYS; i++) store.apply(p1, key(`k3000-${i}`), bytes('value'), []);
     await checkpointed(store, clock);
-    expect([...store.lostKeys.prepareRanges(p1)]).toHaveLength(2);
+    expect([...store.lostKeys.prepareRanges(p1, 'test')]).toHaveLength(2);
     state.keysRead = 0;
-    store.lostKeys.verifyRange(p1, name(2990), name(3000));
+    store.lostKeys.verifyRange(p1, 'test', name(2990), name(3000));
     expect(state.keysRead).toBeLessThan(KEYS / 10);
   });
 });

@@ -46,7 +46,7 @@ describe.each(['closed', 'open'] as const)('without space for a copy, a store th
     world.store.apply(p1, key('a'), undefined, []);
     await world.store.close();
     const next = await restart(world);
-    Array.from(next.store.lostKeys.verify(p1));
+    Array.from(next.store.lostKeys.verify(p1, 'test'));
     expectUnchanged();
     space.free = space.total;
     await checkpointed(next.store, next.clock);

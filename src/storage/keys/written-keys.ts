@@ -1,5 +1,6 @@
 import type { Partition } from '../../core/ids.ts';
 import { sum } from '../../core/lists.ts';
+import { memoized } from '../../core/memoized.ts';
 import type { PartitionMap } from '../../core/partition-map.ts';
 import type { StateWrite } from '../devices.ts';
 import {
@@ -44,7 +45,7 @@ export class WrittenKeys {
   /** The keys whose marks were added or removed for a transaction that has not ended yet. */
   uncommitted: Uint8Array[] = [];
   private readonly sets: PartitionMap<KeySet>;
-  private readonly ranges = new Map<Partition, RangeDigests>();
+  private readonly ranges = new Map<Partition, Map<string, RangeDigests>>();
   private changed = new Set<Partition>();
 
   /** `partitions` are those with a clock. Legacy: early folders have no counts; goes when those need not open. */
@@ -115,11 +116,12 @@ export class WrittenKeys {
     // What a write replaces may be a record that damage has given this key, and that has no mark.
     if (before === after && (after === undefined || this.has(partition, objectMark(after)))) return;
     const keys = this.of(partition);
-    const ranges = this.ranges.get(partition);
-    if (before !== undefined && keys.delete(objectMark(before))) ranges?.delete(before);
+    const byJob = this.ranges.get(partition);
+    if (before !== undefined && keys.delete(objectMark(before)))
+      for (const ranges of byJob?.values() ?? []) ranges.delete(before);
     if (after !== undefined) {
       keys.add(objectMark(after));
-      ranges?.add(after);
+      for (const ranges of byJob?.values() ?? []) ranges.add(after);
       this.uncommitted.push(after);
     }
     if (before !== undefined && before !== after) this.uncommitted.push(before);
@@ -134,19 +136,19 @@ export class WrittenKeys {
   /** Removes the mark of an object whose key is not known. */
   forget(partition: Partition, mark: KeyMark): void {
     this.of(partition).delete(mark);
-    this.dropRanges(partition);
+    this.ranges.delete(partition);
     this.changed.add(partition);
   }
 
-  /** They are kept up to date until they are dropped. */
-  rangesOf(partition: Partition): RangeDigests {
-    const ranges = this.ranges.get(partition) ?? new RangeDigests(objectBounds(partition), this.of(partition).digest);
-    this.ranges.set(partition, ranges);
-    return ranges;
+  /** They are kept up to date until they are dropped. Each job has its own, so that none undoes another's steps. */
+  rangesOf(partition: Partition, job: string): RangeDigests {
+    const byJob = memoized(this.ranges, partition, () => new Map<string, RangeDigests>());
+    return memoized(byJob, job, () => new RangeDigests(objectBounds(partition), this.of(partition).digest));
   }
 
-  dropRanges(partition: Partition): void {
-    this.ranges.delete(partition);
+  dropRanges(partition: Partition, job: string): void {
+    const byJob = this.ranges.get(partition);
+    if (byJob?.delete(job) && byJob.size === 0) this.ranges.delete(partition);
   }
 
   /** The numbers and digests that have changed since the last call, and the numbers of `partitions`. */

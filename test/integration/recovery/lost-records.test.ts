@@ -33,7 +33,7 @@ describe.each(['key', 'record'] as const)('an owner that loses the %s of a value
     await cluster.until(() => hash() !== undefined, 'a hash');
     const before = hash();
     lose(cluster, 'n1', 'k3', loss);
-    expect(() => Array.from(cluster.store('n1').lostKeys.verify(only))).toThrow();
+    expect(() => Array.from(cluster.store('n1').lostKeys.verify(only, 'test'))).toThrow();
     expect(hash()).toBeUndefined();
     await expectRestored(cluster, 'n1', 'k3');
     await cluster.until(() => hash() === before, 'the same hash');

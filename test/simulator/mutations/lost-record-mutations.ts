@@ -75,7 +75,7 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
     name: 'only the first page of a full comparison is verified',
     rule: 'loss-is-noticed',
     file: 'repair/anti-entropy/messages/compare.js',
-    find: 'store.lostKeys.verifyRange(partition, after, isLast ? undefined : last);',
+    find: 'store.lostKeys.verifyRange(partition, request.from, after, isLast ? undefined : last);',
     replace: '{}',
     test: LOST_RECORDS,
   },

@@ -109,7 +109,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     name: 'the deletes of an interrupted comparison are offered to no other owner',
     rule: 'replicas-converge',
     file: 'replica/partition/replica-sync.js',
-    find: 'permanent(mine.siblings).some(isDeleted)',
+    find: 'mine.siblings.some(isDeleted)',
     replace: 'false',
     test: 'test/integration/repair/interrupted-comparison.test.ts',
   },

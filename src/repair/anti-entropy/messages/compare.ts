@@ -69,7 +69,7 @@ export function compareHandler(deps: SyncHandlerDeps): RequestHandler {
     const { epoch, partition, after, mode } = readCompareRequest(body);
     admit('compare', { epoch, partition });
     const job = deps.pacer.job(PACE);
-    for (const _ of mode === 'keys only' ? [] : store.lostKeys.prepareRanges(partition)) {
+    for (const _ of mode === 'keys only' ? [] : store.lostKeys.prepareRanges(partition, request.from)) {
       await job.rest();
       if (deps.calls.isStopped) return;
       admit('compare', { epoch, partition });
@@ -89,7 +89,7 @@ export function compareHandler(deps: SyncHandlerDeps): RequestHandler {
     const isLast = isLastPage(store, partition, keys, limits.keys);
     if (isLast) replica.contexts.unpin(request.from);
     // The requester deletes the keys that a page lacks (rule loss-is-noticed).
-    if (mode !== 'keys only') store.lostKeys.verifyRange(partition, after, isLast ? undefined : last);
+    if (mode !== 'keys only') store.lostKeys.verifyRange(partition, request.from, after, isLast ? undefined : last);
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
     writeCompareReply(out, { runId: (runId + shrunkContexts) >>> 0, causalClock, content, keys, isLast });

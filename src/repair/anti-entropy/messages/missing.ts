@@ -64,12 +64,14 @@ export function missingHandler(deps: SyncHandlerDeps): RequestHandler {
     const out = new ByteWriter();
     // A peer that only has not pruned retired actors yet lacks nothing.
     const missing = subtract(causalClock, union(theirs, adoptableFloors(theirs, partition, retirements())));
-    const dotsMax = Math.max(limits.dots, dotCount(missing) / REPLIES_MAX);
-    const keys = hasFloor(missing) ? undefined : keysOfDots(replica.dotLog, readableDots(replica, missing), dotsMax);
+    const scale = Math.max(1, dotCount(missing) / REPLIES_MAX / limits.dots);
+    const keys = hasFloor(missing)
+      ? undefined
+      : keysOfDots(replica.dotLog, readableDots(replica, missing), scale * limits.dots);
     if (keys === undefined) {
       writeMissingReply(out, { kind: 'unknown' });
     } else {
-      const sent = takeWhileSmall(readable(replica, keys), limits.bytes);
+      const sent = takeWhileSmall(readable(replica, keys), scale * limits.bytes);
       await store.durable(store.lastSequence, 'flush');
       writeMissingReply(out, { kind: 'keys', causalClock, keys: sent });
     }
