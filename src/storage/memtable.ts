@@ -2,6 +2,7 @@ import type { Sequence } from '../contracts/ports.ts';
 import { copyInto, viewOf } from '../core/bytes.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
+import { memoized } from '../core/memoized.ts';
 import { PartitionMap } from '../core/partition-map.ts';
 import { NO_WEIGHT, type Weight } from '../core/reduction/weight.ts';
 import { storedBytes } from './state/lmdb-file.ts';
@@ -60,6 +61,7 @@ export class Memtable {
       this.goneValues += Number(entry.region === 'values') - Number(region === 'values');
     entry.region = region;
     entry.weight = weight;
+    if (entries.size % UNSORTED_MAX === 0) this.orderOf(partition, entries).upToDate();
   }
 
   putOutline(partition: Partition, key: ObjectKey, outline: Uint8Array): void {
@@ -80,10 +82,11 @@ export class Memtable {
     order = ASCENDING,
   ): Iterable<KeyedEntry<ObjectKey, MemtableEntry>> {
     const entries = this.objects.get(partition);
-    if (entries === undefined) return [];
-    const keys = this.order.get(partition) ?? new SortedKeys(entries);
-    this.order.set(partition, keys);
-    return foundAfter(entries, keys, after, order);
+    return entries === undefined ? [] : foundAfter(entries, this.orderOf(partition, entries), after, order);
+  }
+
+  private orderOf(partition: Partition, entries: ReadonlyMap<ObjectKey, unknown>): SortedKeys<ObjectKey> {
+    return memoized(this.order, partition, () => new SortedKeys(entries));
   }
 
   metaAfter(after: string): Iterable<KeyedEntry<string, MemtableEntry>> {
@@ -187,6 +190,8 @@ export class MemtableEntry {
 const NO_SLAB = Buffer.alloc(0);
 const SLAB_BYTES = 1 << 16;
 const ENTRY_BYTES = 120;
+/** If one partition fills the memtable, a checkpoint would take 150 ms to sort all its keys at once. */
+const UNSORTED_MAX = 4096;
 
 interface ScannedEntry extends Pick<MemtableEntry, 'isRemoved' | 'value' | 'region'> {
   /** Whether `value` is only the object's outline. */
@@ -268,7 +273,7 @@ export class SortedKeys<Key extends string> {
     }
   }
 
-  private upToDate(): readonly Run<Key>[] {
+  upToDate(): readonly Run<Key>[] {
     const added: Key[] = [];
     while (this.sorted + added.length < this.map.size) {
       const { value, done } = this.fresh.next();
