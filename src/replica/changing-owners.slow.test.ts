@@ -64,7 +64,7 @@ class Node {
   increment([first, second]: readonly Node[], hasRoom: boolean): ReplicateRequest | undefined {
     const by = actor(this.number);
     if (this.isOwner) {
-      const { dots, filled } = this.replicas.storeWrite(operation, by);
+      const { sentDots: dots, filled } = this.replicas.storeWrite(operation, by);
       return { ...address, dots, container: filled };
     }
     if (first === undefined || second === undefined) throw new Error('two owners');

@@ -8,16 +8,7 @@ import { openTestStore } from '../../test/support/storage.ts';
 import { runs } from '../../test/support/times.ts';
 import { type Container, fill, merge } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
-import {
-  addDots,
-  type DotSet,
-  dotSetOf,
-  dotsIn,
-  equalDotSets,
-  hasDot,
-  isSubset,
-  subtract,
-} from '../core/causality/dot-set.ts';
+import { type DotSet, dotSetOf, dotsIn, equalDotSets, hasDot, isSubset, subtract } from '../core/causality/dot-set.ts';
 import { MissingVersions } from '../core/causality/partial-container.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../core/causality/timestamp.ts';
 import { openContext, sealContext, TOKEN_MAC_BYTES } from '../core/contexts/context-token.ts';
@@ -88,7 +79,7 @@ class Owner {
     return this.replicas.storeWrite({ ...clientWrite(address, ''), change, ...more }, actor(this.number));
   }
 
-  take({ dots, delta: change, filled }: LocalWrite): void {
+  take({ sentDots: dots, delta: change, filled }: LocalWrite): void {
     try {
       this.replicas.merge({ ...address, dots, container: change ?? filled, deltaClock: change && filled.context });
     } catch (error) {
@@ -312,7 +303,7 @@ describe.each([
             if (equalDotSets(causalClock, other)) expect(hash ?? otherHash).toBe(otherHash ?? hash);
       };
       const dropEnded = (owner: Owner) => {
-        const unheard = written.filter(({ dots }) => !isSubset(dotSetOf(dots), owner.causalClock));
+        const unheard = written.filter(({ sentDots }) => !isSubset(dotSetOf(sentDots), owner.causalClock));
         const isStable = (upTo: Timestamp) => late.length === 0 && unheard.every((one) => one.timestamp > upTo);
         owner.replicas.of(address.partition).dropExpired(address.key, nowMs, { isStable });
       };
@@ -501,10 +492,10 @@ describe('a deleted counter', () => {
   it('loses what its client had counted itself, though others have counted on', async () => {
     const [one, two] = await owners();
     two.take(one.operate('counter', [increment(1)]));
-    const { covered, dots, sums, ...counted } = one.operate('counter', [increment(3)]);
-    two.take({ covered, dots, sums, ...counted });
+    const counted = one.operate('counter', [increment(3)]);
+    two.take(counted);
     two.take(one.operate('counter', [increment(5)]));
-    const seen = { context: addDots(covered, dots), sums };
+    const seen = { context: counted.context, sums: counted.sums };
     one.take(two.replicas.storeWrite({ ...clientWrite(address, undefined), ...seen }, actor(2)));
     expect([one.value, two.value]).toEqual([5, 5]);
   });
@@ -513,8 +504,8 @@ describe('a deleted counter', () => {
     const [one] = await owners();
     const { context } = one.read();
     one.operate('counter', [increment(1)]);
-    const { covered, dots, sums } = one.operate('counter', [increment(3)], { context });
-    const seen = { context: addDots(covered, dots), sums };
+    const counted = one.operate('counter', [increment(3)], { context });
+    const seen = { context: counted.context, sums: counted.sums };
     one.replicas.storeWrite({ ...clientWrite(address, undefined), ...seen }, actor(1));
     expect(one.value).toBe(4);
   });
@@ -523,7 +514,7 @@ describe('a deleted counter', () => {
 it('a removal that waits is not taken away by a delete at an owner that has yet to hear of it', async () => {
   const [one, two] = await owners();
   const added = two.operate('set', [add('a')]);
-  const removed = one.operate('set', [remove('a')], { context: dotSetOf(added.dots) });
+  const removed = one.operate('set', [remove('a')], { context: added.context });
   const token = sealContext(address.key, removed.filled.context, NO_TIMESTAMP, removed.filled.siblings, mac);
   const context = openContext(address.key, token, mac)?.context;
   const three = await Owner.open(3);

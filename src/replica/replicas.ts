@@ -1,11 +1,12 @@
 import type { Sequence } from '../contracts/ports.ts';
-import { type Container, type CoordinatedWrite, fill } from '../core/causality/container.ts';
+import { type Container, fill } from '../core/causality/container.ts';
 import type { Actor, Dot } from '../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import type { HintedWrites } from '../core/causality/hinted-writes.ts';
 import { checkReplaced, restoreVersions } from '../core/causality/partial-container.ts';
 import type { Sibling, Siblings } from '../core/causality/sibling-list.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
+import { contextOfWrite } from '../core/contexts/write-context.ts';
 import { contextWithout } from '../core/crdt/entries.ts';
 import { NO_STATES, type SumState } from '../core/crdt/sum-states.ts';
 import { mayContinue } from '../core/crdt/sums.ts';
@@ -49,17 +50,17 @@ export interface ReadSnapshot {
 }
 
 /** A client's write, stored at its coordinator. It may be acknowledged once `sequence` is durable. */
-export interface LocalWrite extends Pick<CoordinatedWrite, 'covered'> {
+export interface LocalWrite {
   readonly dot: Dot;
-  /** The dots that the client's context gains: for a CRDT operation, those of all entries that belong to the value. */
-  readonly dots: readonly Dot[];
+  /** The context for the client. */
+  readonly context: DotSet;
   /** The states of CRDT counter sums that the client knows now. */
   readonly sums: readonly SumState[];
   /** The container that this node holds now. */
   readonly filled: Container;
   /** The change alone, for owners that have all earlier writes to the key. Undefined if they need `filled`. */
   readonly delta: Container | undefined;
-  /** The dots that the other owners' clocks gain: those above, and those with which this owner has deleted losers. */
+  /** The dots that the other owners' clocks gain: those of the value, and those with which this owner has deleted losers. */
   readonly sentDots: readonly Dot[];
   /** Undefined if the write was applied before, and nothing new is stored. */
   readonly timestamp: Timestamp | undefined;
@@ -151,16 +152,10 @@ export class Replicas {
     const { versions } = this.deps;
     const replica = this.of(partition);
     const before = replica.container(key);
+    const { causalClock } = replica;
     const dot = replica.nextDot(actor);
     // No client has seen the losing siblings, so its context need not cover them.
-    const made = versions.make(
-      write,
-      dot,
-      replica.reduceAndMark(key, before),
-      replica.causalClock,
-      mayContinue,
-      partition,
-    );
+    const made = versions.make(write, dot, replica.reduceAndMark(key, before), causalClock, mayContinue, partition);
     const change = replica.settleAndMark(key, made.stored, made.dots);
     const { stored } = change;
     if (write.change.kind !== 'delete') this.checkLimits(replica, key, before, stored);
@@ -173,7 +168,8 @@ export class Replicas {
     const deletes = delta === undefined ? [...ownDotsOf(change), ...replica.unsentDeletes.take(key)] : [];
     const sentDots = deletes.length === 0 ? dots : [...dots, ...deletes];
     if (delta !== undefined && this.deltas.areKeptFor(stored)) this.deltas.add(write, delta, dots);
-    return { dot, dots, sentDots, sums, filled, delta, covered, timestamp, sequence };
+    const context = contextOfWrite({ covered, dots, before, causalClock, filled });
+    return { dot, context, sentDots, sums, filled, delta, timestamp, sequence };
   }
 
   /**
@@ -303,13 +299,14 @@ export class Replicas {
 
 /** A retry covers only what its client has seen. `dots` are those of the first attempt. */
 export function repeatedWrite(
-  { context = EMPTY_DOTS, sums = NO_STATES, isBlind }: WriteToStore,
+  write: WriteToStore,
   dots: readonly Dot[],
   filled: Container,
   sequence: Sequence,
 ): LocalWrite {
   const [dot] = dots;
   invariant(dot !== undefined, 'a receipt names a dot');
-  const seen = isBlind ? { covered: EMPTY_DOTS, sums: NO_STATES } : { covered: context, sums };
-  return { ...seen, dot, dots, sentDots: dots, filled, delta: undefined, timestamp: undefined, sequence };
+  const { context: covered = EMPTY_DOTS, sums = NO_STATES } = write.isBlind ? {} : write;
+  const context = contextOfWrite({ covered, dots, before: filled, causalClock: EMPTY_DOTS, filled });
+  return { dot, context, sums, sentDots: dots, filled, delta: undefined, timestamp: undefined, sequence };
 }

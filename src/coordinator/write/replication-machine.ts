@@ -1,6 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { Container } from '../../core/causality/container.ts';
-import { addDots, dotsIn } from '../../core/causality/dot-set.ts';
+import { dotsIn } from '../../core/causality/dot-set.ts';
 import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -102,8 +102,8 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     const { settings, epoch } = this.task.view.state;
     const { required, timings } = this;
     const quorum = { required, owners: tally.owners, fallbacks: tally.fallbacks, hedged: 0, epoch, timings };
-    const { dot, dots, sums, covered, filled: container } = written;
-    const result = { dot, context: addDots(covered, dots), sums, container, durable: settings.durability, quorum };
+    const { dot, context, sums, filled: container } = written;
+    const result = { dot, context, sums, container, durable: settings.durability, quorum };
     return [{ kind: 'respond', result }];
   }
 

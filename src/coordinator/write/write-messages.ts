@@ -103,7 +103,7 @@ export interface StoredHere {
 
 export interface AppliedWrite {
   readonly dot: Dot;
-  /** The dots that the write's context covered, and its own: the `Causal-Context` of the response. */
+  /** The `Causal-Context` of the response: see `contextOfWrite`. */
   readonly context: DotSet;
   /** The states of sums that the client has seen. */
   readonly sums: readonly SumState[];

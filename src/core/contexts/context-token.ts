@@ -31,6 +31,8 @@ export type TokenMac = (key: ObjectKey, body: Uint8Array) => string;
 
 export const TOKEN_CHARACTERS_MAX = 4096;
 export const TOKEN_MAC_BYTES = 16;
+/** Reads and writes shorten a context with more gaps (rule short-contexts). Each takes 3 to 6 characters. */
+export const GAPS_MAX = 16;
 
 const FORMAT = 2;
 /** Legacy: release 0.1.0, without a timestamp. It can go once tokens of that release need not be accepted. */

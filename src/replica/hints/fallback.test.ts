@@ -99,8 +99,8 @@ describe('a fallback', () => {
 
   it('replaces with a blind write what its hints hold, and nothing else', () => {
     fallback.storeHint(hintFor(2));
-    const { dot: minted, covered, filled } = put('v');
-    expect([textsOf([minted]), covered]).toEqual([['3.9.1'], dots('1.1.1')]);
+    const { dot: minted, context, filled } = put('v');
+    expect([textsOf([minted]), context]).toEqual([['3.9.1'], dots('1.1.1', '3.9.1')]);
     expect(filled.context).toEqual(dots('1.1.1', '3.9.1'));
     expect(containers()).toEqual(['3.9.1']);
   });
@@ -202,9 +202,9 @@ describe('a fallback that counts', () => {
 
   it('does not go on with a sum with which it has gone on as an owner meanwhile', () => {
     const asFallback = count('a');
-    replicas.merge({ ...address, container: asFallback.filled, dots: asFallback.dots });
+    replicas.merge({ ...address, container: asFallback.filled, dots: asFallback.sentDots });
     const asOwner = replicas.storeWrite(counting('a'), mine);
-    owner = hintedWrites(asOwner.filled, dotSetOf(asOwner.dots));
+    owner = hintedWrites(asOwner.filled, dotSetOf(asOwner.sentDots));
     count('a');
     expect(deliver()).toEqual({ a: 3 });
   });

@@ -6,6 +6,7 @@ import { type Actor, type Dot, readDot, writeDot } from '../../core/causality/do
 import { addDots, type DotSet, dotSetOf, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
 import { type Difference, difference, LONG_LIST, NO_SIBLINGS } from '../../core/causality/sibling-list.ts';
+import { contextOfWrite } from '../../core/contexts/write-context.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
 import { arePermanent } from '../../core/reduction/reduction.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
@@ -105,8 +106,8 @@ export class Fallback {
     replicas.of(partition).ownDots.noteOutsideClock(last);
     this.undelivered.set(partition, { dots: undelivered, removed: hints.removedIn(partition) });
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
-    const sentDots = visibleDots;
-    return { dot, dots: visibleDots, sentDots, sums, filled, delta: undefined, covered, timestamp, sequence };
+    const context = contextOfWrite({ covered, dots: visibleDots, before, causalClock: EMPTY_DOTS, filled });
+    return { dot, context, sentDots: visibleDots, sums, filled, delta: undefined, timestamp, sequence };
   }
 
   /** Call it with every change of a hint. */
