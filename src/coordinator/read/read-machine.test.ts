@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { containerOf, dot, dots, omitVersions, textsOf } from '../../../test/support/causality.ts';
 import { createCommand, History } from '../../../test/support/cluster-states.ts';
-import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.ts';
+import { type Container, EMPTY_CONTAINER, fill } from '../../core/causality/container.ts';
 import { NO_HIDDEN_WRITES } from '../../core/causality/merged-replies.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { memberNumber, nodeId, objectKey, partition } from '../../core/ids.ts';
@@ -266,5 +266,30 @@ describe('a read that has responded', () => {
     expect(read.has('n3', OLD)).toEqual([OLD_VALUE]);
     expect(read.has('n2', DOTS_OF_NEW)).toEqual(['fetch n2']);
     expect(read.has('n2', NEW)).toEqual(['repair n1,n3']);
+  });
+});
+
+describe('a read whose context has many gaps', () => {
+  const everyOther = (from: number) => dots(...Array.from({ length: 20 }, (_, i) => `2.1.${from + 2 * i}`));
+  const [ODD, EVEN] = [fill(NEW, everyOther(1)), fill(NEW, everyOther(2))];
+
+  it('asks further owners until the gaps are closed', () => {
+    const { read, effects } = repliedWith([ODD], { r: 1, zones: 'aaaa' });
+    expect(effects).toEqual(['query n2', 'hedge 0']);
+    expect(read.has('n2', ODD)).toEqual(['query n3', 'hedge 0']);
+    expect(read.has('n3', EVEN)).toEqual([NEW_VALUE]);
+  });
+
+  it('asks no fallback, no owner that is down, and none outside the zone of a local quorum', () => {
+    expect(repliedWith([ODD], { r: 1, zones: 'aaaaa', owners: 3, down: ['n2', 'n3'] }).effects).toEqual([NEW_VALUE]);
+    expect(repliedWith([ODD], { r: 'local_quorum', zones: 'abb' }).effects).toEqual([NEW_VALUE]);
+  });
+
+  it('responds without them if they fail, are slow, or the deadline comes', () => {
+    const waiting = () => repliedWith([ODD], { r: 1, zones: 'aa' }).read;
+    expect(waiting().fails('n2')).toEqual([NEW_VALUE]);
+    expect(waiting().on('deadline')).toEqual([NEW_VALUE]);
+    const read = waiting();
+    expect([1, 2, 3].flatMap(() => read.on('timer'))).toEqual(['hedge 1', 'hedge 2', NEW_VALUE]);
   });
 });

@@ -1,7 +1,9 @@
 import type { StoreError } from '../../contracts/errors.ts';
 import type { Container } from '../../core/causality/container.ts';
+import { runCount } from '../../core/causality/dot-set.ts';
 import { MergedReplies } from '../../core/causality/merged-replies.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
+import { GAPS_MAX } from '../../core/contexts/context-token.ts';
 import { invariant } from '../../core/invariant.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import type { QuorumOutcome } from '../../core/quorum/reply-tally.ts';
@@ -30,7 +32,10 @@ type Event = RequestEvent<ReadMessage, ReadReply>;
 type Outcome = Replied<ReadMessage, ReadReply> | Failed<ReadMessage>;
 type Effects = readonly Effect<ReadMessage, ReadOutcome>[];
 
-type State = { readonly kind: 'querying' | 'fetching' | 'repairing' | 'done' } | WritingBack;
+type State =
+  | { readonly kind: 'querying' | 'fetching' | 'repairing' | 'done' }
+  | { readonly kind: 'closing-gaps'; readonly query: ReplicaQuery }
+  | WritingBack;
 
 interface WritingBack {
   readonly kind: 'writing-back';
@@ -43,15 +48,20 @@ const FETCHING: State = { kind: 'fetching' };
 const REPAIRING: State = { kind: 'repairing' };
 const DONE: State = { kind: 'done' };
 const NONE: readonly never[] = [];
+/** For how many hedge delays a read that has its quorum waits for a shorter context. */
+const GAP_DELAYS_MAX = 3;
 
 /**
- * One eventual read. Most reads skip the second and third state.
+ * One eventual read. Most reads go from the first state to the last.
  *
  * 1. `querying`: asks as many nodes as must reply, and merges their replies.
- * 2. `fetching`: a sibling is known only by its dot, since its node has left out a large value. Asks for its version.
- * 3. `writing-back`: too few owners have the result for the next read to find it (rule monotonic-reads). Sends it to
+ * 2. `closing-gaps`: the owners that have replied have missed many writes, so the context is long. Asks further owners,
+ *    and goes on without them if they are slow (rule short-contexts). Why not drop dots instead: any of them may name a
+ *    replaced value of this key, which another owner still has.
+ * 3. `fetching`: a sibling is known only by its dot, since its node has left out a large value. Asks for its version.
+ * 4. `writing-back`: too few owners have the result for the next read to find it (rule monotonic-reads). Sends it to
  *    them.
- * 4. `repairing`: the client has its response. After the last reply, the owners that are stale get the result (read
+ * 5. `repairing`: the client has its response. After the last reply, the owners that are stale get the result (read
  *    repair). Fallbacks hold only hints, and are not repaired.
  *
  * Until the response, a node that fails is replaced, and each hedge delay adds one more node while any is left.
@@ -84,6 +94,8 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     switch (state.kind) {
       case 'querying':
         return this.whileQuerying(event);
+      case 'closing-gaps':
+        return this.whileClosingGaps(event, state.query);
       case 'fetching':
         return this.whileFetching(event);
       case 'writing-back':
@@ -155,6 +167,26 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
 
   private onQuorumMet(ms: number): Effects {
     this.quorumMs = ms;
+    const query = this.hasManyGaps ? this.quorum.spareOwner() : undefined;
+    if (query === undefined) return this.fetchOrDecide();
+    this.enter({ kind: 'closing-gaps', query });
+    return this.sendAndHedge(query);
+  }
+
+  private get hasManyGaps(): boolean {
+    const { context } = this.replies.container;
+    return runCount(context) > context.length + GAPS_MAX;
+  }
+
+  private whileClosingGaps(event: Event, first: ReplicaQuery): Effects {
+    if (event.kind === 'deadline') return [...this.fetchOrDecide(), ...this.step(event)];
+    if (!this.hasManyGaps || this.delays === GAP_DELAYS_MAX) return this.fetchOrDecide();
+    const query = this.quorum.spareOwner();
+    if (query !== undefined) return this.sendAndHedge(query);
+    return this.queriesInFlight > 0 ? [this.hedge(first)] : this.fetchOrDecide();
+  }
+
+  private fetchOrDecide(): Effects {
     if (this.replies.isComplete) return this.decide();
     this.enter(FETCHING);
     return this.findVersions();

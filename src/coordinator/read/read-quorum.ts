@@ -33,6 +33,14 @@ export class ReadQuorum {
     return { kind: 'query', read: this.read, contact, askedAs, areDotsEnough };
   }
 
+  /** The query for one more owner than the quorum needs, if one is up in the zones of that quorum. */
+  spareOwner(): ReplicaQuery | undefined {
+    const contact = this.contacts.find((one) => isOwner(one) && one.status === 'up' && this.tally.benefitOf(one.node));
+    if (contact === undefined) return undefined;
+    this.tally.markQueried(contact.node);
+    return { kind: 'query', read: this.read, contact, askedAs: 'owner', areDotsEnough: false };
+  }
+
   /** A node that has failed gets a fallback, if one is left. */
   failed(contact: Contact, reason: string): QuorumOutcome {
     const fallback = this.read.plan.replacement(this.read.partition, contact, this.tally);
