@@ -24,6 +24,7 @@ import { checkRaces } from './checkers/races.ts';
 import { checkReads } from './checkers/reads.ts';
 import { checkRemains } from './checkers/remains.ts';
 import { checkClocks, checkContents, checkMinting } from './checkers/stored-data.ts';
+import { checkWriteContexts } from './checkers/write-contexts.ts';
 import {
   checkAcknowledgedWrites,
   checkAcknowledgements,
@@ -66,6 +67,7 @@ const CHECKERS = [
   checkDeadlines,
   checkQuorums,
   checkReads,
+  checkWriteContexts,
   checkBlindWrites,
   checkMonotonicReads,
   checkExplanations,

@@ -139,6 +139,7 @@ const REQUIRED_CHECKERS: readonly string[] = [
   'repairs at rest',
   'repeated writes',
   'replacements',
+  'write contexts',
   'resources',
   'retirement',
   'shown values',

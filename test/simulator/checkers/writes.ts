@@ -118,12 +118,12 @@ export function checkReplacements(simulation: Simulation): void {
   }
 }
 
-function mayHaveWritten({ operation, answer, isForged }: Request): boolean {
+export function mayHaveWritten({ operation, answer, isForged }: Request): boolean {
   if (operation.kind !== 'put' && operation.kind !== 'delete') return false;
   return !isForged && !(answer?.kind === 'refused' && answer.outcome === 'not_applied');
 }
 
-function mayReplace(
+export function mayReplace(
   by: Request,
   byCopies: readonly WriteEvent[],
   put: Request,

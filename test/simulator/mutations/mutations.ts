@@ -3,6 +3,7 @@ import { BAD_NODE_MUTATIONS } from './bad-node-mutations.ts';
 import { CAUSALITY_MUTATIONS } from './causality-mutations.ts';
 import { CHURN_MUTATIONS } from './churn-mutations.ts';
 import { CONTENT_MUTATIONS } from './content-mutations.ts';
+import { CONTEXT_MUTATIONS } from './context-mutations.ts';
 import { DATA_TYPE_MUTATIONS } from './data-type-mutations.ts';
 import { FEED_MUTATIONS } from './feed-mutations.ts';
 import { HINT_MUTATIONS } from './hint-mutations.ts';
@@ -31,6 +32,7 @@ import { WRITE_QUORUM_MUTATIONS } from './write-quorum-mutations.ts';
 export const MUTATIONS: readonly Mutation[] = [
   ...REQUEST_MUTATIONS,
   ...CAUSALITY_MUTATIONS,
+  ...CONTEXT_MUTATIONS,
   ...RACE_MUTATIONS,
   ...OUTAGE_MUTATIONS,
   ...RECEIPT_MUTATIONS,

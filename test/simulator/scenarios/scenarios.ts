@@ -1,4 +1,5 @@
 import type { Fault, Operation, Plan } from '../planning/plan.ts';
+import { CALM } from '../world/simulated-network.ts';
 import { CHURN_SCENARIOS } from './churn-scenarios.ts';
 import { DATA_TYPE_SCENARIOS } from './data-type-scenarios.ts';
 import { EXCHANGE_SCENARIOS } from './exchange-scenarios.ts';
@@ -25,6 +26,31 @@ const writes = (i: number): Ask => ({ kind: i % 5 === 4 ? 'get' : 'put' });
 
 /** Schedules made by hand, for what chance meets too rarely. */
 const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
+  [
+    'clients pass on the contexts of their writes, while messages are lost',
+    onFive(
+      plan(
+        3,
+        14_000,
+        [
+          // Key 0 has one writer, and key 1 has two, who never read each other's values.
+          ...requests(0, 30, 10, (i) => ({ kind: 'get', client: i, key: Math.min(i, 1) })),
+          ...requests(200, 12_000, 40, (i) => ({
+            ...{ kind: i % 13 === 12 ? 'delete' : 'put', client: i % 3, key: Math.min(i % 3, 1), node: i % 5 },
+          })),
+          // A burst leaves gaps in the clocks, which reads of one owner meet.
+          ...requests(6000, 6400, 2, (i) => ({ kind: 'put', client: 3, key: 2 + i, level: 1 })),
+          ...requests(6200, 7000, 20, (i) => ({
+            kind: i % 2 ? 'delete' : 'get',
+            client: 4,
+            key: 2 + (i >> 1),
+            level: 1,
+          })),
+        ],
+        [{ kind: 'weather', atMs: 6000, forMs: 2000, weather: { ...CALM, loss: 0.25 } }, crash(9000, 0, 1000)],
+      ),
+    ),
+  ],
   [
     'a write reaches one owner, is read there twice at once, and cannot be read there after the power failed',
     plan(

@@ -217,11 +217,12 @@ export class DataTypes implements Workload {
     this.simulation.say(machine.id, () => `is asked for #${id} ${kind} ${key} ${JSON.stringify(steps)}`);
     if (isAgainAtOnce) repeat();
     send(machine, request, timeoutMs).then(
-      ({ quorum }) => {
+      ({ quorum, context }) => {
         this.simulation.say(machine.id, () => `has done #${id}`);
         const events = this.events.filter((event) => event.request === id);
         this.simulation.copies.acknowledged(events, quorum);
         this.known.add(id);
+        if (type === 'set' && operation.again === undefined) this.passOn(key, context, this.sent.get(id), events);
         if (!isAgainAtOnce) repeat();
       },
       (error: unknown) => {
@@ -232,7 +233,14 @@ export class DataTypes implements Workload {
     );
   }
 
-  /** Of one of the last reads. The same for every attempt. */
+  /** The context of a write stands for the members that its client had seen, and those that it has added. */
+  private passOn(key: ObjectKey, context: string, sent: Seen | undefined, events: readonly TypedEvent[]): void {
+    if (sent === undefined) return;
+    const dots = new Set([...sent.dots, ...events.flatMap((event) => event.dots.map(formatDot))]);
+    this.reads.get(key)?.push({ ...sent, context, dots });
+  }
+
+  /** Of one of the last reads or writes. The same for every attempt. */
   private contextFor(operation: TypedOperation): string | undefined {
     const { id } = operation;
     const reads = this.reads.get(this.addressOf(operation)) ?? [];
