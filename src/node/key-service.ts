@@ -25,7 +25,8 @@ import {
   readLinearizable,
   writeLinearizable,
 } from '../features/linearizable/requests/requests.ts';
-import { type ListingDeps, listKeys } from '../features/listings/listing.ts';
+import type { ListingDeps } from '../features/listings/key-search.ts';
+import { listKeys } from '../features/listings/listing.ts';
 import { mayBeDeleted } from '../replica/deleted-buckets.ts';
 
 /** Serves all keys to this node's clients: by Paxos in linearizable buckets, and by quorums in all others. */

@@ -9,7 +9,7 @@ import { compareKeys, type NodeId, type Partition } from '../../core/ids.ts';
 import { majorityOf } from '../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
-import { type ListingDeps, partitionsOf } from '../listings/listing.ts';
+import { type ListingDeps, partitionsOf } from '../listings/key-search.ts';
 import { type BucketRow, COUNT_KEYS, type CountsRequest, type PartitionCounts } from './owned-counts.ts';
 
 /** The most buckets without properties in one page. */

@@ -12,7 +12,7 @@ import { quorumDefaults } from '../../core/cluster/cluster-state.ts';
 import { decodedObjectKey, keyOf, type NodeId, objectKey } from '../../core/ids.ts';
 import type { Membership } from '../../membership/membership.ts';
 import { checkNotDeleting, mayBeDeleted } from '../../replica/deleted-buckets.ts';
-import type { ListingDeps } from '../listings/listing.ts';
+import type { ListingDeps } from '../listings/key-search.ts';
 import { deleteBucket, deletionWaitsFor } from './delete-bucket.ts';
 import { type FirstKeyReply, firstKeys } from './first-keys.ts';
 

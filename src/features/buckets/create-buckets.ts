@@ -1,5 +1,5 @@
 import type { Membership } from '../../membership/membership.ts';
-import type { ListingDeps } from '../listings/listing.ts';
+import type { ListingDeps } from '../listings/key-search.ts';
 import { Buckets } from './buckets.ts';
 import { FIRST_KEY, firstKeyHandler } from './first-keys.ts';
 import { COUNT_KEYS } from './owned-counts.ts';

@@ -68,7 +68,8 @@ export interface OwnedPage extends KeyPage<ListedKey> {
   readonly partitions: readonly Partition[];
 }
 
-const SMALL_PAGE_KEYS = 100;
+/** A page of 100 keys, and the key that shows whether another page follows. */
+const SMALL_PAGE_KEYS = 101;
 
 /** Whether the page is about as much work as a read. */
 export const isSmallPage = ({ partitions, limit }: Pick<ListRequest, 'partitions' | 'limit'>): boolean =>
@@ -81,9 +82,10 @@ export async function fetchPage(
   request: ListRequest,
   timeoutMs: number,
   waits: 'until late' | 'until timeout',
+  method = LIST_KEYS,
 ): Promise<OwnedPage | undefined> {
   let page: OwnedPage | undefined;
-  await ownerQueries.ask(LIST_KEYS, {
+  await ownerQueries.ask(method, {
     queries: [{ owners: [owner], missing: 1 }],
     timeoutMs,
     isSmall: isSmallPage(request),
@@ -107,7 +109,7 @@ const ENTRY_BYTES = 4096;
 /** The maximum size of one read from the store; one object at least. */
 const SCAN_BYTES = 64 * 1024;
 /** The maximum size of the values in one page; one at least. */
-const PAGE_BYTES = 1024 * 1024;
+export const PAGE_BYTES = 1024 * 1024;
 /** Larger objects are read again for the page, since not all scanned keys will be listed. */
 const KEPT_BYTES = 4096;
 
@@ -142,6 +144,8 @@ async function listOwned(deps: CoordinatorDeps, request: ListRequest, withinMs: 
       if (work < YIELD_ENTRIES) continue;
       work = 0;
       await sleep(clock, 0);
+      // The page makes progress only once every partition has.
+      if (round > 1 && clock.monotonicMs() >= endMs) break;
     }
     found = inKeyOrder([found, ...lagging.map((partitionScan) => partitionScan.drain())], order);
     scans = scans.filter(isServed);
@@ -185,6 +189,8 @@ class PartitionScan {
   /** Everything up to this key has been scanned. */
   private lastKey: ObjectKey;
   private isDone = false;
+  /** How many keys without a visible value the scan has passed. */
+  private hidden = 0;
   private found: ScannedKey[] = [];
   private readonly damaged: DamagedKeys;
   private readonly failedReadsBefore: number;
@@ -220,9 +226,12 @@ class PartitionScan {
     return found;
   }
 
-  /** Scans the next `count` keys or buckets. Returns the work that this took, in entries. */
+  /**
+   * Scans the next `count` keys or buckets, and as many more keys as were hidden so far: steps double while they find
+   * nothing. Returns the work that this took, in entries.
+   */
   advance(count: number): number {
-    if (this.request.listed !== 'buckets') return this.scan(count);
+    if (this.request.listed !== 'buckets') return this.scan(count + Math.min(this.hidden, YIELD_ENTRIES));
     let work = 0;
     for (let i = 0; i < count && !this.isDone; i++) work += this.scan(1);
     return work;
@@ -256,7 +265,10 @@ class PartitionScan {
       return;
     }
     const stored = this.visible(key, object);
-    if (stored === undefined) return;
+    if (stored === undefined) {
+      this.hidden++;
+      return;
+    }
     if (listed === 'buckets') {
       const bucket = objectKey(bucketOf(key), '');
       this.found.push({ partition, key: bucket });

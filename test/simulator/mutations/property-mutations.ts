@@ -59,7 +59,7 @@ export const PROPERTY_MUTATIONS: readonly Mutation[] = [
     ...STRICT,
     test: 'test/integration/listings/listing-quorum.test.ts',
     name: 'a listing of a strict bucket is complete with one owner',
-    file: 'features/listings/listing.js',
+    file: 'features/listings/key-search.js',
     find: 'isSloppyBucket(state, bucket)',
     replace: 'true',
   },
