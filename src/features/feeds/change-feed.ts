@@ -8,6 +8,8 @@
  * 2. If no such owner remembers all missing writes, the reader gets a snapshot of the partition, then the changes
  *    since.
  * 3. Readers at the same position share the work: each step is computed once.
+ * 4. A feed within one partition key queries only that partition. Its clocks of the others never advance, so its cursor
+ *    claims no write that a feed with another prefix would have to send.
  */
 
 import { StoreError } from '../../contracts/errors.ts';
@@ -16,14 +18,17 @@ import type { ListedEntry } from '../../coordinator/api.ts';
 import { requireView } from '../../coordinator/coordinator-deps.ts';
 import { requireClientView } from '../../coordinator/outdated-view.ts';
 import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
-import { addDots, type DotSet } from '../../core/causality/dot-set.ts';
+import { addDots, type DotSet, EMPTY_DOTS, equalDotSets } from '../../core/causality/dot-set.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
+import { membersBefore } from '../../core/cluster/member-status.ts';
 import { keyOf, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import { keyRange } from '../../core/key-range.ts';
 import { acceptedIn } from '../../core/reduction/linearizable.ts';
+import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { withoutHeads } from '../collections/pages/whole-value.ts';
 import { type LinearizableDeps, readLinearizable } from '../linearizable/requests/requests.ts';
+import { partitionsOf } from '../listings/key-search.ts';
 import { listedEntry } from '../listings/listing.ts';
 import type { ListedKey } from '../listings/owned-keys.ts';
 import {
@@ -34,7 +39,7 @@ import {
   type QueriedPosition,
   type SnapshotSource,
 } from './change-queries.ts';
-import type { ChangeSignal } from './change-signal.ts';
+import { type ChangeSignal, nameOfPartitionKey, PARTITION_KEY_NAMES_FROM } from './change-signal.ts';
 import { openFeedCursor, sealFeedCursor } from './feed-cursors.ts';
 
 /** `since` is `now`, `beginning` or a cursor. */
@@ -70,6 +75,8 @@ interface InSnapshot {
 }
 
 const NEW_SNAPSHOT: InSnapshot = { kind: 'snapshot' };
+/** The position in a partition that cannot have any of the reader's keys. */
+const NOT_FOLLOWED: AtClock = { kind: 'at', clock: EMPTY_DOTS };
 
 /** A batch of events, and the reader's position after it. */
 export interface FeedStep {
@@ -104,12 +111,17 @@ export class ChangeFeeds {
   }
 
   /** Errors: not-ready; bad-parameter if the cursor does not belong to this bucket. */
-  begin({ bucket, since }: FeedRequest): FeedStep {
+  begin(request: FeedRequest): FeedStep {
+    const { bucket, since } = request;
     const view = requireClientView(this.deps);
     const partitionCount = view.state.ownership.length;
     const all = (position: FeedPosition): readonly FeedPosition[] =>
       Array.from({ length: partitionCount }, () => position);
-    if (since === 'now') return this.stepOf(bucket, [], all({ kind: 'now' }));
+    if (since === 'now') {
+      const { only } = this.scopeOf(request, view);
+      const now = { kind: 'now' } as const;
+      return this.stepOf(bucket, [], only === undefined ? all(now) : all(NOT_FOLLOWED).with(only, now));
+    }
     if (since === 'beginning') return this.stepOf(bucket, [], all(NEW_SNAPSHOT));
     const clocks = openFeedCursor(bucket, since, this.deps.tokenMac(view));
     if (clocks?.length !== partitionCount) {
@@ -152,14 +164,19 @@ export class ChangeFeeds {
       let wake = (): void => {
         woken = true;
       };
-      const cancel = this.signal.next(request.bucket, () => wake());
+      const view = requireView(this.deps);
+      const scope = this.scopeOf(request, view);
+      const cancel = this.signal.next(scope.signalName, () => wake());
       try {
-        const polled = await this.poll(request, positions);
+        const polled = await this.poll(scope, view, positions);
         positions = polled.positions;
         const leftMs = endMs - clock.monotonicMs();
         const hasStarted = !positions.some(({ kind }) => kind === 'now');
-        if (hasStarted && (polled.events.length > 0 || leftMs <= 0 || isFirst))
-          return this.stepOf(request.bucket, polled.events, positions);
+        if (hasStarted && (polled.events.length > 0 || leftMs <= 0 || isFirst)) {
+          const { events } = polled;
+          const hasMoved = positions.some((position, index) => !isSamePosition(position, after.positions[index]));
+          return hasMoved ? this.stepOf(request.bucket, events, positions) : { ...after, events, positions };
+        }
         if (leftMs <= 0) throw new StoreError('quorum-impossible', 'some keys currently have no readable owner');
         if (polled.hasMore) continue;
         if (!woken)
@@ -183,18 +200,28 @@ export class ChangeFeeds {
     return { events, positions, cursor: sealFeedCursor(bucket, clocks, this.deps.tokenMac(view)) };
   }
 
-  private async poll(request: FeedRequest, positions: readonly FeedPosition[]): Promise<PollResult> {
-    const view = requireView(this.deps);
-    const { bucket, prefix, values = true } = request;
-    const scope = { bucket, range: keyRange(bucket, { prefix }), listed: values ? 'values' : 'heads' } as const;
+  private scopeOf({ bucket, prefix, values = true }: FeedRequest, { state }: MembershipView): FeedScope {
+    const range = keyRange(bucket, { prefix });
+    const partitionKey = sharedPartitionKey(range);
+    const isNamed = partitionKey !== undefined && membersBefore(state, PARTITION_KEY_NAMES_FROM).length === 0;
+    return {
+      bucket,
+      range,
+      listed: values ? 'values' : 'heads',
+      only: partitionKey && this.deps.partitionOf(partitionKey),
+      signalName: isNamed ? nameOfPartitionKey(partitionKey) : bucket,
+    };
+  }
+
+  private async poll(scope: FeedScope, view: MembershipView, positions: readonly FeedPosition[]): Promise<PollResult> {
     const next = [...positions];
     const events: FeedEvent[] = [];
     let hasMore = false;
     let isBehind = false;
-    const known = positions.flatMap((position, index): QueriedPosition[] => {
-      const partition = partitionAt(index);
-      if (position.kind === 'at') return [{ partition, clock: position.clock, late: position.late }];
-      return position.kind === 'now' ? [{ partition, clock: undefined }] : [];
+    const known = partitionsOf(view, scope.only).flatMap((partition): QueriedPosition[] => {
+      const position = positions[partition];
+      if (position?.kind === 'at') return [{ partition, clock: position.clock, late: position.late }];
+      return position?.kind === 'now' ? [{ partition, clock: undefined }] : [];
     });
     const results = await this.queries.query(scope, view, known);
     /** Partitions that need a snapshot, and the owner to start with if one is known. */
@@ -221,6 +248,12 @@ export class ChangeFeeds {
     }
     // One snapshot at a time. The other partitions keep their positions: an owner with their changes may return.
     for (const [partition, position] of snapshots) {
+      if (scope.only !== undefined && partition !== scope.only) {
+        // Programs wait until every partition is complete.
+        events.push({ kind: 'reset', partition }, { kind: 'complete', partition });
+        next[partition] = NOT_FOLLOWED;
+        continue;
+      }
       const sent = await this.snapshotPage(scope, view, partition, position);
       if (sent === undefined) {
         isBehind = true;
@@ -306,6 +339,9 @@ export class ChangeFeeds {
     return events;
   }
 }
+
+const isSamePosition = (one: FeedPosition, other: FeedPosition | undefined): boolean =>
+  one === other || (one.kind === 'at' && other?.kind === 'at' && equalDotSets(one.clock, other.clock));
 
 interface PollResult extends Pick<FeedStep, 'events' | 'positions'> {
   /** More events may be available immediately. */

@@ -55,6 +55,10 @@ export interface FeedScope {
   readonly bucket: string;
   readonly range: KeyRange;
   readonly listed: Listed;
+  /** Set if all of the keys are in this partition. */
+  readonly only: Partition | undefined;
+  /** The name under which owners report changes of the keys. */
+  readonly signalName: string;
 }
 
 /** Owners reply within a second, even under load. */
@@ -72,7 +76,7 @@ interface ChangeQuery extends PartitionQuery {
 
 /** Finds an owner for each partition that can tell what has changed, or send a snapshot. */
 export class ChangeQueries {
-  /** When each other node was last subscribed to, by node and bucket. */
+  /** When each other node was last subscribed to, by node and name, oldest first. */
   private readonly watched = new Map<string, number>();
 
   constructor(
@@ -82,7 +86,7 @@ export class ChangeQueries {
 
   /** Queries one owner of each partition, preferably this node, and the next if it cannot tell or is slow. */
   async query(
-    { bucket, range, listed }: FeedScope,
+    { signalName, range, listed }: FeedScope,
     view: MembershipView,
     positions: readonly QueriedPosition[],
   ): Promise<ReadonlyMap<Partition, PartitionChangesResult>> {
@@ -90,7 +94,7 @@ export class ChangeQueries {
     const queries = positions.map((position) => this.queryOf(view, position));
     // Subscribes to all owners: the one that is asked may hang before the next change, and would never report it.
     for (const owner of new Set(queries.flatMap(({ owners }) => (owners[0] === self ? [] : owners))))
-      this.watch(bucket, owner);
+      this.watch(signalName, owner);
     await this.ownerQueries.ask(LIST_CHANGES, {
       queries,
       timeoutMs: CHANGES_MS,
@@ -101,7 +105,7 @@ export class ChangeQueries {
         positions: batch.map(({ position }) => position),
       }),
       accept: (owner, batch, reply) => {
-        this.watch(bucket, owner);
+        this.watch(signalName, owner);
         applyReply(owner, batch, reply);
       },
       acceptLate: keepLateReply,
@@ -153,14 +157,18 @@ export class ChangeQueries {
   }
 
   /** Subscribes to another node's change notifications for a while. */
-  private watch(bucket: string, owner: NodeId): void {
+  private watch(signalName: string, owner: NodeId): void {
     const { self, calls, clock } = this.deps;
     const nowMs = clock.monotonicMs();
-    const name = `${owner}/${bucket}`;
+    const name = `${owner}/${signalName}`;
     if (owner === self || nowMs - (this.watched.get(name) ?? Number.NEGATIVE_INFINITY) < WATCH_MS / 3) return;
-    for (const [other, atMs] of this.watched) if (nowMs - atMs > WATCH_MS) this.watched.delete(other);
+    for (const [other, atMs] of this.watched) {
+      if (nowMs - atMs <= WATCH_MS) break;
+      this.watched.delete(other);
+    }
+    this.watched.delete(name);
     this.watched.set(name, nowMs);
-    calls.notify(owner, WATCH_CHANGES, new ByteWriter().string(bucket).view());
+    calls.notify(owner, WATCH_CHANGES, new ByteWriter().string(signalName).view());
   }
 }
 

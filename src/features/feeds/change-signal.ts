@@ -1,12 +1,18 @@
 import type { Clock } from '../../contracts/ports.ts';
 import { bucketOf, type NodeId, type ObjectKey } from '../../core/ids.ts';
+import { partitionKeyOf } from '../../core/ring/partition-key.ts';
 import { defineMethod } from '../../rpc/method.ts';
 
-/** Subscribes for a while to the notice that a bucket or key has changed. */
+/** Subscribes for a while to the notice that a bucket, partition key or key has changed. */
 export const WATCH_CHANGES = defineMethod('watch', 34);
 export const HAS_CHANGED = defineMethod('changed', 35);
 
-/** Wakes listeners that wait for changes in a bucket, or of one key. Without any, a change costs one comparison. */
+/** The name for changes of all keys within a partition key. Without the `/`, it would be that of a single key. */
+export const nameOfPartitionKey = (partitionKey: ObjectKey): string => `${partitionKey}/`;
+/** The first protocol version whose nodes report changes under such names. */
+export const PARTITION_KEY_NAMES_FROM = 20;
+
+/** Wakes listeners that wait for changes of a bucket, partition key or key. Without any, it costs one comparison. */
 export class ChangeSignal {
   private readonly waiting = new Map<string, Set<() => void>>();
 
@@ -15,6 +21,8 @@ export class ChangeSignal {
     if (this.waiting.size === 0) return;
     this.wake(bucketOf(key));
     this.wake(key);
+    const partitionKey = partitionKeyOf(key);
+    if (partitionKey !== key) this.wake(nameOfPartitionKey(partitionKey));
   }
 
   wake(name: string): void {
@@ -54,7 +62,7 @@ export const WATCH_MS = 10_000;
 /** Changes within this time share one notification. */
 const NOTIFY_MS = 10;
 
-/** Notifies subscribed nodes that a bucket or key has changed, for their change feeds and blocked Redis clients. */
+/** Notifies subscribed nodes of changes, for their change feeds and blocked Redis clients. */
 export class ChangeWatch {
   /** By name and node: when the subscription ends. */
   private readonly watched = new Map<string, Map<NodeId, number>>();

@@ -93,9 +93,9 @@ export async function unlikeReader(simulation: Simulation): Promise<string | und
   return undefined;
 }
 
-function between(stored: ReadonlyMap<string, string>, { held }: FeedReader): string | undefined {
+function between(stored: ReadonlyMap<string, string>, { held, prefix = '' }: FeedReader): string | undefined {
   for (const [key, values] of stored)
-    if ((held.get(key)?.values ?? '') !== values)
+    if ((held.get(key)?.values ?? '') !== (key.startsWith(prefix) ? values : ''))
       return `${key} has [${values}], it was told [${held.get(key)?.values}]`;
   for (const [key, { values }] of held)
     if (values !== '' && !stored.has(key)) return `${key} has nothing, it was told [${values}]`;

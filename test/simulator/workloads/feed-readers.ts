@@ -9,6 +9,9 @@ import { LABEL } from '../world/world.ts';
 /** Names for {@link roll}: in the other runs all is what it was without readers. */
 const FOLLOWED = 902_113;
 const LEAVES = 902_114;
+const PREFIX = 902_115;
+/** All but the last lie within one partition key. */
+const PREFIXES = ['g/', 'g/', 'g0/', 'g/sub/', '/', 'g'];
 const RETRY_MS = 200;
 const LOOK_MS = 500;
 
@@ -39,6 +42,7 @@ interface Held {
 
 export class FeedReader {
   isOver = false;
+  readonly prefix: string | undefined;
   readonly held = new Map<string, Held>();
   /** The keys that have come since the part began to come anew. */
   private readonly anew = new Map<number, Set<string>>();
@@ -49,7 +53,10 @@ export class FeedReader {
   constructor(
     private readonly simulation: Simulation,
     private readonly index: number,
-  ) {}
+  ) {
+    const { seed, shape } = simulation.plan;
+    if (shape.hasPartitionKeys && index > 0) this.prefix = PREFIXES[Math.floor(PREFIXES.length * roll(seed, PREFIX))];
+  }
 
   connect(): void {
     const { machines, world } = this.simulation;
@@ -61,7 +68,7 @@ export class FeedReader {
       world.schedule(RETRY_MS, LABEL.operation, () => this.connect());
       return;
     }
-    const request = { bucket: bucketName(this.simulation.plan, 'b'), prefix: undefined, since: this.cursor };
+    const request = { bucket: bucketName(this.simulation.plan, 'b'), prefix: this.prefix, since: this.cursor };
     const isCurrent = (): boolean => connection === this.connections && !this.isOver;
     const reconnect = (): void => {
       if (isCurrent()) this.connect();
