@@ -1,15 +1,10 @@
 import { StoreError } from '../../contracts/errors.ts';
+import { sleep } from '../../contracts/ports.ts';
 import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { OwnerMethod } from '../../coordinator/queries/owner-queries.ts';
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { readList } from '../../core/bytes.ts';
-import {
-  type Container,
-  EMPTY_CONTAINER,
-  fill,
-  readContainer,
-  writeContainer,
-} from '../../core/causality/container.ts';
+import { type Container, EMPTY_CONTAINER, readContainer, writeContainer } from '../../core/causality/container.ts';
 import { actorIncarnation, actorMember, type Dot } from '../../core/causality/dot.ts';
 import {
   type DotSet,
@@ -34,12 +29,13 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../../core/ids.ts';
+import { invariant } from '../../core/invariant.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import { hasAllHeads } from '../../core/reduction/outline.ts';
 import { decodeStored } from '../../replica/partition/damaged-records.ts';
-import { keysOfDots } from '../../replica/partition/dot-log.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import { defineMethod } from '../../rpc/method.ts';
+import { fillForClient } from './listed-context.ts';
 import { type ListedKey, listedBytes, readableClock, unlessDamaged } from './owned-keys.ts';
 
 /**
@@ -82,6 +78,13 @@ export interface PartitionChanges {
 const KEYS_MAX = 1000;
 const BYTES_MAX = 1024 * 1024;
 
+interface Budget {
+  keys: number;
+  bytes: number;
+}
+
+const isUsedUp = ({ keys, bytes }: Budget): boolean => keys <= 0 || bytes <= 0;
+
 /**
  * Change feed: returns the changes since the readers' clocks, once they are durable (rule reply-after-flush). Omits
  * partitions that are unreadable here, or behind the reader's clock. Errors: conflict (as `Ownership.check`).
@@ -100,6 +103,8 @@ async function changedKeys(deps: CoordinatorDeps, request: ChangesRequest): Prom
     }
   });
   await store.durable(store.lastSequence, 'flush');
+  // A reader at this node asks for the rest immediately, so other requests would wait until it has caught up.
+  if (isUsedUp(budget)) await sleep(deps.clock, 0);
   return found;
 }
 
@@ -108,7 +113,7 @@ function partitionChanges(
   { epoch, range, onlyHeads }: ChangesRequest,
   { partition, clock }: PartitionPosition,
   retirements: readonly Retirement[],
-  budget: { keys: number; bytes: number },
+  budget: Budget,
 ): PartitionChanges | undefined {
   const stored = readableClock(deps, epoch, partition);
   if (stored === undefined) return undefined;
@@ -120,21 +125,27 @@ function partitionChanges(
   if (missing === undefined) return { partition, clock: own, entries: undefined };
   if (missing.length === 0) return { partition, clock: own, entries: [] };
   const replica = deps.replicas.of(partition);
-  const keys = keysOfDots(replica.dotLog, dotsIn(missing), Number.POSITIVE_INFINITY);
-  if (keys === undefined) return { partition, clock: own, entries: undefined };
+  const { dotLog } = replica;
+  for (const dot of dotsIn(missing))
+    if (dotLog.keyOf(dot) === undefined) return { partition, clock: own, entries: undefined };
   const entries: ListedKey[] = [];
+  const sent = new Set<ObjectKey>();
   const taken: Dot[] = [];
-  for (const [key, dots] of keys) {
-    const isInRange = compareKeys(key, range.from) >= 0 && compareKeys(key, range.to) < 0;
-    if (isInRange) {
-      if (budget.keys <= 0 || budget.bytes <= 0) break;
-      const container = fill(onlyHeads ? headsOf(deps, replica, key) : replica.container(key), stored);
+  let isCut = false;
+  for (const dot of dotsIn(missing)) {
+    const key = dotLog.keyOf(dot);
+    invariant(key !== undefined, 'the log has all missing writes');
+    if (!isCut && !sent.has(key) && compareKeys(key, range.from) >= 0 && compareKeys(key, range.to) < 0) {
+      isCut = isUsedUp(budget);
+      if (isCut) continue;
+      const container = fillForClient(onlyHeads ? headsOf(deps, replica, key) : replica.container(key), stored);
       entries.push({ key, container });
+      sent.add(key);
       budget.keys--;
       budget.bytes -= listedBytes(container, !onlyHeads);
     }
-    // No spread: a hot key has more dots than a call can have arguments.
-    for (const dot of dots) taken.push(dot);
+    // All writes of a key that is sent: otherwise an owner that lacks the later ones could show an older state next.
+    if (!isCut || sent.has(key)) taken.push(dot);
   }
   const after = union(known, dotSetOf(taken));
   return { partition, clock: isSubset(own, after) ? own : after, entries };

@@ -3,8 +3,8 @@ import { type StoredObject, sleep } from '../../contracts/ports.ts';
 import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { OwnerMethod, OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { type ByteReader, type ByteWriter, DecodeError, readList } from '../../core/bytes.ts';
-import { type Container, fill, readContainer, versionBytes, writeContainer } from '../../core/causality/container.ts';
-import type { DotSet } from '../../core/causality/dot-set.ts';
+import { type Container, readContainer, versionBytes, writeContainer } from '../../core/causality/container.ts';
+import { type DotSet, runCount } from '../../core/causality/dot-set.ts';
 import {
   bucketOf,
   decodedObjectKey,
@@ -27,6 +27,7 @@ import { pagedHeadIn } from '../../core/versions/version.ts';
 import { type DamagedKeys, decodeStored } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import { defineMethod } from '../../rpc/method.ts';
+import { fillForClient, RUN_BYTES } from './listed-context.ts';
 
 /** Asks an owner for one page of the keys in some of its partitions. */
 export const LIST_KEYS: OwnerMethod<ListRequest, OwnedPage> = {
@@ -58,7 +59,7 @@ export interface ListRequest extends PageShape {
 
 export interface ListedKey {
   readonly key: ObjectKey;
-  /** With its full context (see `fill`). Set only if values or heads are listed. */
+  /** With its context (see `fillForClient`). Set only if values or heads are listed. */
   readonly container?: Container | undefined;
 }
 
@@ -277,7 +278,7 @@ class PartitionScan {
     }
     const isEnough = listed === 'heads' ? !isOutline || hasAllHeads(stored) : listed === 'values' && !isOutline;
     const isKept = isEnough && (isOutline || versionBytes(stored.siblings) <= KEPT_BYTES);
-    this.found.push({ partition, key, container: isKept ? fill(stored, causalClock) : undefined });
+    this.found.push({ partition, key, container: isKept ? fillForClient(stored, causalClock) : undefined });
   }
 
   /** Undefined if nothing is visible, and for a damaged record. */
@@ -307,14 +308,15 @@ function withContainers(
 }
 
 /** What a key adds to a page. If the client gets values, it gets a paged value in place of its small head. */
-export function listedBytes({ siblings }: Container, hasValues: boolean): number {
+export function listedBytes({ siblings, context }: Container, hasValues: boolean): number {
   const [first] = siblings;
   const head = hasValues && first !== undefined && !hasCrdtEntries(siblings) ? pagedHeadIn(first.version) : undefined;
-  return versionBytes(siblings) + (head === undefined ? 0 : totalsOfHead(head).contentBytes);
+  const pagedBytes = head === undefined ? 0 : totalsOfHead(head).contentBytes;
+  return versionBytes(siblings) + pagedBytes + RUN_BYTES * runCount(context);
 }
 
 function containerNow(replica: PartitionReplica, key: ObjectKey): Container | undefined {
-  return unlessDamaged(replica, key, () => fill(replica.container(key), replica.causalClock));
+  return unlessDamaged(replica, key, () => fillForClient(replica.container(key), replica.causalClock));
 }
 
 /** Undefined for a damaged record. That is noted, so this node does not list the partition until it is repaired. */
