@@ -172,26 +172,32 @@ export class ChangeFeeds {
         positions = polled.positions;
         const leftMs = endMs - clock.monotonicMs();
         const hasStarted = !positions.some(({ kind }) => kind === 'now');
-        if (hasStarted && (polled.events.length > 0 || leftMs <= 0 || isFirst)) {
-          const { events } = polled;
-          const hasMoved = positions.some((position, index) => !isSamePosition(position, after.positions[index]));
-          return hasMoved ? this.stepOf(request.bucket, events, positions) : { ...after, events, positions };
-        }
+        if (hasStarted && (polled.events.length > 0 || leftMs <= 0 || isFirst))
+          return this.stepAfter(after, request.bucket, polled);
         if (leftMs <= 0) throw new StoreError('quorum-impossible', 'some keys currently have no readable owner');
         if (polled.hasMore) continue;
         if (!woken)
           await new Promise<void>((resolve) => {
             const timer = clock.after(polled.isBehind ? Math.min(RETRY_MS, leftMs) : leftMs, resolve);
             wake = () => {
+              woken = true;
               timer.cancel();
               resolve();
             };
           });
+        // A heartbeat needs no query, since the next step begins with one.
+        if (!woken && !polled.isBehind) return this.stepAfter(after, request.bucket, polled);
         await sleep(clock, BATCH_MS);
       } finally {
         cancel();
       }
     }
+  }
+
+  /** Encodes no cursor for an idle reader. */
+  private stepAfter(last: FeedStep, bucket: string, { events, positions }: PollResult): FeedStep {
+    const isIdle = positions.every((position, index) => isSamePosition(position, last.positions[index]));
+    return isIdle ? { events, positions, cursor: last.cursor } : this.stepOf(bucket, events, positions);
   }
 
   private stepOf(bucket: string, events: readonly FeedEvent[], positions: readonly FeedPosition[]): FeedStep {
