@@ -66,7 +66,7 @@ const DUE_MAX = 5000;
 
 /**
  * Replies once the counted writes are durable (rule reply-after-flush). Omits unreadable partitions. Errors: as
- * `listOwned`.
+ * `scanOwned`.
  */
 async function countOwned(deps: CoordinatorDeps, request: CountsRequest): Promise<readonly PartitionCounts[]> {
   const { store, replicas, clock } = deps;

@@ -27,6 +27,8 @@ import {
   type ListRequest,
   type OwnedPage,
   readableClock,
+  scanOwned,
+  whenDurable,
 } from './owned-keys.ts';
 import { OwnerClocks } from './owner-clocks.ts';
 
@@ -48,8 +50,6 @@ export interface Found extends KeyPage<ListedKey> {
   readonly isDegraded: boolean;
   /** The keys on which owners differ, with the quorum for their reads. */
   readonly divergent: ReadonlyMap<ObjectKey, QuorumLevel>;
-  /** The keys that only owners have which have missed their deletes. They need no read. */
-  readonly deleted: ReadonlySet<ObjectKey>;
 }
 
 interface ReportedPage extends OwnedPage {
@@ -58,7 +58,6 @@ interface ReportedPage extends OwnedPage {
 
 interface WantedPage extends Pick<ListRequest, 'epoch' | 'range' | 'limit'> {
   readonly isSmall: boolean;
-  readonly method: typeof LIST_KEYS;
 }
 
 /** The causal clocks of other owners, by partition. */
@@ -108,7 +107,6 @@ export class KeySearch {
       isComplete: false,
       isDegraded: false,
       divergent: new Map(),
-      deleted: new Set(),
     };
   }
 
@@ -120,8 +118,7 @@ export class KeySearch {
     const view = requireView(this.deps);
     const zone = localZone(this.deps, view);
     const isSmall = isSmallPage({ partitions: this.partitions, limit });
-    const method = this.partitions.length === 1 ? scanningOnce() : LIST_KEYS;
-    const wanted = { epoch: view.epoch, range, limit, isSmall, method };
+    const wanted = { epoch: view.epoch, range, limit, isSmall };
     const tallies = this.partitions.map(
       (one) => new PartitionTally(one, this.quorum, plans.plan(view, one, false), zone),
     );
@@ -137,14 +134,14 @@ export class KeySearch {
       listingAlone.then(() => this.queryPages(local, wanted)),
     ]);
     const reported = queried.flat();
-    const pages = own === undefined ? reported : [...reported, own];
+    const pages = [...this.withoutOutdated(reported, shared), ...(own === undefined ? [] : [own])];
     if (pages.length === 0) return undefined;
     const page = mergePages(pages, { limit, order: this.order });
-    const differences = this.compare(page.entries, tallies, reported, clocks);
+    const divergent = this.divergentKeys(page.entries, tallies, reported, clocks);
     if (this.request.explain === true)
       for (const owner of tallies.flatMap(({ responded }) => [...responded])) this.responded.add(owner);
     const isComplete = tallies.every((tally) => tally.isComplete);
-    return { ...page, ...differences, isComplete, isDegraded: tallies.some((tally) => tally.isDegraded) };
+    return { ...page, divergent, isComplete, isDegraded: tallies.some((tally) => tally.isDegraded) };
   }
 
   /** This node's page counts for the owners that have sent their clocks, too. */
@@ -155,9 +152,12 @@ export class KeySearch {
   ): Promise<OwnedPage | undefined> {
     if (tallies.length === 0) return undefined;
     const { self, ownerQueries } = this.deps;
-    // If this node's disk hangs, the other owners must be asked in time.
     const request = this.requestFor(tallies, wanted);
-    const page = await fetchPage(ownerQueries, self, request, this.leftMs, 'until late', wanted.method);
+    // If this node's disk hangs, the other owners must be asked in time. A long scan would take them just as long.
+    const scan = scanOwned(this.deps, request, this.leftMs);
+    await Promise.allSettled([scan]);
+    const method = { ...LIST_KEYS, handle: () => whenDurable(this.deps, request, scan) };
+    const page = await fetchPage(ownerQueries, self, request, this.leftMs, 'until late', method);
     const listed = new Set(page?.partitions);
     for (const tally of tallies)
       if (listed.has(tally.partition))
@@ -173,7 +173,7 @@ export class KeySearch {
     const complete = new Promise<void>((resolve) => {
       onComplete = resolve;
     });
-    const asking = this.deps.ownerQueries.ask(wanted.method, {
+    const asking = this.deps.ownerQueries.ask(LIST_KEYS, {
       queries: tallies,
       timeoutMs: this.leftMs,
       isSmall: wanted.isSmall,
@@ -256,7 +256,10 @@ export class KeySearch {
     });
     const upToDate = queries.filter(({ partition, missing, received }) => {
       const own = missing === 0 ? tryStore(() => readableClock(this.deps, epoch, partition)) : undefined;
-      return own !== undefined && [...received.values()].every((clock) => isSubset(clock, own));
+      if (own === undefined) return false;
+      if ([...received.values()].every((clock) => isSubset(clock, own))) return true;
+      for (const [owner, clock] of [...received, [self, own] as const]) this.ownerClocks.note(partition, owner, clock);
+      return false;
     });
     return new Map(upToDate.map(({ partition, received }) => [partition, received]));
   }
@@ -278,21 +281,28 @@ export class KeySearch {
     });
   }
 
-  /** `reported`: the pages of partitions that this node has not listed alone. Each reaches at least as far as `entries`. */
-  private compare(
+  /** Where one owner has the writes of all that have responded, keys that only the others have are deleted. */
+  private withoutOutdated(pages: readonly ReportedPage[], tallies: readonly PartitionTally[]): readonly OwnedPage[] {
+    const best = new Map(tallies.map((tally) => [tally.partition, this.ownerClocks.upToDate(tally)]));
+    return pages.flatMap(({ owner, ...page }) => {
+      const counts = (one: Partition): boolean => (best.get(one) ?? owner) === owner;
+      if (page.partitions.every(counts)) return page;
+      if (!page.partitions.some(counts)) return [];
+      return { ...page, entries: page.entries.filter(({ key }) => counts(this.deps.partitionOf(key))) };
+    });
+  }
+
+  /** `reported`: the pages of partitions that this node has not listed alone. A key beyond the end of one counts as divergent. */
+  private divergentKeys(
     entries: readonly ListedKey[],
     tallies: readonly PartitionTally[],
     reported: readonly ReportedPage[],
     clocks: Clocks,
-  ): Pick<Found, 'divergent' | 'deleted'> {
-    const deleted = new Set<ObjectKey>();
+  ): Found['divergent'] {
     const divergent = new Map<ObjectKey, QuorumLevel>();
-    if (tallies.every(({ count }) => count < 2)) return { divergent, deleted };
+    if (tallies.every(({ count }) => count < 2)) return divergent;
     const byPartition = new Map(tallies.map((tally) => [tally.partition, tally]));
-    const allCopies = reported.flatMap(({ owner, entries }) =>
-      entries.map(({ key, container }) => ({ key, container, owner })),
-    );
-    const upToDate = new Map<Partition, NodeId | undefined>();
+    const allCopies = reported.flatMap((page) => page.entries);
     const byKey = groupedBy(allCopies, ({ key }) => key);
     for (const entry of entries) {
       const copies = byKey.get(entry.key);
@@ -304,14 +314,10 @@ export class KeySearch {
           ? isRecent(entry, [...(clocks.get(tally.partition)?.values() ?? [])])
           : copies.length < tally.count || copies.some((copy) => differ(copy, entry));
       if (!isDivergent) continue;
-      const { partition, responded } = tally;
-      if (!this.differing.has(tally)) upToDate.set(partition, this.ownerClocks.upToDate(partition, [...responded]));
       this.differing.add(tally);
-      const best = upToDate.get(partition);
-      if (best !== undefined && copies?.every(({ owner }) => owner !== best)) deleted.add(entry.key);
-      else divergent.set(entry.key, tally.readLevel);
+      divergent.set(entry.key, tally.readLevel);
     }
-    return { divergent, deleted };
+    return divergent;
   }
 
   explain({ epoch }: MembershipView): ListExplanation {
@@ -336,12 +342,6 @@ export class KeySearch {
     const of = this.partitionKey === undefined ? 'any partition' : 'the partition key';
     return new StoreError(code, `no owner of ${of} has responded`, { retryable: true });
   }
-}
-
-/** For one request. If this node is late in listing alone, it is asked again with the others, and its scan goes on. */
-function scanningOnce(): typeof LIST_KEYS {
-  let scan: Promise<OwnedPage> | undefined;
-  return { ...LIST_KEYS, handle: (...call) => (scan ??= LIST_KEYS.handle(...call)) };
 }
 
 const NO_CLOCKS: Clocks = new Map();

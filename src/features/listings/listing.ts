@@ -18,7 +18,8 @@ import { type ListedKey, listedBytes, PAGE_BYTES } from './owned-keys.ts';
 
 /** Maximum number of concurrent reads of keys on which owners differ: their values may be large. */
 const READS_MAX = 16;
-/** A round asks for at most this many keys beyond those that the page lacks. */
+/** While a page stays short, each round asks for this many times the last one's keys in addition, up to the maximum. */
+const GROWTH = 4;
 const SPARE_KEYS_MAX = 1000;
 
 /**
@@ -61,8 +62,6 @@ class ListedPage {
   isComplete = true;
   isDegraded = false;
   private bytes = 0;
-  /** How many of the keys that were found have turned out not to exist. */
-  private dropped = 0;
   private hasUnread = false;
 
   constructor(
@@ -77,10 +76,11 @@ class ListedPage {
   async fill(range: KeyRange, count: number): Promise<void> {
     const { search, entries } = this;
     await this.take(await search.firstPage(range, count), count);
+    let spare = 0;
     // Owners stop short of the limit of bytes, and another round may bring as many again.
     while (this.next !== undefined && entries.length < count && this.bytes < PAGE_BYTES / 2 && !search.isLate) {
-      // Rounds double while their keys turn out to be deleted.
-      const limit = count - entries.length + Math.min(this.dropped, SPARE_KEYS_MAX);
+      const limit = count - entries.length + spare;
+      spare = Math.min(GROWTH * limit, SPARE_KEYS_MAX);
       const found = await search.findPage(search.order.rest(range, this.next), limit);
       if (found === undefined) return;
       const hasFewerOwners = (this.isComplete && !found.isComplete) || (found.isDegraded && !this.isDegraded);
@@ -109,8 +109,7 @@ class ListedPage {
         if (isRequired) this.isComplete = false;
         else this.isDegraded = true;
       }
-      if (found.deleted.has(entry.key)) this.dropped++;
-      else this.add(entry, read);
+      this.add(entry, read);
       this.next = search.order.after(entry.key);
     }
     this.next = found.next;
@@ -118,10 +117,7 @@ class ListedPage {
 
   private add(entry: ListedKey, found: ListedEntry['found']): void {
     const { values } = this.request;
-    if (found === undefined ? this.needsPages(entry) : found.siblings.length === 0) {
-      this.dropped++;
-      return;
-    }
+    if (found === undefined ? this.needsPages(entry) : found.siblings.length === 0) return;
     if (entry.container !== undefined) this.bytes += listedBytes(entry.container, values === true);
     if (found === undefined) this.entries.push(listedEntry(this.deps, this.view, entry));
     else this.entries.push({ key: keyOf(entry.key), ...(values ? { found } : {}) });

@@ -32,7 +32,7 @@ import { fillForClient, RUN_BYTES } from './listed-context.ts';
 /** Asks an owner for one page of the keys in some of its partitions. */
 export const LIST_KEYS: OwnerMethod<ListRequest, OwnedPage> = {
   ...defineMethod('list', 30, { hasEpoch: true }),
-  handle: listOwned,
+  handle: (deps, request, withinMs) => whenDurable(deps, request, scanOwned(deps, request, withinMs)),
   writeRequest,
   readRequest,
   writeReply,
@@ -115,15 +115,14 @@ export const PAGE_BYTES = 1024 * 1024;
 const KEPT_BYTES = 4096;
 
 /**
- * Lists this node's keys in some of its partitions, once they are durable (rule reply-after-flush). Errors: conflict
- * (as `Ownership.check`), storage-failed.
+ * Lists this node's keys in some of its partitions. Errors: conflict (as `Ownership.check`), storage-failed.
  *
  * A k-way merge: the keys of each partition are in order. From each partition it reads as many keys as it will probably
  * need, and more where these were too few: 1.3 are read for each listed key, as long as the page has several keys of
  * each partition.
  */
-async function listOwned(deps: CoordinatorDeps, request: ListRequest, withinMs: number): Promise<OwnedPage> {
-  const { replicas, store, clock } = deps;
+export async function scanOwned(deps: CoordinatorDeps, request: ListRequest, withinMs: number): Promise<OwnedPage> {
+  const { clock } = deps;
   const { epoch, limit, order, listed } = request;
   const isServed = ({ partition, mayHaveSkipped }: PartitionScan): boolean =>
     readableClock(deps, epoch, partition) !== undefined && !mayHaveSkipped;
@@ -155,8 +154,18 @@ async function listOwned(deps: CoordinatorDeps, request: ListRequest, withinMs: 
   const { entries, next } = hasContainers(listed) ? withContainers(deps, page, request) : page;
   // The scan reads only the outline of a large value, so damage within one has not shown until now.
   scans = scans.filter(isServed);
-  await store.durable(store.lastSequence, replicas.ownership.durability(epoch));
   return { entries: keysOf(scans, entries), next, partitions: scans.map(({ partition }) => partition) };
+}
+
+/** Returns the page once its keys are durable (rule reply-after-flush). */
+export async function whenDurable(
+  { store, replicas }: CoordinatorDeps,
+  { epoch }: ListRequest,
+  scan: Promise<OwnedPage>,
+): Promise<OwnedPage> {
+  const page = await scan;
+  await store.durable(store.lastSequence, replicas.ownership.durability(epoch));
+  return page;
 }
 
 /**

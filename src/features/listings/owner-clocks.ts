@@ -1,5 +1,6 @@
 import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../../core/ids.ts';
+import type { PartitionTally } from './listing-quorum.ts';
 
 /**
  * The causal clocks that owners have reported during one listing.
@@ -15,8 +16,10 @@ export class OwnerClocks {
     this.clocks.set(name, { first: this.clocks.get(name)?.first ?? clock, last: clock });
   }
 
-  /** One of these owners that is known to have the writes of all of them. */
-  upToDate(partition: Partition, owners: readonly NodeId[]): NodeId | undefined {
+  /** An owner that has responded, and is known to have the writes of all that have. */
+  upToDate({ partition, responded }: PartitionTally): NodeId | undefined {
+    if (this.clocks.size === 0) return undefined;
+    const owners = [...responded];
     const known = owners.flatMap((owner) => this.clocks.get(`${partition}/${owner}`) ?? []);
     if (known.length < owners.length) return undefined;
     return owners[known.findIndex(({ last }) => known.every(({ first }) => isSubset(first, last)))];

@@ -135,7 +135,7 @@ it.each([true, false])(
 it('it keeps a key on which the owners differ if its read fails', async () => {
   const { cluster, list } = await behind('quorum');
   cluster.loses = (_from, _to, message) => [...REPAIRS, METHOD.read].includes(requestMethod(message));
-  const found = ['added', 'changed', 'deleted'];
+  const found = ['added', 'changed'];
   expect(await list({ values: false }, 2 * TIMEOUT_MS)).toEqual({ found, isComplete: true, isDegraded: true });
 });
 
