@@ -208,7 +208,9 @@ export class AntiEntropy {
     this.session.endCatchUp(view);
     const current = inSync.current();
     if (isSameSyncPoint(this.cleanedAt, current)) return;
-    let isClean = true;
+    // Decided once: otherwise the first partitions would always make the room, and remember nothing.
+    const trimsLogs = [...replicas.all()].some(({ dotLog }) => dotLog.isHalfFull);
+    let isClean = !trimsLogs;
     const endMs = this.deps.clock.monotonicMs() + STRIP_SLICE_MS;
     for (const replica of replicas.all()) replica.sync.forgetFormerPeers(view, self);
     for (const partition of view.partitionsOf(self)) {
@@ -218,8 +220,8 @@ export class AntiEntropy {
       const replica = replicas.of(partition);
       const hasLosers = !replica.dropLosers();
       const areDeletesNamed = this.nameDeletes(view, replica);
-      isClean &&= !hasLosers && areDeletesNamed && replica.contexts.count === 0 && !replica.dotLog.isHalfFull;
-      if (!replica.dotLog.isHalfFull) continue;
+      isClean &&= !hasLosers && areDeletesNamed && replica.contexts.count === 0;
+      if (!trimsLogs) continue;
       const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
       const known = others.map(({ id }) => replica.sync.peer(id).theirs).filter((theirs) => theirs !== undefined);
       if (known.length === others.length) replica.dotLog.forgetKnown(known);

@@ -32,7 +32,9 @@ describe('the dot log', () => {
     expect(logs.size).toBe(3);
     expect(log.keyOf({ actor: a, counter: 2 })).toBeUndefined();
     expect(log.keyOf({ actor: a, counter: 3 })).toBe(key('3'));
-    log.forgetKnown([]);
+    log.forgetKnown([dots('1.1.3', '1.1.4', '1.1.5')]);
+    expect(logs.size, 'the later half stays').toBe(2);
+    logs.remove(log);
     expect(logs.size).toBe(0);
   });
 
@@ -44,7 +46,7 @@ describe('the dot log', () => {
     log.add({ actor: a, counter: 5 }, key('x'), true);
     expect(log.deletionsOf(key('x'))).toEqual(dots('1.1.2', '1.1.5'));
     expect(log.deletionsOf(key('z'))).toEqual([]);
-    log.forgetKnown([dots('1.1.1', '1.1.2', '1.1.3')]);
+    log.forgetHalf();
     expect(log.deletionsOf(key('x'))).toEqual(dots('1.1.5'));
     expect(log.deletionsOf(key('y'))).toEqual([]);
     // Far ahead of the others, which are dropped.

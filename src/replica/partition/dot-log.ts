@@ -46,7 +46,7 @@ export class DotLogs {
   }
 
   remove(log: DotLog): void {
-    log.forgetKnown([]);
+    log.forgetAll();
     this.logs.delete(log);
   }
 
@@ -129,14 +129,21 @@ export class DotLog {
     return this.deletions?.get(key) ?? EMPTY_DOTS;
   }
 
-  /** Forgets each actor's oldest writes, up to the first one that one of `clocks` lacks. */
+  /**
+   * Forgets each actor's oldest writes, up to the first one that one of `clocks` lacks. The later half stays: an idle
+   * feed is some seconds behind the writes of other keys, and would need a snapshot without them.
+   */
   forgetKnown(clocks: readonly DotSet[]): void {
     for (const [actor, known] of this.actors) {
-      let end = known.first + known.keys.length - 1;
+      let end = known.first + Math.floor(known.keys.length / 2) - 1;
       for (const causalClock of clocks)
         end = Math.min(end, contiguousUpTo(causalClock, { actor, counter: known.first }));
       if (end >= known.first) this.forget(actor, known, end - known.first + 1);
     }
+  }
+
+  forgetAll(): void {
+    for (const [actor, known] of this.actors) this.forget(actor, known, known.keys.length);
   }
 
   forgetHalf(): void {
