@@ -125,7 +125,7 @@ export async function scanOwned(deps: CoordinatorDeps, request: ListRequest, wit
   const { clock } = deps;
   const { epoch, limit, order, listed } = request;
   const isServed = ({ partition, mayHaveSkipped }: PartitionScan): boolean =>
-    readableClock(deps, epoch, partition) !== undefined && !mayHaveSkipped;
+    canList(deps, epoch, partition) && !mayHaveSkipped;
   const endMs = clock.monotonicMs() + withinMs / 2;
   let scans = request.partitions.map((partition) => new PartitionScan(deps, partition, request)).filter(isServed);
   const count = Math.ceil((SPREAD * limit) / Math.max(1, scans.length));
@@ -168,18 +168,17 @@ export async function whenDurable(
   return page;
 }
 
-/**
- * The clock of a partition that this node can list. Undefined if another owner must list it, because this one is
- * resyncing or has a damaged record. Errors: conflict (as `Ownership.check`).
- */
-export function readableClock(
-  { replicas, admit, servingState }: CoordinatorDeps,
-  epoch: Epoch,
-  partition: Partition,
-): DotSet | undefined {
+/** False while this node resyncs the partition, or has a damaged record. Errors: conflict (as `Ownership.check`). */
+function canList({ replicas, admit, servingState }: CoordinatorDeps, epoch: Epoch, partition: Partition): boolean {
   admit('list', { epoch, partition });
-  const { causalClock, damaged } = replicas.of(partition);
-  return servingState.isReadable(partition) && damaged.isIntact ? causalClock : undefined;
+  return servingState.isReadable(partition) && replicas.of(partition).damaged.isIntact;
+}
+
+/** The clock of a listable partition, if it names all writes here (rule deferred-dots). Errors: conflict. */
+export function readableClock(deps: CoordinatorDeps, epoch: Epoch, partition: Partition): DotSet | undefined {
+  if (!canList(deps, epoch, partition)) return undefined;
+  const { sync, causalClock } = deps.replicas.of(partition);
+  return sync.hasDeferredDots ? undefined : causalClock;
 }
 
 function keysOf(scans: readonly PartitionScan[], keys: readonly ScannedKey[]): readonly ScannedKey[] {

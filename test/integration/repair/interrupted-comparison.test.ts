@@ -68,6 +68,15 @@ it('lets no owner count as synced with this one before it has the keys that have
   expect(storedAt('n3', 0)).toBe('new');
 });
 
+it('lets no listing take this owner for as outdated as its clock', async () => {
+  cluster.pause('n1');
+  await cluster.start(['n3']);
+  await cluster.pass(1000);
+  expect(replicaAt('n2').sync.hasDeferredDots).toBe(true);
+  const page = await cluster.settle(cluster.node('n3').api.keys.list({ bucket: 'b', limit: 2, r: 2, timeoutMs: 2000 }));
+  expect(page.entries.map(({ key }) => key)).toEqual([name(0), name(2)]);
+});
+
 it.each(['crashes', 'keeps running'])(
   'keeps, offers and expires what has arrived, if the source is lost for good and the receiver %s',
   async (fate) => {

@@ -98,6 +98,14 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     test: 'test/integration/repair/interrupted-comparison.test.ts',
   },
   {
+    name: 'listings and feeds get a clock without its deferred dots',
+    rule: 'deferred-dots',
+    file: 'features/listings/owned-keys.js',
+    find: 'sync.hasDeferredDots',
+    replace: 'false',
+    test: 'test/integration/repair/interrupted-comparison.test.ts',
+  },
+  {
     name: 'a deferred dot is in neither the clock nor the context of its key',
     rule: 'deferred-dots',
     file: 'replica/partition/partition-replica.js',
