@@ -1,31 +1,46 @@
-/** `npm run costs`: prints what requests and idle nodes cost in clusters of several sizes. */
+/** `npm run costs`: prints what requests and idle nodes cost in clusters of several sizes, and the table of growth. */
 
 import { readFile, writeFile } from 'node:fs/promises';
 import { Command } from 'commander';
 import { withSection } from '../../bench/docs.ts';
 import { formatTable, markdownTable, type Table } from '../../bench/report/table.ts';
 import { type Costs, countCosts, type RequestCost } from './count-costs.ts';
+import { reportGrowth } from './growth/report.ts';
 
 const PAGE = 'docs/inside/cluster-size.md';
 
 const command = new Command('costs')
   .argument('[nodes...]', 'the sizes of the clusters', ['3', '9', '27', '81'])
   .option('--docs', `also write a summary to ${PAGE}`)
+  .option('--growth [column]', 'print only the table of growth, or its columns whose names have this text')
+  .option('--short', 'print only that table, at a tenth of its sizes, and compare it with the committed counts')
+  .option('--rewrite', 'like --short, but rewrite the committed counts')
   .parse();
+const { docs, growth, short, rewrite } = command.opts();
 const sizes: number[] = command.processedArgs[0].map(Number);
 if (!sizes.every((nodes) => Number.isInteger(nodes) && nodes >= 3 && nodes <= 256))
   command.error('expected numbers of nodes from 3 to 256');
 
 const clusters: Costs[] = [];
-for (const nodes of sizes) clusters.push(await countCosts(nodes));
-const tables = Object.entries({
-  'One request at a time': requestTable('alone'),
-  'In a burst': requestTable('burst'),
-  'An idle node': idleTable(),
-});
-for (const [title, table] of tables) process.stdout.write(`${title}\n${formatTable(table)}\n`);
-if (command.opts().docs)
-  await writeFile(PAGE, withSection(await readFile(PAGE, 'utf8'), markdownTable(summaryTable()), PAGE));
+const isOnlyGrowth = growth || short || rewrite;
+if (!isOnlyGrowth) await reportClusters();
+if (isOnlyGrowth || (command.args.length === 0 && !docs)) {
+  const only = typeof growth === 'string' ? growth : '';
+  const problems = await reportGrowth({ only, isShort: short || rewrite, rewrites: rewrite });
+  for (const problem of problems) process.stderr.write(`${problem}\n`);
+  if (problems.length > 0) process.exitCode = 1;
+}
+
+async function reportClusters(): Promise<void> {
+  for (const nodes of sizes) clusters.push(await countCosts(nodes));
+  const tables = Object.entries({
+    'One request at a time': requestTable('alone'),
+    'In a burst': requestTable('burst'),
+    'An idle node': idleTable(),
+  });
+  for (const [title, table] of tables) process.stdout.write(`${title}\n${formatTable(table)}\n`);
+  if (docs) await writeFile(PAGE, withSection(await readFile(PAGE, 'utf8'), markdownTable(summaryTable()), PAGE));
+}
 
 function summaryTable(): Table {
   const kinds = ['GET', 'PUT', 'keyed PUT', 'PUT with context', 'lww PUT', 'linearizable GET', 'linearizable PUT'];

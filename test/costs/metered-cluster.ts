@@ -11,8 +11,9 @@ import { tokenMacs } from '../../src/system/token-mac.ts';
 import { CALM, SimulatedNetwork } from '../simulator/world/simulated-network.ts';
 import { LABEL, NodeLife, simulatedClock, World } from '../simulator/world/world.ts';
 import { randomOf } from '../support/in-process-cluster.ts';
-import { MemoryLogDevice, MemoryStateTable, type Settle } from '../support/memory-devices.ts';
+import { MemoryLogDevice, type Settle } from '../support/memory-devices.ts';
 import { callIdOf, noticeMethod, requestOf } from '../support/messages.ts';
+import { MeteredTable } from './metered-table.ts';
 
 export interface Traffic {
   /** Requests, replies and notices, including each one inside a batched call. */
@@ -29,6 +30,18 @@ export interface Usage {
   /** Of the write-ahead logs. */
   readonly flushes: number;
   readonly loggedBytes: number;
+  /** From state tables and memtables. */
+  readonly recordsRead: number;
+  /** The most records that a node has read without yielding to its event loop. */
+  readonly longestStep: number;
+}
+
+interface Machine {
+  readonly address: PeerAddress;
+  readonly life: NodeLife;
+  readonly log: MemoryLogDevice;
+  readonly state: MeteredTable;
+  readonly store: Store;
 }
 
 interface FrameContent {
@@ -44,23 +57,27 @@ const WAIT_MS_MAX = 60_000;
 
 const hashes = await loadHashes();
 
-/** Nodes on virtual time, with production's limits, whose messages and flushes are counted. */
+/** Nodes on virtual time, with production's limits, whose messages, flushes and reads are counted. */
 export class MeteredCluster {
   readonly nodes = new Map<NodeId, Node>();
+  /** The methods whose requests are lost. */
+  lostMethods: readonly number[] = [];
+  /** Includes those of crashed nodes. */
   private readonly stores: Store[] = [];
-  private readonly crashes = new Map<NodeId, () => void>();
+  private readonly machines = new Map<NodeId, Machine>();
   private readonly world = new World(1);
   private readonly network = new SimulatedNetwork(this.world, { message: this.count.bind(this) });
   /** By caller and id of the call. */
   private readonly openCalls = new Map<string, FrameContent>();
   private traffic = new Map<string, Traffic>();
+  private recordsRead = 0;
 
   constructor(private readonly config: ClusterConfig) {
     this.network.weather = { ...CALM, latencyMs: NETWORK_MS, jitterMs: 0 };
   }
 
   async start(): Promise<void> {
-    await this.settle(Promise.all(this.config.nodes.map(({ id, host, rpc }) => this.launch(id, { host, port: rpc }))));
+    await this.settle(Promise.all(this.config.nodes.map(({ id }) => this.launch(id))));
   }
 
   node(id: NodeId | undefined): Node {
@@ -73,9 +90,26 @@ export class MeteredCluster {
   async meter(task: () => Promise<unknown>): Promise<Usage> {
     const [flushes, logged] = [this.total('flushes'), this.total('logBytes')];
     this.traffic = new Map();
+    const read = this.recordsRead;
+    let [beforeStep, longestStep] = [read, 0];
+    const endStep = (): void => {
+      longestStep = Math.max(longestStep, this.recordsRead - beforeStep);
+      beforeStep = this.recordsRead;
+    };
+    this.world.afterEvent = endStep;
     await task();
-    const traffic = structuredClone(this.traffic);
-    return { traffic, flushes: this.total('flushes') - flushes, loggedBytes: this.total('logBytes') - logged };
+    endStep();
+    return {
+      traffic: structuredClone(this.traffic),
+      flushes: this.total('flushes') - flushes,
+      loggedBytes: this.total('logBytes') - logged,
+      recordsRead: this.recordsRead - read,
+      longestStep,
+    };
+  }
+
+  store(id: NodeId): Store {
+    return this.machine(id).store;
   }
 
   get records(): number {
@@ -83,7 +117,9 @@ export class MeteredCluster {
   }
 
   crash(id: NodeId): void {
-    this.crashes.get(id)?.();
+    const { life, address } = this.machine(id);
+    life.end();
+    this.network.ended(address, /* silently */ false);
   }
 
   sleep(ms: number): Promise<void> {
@@ -110,7 +146,17 @@ export class MeteredCluster {
     return this.stores.reduce((sum, store) => sum + store.stats()[name], 0);
   }
 
-  private async launch(id: NodeId, address: PeerAddress): Promise<void> {
+  private machine(id: NodeId): Machine {
+    const machine = this.machines.get(id);
+    invariant(machine !== undefined, 'a node of the cluster');
+    return machine;
+  }
+
+  /** Starts a new node, or a crashed one from its disk. That one no longer knows the keys of earlier writes. */
+  async launch(id: NodeId, config = this.config): Promise<void> {
+    const own = config.nodes.find((node) => node.id === id);
+    invariant(own !== undefined, 'a node is in its configuration');
+    const address = { host: own.host, port: own.rpc };
     const life = new NodeLife();
     const clock = simulatedClock(this.world, { offsetMs: 0, rate: 1 }, life);
     const ports = { ...hashes, clock, logger: { debug() {}, info() {}, warn() {}, error() {} } };
@@ -119,18 +165,42 @@ export class MeteredCluster {
     const failed = (error: Error): never => {
       throw error;
     };
-    const log = new MemoryLogDevice(SEGMENT_BYTES, delay);
-    const store = await openStore({ ...ports, log, state: new MemoryStateTable(delay), failed });
+    const crashed = this.machines.get(id);
+    const log = crashed?.log.afterProcessCrash(delay) ?? new MemoryLogDevice(SEGMENT_BYTES, delay);
+    const state = new MeteredTable(delay, () => this.recordsRead++, new Map(crashed?.state.content));
+    const store = await openStore({ ...ports, log, state, failed });
+    store.takeLogged();
+    this.countMemtableReads(store);
     const transport = this.network.transport(id, life, address);
-    const random = randomOf(id);
-    const node = createNode(this.config, id, { ...ports, store, transport, random, tokenMacs, onFatal: failed });
+    const send = transport.send.bind(transport);
+    transport.send = (to, frame) => (this.isLost(frame) ? 'sent' : send(to, frame));
+    const random = randomOf(crashed === undefined ? id : `${id} ${this.stores.length}`);
+    const node = createNode(config, id, { ...ports, store, transport, random, tokenMacs, onFatal: failed });
     this.stores.push(store);
-    this.crashes.set(id, () => {
-      life.end();
-      this.network.ended(address, /* silently */ false);
-    });
+    this.machines.set(id, { address, life, log, state, store });
     this.nodes.set(id, node);
     await node.start();
+  }
+
+  /** Counts the records that a store returns beyond those that it has read from its table. */
+  private countMemtableReads(store: Store): void {
+    const counted =
+      <Args extends unknown[], Result>(read: (...args: Args) => Result) =>
+      (...args: Args): Result => {
+        const before = this.recordsRead;
+        const result = read.apply(store, args);
+        this.recordsRead = Math.max(this.recordsRead, before + (Array.isArray(result) ? result.length : 1));
+        return result;
+      };
+    store.read = counted(store.read);
+    store.readOutline = counted(store.readOutline);
+    store.scan = counted(store.scan);
+    store.scanOutlines = counted(store.scanOutlines);
+  }
+
+  private isLost(frame: Uint8Array): boolean {
+    const request = this.lostMethods.length > 0 ? requestOf(frame) : undefined;
+    return request !== undefined && this.lostMethods.includes(request.method);
   }
 
   private count(from: NodeId, to: NodeId, frame: Uint8Array): void {

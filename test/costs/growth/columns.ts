@@ -1,0 +1,140 @@
+/** What can grow beside an operation. */
+import { createHash } from 'node:crypto';
+import type { WriteRequest } from '../../../src/coordinator/api.ts';
+import type { NodeId } from '../../../src/core/ids.ts';
+import { METHOD } from '../../support/methods.ts';
+import { put, remove } from '../../support/requests.ts';
+import { addToMap, addToSet, incrementOf, padded, putWithLastContext, VALUE } from './rows.ts';
+import { BUCKET, N1, N2, N3, type Scene } from './scene.ts';
+
+type Grow = (scene: Scene, size: number) => Promise<void>;
+
+export interface Column {
+  /** The smaller size of the short form. */
+  readonly size: number;
+  readonly grow: Grow;
+  /** Repair is held up, so no join or return could end. */
+  readonly isOnlyForRequests?: true;
+}
+
+const TTL_MS = 2000;
+
+const scattered = (index: number): string => createHash('sha256').update(`${index}`).digest('hex').slice(0, 12);
+const dead = (index: number): string => `queue/dead${padded(index)}`;
+const putOf = (key: string): WriteRequest => put(key, VALUE);
+
+export const COLUMNS: Readonly<Record<string, Column>> = {
+  'random keys': { size: 500, grow: keys(scattered) },
+  'sorted keys': { size: 500, grow: keys(padded) },
+  'own writes': { size: 100, grow: ownWrites },
+  'missed writes': { size: 300, grow: missedWrites },
+  'missed writes, half fetched': { size: 600, grow: halfway(missedWrites), isOnlyForRequests: true },
+  'missed writes, half compared': { size: 300, grow: halfway(forgottenWrites), isOnlyForRequests: true },
+  'members, 1 coordinator': { size: 150, grow: members([N1]) },
+  'members, 3 coordinators': { size: 150, grow: members([N1, N2, N3]) },
+  'deleted keys': { size: 100, grow: deadKeys(putOf, (key) => remove(key, { idempotencyKey: key })) },
+  'expired values': { size: 100, grow: deadKeys((key) => ({ ...putOf(key), ttlMs: TTL_MS })) },
+  'expired counters': { size: 100, grow: deadKeys((key) => ({ ...incrementOf(key), ttlMs: TTL_MS })) },
+  'missed deletes': { size: 100, grow: missedDeletes, isOnlyForRequests: true },
+  'other feeds': { size: 10, grow: otherFeeds },
+};
+
+function keys(nameOf: (index: number) => string): Grow {
+  return async (scene, size) => {
+    await scene.fill(size, (index) => putOf(nameOf(index)));
+    await scene.rest();
+    await scene.restart();
+    await scene.rest();
+  };
+}
+
+/** The increments keep the dots of the puts apart, as writes to any other key of the partition do. */
+async function ownWrites(scene: Scene, size: number): Promise<void> {
+  for (let turn = 0; turn < size; turn++)
+    await scene.cluster.settle(
+      Promise.all([putWithLastContext(scene, turn), scene.write(turn, incrementOf('counter'))]),
+    );
+  await scene.rest();
+}
+
+async function missedWrites(scene: Scene, size: number): Promise<void> {
+  await scene.beginOutage();
+  await scene.fill(size, (index) => putOf(scattered(index)));
+  await scene.rest();
+}
+
+/** Only a full comparison brings these writes. */
+async function forgottenWrites(scene: Scene, size: number): Promise<void> {
+  await missedWrites(scene, size);
+  await scene.restart();
+  stopHints(scene);
+}
+
+/** n3 returns, and its repair stops once it has half of the keys. */
+function halfway(miss: Grow): Grow {
+  return async (scene, size) => {
+    await miss(scene, size);
+    const half = scene.objects(N3) + size / 2;
+    await scene.cluster.settle(scene.cluster.launch(N3));
+    await scene.until(() => scene.objects(N3) >= half, 'n3 gets half of the keys');
+    stopRepair(scene);
+    await serveWhileBehind(scene);
+  };
+}
+
+async function missedDeletes(scene: Scene, size: number): Promise<void> {
+  await scene.fill(size, (index) => putOf(dead(index)));
+  await scene.rest();
+  await deadKeys(remove)(scene, size);
+  stopRepair(scene);
+  await scene.cluster.settle(scene.cluster.launch(N3));
+  await serveWhileBehind(scene);
+}
+
+function stopHints({ cluster }: Scene): void {
+  for (const id of [N1, N2]) cluster.node(id).handoff.stop();
+}
+
+function stopRepair(scene: Scene): void {
+  stopHints(scene);
+  scene.cluster.lostMethods = [METHOD.missing, METHOD.compare];
+}
+
+async function serveWhileBehind(scene: Scene): Promise<void> {
+  await scene.rest();
+  scene.coordinators = [N3, N1, N2];
+  if (scene.objects(N3) === scene.objects(N1)) scene.problems.add('n3 has caught up, although its repair is held up');
+}
+
+function members(coordinators: readonly NodeId[]): Grow {
+  return async (scene, size) => {
+    scene.coordinators = coordinators;
+    for (; scene.members < size; scene.members++) {
+      const member = scattered(scene.members);
+      const writes = [addToSet(member), addToMap(member)].map((request) => scene.write(scene.members, request));
+      await scene.cluster.settle(Promise.all(writes));
+    }
+    await scene.rest();
+  };
+}
+
+/** A node is down, so the others cannot drop the keys for good. */
+function deadKeys(...writes: readonly ((key: string) => WriteRequest)[]): Grow {
+  return async (scene, size) => {
+    await scene.beginOutage();
+    for (const requestOf of writes) await scene.fill(size, (index) => requestOf(dead(index)));
+    scene.deadKeys = size;
+    await scene.rest();
+  };
+}
+
+async function otherFeeds(scene: Scene, size: number): Promise<void> {
+  const follow = async (index: number): Promise<never> => {
+    const { feeds } = scene.api(index);
+    const request = { bucket: BUCKET, prefix: `other${index}/`, since: 'now' };
+    for (let step = feeds.begin(request); ; ) step = await feeds.next(request, step);
+  };
+  for (let index = 0; index < size; index++)
+    follow(index).catch((error) => scene.problems.add(`a feed fails: ${error}`));
+  await scene.rest();
+}

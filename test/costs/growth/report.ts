@@ -1,0 +1,84 @@
+/** Counts and prints the table of growth. `docs/inside/growth.md` explains the method. */
+import { formatTable } from '../../../bench/report/table.ts';
+import { messageOf } from '../../../src/contracts/errors.ts';
+import { COLUMNS, type Column } from './columns.ts';
+import { readCommitted, writeCommitted } from './committed-counts.ts';
+import { COUNTS, type Counts, excessDrift, excessGrowth, factorOf, type Growth } from './counts.ts';
+import { JOB_ROWS, REQUEST_ROWS, seed } from './rows.ts';
+import { Scene } from './scene.ts';
+import { visitedRanges } from './visited-ranges.ts';
+
+export interface GrowthOptions {
+  /** Selects the columns whose names have this text. */
+  readonly only: string;
+  readonly isShort: boolean;
+  readonly rewrites: boolean;
+}
+
+const ROWS = { ...REQUEST_ROWS, ...JOB_ROWS };
+const cellName = (column: string, row: string): string => `${column}: ${row}`;
+
+/** Returns the problems. */
+export async function reportGrowth({ only, isShort, rewrites }: GrowthOptions): Promise<readonly string[]> {
+  const columns = Object.entries(COLUMNS).filter(([name]) => name.includes(only));
+  if (columns.length === 0) return [`expected one of these columns: ${Object.keys(COLUMNS).join('; ')}`];
+  const cells = new Map<string, Growth>();
+  const problems: string[] = [];
+  for (const [name, column] of columns) {
+    const size = isShort ? column.size : 10 * column.size;
+    const countAt = (at: number) => countRows(column, at, (problem) => problems.push(`${name} (${at}): ${problem}`));
+    const [smaller, larger] = [await countAt(size), await countAt(10 * size)];
+    const rows = [[`${name}: ${size} > ${10 * size}`, ...COUNTS]];
+    for (const [row, small] of smaller) {
+      const large = larger.get(row);
+      if (large === undefined) continue;
+      cells.set(cellName(name, row), [small, large]);
+      rows.push([row, ...COUNTS.map((count) => `${small[count]} > ${large[count]}`)]);
+    }
+    process.stdout.write(`${formatTable({ rows })}\n`);
+  }
+  process.stdout.write(
+    summary(
+      columns.map(([name]) => name),
+      cells,
+    ),
+  );
+  if (visitedRanges() === 0) return [...problems, 'no range was counted: see visited-ranges.ts'];
+  const committed = await readCommitted();
+  if (rewrites) await writeCommitted(only === '' ? cells : new Map([...committed, ...cells]));
+  for (const [cell, growth] of cells) {
+    const drift = isShort && !rewrites ? excessDrift(committed.get(cell), growth) : [];
+    problems.push(...[...excessGrowth(growth), ...drift].map((problem) => `${cell}: ${problem}`));
+  }
+  return problems;
+}
+
+/** Ends at the first row that fails. */
+async function countRows(column: Column, size: number, report: (problem: string) => void) {
+  const scene = new Scene();
+  await scene.cluster.start();
+  await scene.rest();
+  await seed(scene);
+  await scene.rest();
+  await column.grow(scene, size);
+  const rows = new Map<string, Counts>();
+  for (const [name, row] of Object.entries(column.isOnlyForRequests ? REQUEST_ROWS : ROWS)) {
+    try {
+      rows.set(name, await row(scene));
+    } catch (error) {
+      report(`${name} fails: ${messageOf(error)}`);
+      break;
+    }
+  }
+  for (const problem of scene.problems) report(problem);
+  return rows;
+}
+
+/** The highest factor of each cell. Columns are numbered to fit a terminal. */
+function summary(columns: readonly string[], cells: ReadonlyMap<string, Growth>): string {
+  const highest = (growth: Growth | undefined): string =>
+    growth === undefined ? '' : Math.max(...COUNTS.map((count) => factorOf(growth, count))).toFixed(1);
+  const rows = Object.keys(ROWS).map((row) => [row, ...columns.map((name) => highest(cells.get(cellName(name, row))))]);
+  const head = ['growth at ten times the size', ...columns.map((_, at) => `(${at + 1})`)];
+  return `${formatTable({ rows: [head, ...rows] })}\n${columns.map((name, at) => `(${at + 1}) ${name}\n`).join('')}`;
+}

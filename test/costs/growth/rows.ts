@@ -1,0 +1,134 @@
+/** The operations of the table of growth. They run in this order, in one scene. */
+import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
+import type { Operation } from '../../../src/core/crdt/operation.ts';
+import { add, increment } from '../../support/crdts.ts';
+import { get, put, remove } from '../../support/requests.ts';
+import type { Counts } from './counts.ts';
+import { measure, measureRequests, type Outcome, REQUESTS } from './measure.ts';
+import { BUCKET, N1, N3, N4, ROOM, type Scene, TIMEOUT_MS } from './scene.ts';
+
+type Row = (scene: Scene) => Promise<Counts>;
+
+export const VALUE = '0123456789';
+const PAGE = 20;
+const MISSED_KEYS = 100;
+/** A listing may pass dead keys, but not with a round trip for every few. */
+const MESSAGES_PER_DEAD_KEY_MAX = 0.1;
+const DEAD_KEYS_JUDGED = 1000;
+
+export const padded = (index: number): string => String(index).padStart(8, '0');
+const live = (index: number): string => `queue/live${padded(index)}`;
+
+const operate = (key: string, operation: Operation): WriteRequest =>
+  put(key, '', { change: { kind: 'operate', operation } });
+export const incrementOf = (key: string) => operate(key, { type: 'counter', steps: [increment(1)] });
+export const addToSet = (member: string) => operate('set', { type: 'set', steps: [add(member)] });
+export const addToMap = (field: string) => operate('map', { type: 'map', steps: [add(VALUE, field)] });
+
+/** Writes the keys that the rows read and replace. */
+export async function seed(scene: Scene): Promise<void> {
+  await scene.fill(REQUESTS, (index) => put(live(index), VALUE));
+  await scene.fill(REQUESTS, (index) => put(`doomed${padded(index)}`, VALUE));
+}
+
+export async function putWithLastContext(scene: Scene, turn: number): Promise<Outcome> {
+  const result = await scene.write(turn, put('own', VALUE, { context: scene.context }));
+  scene.context = result.context;
+  return result;
+}
+
+export const REQUEST_ROWS: Readonly<Record<string, Row>> = {
+  get: gets({}),
+  'get, r=1': gets({ r: 1 }),
+  'list 1': listings(1),
+  [`list ${PAGE}`]: listings(PAGE),
+  put: writes((turn) => put(live(turn), VALUE)),
+  'put with context': (scene) => measureRequests(scene, (turn) => putWithLastContext(scene, turn)),
+  delete: writes((turn) => remove(`doomed${padded(turn)}`)),
+  increment: writes(() => incrementOf('counter')),
+  'add to set': writes((turn) => addToSet(`new${turn}`)),
+  'add to map': writes((turn) => addToMap(`new${turn}`)),
+  'put and feed': feed,
+};
+
+export const JOB_ROWS: Readonly<Record<string, Row>> = { backup, return: nodeReturn, join };
+
+function gets(options: Partial<GetRequest>): Row {
+  return (scene) =>
+    measureRequests(scene, (turn) => scene.api(turn).keys.get(get(ROOM + live(turn), { bucket: BUCKET, ...options })));
+}
+
+function writes(requestOf: (turn: number) => WriteRequest): Row {
+  return (scene) => measureRequests(scene, (turn) => scene.write(turn, requestOf(turn)));
+}
+
+/** Passing dead keys once is linear by design, so they count as touched. */
+function listings(limit: number): Row {
+  const request = { bucket: BUCKET, prefix: `${ROOM}queue/`, limit, values: true, timeoutMs: TIMEOUT_MS };
+  return async (scene) => {
+    const counts = await measureRequests(scene, async (turn) => {
+      const { entries, cursor = '' } = await scene.api(turn).keys.list(request);
+      if (entries.length < limit) scene.problems.add(`a page has ${entries.length} of ${limit} keys`);
+      const tokens = [cursor, ...entries.map(({ found }) => found?.context ?? '')];
+      return { keys: limit + scene.deadKeys, context: tokens.sort((a, b) => b.length - a.length)[0] };
+    });
+    if (scene.deadKeys >= DEAD_KEYS_JUDGED && counts.messages > MESSAGES_PER_DEAD_KEY_MAX)
+      scene.problems.add(`a page of ${limit} takes ${counts.messages} messages for each dead key`);
+    return counts;
+  };
+}
+
+async function feed(scene: Scene): Promise<Counts> {
+  const { feeds } = scene.api(0);
+  const request = { bucket: BUCKET, prefix: `${ROOM}news`, since: 'now' };
+  let step = await scene.cluster.settle(feeds.next(request, feeds.begin(request)));
+  const receive = async (key: string): Promise<void> => {
+    do step = await feeds.next(request, step);
+    while (!step.events.some((event) => event.kind === 'change' && event.entry.key === ROOM + key));
+  };
+  return measureRequests(scene, async (turn) => {
+    const key = `news${padded(turn)}`;
+    await Promise.all([receive(key), scene.write(turn, put(key, VALUE))]);
+    return { context: step.cursor };
+  });
+}
+
+/** Reading a set or map is linear by design, so its members count as keys. */
+const allKeys = (scene: Scene): number => scene.objects(N1) + 2 * scene.members;
+
+async function backup(scene: Scene): Promise<Counts> {
+  await scene.rest();
+  const keys = allKeys(scene);
+  let bytes = 0;
+  const receive = async (): Promise<Outcome[]> => {
+    for await (const frame of scene.cluster.node(N1).backups.begin().frames) bytes += frame.length;
+    return [{ keys }];
+  };
+  const counts = await measure(scene, () => scene.cluster.settle(receive()));
+  return { ...counts, sent: Math.round(counts.sent + bytes / keys) };
+}
+
+/** Counts from the end of the node's start, which reads all its keys before it serves anything. */
+async function nodeReturn(scene: Scene): Promise<Counts> {
+  if (scene.missed === undefined) await scene.beginOutage();
+  await scene.fill(MISSED_KEYS, (index) => put(`missed${padded(index)}`, VALUE));
+  await scene.rest();
+  const keys = scene.missed?.size ?? 0;
+  await scene.cluster.settle(scene.cluster.launch(N3));
+  return measure(scene, async () => {
+    await scene.catchUp(N3);
+    return [{ keys }];
+  });
+}
+
+async function join(scene: Scene): Promise<Counts> {
+  await scene.stageJoin();
+  const { changes } = scene.api(0);
+  const { epoch } = await scene.cluster.settle(changes.plan());
+  const keys = allKeys(scene) + scene.deadKeys;
+  return measure(scene, async () => {
+    await scene.cluster.settle(changes.apply(epoch, TIMEOUT_MS));
+    await scene.catchUp(N4);
+    return [{ keys }];
+  });
+}
