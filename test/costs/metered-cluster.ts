@@ -32,6 +32,8 @@ export interface Usage {
   readonly loggedBytes: number;
   /** From state tables and memtables. */
   readonly recordsRead: number;
+  /** Calls that read a range of keys. */
+  readonly scans: number;
   /** The most records that a node has read without yielding to its event loop. */
   readonly longestStep: number;
 }
@@ -71,6 +73,7 @@ export class MeteredCluster {
   private readonly openCalls = new Map<string, FrameContent>();
   private traffic = new Map<string, Traffic>();
   private recordsRead = 0;
+  private scans = 0;
 
   constructor(private readonly config: ClusterConfig) {
     this.network.weather = { ...CALM, latencyMs: NETWORK_MS, jitterMs: 0 };
@@ -90,7 +93,7 @@ export class MeteredCluster {
   async meter(task: () => Promise<unknown>): Promise<Usage> {
     const [flushes, logged] = [this.total('flushes'), this.total('logBytes')];
     this.traffic = new Map();
-    const read = this.recordsRead;
+    const { recordsRead: read, scans } = this;
     let [beforeStep, longestStep] = [read, 0];
     const endStep = (): void => {
       longestStep = Math.max(longestStep, this.recordsRead - beforeStep);
@@ -104,6 +107,7 @@ export class MeteredCluster {
       flushes: this.total('flushes') - flushes,
       loggedBytes: this.total('logBytes') - logged,
       recordsRead: this.recordsRead - read,
+      scans: this.scans - scans,
       longestStep,
     };
   }
@@ -120,6 +124,20 @@ export class MeteredCluster {
     const { life, address } = this.machine(id);
     life.end();
     this.network.ended(address, /* silently */ false);
+  }
+
+  /** Ends the node's connections, and prevents new ones until {@link MeteredCluster.heal}. */
+  isolate(id: NodeId): void {
+    for (const other of this.nodes.keys()) {
+      this.network.cut(id, other);
+      this.network.cut(other, id);
+      this.network.reset(id, other);
+      this.network.reset(other, id);
+    }
+  }
+
+  heal(): void {
+    this.network.heal();
   }
 
   sleep(ms: number): Promise<void> {
@@ -170,7 +188,7 @@ export class MeteredCluster {
     const state = new MeteredTable(delay, () => this.recordsRead++, new Map(crashed?.state.content));
     const store = await openStore({ ...ports, log, state, failed });
     store.takeLogged();
-    this.countMemtableReads(store);
+    this.countReads(store);
     const transport = this.network.transport(id, life, address);
     const send = transport.send.bind(transport);
     transport.send = (to, frame) => (this.isLost(frame) ? 'sent' : send(to, frame));
@@ -182,14 +200,15 @@ export class MeteredCluster {
     await node.start();
   }
 
-  /** Counts the records that a store returns beyond those that it has read from its table. */
-  private countMemtableReads(store: Store): void {
+  /** Counts scans, and the records that a store returns beyond those that it has read from its table. */
+  private countReads(store: Store): void {
     const counted =
       <Args extends unknown[], Result>(read: (...args: Args) => Result) =>
       (...args: Args): Result => {
         const before = this.recordsRead;
         const result = read.apply(store, args);
         this.recordsRead = Math.max(this.recordsRead, before + (Array.isArray(result) ? result.length : 1));
+        if (Array.isArray(result)) this.scans++;
         return result;
       };
     store.read = counted(store.read);

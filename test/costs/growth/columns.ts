@@ -2,10 +2,9 @@
 import { createHash } from 'node:crypto';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { NodeId } from '../../../src/core/ids.ts';
-import { METHOD } from '../../support/methods.ts';
 import { put, remove } from '../../support/requests.ts';
-import { addToMap, addToSet, incrementOf, padded, putWithLastContext, VALUE } from './rows.ts';
-import { BUCKET, N1, N2, N3, type Scene } from './scene.ts';
+import { addToMap, addToSet, incrementOf, type Job, padded, putWithLastContext, VALUE } from './rows.ts';
+import { BUCKET, N1, N2, N3, REPAIR_METHODS, type Scene } from './scene.ts';
 
 type Grow = (scene: Scene, size: number) => Promise<void>;
 
@@ -13,11 +12,15 @@ export interface Column {
   /** The smaller size of the short form. */
   readonly size: number;
   readonly grow: Grow;
-  /** Repair is held up, so no join or return could end. */
-  readonly isOnlyForRequests?: true;
+  /** Default: all. There are none where repair is held up. */
+  readonly jobs?: readonly Job[];
 }
 
 const TTL_MS = 2000;
+const RECONNECT_MS = 1000;
+const MEMBERS_PER_WRITE = 10;
+/** A restart would end what has grown. Without one, a join fetches writes by their dots. */
+const WITHOUT_RESTART: readonly Job[] = ['backup', 'join', 'return'];
 
 const scattered = (index: number): string => createHash('sha256').update(`${index}`).digest('hex').slice(0, 12);
 const dead = (index: number): string => `queue/dead${padded(index)}`;
@@ -26,24 +29,25 @@ const putOf = (key: string): WriteRequest => put(key, VALUE);
 export const COLUMNS: Readonly<Record<string, Column>> = {
   'random keys': { size: 500, grow: keys(scattered) },
   'sorted keys': { size: 500, grow: keys(padded) },
-  'own writes': { size: 100, grow: ownWrites },
-  'missed writes': { size: 300, grow: missedWrites },
-  'missed writes, half fetched': { size: 600, grow: halfway(missedWrites), isOnlyForRequests: true },
-  'missed writes, half compared': { size: 300, grow: halfway(forgottenWrites), isOnlyForRequests: true },
-  'members, 1 coordinator': { size: 150, grow: members([N1]) },
-  'members, 3 coordinators': { size: 150, grow: members([N1, N2, N3]) },
+  'own writes': { size: 100, grow: ownWrites, jobs: WITHOUT_RESTART },
+  'missed writes': { size: 200, grow: missedWrites },
+  'missed writes, as hints': { size: 200, grow: hintedWrites, jobs: ['return'] },
+  'missed overwrites': { size: 200, grow: missedOverwrites, jobs: ['return'] },
+  'missed overwrites, half fetched': { size: 200, grow: halfway(missedOverwrites), jobs: [] },
+  'missed writes, half compared': { size: 200, grow: halfway(forgottenWrites), jobs: [] },
+  'missed writes, comparison broken off': { size: 200, grow: brokenOff, jobs: [] },
+  'members, 1 coordinator': { size: 250, grow: members([N1]) },
+  'members, 3 coordinators': { size: 250, grow: members([N1, N2, N3]) },
   'deleted keys': { size: 100, grow: deadKeys(putOf, (key) => remove(key, { idempotencyKey: key })) },
   'expired values': { size: 100, grow: deadKeys((key) => ({ ...putOf(key), ttlMs: TTL_MS })) },
   'expired counters': { size: 100, grow: deadKeys((key) => ({ ...incrementOf(key), ttlMs: TTL_MS })) },
-  'missed deletes': { size: 100, grow: missedDeletes, isOnlyForRequests: true },
-  'other feeds': { size: 10, grow: otherFeeds },
+  'missed deletes': { size: 100, grow: missedDeletes, jobs: [] },
+  'other feeds': { size: 10, grow: otherFeeds, jobs: WITHOUT_RESTART },
 };
 
 function keys(nameOf: (index: number) => string): Grow {
   return async (scene, size) => {
     await scene.fill(size, (index) => putOf(nameOf(index)));
-    await scene.rest();
-    await scene.restart();
     await scene.rest();
   };
 }
@@ -63,23 +67,41 @@ async function missedWrites(scene: Scene, size: number): Promise<void> {
   await scene.rest();
 }
 
+function hintedWrites(scene: Scene, size: number): Promise<void> {
+  scene.repair = 'hints';
+  return missedWrites(scene, size);
+}
+
+/** A key is written twice on average, so its dots lie far apart. */
+async function missedOverwrites(scene: Scene, size: number): Promise<void> {
+  await scene.beginOutage();
+  await scene.fill(size, (index) => putOf(scattered(Number.parseInt(scattered(index), 16) % (size / 2))));
+  await scene.rest();
+}
+
 /** Only a full comparison brings these writes. */
 async function forgottenWrites(scene: Scene, size: number): Promise<void> {
   await missedWrites(scene, size);
-  await scene.restart();
-  stopHints(scene);
+  await scene.restart([N1, N2]);
+  await scene.notice();
 }
 
-/** n3 returns, and its repair stops once it has half of the keys. */
+/** n3 returns, and its repair stops once it has half of the keys. The rows end before its last call times out. */
 function halfway(miss: Grow): Grow {
   return async (scene, size) => {
     await miss(scene, size);
-    const half = scene.objects(N3) + size / 2;
-    await scene.cluster.settle(scene.cluster.launch(N3));
+    const half = scene.objects(N3) + (scene.missed?.size ?? 0) / 2;
+    scene.endOutage();
     await scene.until(() => scene.objects(N3) >= half, 'n3 gets half of the keys');
     stopRepair(scene);
-    await serveWhileBehind(scene);
+    await scene.cluster.pass(RECONNECT_MS);
+    serveWhileBehind(scene);
   };
+}
+
+async function brokenOff(scene: Scene, size: number): Promise<void> {
+  await halfway(forgottenWrites)(scene, size);
+  await scene.rest();
 }
 
 async function missedDeletes(scene: Scene, size: number): Promise<void> {
@@ -87,21 +109,17 @@ async function missedDeletes(scene: Scene, size: number): Promise<void> {
   await scene.rest();
   await deadKeys(remove)(scene, size);
   stopRepair(scene);
-  await scene.cluster.settle(scene.cluster.launch(N3));
-  await serveWhileBehind(scene);
+  scene.cluster.heal();
+  await scene.notice();
+  serveWhileBehind(scene);
 }
 
-function stopHints({ cluster }: Scene): void {
+function stopRepair({ cluster }: Scene): void {
   for (const id of [N1, N2]) cluster.node(id).handoff.stop();
+  cluster.lostMethods = REPAIR_METHODS['anti-entropy'];
 }
 
-function stopRepair(scene: Scene): void {
-  stopHints(scene);
-  scene.cluster.lostMethods = [METHOD.missing, METHOD.compare];
-}
-
-async function serveWhileBehind(scene: Scene): Promise<void> {
-  await scene.rest();
+function serveWhileBehind(scene: Scene): void {
   scene.coordinators = [N3, N1, N2];
   if (scene.objects(N3) === scene.objects(N1)) scene.problems.add('n3 has caught up, although its repair is held up');
 }
@@ -109,16 +127,16 @@ async function serveWhileBehind(scene: Scene): Promise<void> {
 function members(coordinators: readonly NodeId[]): Grow {
   return async (scene, size) => {
     scene.coordinators = coordinators;
-    for (; scene.members < size; scene.members++) {
-      const member = scattered(scene.members);
-      const writes = [addToSet(member), addToMap(member)].map((request) => scene.write(scene.members, request));
+    for (; scene.members < size; scene.members += MEMBERS_PER_WRITE) {
+      const added = Array.from({ length: MEMBERS_PER_WRITE }, (_, at) => scattered(scene.members + at));
+      const writes = [addToSet(...added), addToMap(...added)].map((request) => scene.write(scene.members, request));
       await scene.cluster.settle(Promise.all(writes));
     }
     await scene.rest();
   };
 }
 
-/** A node is down, so the others cannot drop the keys for good. */
+/** A node is cut off, so the others cannot drop the keys for good. */
 function deadKeys(...writes: readonly ((key: string) => WriteRequest)[]): Grow {
   return async (scene, size) => {
     await scene.beginOutage();

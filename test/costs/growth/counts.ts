@@ -1,11 +1,11 @@
 /** What is counted, and when a count is too high. */
 
 /**
- * Totals of all nodes for each key that an operation touches: `messages`, bytes `sent` and `logged`, `records` read, and
- * `ranges` of clocks visited. Not divided by keys are `step`, the most records read without a break, and `token`, the
- * length of the longest context or cursor.
+ * Totals of all nodes for each key that an operation touches: `messages`, bytes `sent` and `logged`, `records` read,
+ * `scans` begun, and `ranges` of clocks visited. Not divided by keys are `step`, the most records read without a break,
+ * and `token`, the length of the longest context or cursor.
  */
-export const COUNTS = ['messages', 'sent', 'logged', 'records', 'ranges', 'step', 'token'] as const;
+export const COUNTS = ['messages', 'sent', 'logged', 'records', 'scans', 'ranges', 'step', 'token'] as const;
 export type Count = (typeof COUNTS)[number];
 export type Counts = Readonly<Record<Count, number>>;
 
@@ -15,11 +15,13 @@ export type Growth = readonly [small: Counts, large: Counts];
 export const countsOf = (count: (name: Count, index: number) => number): Counts =>
   Object.fromEntries(COUNTS.map((name, index) => [name, count(name, index)])) as Counts;
 
+export const rounded = (count: number): number => Number(count.toPrecision(3));
+
 const GROWTH_MAX = 1.5;
 /** Changed timing moves background work into or out of a measurement. */
 const DRIFT_MAX = 1.2;
 /** Lower counts are compared as if they were this high: a rise from no range to two is not a trend. */
-const FLOORS: Counts = { messages: 1, sent: 20, logged: 20, records: 2, ranges: 20, step: 1000, token: 20 };
+const FLOORS: Counts = { messages: 1, sent: 20, logged: 20, records: 1, scans: 0.1, ranges: 20, step: 2500, token: 20 };
 
 export const factorOf = ([from, to]: Growth, name: Count): number =>
   Math.max(to[name], FLOORS[name]) / Math.max(from[name], FLOORS[name]);

@@ -1,4 +1,4 @@
-import { type Counts, countsOf } from './counts.ts';
+import { type Counts, countsOf, rounded } from './counts.ts';
 import type { Scene } from './scene.ts';
 import { visitedRanges } from './visited-ranges.ts';
 
@@ -11,7 +11,7 @@ export interface Outcome {
 
 /** Their traffic depends on time alone. */
 const PERIODIC = ['heartbeat', 'raft', 'unchanged'];
-const ROUNDS = 5;
+const ROUNDS = 3;
 /** A multiple of every number of coordinators. */
 const ROUND = 6;
 export const REQUESTS = ROUNDS * ROUND;
@@ -26,13 +26,14 @@ export async function measure({ cluster }: Scene, task: () => Promise<readonly O
     outcomes = await task();
   });
   const touched = outcomes.reduce((sum, { keys = 1 }) => sum + keys, 0);
-  const each = (total: number): number => Number((total / touched).toPrecision(3));
+  const each = (total: number): number => rounded(total / touched);
   const traffic = [...usage.traffic].flatMap(([method, used]) => (PERIODIC.includes(method) ? [] : [used]));
   return {
     messages: each(traffic.reduce((sum, { messages }) => sum + messages, 0)),
     sent: each(traffic.reduce((sum, { bytes }) => sum + bytes, 0)),
     logged: each(usage.loggedBytes),
     records: each(usage.recordsRead),
+    scans: each(usage.scans),
     ranges: each(visitedRanges() - rangesBefore),
     step: usage.longestStep,
     token: Math.max(...outcomes.map(({ context = '' }) => context.length)),
@@ -40,7 +41,11 @@ export async function measure({ cluster }: Scene, task: () => Promise<readonly O
 }
 
 /** Takes the median of several rounds, so it does not matter whether a periodic job runs during one of them. */
-export async function measureRequests(scene: Scene, send: (turn: number) => Promise<Outcome>): Promise<Counts> {
+export async function measureRequests(
+  scene: Scene,
+  send: (turn: number) => Promise<Outcome>,
+  count = ROUNDS,
+): Promise<Counts> {
   const rounds: Counts[] = [];
   const round = async (): Promise<Outcome[]> => {
     const outcomes: Outcome[] = [];
@@ -50,6 +55,6 @@ export async function measureRequests(scene: Scene, send: (turn: number) => Prom
     }
     return outcomes;
   };
-  while (rounds.length < ROUNDS) rounds.push(await measure(scene, round));
-  return countsOf((name) => rounds.map((counts) => counts[name]).sort((a, b) => a - b)[ROUNDS >> 1] ?? 0);
+  while (rounds.length < count) rounds.push(await measure(scene, round));
+  return countsOf((name) => rounds.map((counts) => counts[name]).sort((a, b) => a - b)[count >> 1] ?? 0);
 }

@@ -6,7 +6,7 @@ import type { LoadHook } from 'node:module';
 
 const COUNTER = new URL('visited-ranges.js', import.meta.url).href;
 const REWRITES: readonly (readonly [RegExp, string])[] = [
-  [/\b(for \([^;\n]*; |while \((?!low < high))(.*?)(;.*\)|\))( \{)?$/gm, '$1($2) && visit(1)$3$4'],
+  [/\bfor \([^;\n]*;[^;\n]*; |\bwhile \((?!low < high)/g, '$&visit(1), '],
   [/\bwhile \(low < high\)/g, 'visit(1); $&'],
   [/\b(\w+)\.(slice|toSpliced|with|concat)\(/g, '(visit($1.length / 2), $1).$2('],
 ];

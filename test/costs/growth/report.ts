@@ -1,4 +1,5 @@
 /** Counts and prints the table of growth. `docs/inside/growth.md` explains the method. */
+import { setFlagsFromString } from 'node:v8';
 import { formatTable } from '../../../bench/report/table.ts';
 import { messageOf } from '../../../src/contracts/errors.ts';
 import { COLUMNS, type Column } from './columns.ts';
@@ -22,6 +23,8 @@ const cellName = (column: string, row: string): string => `${column}: ${row}`;
 export async function reportGrowth({ only, isShort, rewrites }: GrowthOptions): Promise<readonly string[]> {
   const columns = Object.entries(COLUMNS).filter(([name]) => name.includes(only));
   if (columns.length === 0) return [`expected one of these columns: ${Object.keys(COLUMNS).join('; ')}`];
+  // Each scene takes new paths, so V8 optimises the same code again and again. Without inlining that is cheaper.
+  setFlagsFromString('--no-turbo-inlining');
   const cells = new Map<string, Growth>();
   const problems: string[] = [];
   for (const [name, column] of columns) {
@@ -57,12 +60,12 @@ export async function reportGrowth({ only, isShort, rewrites }: GrowthOptions): 
 async function countRows(column: Column, size: number, report: (problem: string) => void) {
   const scene = new Scene();
   await scene.cluster.start();
-  await scene.rest();
+  await scene.notice();
   await seed(scene);
-  await scene.rest();
   await column.grow(scene, size);
+  const jobs = column.jobs?.map((job) => [job, JOB_ROWS[job]] as const) ?? Object.entries(JOB_ROWS);
   const rows = new Map<string, Counts>();
-  for (const [name, row] of Object.entries(column.isOnlyForRequests ? REQUEST_ROWS : ROWS)) {
+  for (const [name, row] of [...Object.entries(REQUEST_ROWS), ...jobs]) {
     try {
       rows.set(name, await row(scene));
     } catch (error) {

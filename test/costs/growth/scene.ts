@@ -4,6 +4,7 @@ import { isSubset } from '../../../src/core/causality/dot-set.ts';
 import { type NodeId, nodeId } from '../../../src/core/ids.ts';
 import { invariant } from '../../../src/core/invariant.ts';
 import { configOf } from '../../support/in-process-cluster.ts';
+import { METHOD } from '../../support/methods.ts';
 import { MeteredCluster } from '../metered-cluster.ts';
 
 export const BUCKET = 'chat~room';
@@ -11,10 +12,17 @@ export const ROOM = 'room/';
 export const [N1, N2, N3, N4] = [nodeId('n1'), nodeId('n2'), nodeId('n3'), nodeId('n4')];
 export const TIMEOUT_MS = 5000;
 
+export const REPAIR_METHODS = {
+  hints: [METHOD.replicate, METHOD.replicateAll],
+  'anti-entropy': [METHOD.missing, METHOD.compare],
+};
+
 const PARTITIONS = 8;
 const BATCH = 50;
 /** Long enough for a checkpoint, and for owners to learn that they agree. */
-const REST_MS = 15_000;
+const REST_MS = 12_000;
+/** Long enough for nodes to notice that one has come or gone. */
+const NOTICE_MS = 4000;
 const POLL_MS = 1;
 const WAIT_MS_MAX = 600_000;
 
@@ -29,8 +37,10 @@ export class Scene {
   members = 0;
   /** In front of the listed keys. */
   deadKeys = 0;
-  /** The keys that were written since n3 went down. Undefined while it runs. */
+  /** The keys that were written since n3 was cut off. Undefined before that. */
   missed: Set<string> | undefined;
+  /** How n3 gets them. If both ways were open, timing would decide. */
+  repair: keyof typeof REPAIR_METHODS = 'anti-entropy';
   readonly problems = new Set<string>();
 
   api(turn: number): StoreApi {
@@ -53,6 +63,10 @@ export class Scene {
     return this.cluster.pass(REST_MS);
   }
 
+  notice(): Promise<void> {
+    return this.cluster.pass(NOTICE_MS);
+  }
+
   async until(condition: () => boolean, what: string): Promise<void> {
     for (let waitedMs = 0; !condition(); waitedMs += POLL_MS) {
       invariant(waitedMs < WAIT_MS_MAX, what);
@@ -67,9 +81,9 @@ export class Scene {
   /** Waits until the node has the writes that n1 has now. */
   catchUp(id: NodeId): Promise<void> {
     const { partition } = this.api(0).ringOf(BUCKET, ROOM);
-    const clockOf = (owner: NodeId) => this.cluster.store(owner).causalClock(partition);
+    const clockOf = (owner: NodeId) => this.cluster.node(owner).replicas.of(partition).causalClock;
     const wanted = clockOf(N1);
-    // Unlike a subset test, the comparison of references visits no range.
+    // The subset test visits ranges too, so it is repeated only after a change.
     let tested: unknown;
     return this.until(() => {
       const isChanged = tested !== clockOf(id);
@@ -79,17 +93,21 @@ export class Scene {
   }
 
   async beginOutage(): Promise<void> {
-    this.cluster.crash(N3);
+    this.cluster.isolate(N3);
     this.missed = new Set();
     this.coordinators = this.coordinators.filter((id) => id !== N3);
-    await this.rest();
+    await this.notice();
   }
 
-  /** Makes the running nodes forget the keys of their writes, as in an old cluster. So moves must compare in full. */
-  async restart(): Promise<void> {
-    for (const id of this.coordinators) this.cluster.crash(id);
-    await this.cluster.settle(Promise.all(this.coordinators.map((id) => this.cluster.launch(id))));
-    await this.rest();
+  endOutage(): void {
+    this.cluster.lostMethods = REPAIR_METHODS[this.repair === 'hints' ? 'anti-entropy' : 'hints'];
+    this.cluster.heal();
+  }
+
+  /** Makes the nodes forget the keys of their writes, as in an old cluster. So moves must compare in full. */
+  async restart(ids: readonly NodeId[]): Promise<void> {
+    for (const id of ids) this.cluster.crash(id);
+    await this.cluster.settle(Promise.all(ids.map((id) => this.cluster.launch(id))));
   }
 
   /** Starts n4, and stages a change that makes it an owner of all partitions. */
@@ -100,7 +118,7 @@ export class Scene {
     cluster
       .launch(N4, { ...config, nodes: config.nodes.slice(3), join })
       .catch((error) => this.problems.add(`${error}`));
-    await this.rest();
+    await this.notice();
     await cluster.settle(this.api(0).changes.stage({ kind: 'join', id: N4 }, TIMEOUT_MS));
     await cluster.settle(this.api(0).changes.stage({ kind: 'replication', n: 4 }, TIMEOUT_MS));
   }

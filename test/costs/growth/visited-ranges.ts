@@ -8,7 +8,6 @@ let visited = 0;
 export const visitedRanges = (): number => visited;
 
 /** @public Called by the code that `range-hooks.ts` inserts. */
-export function visit(ranges: number): true {
+export function visit(ranges: number): void {
   visited += ranges;
-  return true;
 }
