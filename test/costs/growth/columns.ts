@@ -17,6 +17,8 @@ export interface Column {
 }
 
 const TTL_MS = 2000;
+/** With fewer keys, the timing of Raft would decide what a join costs for each. */
+const KEYS_MIN = 200;
 const RECONNECT_MS = 1000;
 const MEMBERS_PER_WRITE = 10;
 /** A restart would end what has grown. Without one, a join fetches writes by their dots. */
@@ -54,6 +56,7 @@ function keys(nameOf: (index: number) => string): Grow {
 
 /** The increments keep the dots of the puts apart, as writes to any other key of the partition do. */
 async function ownWrites(scene: Scene, size: number): Promise<void> {
+  await scene.fill(KEYS_MIN, (index) => putOf(padded(index)));
   for (let turn = 0; turn < size; turn++)
     await scene.cluster.settle(
       Promise.all([putWithLastContext(scene, turn), scene.write(turn, incrementOf('counter'))]),
@@ -147,6 +150,7 @@ function deadKeys(...writes: readonly ((key: string) => WriteRequest)[]): Grow {
 }
 
 async function otherFeeds(scene: Scene, size: number): Promise<void> {
+  await scene.fill(KEYS_MIN, (index) => putOf(padded(index)));
   const follow = async (index: number): Promise<never> => {
     const { feeds } = scene.api(index);
     const request = { bucket: BUCKET, prefix: `other${index}/`, since: 'now' };

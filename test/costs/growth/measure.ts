@@ -40,7 +40,7 @@ export async function measure({ cluster }: Scene, task: () => Promise<readonly O
   };
 }
 
-/** Takes the median of several rounds, so it does not matter whether a periodic job runs during one of them. */
+/** Takes the lowest cost of several rounds, so it does not matter whether periodic jobs run during some of them. */
 export async function measureRequests(
   scene: Scene,
   send: (turn: number) => Promise<Outcome>,
@@ -56,5 +56,5 @@ export async function measureRequests(
     return outcomes;
   };
   while (rounds.length < count) rounds.push(await measure(scene, round));
-  return countsOf((name) => rounds.map((counts) => counts[name]).sort((a, b) => a - b)[count >> 1] ?? 0);
+  return countsOf((name) => (name === 'token' ? Math.max : Math.min)(...rounds.map((counts) => counts[name])));
 }

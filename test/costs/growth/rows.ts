@@ -76,7 +76,7 @@ function listings(limit: number): Row {
       const tokens = [cursor, ...entries.map(({ found }) => found?.context ?? '')];
       return { keys: limit + scene.deadKeys, context: tokens.sort((a, b) => b.length - a.length)[0] };
     };
-    // A median would hide the first pass over dead keys, which may be the only one.
+    // Later rounds would hide the first pass over dead keys, which may be the only one.
     const counts = await measureRequests(scene, list, scene.deadKeys > 0 ? 1 : undefined);
     if (scene.deadKeys >= DEAD_KEYS_JUDGED && counts.scans > SCANS_PER_DEAD_KEY_MAX)
       scene.problems.add(`a page of ${limit} takes ${counts.scans} scans for each dead key`);

@@ -78,18 +78,20 @@ export class Scene {
     return this.cluster.store(id).stats().objects;
   }
 
-  /** Waits until the node has the writes that n1 has now. */
-  catchUp(id: NodeId): Promise<void> {
+  /** Waits until the node has logged the writes that n1 has now. */
+  async catchUp(id: NodeId): Promise<void> {
     const { partition } = this.api(0).ringOf(BUCKET, ROOM);
     const clockOf = (owner: NodeId) => this.cluster.node(owner).replicas.of(partition).causalClock;
     const wanted = clockOf(N1);
     // The subset test visits ranges too, so it is repeated only after a change.
     let tested: unknown;
-    return this.until(() => {
+    await this.until(() => {
       const isChanged = tested !== clockOf(id);
       tested = clockOf(id);
       return isChanged && isSubset(wanted, clockOf(id));
     }, `${id} catches up`);
+    const store = this.cluster.store(id);
+    await this.cluster.settle(store.durable(store.lastSequence, 'flush'));
   }
 
   async beginOutage(): Promise<void> {
