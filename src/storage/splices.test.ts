@@ -36,6 +36,14 @@ it('splices turn one object into the other, however its parts repeat or move', (
   );
 });
 
+it('splices are short wherever the second of three changes lies', () => {
+  const all = members(600);
+  for (let at = 0; at < all.length; at++) {
+    const splices = splicesBetween(setOf(all), setOf([...all.toSpliced(at, 1), 'one;', 'two;']));
+    expect(splices.reduce((sum, { inserted }) => sum + inserted.length, 0)).toBeLessThan(1100);
+  }
+});
+
 it('the log gets only the changes of a large set, and a power cut leaves all or none of each', async () => {
   const { store, log, state } = await openTestStore();
   const all = members(5000);

@@ -18,7 +18,7 @@ const ANCHOR_BYTES = 64;
  * The splices that turn `before` into `after`, if they are applied in order. There is at least one.
  *
  * One is rarely enough: a new member of a set changes the count at the start, and adds bytes near the end. So a large
- * changed range is divided at an anchor: some bytes from its middle, which both objects have. Any division gives a
+ * changed range is divided at an anchor: some bytes near its middle, which both objects have. Any division gives a
  * correct result, and a good one a short one.
  */
 export function splicesBetween(before: Uint8Array, after: Uint8Array): readonly Splice[] {
@@ -26,14 +26,14 @@ export function splicesBetween(before: Uint8Array, after: Uint8Array): readonly 
   let divisionsLeft = SPLICES_MAX - 1;
   const compare = (old: Buffer, next: Buffer, offset: number): void => {
     const { from, removed, inserted } = trimmed(old, next);
-    const middle = from + (removed >> 1);
     const isLarge = divisionsLeft > 0 && Math.min(removed, inserted.length) >= RANGE_BYTES_MIN;
-    const at = isLarge ? inserted.indexOf(old.subarray(middle, middle + ANCHOR_BYTES)) : -1;
-    if (at === -1) {
+    const anchor = isLarge ? anchorOf(old.subarray(from, from + removed), inserted) : undefined;
+    if (anchor === undefined) {
       splices.push({ from: offset + from, removed, inserted });
       return;
     }
     divisionsLeft--;
+    const [middle, at] = [from + anchor.inOld, anchor.inNext];
     compare(old.subarray(from, middle), inserted.subarray(0, at), offset + from);
     compare(old.subarray(middle, from + removed), inserted.subarray(at), offset + from + at);
   };
@@ -43,6 +43,16 @@ export function splicesBetween(before: Uint8Array, after: Uint8Array): readonly 
 
 export function spliced(before: Uint8Array, { from, removed, inserted }: Splice): Uint8Array {
   return Buffer.concat([before.subarray(0, from), inserted, before.subarray(from + removed)]);
+}
+
+/** The middle itself may have changed: equally busy coordinators change a set at equal distances. */
+function anchorOf(old: Buffer, next: Buffer): { readonly inOld: number; readonly inNext: number } | undefined {
+  for (const share of [0.5, 0.38]) {
+    const inOld = Math.floor(share * old.length);
+    const inNext = next.indexOf(old.subarray(inOld, inOld + ANCHOR_BYTES));
+    if (inNext !== -1) return { inOld, inNext };
+  }
+  return undefined;
 }
 
 /** The one splice that is left without the common prefix and suffix. */
