@@ -3,7 +3,7 @@
 import { type DotSet, EMPTY_DOTS, hasDot, union } from '../causality/dot-set.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { timestampAt, timestampMs } from '../causality/timestamp.ts';
-import { isReceiptPage, isRemoval } from '../versions/encoded-version.ts';
+import { expiryIn, isReceiptPage, isRemoval, mayExpire } from '../versions/encoded-version.ts';
 import type { ExpiryResult, IsStable, SiblingKind } from '../versions/kind.ts';
 import { statsOf } from '../versions/sibling-stats.ts';
 import { duplicateIncrements } from './duplicate-increments.ts';
@@ -60,6 +60,8 @@ function withoutRemoved(siblings: Siblings): Siblings {
 /** The visible entries, with the receipts and removed states that sums need. Empty if no value is left. */
 export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
   if (statsOf(siblings).collectable.length === 0) return orphanedExpiries(siblings).length === 0 ? siblings : [];
+  // A listing may pass thousands of expired values, which need not be decoded.
+  if (siblings.every(({ version }) => mayExpire(version) && expiryIn(version) <= nowMs)) return [];
   const { entries, receipts } = decodeEntries(withoutRemoved(siblings));
   const current = valuesOf(entries).flatMap((value) =>
     isValueExpired(value, nowMs) || !hasContent(value) ? [] : value,
