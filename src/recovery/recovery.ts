@@ -52,9 +52,9 @@ export class Recovery {
   }
 
   get clockEntries(): number {
-    const { store, self, currentView } = this.deps;
+    const { replicas, self, currentView } = this.deps;
     const partitions = currentView()?.partitionsOf(self) ?? [];
-    return partitions.reduce((sum, partition) => sum + store.causalClock(partition).length, 0);
+    return partitions.reduce((sum, partition) => sum + replicas.of(partition).causalClock.length, 0);
   }
 
   serve(calls: Calls): void {
@@ -83,8 +83,8 @@ export class Recovery {
     const { store, self, currentView, isStopped } = this.deps;
     const view = currentView();
     if (view === undefined || isStopped()) return;
-    // During a full comparison, the stored clock is long and keeps changing.
-    const partitions = view.partitionsOf(self).filter((one) => !this.deps.replicas.of(one).sync.hasDeferredDots);
+    // While dots are deferred, the stored clock is long and keeps changing.
+    const partitions = view.partitionsOf(self).filter((one) => !this.deps.replicas.of(one).deferredDots.exist);
     this.pruned += pruneRetired(store, view, partitions);
     this.retiredHints.discard(view.state.retirements);
   }

@@ -177,8 +177,8 @@ function canList({ replicas, admit, servingState }: CoordinatorDeps, epoch: Epoc
 /** The clock of a listable partition, if it names all writes here (rule deferred-dots). Errors: conflict. */
 export function readableClock(deps: CoordinatorDeps, epoch: Epoch, partition: Partition): DotSet | undefined {
   if (!canList(deps, epoch, partition)) return undefined;
-  const { sync, causalClock } = deps.replicas.of(partition);
-  return sync.hasDeferredDots ? undefined : causalClock;
+  const { deferredDots, causalClock } = deps.replicas.of(partition);
+  return deferredDots.exist ? undefined : causalClock;
 }
 
 function keysOf(scans: readonly PartitionScan[], keys: readonly ScannedKey[]): readonly ScannedKey[] {

@@ -3,7 +3,7 @@ import type { StoredObject } from '../../contracts/ports.ts';
 import { backoffMs } from '../../core/backoff.ts';
 import { type ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { EMPTY_CONTAINER } from '../../core/causality/container.ts';
-import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
+import { addDots, type DotSet, isSubset, runCount } from '../../core/causality/dot-set.ts';
 import { MissingVersions, omittedDot, restoreVersions } from '../../core/causality/partial-container.ts';
 import { compareKeys, type NodeId, type ObjectKey, type Partition } from '../../core/ids.ts';
 import type { CatchUp } from '../../membership/joining/catch-up.ts';
@@ -94,6 +94,7 @@ export class PartitionPull implements Pull {
     try {
       await this.pullMissing();
     } finally {
+      this.replica.deferredDots.end();
       this.replica.sync.endPull();
     }
   }
@@ -109,24 +110,37 @@ export class PartitionPull implements Pull {
   }
 
   private async pullMissing(): Promise<void> {
+    const runsBefore = runCount(this.storedClock);
     for (let step = 0; step < STEPS_MAX && !this.waitsForSpace; step++) {
       const reply = await this.requestMissing();
       if (reply === undefined) return;
       if (reply.kind === 'unknown') return this.compare();
       if (reply.keys.length === 0) return;
       this.job.beginStep();
+      if (this.opensGaps(reply.keys, reply.causalClock, runsBefore)) this.replica.deferredDots.begin(reply.causalClock);
       const damage = this.mergeKeys(reply.keys, reply.causalClock);
       // Keys that were not merged come again in the next reply, so the pull ends if they are all or the disk is full.
       if (damage !== undefined && (damage.keys === reply.keys.length || damage.error.code === 'disk-full'))
         throw damage.error;
-      if (isSubset(reply.causalClock, this.replica.causalClock)) return;
+      if (isSubset(reply.causalClock, this.storedClock)) return;
       await this.pause(reply.keys);
     }
   }
 
+  private get storedClock(): DotSet {
+    return this.deps.store.causalClock(this.partition);
+  }
+
+  /** A key comes with all its dots. So if many keys were overwritten, their later dots are far ahead of the clock. */
+  private opensGaps(keys: readonly ReceivedKey[], theirClock: DotSet, runsBefore: number): boolean {
+    const arriving = keys.flatMap(({ dots }) => dots);
+    const after = addDots(this.storedClock, arriving);
+    return runCount(after) > runsBefore + keys.length / 4 && !isSubset(theirClock, after);
+  }
+
   private async requestMissing(): Promise<MissingReply | undefined> {
     const { store } = this.deps;
-    const { causalClock } = this.replica;
+    const causalClock = this.storedClock;
     // The peer forgets the keys of dots that this node has: they must be durable here (rule sync-flushed-only).
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
@@ -149,6 +163,7 @@ export class PartitionPull implements Pull {
     const first = await this.requestCompare(undefined);
     if (first === undefined) return;
     const comparison = this.replica.sync.beginComparison(first.causalClock);
+    this.replica.deferredDots.begin(first.causalClock);
     let isComplete = false;
     try {
       isComplete = await this.compareAll(first, comparison);
@@ -303,7 +318,7 @@ export class PartitionPull implements Pull {
     do {
       await this.job.rest(this.throttle.pauseAfter(keys, calls));
       // Other owners may be waiting for this node's clock.
-      if (clock.monotonicMs() - begunMs > PULL_CALL_MS) this.replica.sync.endDeferral();
+      if (clock.monotonicMs() - begunMs > PULL_CALL_MS) this.replica.deferredDots.release();
     } while (store.isBehind && !calls.isStopped);
   }
 }

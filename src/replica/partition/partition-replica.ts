@@ -2,7 +2,7 @@ import { tryStore } from '../../contracts/errors.ts';
 import type { Sequence } from '../../contracts/ports.ts';
 import { type Container, dotsOf, EMPTY_CONTAINER, hasSibling } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
-import { addDots, type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
+import { type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
 import { areSame, difference, dotsOfSiblings, type Sibling, type Siblings } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../core/causality/timestamp.ts';
 import { moveIndex } from '../../core/crdt/entry-index.ts';
@@ -28,6 +28,7 @@ import type { RetainedData } from '../expiry/retained-data.ts';
 import type { CapacityGuard } from '../writes/capacity-guard.ts';
 import { ContentHash, type SiblingHash } from './content-hash.ts';
 import { DamagedKeys, type DamageTotals, decodeStored } from './damaged-records.ts';
+import { DeferredDots } from './deferred-dots.ts';
 import type { DotLog, DotLogs } from './dot-log.ts';
 import { KeyContext, type KeyContextDeps, noActorYet } from './key-context.ts';
 import type { OwnDots } from './own-dots.ts';
@@ -96,6 +97,7 @@ export class PartitionReplica implements ReplicaKeys {
   readonly damaged: DamagedKeys;
   readonly unsentDeletes = new UnsentDeletes();
   readonly contexts: StoredContexts;
+  readonly deferredDots: DeferredDots;
   readonly sync: ReplicaSync;
   readonly scan: ReplicaScan = new ReplicaScan(this);
   /** The last key that was removed, if the replica is being dropped. */
@@ -111,12 +113,13 @@ export class PartitionReplica implements ReplicaKeys {
     this.dotLog = deps.dotLogs.add();
     this.damaged = new DamagedKeys(partition, deps.damaged);
     this.contexts = new StoredContexts(this, deps);
+    this.deferredDots = new DeferredDots(partition, deps);
     this.sync = new ReplicaSync(this, deps);
   }
 
-  /** It is right for each key, but lacks the dots that a full comparison defers (rule deferred-dots). */
+  /** It is right for each key. But only the store's clock always names all writes here (rule deferred-dots). */
   get causalClock(): DotSet {
-    return this.sync.causalClock;
+    return this.deferredDots.causalClock;
   }
 
   get undecidedCount(): number {
@@ -188,8 +191,7 @@ export class PartitionReplica implements ReplicaKeys {
     const writes = this.canMakeOwedWrite(key);
     const dots = writes ? allDots(this.withUpkeep(key, keyChange(after, added))) : added;
     if (writes) this.undecided.markWritten(key);
-    const deferred = this.sync.defer(dots);
-    const stored = deferred.length === 0 ? after : { ...after, context: addDots(after.context, deferred) };
+    const stored = this.deferredDots.prepare(after, dots);
     return this.replace(key, before, this.contexts.withPinned(before, stored), dots);
   }
 
@@ -203,7 +205,8 @@ export class PartitionReplica implements ReplicaKeys {
     const first = before.siblings[0];
     if (first !== undefined && after.siblings.length === 0) observer?.beforeRemoval(this.partition, key, first);
     const sequence = containers.replace(this.partition, key, before, after, added);
-    this.sync.onChanged(key, added);
+    this.deferredDots.onStored(added);
+    this.sync.onChanged(key);
     const changed = difference(before.siblings, after.siblings);
     moveIndex(before.siblings, after.siblings, changed);
     expiryIndex.changed(this.partition, key, before, after, changed);
@@ -244,9 +247,9 @@ export class PartitionReplica implements ReplicaKeys {
     return this.apply(key, mine, change.stored, allDots(change));
   }
 
-  /** Whether the write may be stored or replaced here. During a full comparison, keys are ahead of the clock. */
+  /** Whether the write may be stored or replaced here. While it catches up, keys are ahead of the clock. */
   mayHaveSeen(dot: Dot): boolean {
-    return this.sync.isComparing || hasDot(this.causalClock, dot);
+    return this.sync.isComparing || this.deferredDots.exist || hasDot(this.causalClock, dot);
   }
 
   /** Call it for each key of a scan, in order. `object` is undefined if it is damaged. Errors: storage-failed. */

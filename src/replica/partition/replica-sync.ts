@@ -2,7 +2,7 @@ import type { Sequence } from '../../contracts/ports.ts';
 import { fillForKey, repairSiblings, withoutReplaced } from '../../core/causality/anti-entropy.ts';
 import { type Container, fill, hasSibling } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
-import { addDots, type DotSet, hasDot, lastCounter, subtract } from '../../core/causality/dot-set.ts';
+import { type DotSet, hasDot, lastCounter, subtract } from '../../core/causality/dot-set.ts';
 import { areSame, type Sibling } from '../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import { withoutSupersededSums } from '../../core/crdt/sums.ts';
@@ -34,8 +34,6 @@ export interface Pull {
   readonly receivedBytes: number;
 }
 
-const NO_DOTS: readonly Dot[] = [];
-
 /** A replica's side of anti-entropy: what it knows of the other replicas, and how it merges what they send. */
 export class ReplicaSync {
   private readonly known = new Map<NodeId, PeerReplica>();
@@ -43,8 +41,6 @@ export class ReplicaSync {
   readonly unnamedDeletes: UnnamedDeletes;
   private currentPull: Pull | undefined;
   private comparison: FullComparison | undefined;
-  /** Defined while dots are deferred: the stored clock without them. */
-  private shortClock: DotSet | undefined;
   /** Defined during a repair: the keys that have changed since it began to compare them. */
   private changedKeys: Set<ObjectKey> | undefined;
 
@@ -95,11 +91,11 @@ export class ReplicaSync {
    * that a tombstone still guards against, when it goes.
    */
   mergeKey(key: ObjectKey, theirs: Container, theirClock: DotSet, dots: readonly Dot[]): Sequence {
-    const { replica, causalClock } = this;
+    const { replica } = this;
     const mine = replica.container(key);
     replica.content.noteClock(theirClock);
     if (dots.length > 0) return replica.merge(key, mine, fillForKey(theirs, theirClock, mine, dots), dots);
-    const isNew = theirs.siblings.some(({ dot }) => !hasDot(causalClock, dot));
+    const isNew = theirs.siblings.some(({ dot }) => !hasDot(replica.causalClock, dot));
     const until = this.deps.lwwUntil(key);
     const isMaskGone = mine.siblings.some((one) => masksOlder(one, until) && !hasSibling(theirs, one.dot));
     const remote = isNew || isMaskGone ? fill(theirs, theirClock) : fillForKey(theirs, theirClock, mine, dots);
@@ -123,40 +119,7 @@ export class ReplicaSync {
   }
 
   endComparison(comparison: FullComparison): void {
-    if (this.comparison !== comparison) return;
-    this.comparison = undefined;
-    this.endDeferral();
-  }
-
-  /** The clock by which the replica's keys are read and changed. Only the store's clock names all of its writes. */
-  get causalClock(): DotSet {
-    return this.shortClock ?? this.deps.store.causalClock(this.replica.partition);
-  }
-
-  get hasDeferredDots(): boolean {
-    return this.shortClock !== undefined;
-  }
-
-  /**
-   * Returns the dots of a change that stay in its key's context for now (rule deferred-dots): those that the running
-   * comparison will adopt anyway. Keys arrive in another order than they were written, so each would add a gap to the
-   * clock, which every request copies and sends. The stored clock does get them, so that a crash changes nothing.
-   */
-  defer(added: readonly Dot[]): readonly Dot[] {
-    const { comparison } = this;
-    if (comparison === undefined) return NO_DOTS;
-    const deferred = added.filter((dot) => this.isDeferred(dot, comparison));
-    if (deferred.length > 0) this.shortClock = this.causalClock;
-    return deferred;
-  }
-
-  /** This process takes its next dot from the clock. */
-  private isDeferred(dot: Dot, { startClock }: FullComparison): boolean {
-    return hasDot(startClock, dot) && dot.actor !== this.deps.ownActor();
-  }
-
-  endDeferral(): void {
-    this.shortClock = undefined;
+    if (this.comparison === comparison) this.comparison = undefined;
   }
 
   get isComparing(): boolean {
@@ -188,12 +151,8 @@ export class ReplicaSync {
     this.changedKeys = undefined;
   }
 
-  onChanged(key: ObjectKey, added: readonly Dot[]): void {
-    const { changedKeys, shortClock, comparison } = this;
-    changedKeys?.add(key);
-    if (shortClock === undefined || comparison === undefined) return;
-    const undeferred = added.filter((dot) => !this.isDeferred(dot, comparison));
-    this.shortClock = addDots(shortClock, undeferred);
+  onChanged(key: ObjectKey): void {
+    this.changedKeys?.add(key);
   }
 
   /** Restores the siblings that this replica has lost ({@link repairSiblings}). False if there are none. */

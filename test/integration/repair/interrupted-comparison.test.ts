@@ -72,7 +72,7 @@ it('lets no listing take this owner for as outdated as its clock', async () => {
   cluster.pause('n1');
   await cluster.start(['n3']);
   await cluster.pass(1000);
-  expect(replicaAt('n2').sync.hasDeferredDots).toBe(true);
+  expect(replicaAt('n2').deferredDots.exist).toBe(true);
   const page = await cluster.settle(cluster.node('n3').api.keys.list({ bucket: 'b', limit: 2, r: 2, timeoutMs: 2000 }));
   expect(page.entries.map(({ key }) => key)).toEqual([name(0), name(2)]);
 });

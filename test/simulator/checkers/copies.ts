@@ -72,7 +72,7 @@ export class CopyWatch {
     const { machines, tally } = this.simulation;
     if (machines.some(({ node }) => node?.replicas.deltas.relayed)) tally.note('a delta was passed on');
     const replicas = machines.flatMap(({ node }) => [...(node?.replicas.all() ?? [])]);
-    if (replicas.some(({ sync }) => sync.hasDeferredDots)) tally.note('dots were deferred');
+    if (replicas.some(({ deferredDots }) => deferredDots.exist)) tally.note('dots were deferred');
     if (machines.some(({ node }) => node?.hints.counts.appended)) tally.note('a hint was extended by a delta');
     if (machines.some(({ node }) => node?.hints.counts.pruned)) tally.note('a hint was pruned');
   }

@@ -9,6 +9,7 @@ import {
   dotsIn,
   hasFloor,
   readDotSet,
+  runCount,
   subtract,
   union,
   writeDotSet,
@@ -31,8 +32,10 @@ import { type ReceivedKey, readObject, sizeOf, writeDots, writeObject } from './
 
 export const SEND_MISSING = defineMethod('missing', 21, { hasEpoch: true });
 
-/** Each reply costs a look at all missing dots. So it has room for at least one in this many. */
+/** Each reply costs a look at all missing dots. So it has room for one in this many, and one for each gap ... */
 const REPLIES_MAX = 256;
+/** ... as long as it is at most this many times as large as usual. */
+const SCALE_MAX = 8;
 
 export interface MissingRequest {
   readonly epoch: Epoch;
@@ -64,7 +67,8 @@ export function missingHandler(deps: SyncHandlerDeps): RequestHandler {
     const out = new ByteWriter();
     // A peer that only has not pruned retired actors yet lacks nothing.
     const missing = subtract(causalClock, union(theirs, adoptableFloors(theirs, partition, retirements())));
-    const scale = Math.max(1, dotCount(missing) / REPLIES_MAX / limits.dots);
+    const wanted = Math.max(limits.dots, dotCount(missing) / REPLIES_MAX, runCount(missing));
+    const scale = Math.min(SCALE_MAX, wanted / limits.dots);
     const keys = hasFloor(missing)
       ? undefined
       : keysOfDots(replica.dotLog, readableDots(replica, missing), scale * limits.dots);

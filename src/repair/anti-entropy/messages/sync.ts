@@ -95,7 +95,7 @@ interface ComparedPartition extends PartitionDigest {
 function mayShareClock(replicas: Replicas, epoch: Epoch, partition: Partition): boolean {
   try {
     replicas.ownership.check({ epoch, partition }, 'holder');
-    return replicas.ownership.rejectsEarlierStages(partition, epoch) && !replicas.of(partition).sync.hasDeferredDots;
+    return replicas.ownership.rejectsEarlierStages(partition, epoch) && !replicas.of(partition).deferredDots.exist;
   } catch (error) {
     if (error instanceof StoreError) return false;
     throw error;
