@@ -50,17 +50,21 @@ export function unionRuns(a: Runs, b: Runs): Runs {
   if (includesRuns(b, a)) return b;
   if (b.length <= FEW_BOUNDS && a.length > FEW_BOUNDS) return withRuns(a, b);
   if (a.length <= FEW_BOUNDS && b.length > FEW_BOUNDS) return withRuns(b, a);
-  const merged: number[] = [];
-  let i = 0;
-  let j = 0;
+  // Overwrites a copy: that is faster than growing an array, and leaves it without holes.
+  const merged = a.concat(b);
+  let [i, j, length, end] = [0, 0, 0, -1];
   while (i < a.length || j < b.length) {
-    const isFromA = (a[i] ?? Number.POSITIVE_INFINITY) <= (b[j] ?? Number.POSITIVE_INFINITY);
+    const isFromA = j === b.length || (i < a.length && (a[i] ?? 0) <= (b[j] ?? 0));
     const first = (isFromA ? a[i++] : b[j++]) ?? 0;
     const last = (isFromA ? a[i++] : b[j++]) ?? 0;
-    const end = merged.at(-1);
-    if (end !== undefined && first <= end + 1) merged[merged.length - 1] = Math.max(end, last);
-    else merged.push(first, last);
+    if (first > end + 1) {
+      merged[length] = first;
+      length += 2;
+    }
+    end = Math.max(end, last);
+    merged[length - 1] = end;
   }
+  merged.length = length;
   return merged;
 }
 

@@ -101,6 +101,7 @@ export class KeySet {
     return true;
   }
 
+  /** In the order of their slots. Added to a smaller set in that order, they would all collide. */
   *values(): Generator<KeyMark, void> {
     for (const mark of this.slots) if (mark !== FREE) yield mark;
   }
@@ -108,7 +109,8 @@ export class KeySet {
   /** The first slot from the mark's own on that is free, or holds `wanted`. */
   private find(mark: KeyMark, wanted: KeyMark): number {
     const { slots } = this;
-    let at = (mark >>> 1) % slots.length;
+    // Scaling keeps the order of the marks, unlike a remainder. So a resize writes its slots one after the other.
+    let at = ((mark >>> 1) * 2 ** -31 * slots.length) | 0;
     while (slots[at] !== FREE && slots[at] !== wanted) at = this.next(at);
     return at;
   }

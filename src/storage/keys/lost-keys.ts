@@ -19,7 +19,7 @@ import {
   tombstoneStateKey,
   valueBounds,
 } from '../state/state-format.ts';
-import { fingerprintIn, KeyDigest, type KeyMark, KeySet, markOf } from './key-set.ts';
+import { fingerprintIn, KeyDigest, type KeyMark, markOf } from './key-set.ts';
 import type { PendingKeys, RangeReader } from './range-digests.ts';
 import type { WrittenKeys } from './written-keys.ts';
 
@@ -220,11 +220,16 @@ export class LostKeyFinder implements LostKeys {
     for (const mark of marks) digest.add(mark);
     if (digest.equals(written.digest)) return { lost, hasStrays: false };
     const recent = new Set(Array.from(this.deps.recentKeys(partition), fingerprintOf));
-    const found = new KeySet();
-    for (const mark of marks) if (!recent.has(fingerprintIn(mark))) found.add(mark);
-    for (const mark of written.values())
-      if (!found.delete(mark) && !recent.has(fingerprintIn(mark))) lost.add(fingerprintIn(mark));
-    return { lost, hasStrays: found.size > 0 };
+    const surplus = new Map<KeyMark, number>();
+    for (const mark of marks) surplus.set(mark, (surplus.get(mark) ?? 0) + 1);
+    for (const mark of written.values()) surplus.set(mark, (surplus.get(mark) ?? 0) - 1);
+    let hasStrays = false;
+    for (const [mark, count] of surplus) {
+      if (count === 0 || recent.has(fingerprintIn(mark))) continue;
+      if (count > 0) hasStrays = true;
+      else lost.add(fingerprintIn(mark));
+    }
+    return { lost, hasStrays };
   }
 }
 
