@@ -285,6 +285,10 @@ describe('a read whose context has many gaps', () => {
     expect(repliedWith([ODD], { r: 'local_quorum', zones: 'abb' }).effects).toEqual([NEW_VALUE]);
   });
 
+  it('does not wait for them before a write-back', () => {
+    expect(repliedWith([ODD, EMPTY_CONTAINER], { r: 2, zones: 'aaa' }).effects).not.toContain('query n3');
+  });
+
   it('responds without them if they fail, are slow, or the deadline comes', () => {
     const waiting = () => repliedWith([ODD], { r: 1, zones: 'aa' }).read;
     expect(waiting().fails('n2')).toEqual([NEW_VALUE]);

@@ -167,7 +167,9 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
 
   private onQuorumMet(ms: number): Effects {
     this.quorumMs = ms;
-    const query = this.hasManyGaps ? this.quorum.spareOwner() : undefined;
+    // A shorter context must not take the time of a fetch or a write-back, without which the read would fail.
+    const mayWait = this.hasManyGaps && this.replies.isComplete && this.staleOwners().length === 0;
+    const query = mayWait ? this.quorum.spareOwner() : undefined;
     if (query === undefined) return this.fetchOrDecide();
     this.enter({ kind: 'closing-gaps', query });
     return this.sendAndHedge(query);

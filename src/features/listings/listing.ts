@@ -79,15 +79,21 @@ class ListedPage {
     let spare = 0;
     // Owners stop short of the limit of bytes, and another round may bring as many again.
     while (this.next !== undefined && entries.length < count && this.bytes < PAGE_BYTES / 2 && !search.isLate) {
+      if (this.isFull && this.hasUnread) return;
       const limit = count - entries.length + spare;
       spare = Math.min(GROWTH * limit, SPARE_KEYS_MAX);
       const found = await search.findPage(search.order.rest(range, this.next), limit);
       if (found === undefined) return;
       const hasFewerOwners = (this.isComplete && !found.isComplete) || (found.isDegraded && !this.isDegraded);
       // These owners have had less time. The next request gives them all of it.
-      if (hasFewerOwners && search.isLate) return;
+      if (hasFewerOwners && (search.isLate || this.isFull)) return;
       await this.take(found, count);
     }
+  }
+
+  /** The rest only looks ahead. If that fails, the page has a cursor, and is as good as before. */
+  private get isFull(): boolean {
+    return this.entries.length >= this.request.limit;
   }
 
   private async take(found: Found, count: number): Promise<void> {
@@ -106,6 +112,7 @@ class ListedPage {
         // Keys that there was no time to read are left to the next page, unless this one would then make no progress.
         if (search.isLate && !this.hasUnread && this.next !== undefined) return;
         this.hasUnread = true;
+        if (this.isFull) return;
         if (isRequired) this.isComplete = false;
         else this.isDegraded = true;
       }
