@@ -36,7 +36,7 @@ import { decodeStored } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import { fillForClient } from './listed-context.ts';
-import { type ListedKey, listedBytes, readableClock, unlessDamaged } from './owned-keys.ts';
+import { canList, type ListedKey, listedBytes, readableClock, unlessDamaged } from './owned-keys.ts';
 
 /**
  * Asks an owner for the causal clocks of some partitions, and for the keys that have changed since the clocks that are
@@ -115,7 +115,7 @@ function partitionChanges(
   retirements: readonly Retirement[],
   budget: Budget,
 ): PartitionChanges | undefined {
-  const stored = readableClock(deps, epoch, partition);
+  const stored = clock === undefined ? readableClock(deps, epoch, partition) : clockFor(deps, epoch, partition, clock);
   if (stored === undefined) return undefined;
   const own = withFloors(stored, partition, retirements);
   if (clock === undefined) return { partition, clock: own, entries: [] };
@@ -149,6 +149,12 @@ function partitionChanges(
   }
   const after = union(known, dotSetOf(taken));
   return { partition, clock: isSubset(own, after) ? own : after, entries };
+}
+
+/** An owner that defers dots may be the only one with all that a reader has seen. It then uses its stored clock. */
+function clockFor(deps: CoordinatorDeps, epoch: Epoch, partition: Partition, reader: DotSet): DotSet | undefined {
+  if (!canList(deps, epoch, partition) || deps.replicas.of(partition).deferredDots.isBehind(reader)) return undefined;
+  return deps.store.causalClock(partition);
 }
 
 /** Errors: storage-failed. */

@@ -169,7 +169,11 @@ export async function whenDurable(
 }
 
 /** False while this node resyncs the partition, or has a damaged record. Errors: conflict (as `Ownership.check`). */
-function canList({ replicas, admit, servingState }: CoordinatorDeps, epoch: Epoch, partition: Partition): boolean {
+export function canList(
+  { replicas, admit, servingState }: CoordinatorDeps,
+  epoch: Epoch,
+  partition: Partition,
+): boolean {
   admit('list', { epoch, partition });
   return servingState.isReadable(partition) && replicas.of(partition).damaged.isIntact;
 }

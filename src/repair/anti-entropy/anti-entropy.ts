@@ -11,6 +11,7 @@
  */
 
 import { type Clock, type Random, sleep } from '../../contracts/ports.ts';
+import { type DotSet, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
@@ -39,6 +40,8 @@ const STRIPPED_PER_ROUND = 500;
 const STRIPPED_PER_STEP = 50;
 /** While contexts go, stripping continues for this long in each round. */
 const STRIP_SLICE_MS = 1000;
+/** Writes stay in the dot logs for at least this long, if there is room: an idle feed polls only every 5 s. */
+const TRIM_MS = 7000;
 const STRIP_PACE = { pauseMs: 2 };
 
 /**
@@ -56,6 +59,9 @@ export class AntiEntropy {
   private readonly session: SyncSession;
   /** The state at the last complete cleanup. */
   private cleanedAt: SyncPoint | undefined;
+  /** When the dot logs were last trimmed, and the clocks at that time. */
+  private trimmedMs = Number.NEGATIVE_INFINITY;
+  private readonly trimmedClocks = new WeakMap<PartitionReplica, DotSet>();
 
   constructor(private readonly deps: AntiEntropyDeps) {
     this.peers = new SyncSchedule(deps.clock, deps.random);
@@ -208,9 +214,9 @@ export class AntiEntropy {
     this.session.endCatchUp(view);
     const current = inSync.current();
     if (isSameSyncPoint(this.cleanedAt, current)) return;
-    // Decided once: otherwise the first partitions would always make the room, and remember nothing.
-    const trimsLogs = [...replicas.all()].some(({ dotLog }) => dotLog.isHalfFull);
-    let isClean = !trimsLogs;
+    const areLogsHalfFull = [...replicas.all()].some(({ dotLog }) => dotLog.isHalfFull);
+    if (areLogsHalfFull) this.trimDotLogs(view);
+    let isClean = !areLogsHalfFull;
     const endMs = this.deps.clock.monotonicMs() + STRIP_SLICE_MS;
     for (const replica of replicas.all()) replica.sync.forgetFormerPeers(view, self);
     for (const partition of view.partitionsOf(self)) {
@@ -221,12 +227,21 @@ export class AntiEntropy {
       const hasLosers = !replica.dropLosers();
       const areDeletesNamed = this.nameDeletes(view, replica);
       isClean &&= !hasLosers && areDeletesNamed && replica.contexts.count === 0;
-      if (!trimsLogs) continue;
-      const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
-      const known = others.map(({ id }) => replica.sync.peer(id).theirs).filter((theirs) => theirs !== undefined);
-      if (known.length === others.length) replica.dotLog.forgetKnown(known);
     }
     this.cleanedAt = isClean ? current : undefined;
+  }
+
+  /** Trims all of them: otherwise the first partitions would always make the room, and remember nothing. */
+  private trimDotLogs(view: MembershipView): void {
+    const { self, replicas, clock } = this.deps;
+    if (clock.monotonicMs() < this.trimmedMs + TRIM_MS) return;
+    this.trimmedMs = clock.monotonicMs();
+    for (const replica of view.partitionsOf(self).map((partition) => replicas.of(partition))) {
+      const others = view.allOwnersOf(replica.partition).filter(({ id }) => id !== self);
+      const known = others.map(({ id }) => replica.sync.peer(id).theirs ?? EMPTY_DOTS);
+      replica.dotLog.forgetKnown([...known, this.trimmedClocks.get(replica) ?? EMPTY_DOTS]);
+      this.trimmedClocks.set(replica, replica.causalClock);
+    }
   }
 
   /** False if deletes from a full comparison still have no dot. */

@@ -1,7 +1,7 @@
 import type { Store } from '../../contracts/ports.ts';
 import type { Container } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
-import { addDots, type DotSet, hasDot } from '../../core/causality/dot-set.ts';
+import { addDots, type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
 import type { Partition } from '../../core/ids.ts';
 
 interface DeferredDotsDeps {
@@ -33,6 +33,11 @@ export class DeferredDots {
 
   get causalClock(): DotSet {
     return this.shortClock ?? this.deps.store.causalClock(this.partition);
+  }
+
+  /** Whether this clock has all that the replica is still fetching. */
+  isBehind(causalClock: DotSet): boolean {
+    return this.target !== undefined && this.exist && isSubset(this.target, causalClock);
   }
 
   /** Defers the dots of this clock from now on, however they arrive. */

@@ -130,8 +130,8 @@ export class DotLog {
   }
 
   /**
-   * Forgets each actor's oldest writes, up to the first one that one of `clocks` lacks. The later half stays: an idle
-   * feed is some seconds behind the writes of other keys, and would need a snapshot without them.
+   * Forgets each actor's oldest writes, up to the first one that one of `clocks` lacks. The later half stays, for
+   * readers of feeds that reconnect.
    */
   forgetKnown(clocks: readonly DotSet[]): void {
     for (const [actor, known] of this.actors) {

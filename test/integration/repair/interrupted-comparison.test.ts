@@ -77,6 +77,16 @@ it('lets no listing take this owner for as outdated as its clock', async () => {
   expect(page.entries.map(({ key }) => key)).toEqual([name(0), name(2)]);
 });
 
+it('still serves a feed that no other owner can', async () => {
+  cluster.pause('n1');
+  const { feeds } = cluster.node('n2').api;
+  const request = { bucket: 'b', prefix: name(0), since: 'beginning' };
+  const positions = [{ kind: 'at', clock: replicaAt('n2').causalClock }];
+  const { events } = await cluster.settle(feeds.next(request, { ...feeds.begin(request), positions }));
+  expect(replicaAt('n2').deferredDots.exist).toBe(true);
+  expect(events.flatMap((event) => (event.kind === 'change' ? event.entry.key : []))).toEqual([name(0)]);
+});
+
 it.each(['crashes', 'keeps running'])(
   'keeps, offers and expires what has arrived, if the source is lost for good and the receiver %s',
   async (fate) => {
