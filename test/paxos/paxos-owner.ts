@@ -169,7 +169,12 @@ export class Owner {
       histories,
       hlc,
       replicas: { of: () => this.replica, ownership: { check }, capacity: { checkDisk() {} } },
-      store: { unflushed: (_, key) => store.unflushed(key), isBehind: false, hasSpaceFor: () => true },
+      store: {
+        causalClock: () => store.memory.causalClock,
+        unflushed: (_, key) => store.unflushed(key),
+        isBehind: false,
+        hasSpaceFor: () => true,
+      },
       servingState: { actorOf: () => (this.fetched ? undefined : this.actor), notReadyReason: () => 'catching up' },
       admit() {},
       currentView: () => undefined,

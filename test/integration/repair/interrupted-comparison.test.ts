@@ -73,7 +73,9 @@ it('lets no listing take this owner for as outdated as its clock', async () => {
   await cluster.start(['n3']);
   await cluster.pass(1000);
   expect(replicaAt('n2').deferredDots.exist).toBe(true);
-  const page = await cluster.settle(cluster.node('n3').api.keys.list({ bucket: 'b', limit: 2, r: 2, timeoutMs: 2000 }));
+  const page = await cluster.settle(
+    cluster.node('n3').api.keys.list({ bucket: 'b', limit: 2, values: false, r: 2, timeoutMs: 2000 }),
+  );
   expect(page.entries.map(({ key }) => key)).toEqual([name(0), name(2)]);
 });
 
@@ -81,7 +83,7 @@ it('still serves a feed that no other owner can', async () => {
   cluster.pause('n1');
   const { feeds } = cluster.node('n2').api;
   const request = { bucket: 'b', prefix: name(0), since: 'beginning' };
-  const positions = [{ kind: 'at', clock: replicaAt('n2').causalClock }];
+  const positions = [{ kind: 'at' as const, clock: replicaAt('n2').causalClock }];
   const { events } = await cluster.settle(feeds.next(request, { ...feeds.begin(request), positions }));
   expect(replicaAt('n2').deferredDots.exist).toBe(true);
   expect(events.flatMap((event) => (event.kind === 'change' ? event.entry.key : []))).toEqual([name(0)]);

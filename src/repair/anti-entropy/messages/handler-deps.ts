@@ -3,6 +3,7 @@ import type { DotSet } from '../../../core/causality/dot-set.ts';
 import type { Retirement } from '../../../core/causality/retirement.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import type { Admit } from '../../../replica/admission.ts';
+import type { Calls } from '../../../rpc/calls.ts';
 import type { RepairDeps } from '../../repair-deps.ts';
 import type { ContentChecks } from '../content-checks.ts';
 import type { InSyncPeers } from '../in-sync-peers.ts';
@@ -12,7 +13,8 @@ import type { SyncLimits } from './sent-keys.ts';
  * For the handlers in this folder. Each reply shows clock and objects of one moment, and is sent once that state is
  * flushed: otherwise a power cut could take back a write that the peer believes to be here (rule sync-flushed-only).
  */
-export interface SyncHandlerDeps extends RepairDeps<'store' | 'replicas' | 'pacer' | 'calls'> {
+export interface SyncHandlerDeps extends RepairDeps<'store' | 'replicas' | 'pacer'> {
+  readonly calls: Pick<Calls, 'isStopped'>;
   readonly limits: SyncLimits;
   readonly digest: (causalClock: DotSet) => bigint;
   readonly retirements: () => Iterable<Retirement>;
