@@ -325,10 +325,10 @@ describe('a full comparison', () => {
   it('lets requests in between, however many keys are here and not there', async () => {
     deletedThere(3000);
     let most = 0;
-    let before = disk.store.lastSequence;
+    let before = 3000;
     await pulled(() => {
-      most = Math.max(most, disk.store.lastSequence - before);
-      before = disk.store.lastSequence;
+      most = Math.max(most, before - disk.store.stats().objects);
+      before = disk.store.stats().objects;
     });
     expect(most).toBe(100);
     expect(disk.store.stats().objects).toBe(0);

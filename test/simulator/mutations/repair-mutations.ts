@@ -187,7 +187,9 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     rule: 'sync-flushed-only',
     file: 'node/wiring/repair-layer.js',
     find: 'calls.serve(SYNC,',
-    replace: `handlerDeps.store = Object.create(common.store, { durable: { value: async () => {} } });
+    // Otherwise the owners would agree again, since deletes whose source has lost them are passed on.
+    replace: `antiEntropy.nameDeletes = () => true;
+    handlerDeps.store = Object.create(common.store, { durable: { value: async () => {} } });
     calls.serve(SYNC,`,
     checkers: ['contents', 'convergence', 'clocks', 'acknowledged writes', 'acknowledgements'],
     seedsMax: 1,
