@@ -244,7 +244,7 @@ function recoveryMetrics({ gauge, total }: Metrics, { replicas, recovery }: Node
   total('mended_keys', 'Damaged records restored from the other owners', () => recovery.restored);
   gauge(
     'residues',
-    'Keys stored with a causal context of their own, until the causal clock of their partition covers it.',
+    'Estimated keys with a causal context of their own, until the causal clock of their partition covers it.',
     () => replicas.unstrippedCount,
   );
   total(

@@ -4,9 +4,9 @@ import type { Partition } from '../core/ids.ts';
 import { memoized } from '../core/memoized.ts';
 import { PartitionMap } from '../core/partition-map.ts';
 
-/** A clock with up to this many runs is copied faster than its dots are collected. */
+/** A clock with up to this many runs gets each dot at once. */
 const COPIED_RUNS_MAX = 64;
-/** Sorting this many dots takes about a millisecond. */
+/** The most dots that are sorted in one step. */
 const UNSORTED_MAX = 4096;
 
 interface NewDots {

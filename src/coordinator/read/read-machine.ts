@@ -48,7 +48,7 @@ const FETCHING: State = { kind: 'fetching' };
 const REPAIRING: State = { kind: 'repairing' };
 const DONE: State = { kind: 'done' };
 const NONE: readonly never[] = [];
-/** For how many hedge delays a read that has its quorum waits for a shorter context. */
+/** How many hedge timers, each twice as long as the last, a read with its quorum waits for a shorter context. */
 const GAP_DELAYS_MAX = 3;
 
 /**

@@ -139,7 +139,7 @@ export function mergeRemote(
   const namedSet = addDots(EMPTY_DOTS, named);
   const others = filtered(
     dotsOfSiblings(remote.siblings),
-    (dot) => !hasDot(namedSet, dot) && !hasDot(causalClock, dot),
+    (dot) => !hasDot(causalClock, dot) && !hasDot(namedSet, dot),
   );
   const added = others.length === 0 ? named : [...named, ...others];
   const merged = strip(mergeStripped(stored, causalClock, remote), causalClock, addDots(namedSet, others));

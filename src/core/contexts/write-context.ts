@@ -29,6 +29,7 @@ import {
 } from '../causality/dot-set.ts';
 import { lowerBound } from '../causality/sibling-list.ts';
 import { outlivesValue } from '../crdt/entries.ts';
+import { RECEIPTS_KEPT } from '../idempotency/receipts.ts';
 import { GAPS_MAX } from './context-token.ts';
 
 /** A write at its coordinator. */
@@ -72,8 +73,8 @@ function addIfShorter(context: DotSet, entry: ActorDots): DotSet {
   return runCount(larger) < runs ? larger : context;
 }
 
-/** A write inherits the receipts of the 8 writes before it, but only if its context covers them. */
-const LATEST_RUNS = 9;
+/** A write inherits the receipts of the last writes before it, but only if its context covers them. */
+const LATEST_RUNS = RECEIPTS_KEPT + 1;
 
 /**
  * Drops the runs that an earlier write has already replaced, except each member's latest, and the first of an actor that

@@ -33,7 +33,7 @@ import { type HeadWithReceipts, headWithReceipts, ownReceipt, withHead } from '.
 import { timeoutMsOfForwarded } from './forwarded-name.ts';
 
 /** How many replaced writes with an `Idempotency-Key` are recognised, beside those whose value is still there. */
-const RECEIPTS_KEPT = 8;
+export const RECEIPTS_KEPT = 8;
 
 /** How long receipts outlive a deleted or expired value: clients may still retry the writes. */
 export const RECEIPTS_MS = 600_000;

@@ -30,7 +30,7 @@ import {
   scanOwned,
   whenDurable,
 } from './owned-keys.ts';
-import { OwnerClocks } from './owner-clocks.ts';
+import { ReportedClocks } from './reported-clocks.ts';
 
 export interface ListingDeps extends CoordinatorDeps {
   readonly ownerQueries: OwnerQueries;
@@ -76,7 +76,7 @@ export class KeySearch {
   private readonly responded = new Set<NodeId>();
   readonly order: KeyOrder;
   private readonly startMs: number;
-  private readonly ownerClocks = new OwnerClocks();
+  private readonly reportedClocks = new ReportedClocks();
   /** The partitions whose owners differed in the last round. */
   private readonly differing = new Set<PartitionTally>();
 
@@ -258,7 +258,8 @@ export class KeySearch {
       const own = missing === 0 ? tryStore(() => readableClock(this.deps, epoch, partition)) : undefined;
       if (own === undefined) return false;
       if ([...received.values()].every((clock) => isSubset(clock, own))) return true;
-      for (const [owner, clock] of [...received, [self, own] as const]) this.ownerClocks.note(partition, owner, clock);
+      for (const [owner, clock] of [...received, [self, own] as const])
+        this.reportedClocks.note(partition, owner, clock);
       return false;
     });
     return new Map(upToDate.map(({ partition, received }) => [partition, received]));
@@ -275,7 +276,7 @@ export class KeySearch {
       timeoutMs: this.clocksMs,
       requestFor: (positions) => ({ epoch, range: ALL_KEYS, positions }),
       accept: (owner, _batch, changes) => {
-        for (const { partition, clock } of changes) this.ownerClocks.note(partition, owner, clock);
+        for (const { partition, clock } of changes) this.reportedClocks.note(partition, owner, clock);
       },
       isOptional: ({ isOptional }) => isOptional,
     });
@@ -283,7 +284,7 @@ export class KeySearch {
 
   /** Where one owner has the writes of all that have responded, keys that only the others have are deleted. */
   private withoutOutdated(pages: readonly ReportedPage[], tallies: readonly PartitionTally[]): readonly OwnedPage[] {
-    const best = new Map(tallies.map((tally) => [tally.partition, this.ownerClocks.upToDate(tally)]));
+    const best = new Map(tallies.map((tally) => [tally.partition, this.reportedClocks.upToDate(tally)]));
     return pages.flatMap(({ owner, ...page }) => {
       const counts = (one: Partition): boolean => (best.get(one) ?? owner) === owner;
       if (page.partitions.every(counts)) return page;

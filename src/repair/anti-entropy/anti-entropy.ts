@@ -38,7 +38,7 @@ const SLOW_MS = 300;
 /** Keys per partition and round that are checked for a context which the clock now covers; and keys per step. */
 const STRIPPED_PER_ROUND = 500;
 const STRIPPED_PER_STEP = 250;
-/** While contexts go, stripping continues for this long in each round. */
+/** As long as it removes contexts, stripping continues for this long in each round. */
 const STRIP_SLICE_MS = 1000;
 /** Writes stay in the dot logs for at least this long, if there is room: an idle feed polls only every 5 s. */
 const TRIM_MS = 7000;

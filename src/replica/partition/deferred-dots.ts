@@ -35,7 +35,7 @@ export class DeferredDots {
     return this.shortClock ?? this.deps.store.causalClock(this.partition);
   }
 
-  /** Whether this clock has all that the replica is still fetching. */
+  /** Whether the replica is still fetching writes, and `causalClock` has them all. */
   isBehind(causalClock: DotSet): boolean {
     return this.target !== undefined && this.exist && isSubset(this.target, causalClock);
   }

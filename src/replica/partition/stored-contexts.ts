@@ -8,7 +8,7 @@ import type { ReplicaKeys } from './replica-keys.ts';
 
 /** In a full comparison, the peer requests the next chunk long before this, unless its disk is slow. */
 const CONTEXT_PIN_MS = 10_000;
-/** With this many partitions, a node lists as many keys here as in its dot logs. */
+/** A partition lists at most its share of the dot logs' limit: 1,024 keys by default. */
 const USUAL_PARTITIONS = 256;
 const SWEPT_BYTES = 1 << 20;
 

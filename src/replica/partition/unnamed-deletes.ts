@@ -50,7 +50,7 @@ export class UnnamedDeletes {
     if (this.exist && isSubset(this.awaited, withoutFloors(this.replica.causalClock))) this.store(EMPTY_DOTS);
   }
 
-  /** Uses the dot if this replica has synced with all `others` since, and still lacks the deletes' own. */
+  /** Adds `dot` to the clock if the awaited dots are still missing after a later sync with each of `others`. */
   nameIfLost(others: readonly PeerReplica[], dot: Dot): void {
     this.forgetIfNamed();
     const hasSynced = ({ completedSync }: PeerReplica): boolean =>

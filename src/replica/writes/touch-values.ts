@@ -1,5 +1,5 @@
 import { StoreError } from '../../contracts/errors.ts';
-import type { Container } from '../../core/causality/container.ts';
+import { type Container, hasSeen } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { type DotSet, dotsIn, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import type { Sibling, Siblings } from '../../core/causality/sibling-list.ts';
@@ -31,7 +31,7 @@ export function touchValues(write: ClientWrite, dot: Dot, key: TouchedKey): NewW
   const { container, visible, causalClock, nowMs } = key;
   invariant(read !== undefined && timestamp !== undefined, 'a touch follows a read');
   const isRead = (sibling: Sibling): boolean => hasDot(read, sibling.dot);
-  const lacksValue = [...dotsIn(read)].some((one) => !hasDot(causalClock, one) && !hasDot(container.context, one));
+  const lacksValue = [...dotsIn(read)].some((one) => !hasSeen(container, causalClock, one));
   if (lacksValue || container.siblings.some((one) => isRead(one) && !visible.includes(one)))
     throw new Rejection('not-ready', 'this node lacks the value that was read');
   if (visible.length === 0) throw new StoreError('not-found', 'the key does not exist');

@@ -3,7 +3,6 @@ import { KeyDigest } from './key-set.ts';
 
 /** Reading this many keys takes a fifth of the time that a page of a full comparison takes. */
 const KEYS_PER_RANGE = 128;
-/** Reading this many takes a few milliseconds. */
 const KEYS_PER_STEP = 2048;
 
 /** It ends where the next one starts. */

@@ -32,9 +32,12 @@ import { type ReceivedKey, readObject, sizeOf, writeDots, writeObject } from './
 
 export const SEND_MISSING = defineMethod('missing', 21, { hasEpoch: true });
 
-/** Each reply costs a look at all missing dots. So it has room for one in this many, and one for each gap ... */
+/**
+ * Each reply walks all missing dots, so replies of a fixed size would take quadratic time. They grow until about this
+ * many suffice, and with the number of gaps.
+ */
 const REPLIES_MAX = 256;
-/** ... as long as it is at most this many times as large as usual. */
+/** The largest reply, as a multiple of the usual limits. */
 const SCALE_MAX = 8;
 
 export interface MissingRequest {

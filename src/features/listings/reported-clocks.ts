@@ -8,7 +8,7 @@ import type { PartitionTally } from './listing-quorum.ts';
  * An owner's first clock has all writes that it acknowledged before the listing began. So it suffices that another
  * one's last clock includes that. Clocks of the same moment would rarely include each other in a busy partition.
  */
-export class OwnerClocks {
+export class ReportedClocks {
   private readonly clocks = new Map<string, { readonly first: DotSet; readonly last: DotSet }>();
 
   note(partition: Partition, owner: NodeId, clock: DotSet): void {
