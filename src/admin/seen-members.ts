@@ -50,7 +50,7 @@ export class SeenMembers implements Reachability {
       const condition = { ...this.membership.condition, mayCoordinate: servingState.mayCoordinate };
       const seen = store.stalled ? 'stalled' : 'up';
       const hasIncarnation = servingState.actor !== undefined;
-      const clockSkewMs = peerClocks.skewMs;
+      const clockSkewMs = peerClocks.provenSkewMs;
       return { member, seen, isUp: true, wasHeard: true, condition, hasIncarnation, hasLostFolder: false, clockSkewMs };
     }
     const seen = detector.seenAs(member.id, clock.monotonicMs());

@@ -28,15 +28,29 @@ it('of three, the one that differs from both others is wrong, and goes by their 
   expect([right.agrees, right.isAhead]).toEqual([true, false]);
 });
 
-it('each can tell whose clock is wrong, once its heartbeats cannot all have been delayed', () => {
+it('reports no skew that a delay can explain, although it leaves LWW writes to others meanwhile', () => {
   const { own, time } = clocks();
-  for (let i = 0; i < 4; i++) {
-    expect([own.skewOf(n2), own.skewOf(n3)]).toEqual([0, 0]);
-    time.wall += 300;
-    time.monotonic += 300;
-    own.heard(n2, time.wall + 60_000);
-    own.heard(n3, time.wall - 3);
+  for (const roundTripMs of [undefined, undefined, undefined, undefined, 700]) {
+    time.wall += 700;
+    time.monotonic += 700;
+    own.heard(n2, time.wall - 650, roundTripMs);
+    own.heard(n3, time.wall - 1300, roundTripMs && 2 * roundTripMs);
+    expect([own.isAhead, own.skewOf(n3), own.provenSkewMs]).toEqual([true, 0, 0]);
   }
+});
+
+it('a proven skew outlasts a delay', () => {
+  const { own, time } = clocks();
+  for (const roundTripMs of [10, 5000, undefined]) {
+    own.heard(n2, time.wall - 3010, roundTripMs);
+    expect(own.provenSkewMs).toBe(3000);
+  }
+});
+
+it('each can tell whose clock is wrong', () => {
+  const { own, time } = clocks();
+  own.heard(n2, time.wall + 60_000, 1);
+  own.heard(n3, time.wall - 4, 1);
   expect([own.skewOf(n2), own.skewOf(n3)]).toEqual([60_000, -3]);
   own.disconnected(n2);
   expect(own.skewOf(n2)).toBe(0);

@@ -5,8 +5,6 @@ import type { NodeId } from '../../core/ids.ts';
 export const SKEW_MS_MAX = 500;
 /** The number of a peer's heartbeats that are compared. The least delayed one is the most accurate. */
 const SAMPLES = 16;
-/** With fewer heartbeats, all may have been delayed. */
-const SAMPLES_MIN = 4;
 /**
  * Heartbeats that arrive within this time count as one. After a pause of this process, hundreds of old ones arrive at
  * once. They must not displace the earlier samples, or the time would lag by the length of the pause.
@@ -28,6 +26,8 @@ const JUMP_MS = 100;
 export class PeerClocks {
   /** By peer: its wall clock minus this node's, and minus the latency of the heartbeat. */
   private readonly skews = new Map<NodeId, number[]>();
+  /** By peer: the part of its skew that no delay explains. A suspicion makes a node careful; a warning needs proof. */
+  private readonly proven = new Map<NodeId, number>();
   /** The connected peers, and when the latest sample of each began, on the monotonic clock. */
   private readonly connected = new Map<NodeId, number>();
   /** The wall clock minus the monotonic one, at the last heartbeat. */
@@ -46,7 +46,7 @@ export class PeerClocks {
   }
 
   /** The heartbeat was in flight for at most `roundTripMs`. Default: that is not known, and it counts as prompt. */
-  heard(peer: NodeId, theirWallMs: number, roundTripMs = 0): void {
+  heard(peer: NodeId, theirWallMs: number, roundTripMs?: number): void {
     const wallMs = this.clock.wallMs();
     const aheadMs = wallMs - this.clock.monotonicMs();
     const jumpMs = aheadMs - this.wallAheadMs;
@@ -56,7 +56,9 @@ export class PeerClocks {
     const known = this.skews.get(peer);
     // As far as the delay explains a change, the skew stays. Otherwise slow links would set this node's time back.
     const leastMs = theirWallMs - wallMs;
-    const explainedMs = Math.min(known === undefined ? 0 : Math.max(...known), leastMs + roundTripMs);
+    const explainedMs = Math.min(known === undefined ? 0 : Math.max(...known), leastMs + (roundTripMs ?? 0));
+    if (roundTripMs !== undefined)
+      this.proven.set(peer, Math.max(leastMs, Math.min(this.proven.get(peer) ?? 0, leastMs + roundTripMs)));
     const skews = this.samplesWith(peer, Math.max(leastMs, explainedMs));
     this.skews.set(peer, skews);
     const isSettled = known !== undefined && !hasJumped && this.areOnOneSide(Math.max(...known), Math.max(...skews));
@@ -79,7 +81,8 @@ export class PeerClocks {
 
   keepOnly(members: readonly { readonly id: NodeId }[]): void {
     const before = this.skews.size;
-    for (const peer of this.skews.keys()) if (!members.some(({ id }) => id === peer)) this.skews.delete(peer);
+    for (const known of [this.skews, this.proven])
+      for (const peer of known.keys()) if (!members.some(({ id }) => id === peer)) known.delete(peer);
     if (this.skews.size < before) this.compare();
   }
 
@@ -87,10 +90,14 @@ export class PeerClocks {
     return this.ownSkewMs;
   }
 
-  /** A live peer's clock minus that of most nodes; 0 until its heartbeats have come for a second. */
+  get provenSkewMs(): number {
+    return leadOverMedian(this.proven.values());
+  }
+
+  /** A live peer's clock minus that of most nodes, as far as it is proven. */
   skewOf(peer: NodeId): number {
-    const skews = this.connected.has(peer) ? (this.skews.get(peer) ?? []) : [];
-    return skews.length < SAMPLES_MIN ? 0 : Math.max(...skews) + this.ownSkewMs;
+    const skewMs = this.proven.get(peer);
+    return skewMs === undefined || !this.connected.has(peer) ? 0 : skewMs + this.provenSkewMs;
   }
 
   /** Whether other nodes should coordinate LWW writes. False while no peer is reachable. */
@@ -115,6 +122,7 @@ export class PeerClocks {
   private jumped(jumpMs: number): void {
     const moved = (skewMs: number): number => skewMs - jumpMs;
     for (const [peer, skews] of this.skews) this.skews.set(peer, skews.map(moved));
+    for (const [peer, skewMs] of this.proven) this.proven.set(peer, moved(skewMs));
   }
 
   /**
@@ -126,14 +134,18 @@ export class PeerClocks {
     return beforeMs === afterMs || (beforeMs < mostMs && afterMs < mostMs) || (beforeMs > mostMs && afterMs > mostMs);
   }
 
-  /** Computes the median. If two clocks disagree, the one that is behind is trusted. */
   private compare(): void {
-    const skews = [0, ...Array.from(this.skews.values(), (samples) => Math.max(...samples))].sort((a, b) => a - b);
-    this.ownSkewMs = -(skews[(skews.length - 1) >> 1] ?? 0);
+    this.ownSkewMs = leadOverMedian(Array.from(this.skews.values(), (samples) => Math.max(...samples)));
     const monotonicMs = this.clock.monotonicMs();
     const aheadMs = this.nowMs() - monotonicMs;
     // Smaller steps occur whenever this node's clock begins or ceases to agree.
     if (aheadMs - this.agreedAheadMs > 2 * SKEW_MS_MAX) this.steadySinceMs = monotonicMs;
     this.agreedAheadMs = aheadMs;
   }
+}
+
+/** This node's clock minus the median of all. If two clocks disagree, the one that is behind is trusted. */
+function leadOverMedian(peerSkews: Iterable<number>): number {
+  const skews = [0, ...peerSkews].sort((a, b) => a - b);
+  return 0 - (skews[(skews.length - 1) >> 1] ?? 0);
 }
