@@ -72,7 +72,7 @@ export interface AskedCoordinator {
   readonly refused?: string;
 }
 
-/** A replica that has neither acknowledged nor failed was silent until the request ended. */
+/** A replica without any of the outcomes below was silent until the request ended. */
 export interface WrittenReplica {
   readonly node: string;
   /** The node replaced an unreachable owner. */
@@ -81,6 +81,8 @@ export interface WrittenReplica {
   readonly durableMs?: number;
   /** Set instead of `durableMs` if the node acknowledged a write that missed its quorum. */
   readonly acked?: true;
+  /** The write was refused first, or the owner was skipped. Skips are known only if the write was not forwarded. */
+  readonly notAsked?: true;
   readonly failed?: string;
 }
 

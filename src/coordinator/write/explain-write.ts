@@ -32,7 +32,14 @@ export function explainWrite(
   const stores = exchanges.filter(({ message }) => message.kind === 'store');
   const lastMs = Math.max(...exchanges.map(({ sentMs, outcome }) => outcome?.ms ?? sentMs));
   const coordinators = stores.map((store) => askedCoordinator(store, lastMs));
-  const report = { kind: 'write', ...head, read, coordinators, replicas: writtenReplicas(owners, outcome) } as const;
+  const isRefused = outcome instanceof StoreError && outcome.details.outcome === 'not_applied';
+  const isOnlyCoordinator = stores.length === 1 && exchanges.some(({ message }) => message.kind === 'flush');
+  const isSkipped = (node: string): boolean =>
+    isOnlyCoordinator && !exchanges.some(({ to, message }) => to === node && message.kind !== 'summary');
+  const replicas = writtenReplicas(owners, outcome).map((one) =>
+    one.failed === undefined && (isRefused || isSkipped(one.node)) ? { ...one, notAsked: true as const } : one,
+  );
+  const report = { kind: 'write', ...head, read, coordinators, replicas } as const;
   return outcome instanceof StoreError ? report : { ...report, dot: formatDot(outcome.dot) };
 }
 

@@ -44,7 +44,7 @@ const WRITE_EXPLANATION = objectOf<WriteExplanation>()('WriteExplanation', {
   read: z.array(z.object({ node, askedMs: ms, answeredMs: ms, failed })),
   coordinators: z.array(z.object({ node, askedMs: z.number(), endedMs: ms, refused: z.string().optional() })),
   dot: z.string().optional(),
-  replicas: z.array(z.object({ node, fallback: flag, durableMs: ms, acked: flag, failed })),
+  replicas: z.array(z.object({ node, fallback: flag, durableMs: ms, acked: flag, notAsked: flag, failed })),
 });
 
 export const EXPLANATION = z

@@ -43,6 +43,13 @@ describe('the trace of a write', () => {
     });
   });
 
+  it('does not wait for an owner that was not asked', () => {
+    const coordinators = [{ node: a, askedMs: 2, endedMs: 3 }];
+    const { spans, decidedMs } = traceOfWrite({ coordinators, replicas: [{ node: b, notAsked: true }] });
+    expect(spans.at(-1)).toMatchObject({ node: b, role: 'not asked to store it', outcome: '', isIdle: true });
+    expect(decidedMs).toBeUndefined();
+  });
+
   it('counts from the coordinator that has responded, even if another was asked later', () => {
     const { spans, decidedMs } = traceOfWrite({
       coordinators: [

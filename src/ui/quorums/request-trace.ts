@@ -19,6 +19,7 @@ interface Span {
   readonly toMs?: number | undefined;
   readonly outcome: string;
   readonly hasFailed?: boolean;
+  readonly isIdle?: boolean;
 }
 
 export interface Trace {
@@ -143,12 +144,13 @@ function coordinatorSpan(
   };
 }
 
-function storedSpan({ node, fallback, durableMs, acked, failed }: WrittenReplica, startedMs: number): Span {
+function storedSpan({ node, fallback, durableMs, acked, notAsked, failed }: WrittenReplica, startedMs: number): Span {
+  if (notAsked) return { node, role: 'not asked to store it', fromMs: startedMs, outcome: '', isIdle: true };
   const toMs = durableMs === undefined ? undefined : startedMs + durableMs;
   const untimed = acked ? 'on disk' : 'no response yet';
   return {
     node,
-    role: fallback ? 'keeps it as a hint' : 'stores it',
+    role: fallback ? 'keeps it as a hint' : failed === undefined ? 'stores it' : 'owns the key',
     fromMs: startedMs,
     toMs,
     outcome: failed ?? (toMs === undefined ? untimed : `on disk after ${ms(toMs)}`),

@@ -10,12 +10,12 @@ export function Timeline({ explanation }: { readonly explanation: Explanation })
     <div class="timeline">
       <p>{decision}</p>
       <ol>
-        {spans.map(({ node, role, fromMs, toMs, outcome, hasFailed = false }, i) => (
+        {spans.map(({ node, role, fromMs, toMs, outcome, hasFailed = false, isIdle }, i) => (
           <li key={`${node} ${i}`}>
             <b>{node}</b>
             <small>{role}</small>
             <span class="lane" aria-hidden="true">
-              {!hasFailed && (
+              {!hasFailed && !isIdle && (
                 <i
                   class={toMs === undefined ? 'silent' : decidedMs !== undefined && toMs > decidedMs ? 'late' : ''}
                   style={{ left: at(fromMs), width: at((toMs ?? endMs) - fromMs) }}

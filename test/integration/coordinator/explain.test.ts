@@ -118,7 +118,10 @@ describe('an explanation', () => {
     expect(error).toMatchObject({ code: 'quorum-impossible', details: { outcome: 'not_applied' } });
     const { coordinators, replicas } = error.details.explain as WriteExplanation;
     expect(coordinators).toEqual([]);
-    expect(replicas).toEqual([{ node: first }, ...[second, third].map((node) => ({ node, failed: 'down' }))]);
+    expect(replicas).toEqual([
+      { node: first, notAsked: true },
+      ...[second, third].map((node) => ({ node, failed: 'down' })),
+    ]);
   });
 
   it('of a write that waited in vain says for whom', async () => {
@@ -143,7 +146,7 @@ describe('an explanation', () => {
     const { explanation } = await write(first, explained(put(key, 'v')));
     expect(explanation?.replicas).toEqual([
       { node: first, durableMs: atMs },
-      ...[{ node: second }, { node: third }],
+      ...[second, third].map((node) => ({ node, notAsked: true })),
       { node: stranger, fallback: true, durableMs: atMs },
     ]);
     const merged = [explanation?.dot];
