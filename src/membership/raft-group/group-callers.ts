@@ -7,6 +7,8 @@ import type { ConfirmedRead } from '../../core/raft/read-rounds.ts';
 import { encodeCommand } from './command-codec.ts';
 
 const PROPOSE_RETRY_MS = 1000;
+/** Shorter, since a proposal may have to follow within the same timeout, and a repeated read adds no entry. */
+const READ_RETRY_MS = 300;
 
 interface Waiter {
   readonly command: Command;
@@ -104,18 +106,27 @@ export class ReadIndexWaiters {
 
   constructor(private readonly deps: { readonly self: NodeId; readonly clock: Clock; readonly random: Random }) {}
 
-  /** `readIndex` sends Raft's request and returns whether it could. Resolves with false on a timeout. */
+  /**
+   * `readIndex` sends Raft's request and returns whether it could. The request is repeated, since it can be lost with
+   * the leader or on the way to it. Resolves with false on a timeout, or at once if no leader is known.
+   */
   begin(readIndex: (token: string) => boolean, timeoutMs: number): Promise<boolean> {
     const { self, clock, random } = this.deps;
     // Random, so that a late reply to an earlier run of this process does not confirm a read of this one.
     const token = `${self}/${this.count++}/${Math.floor(random.next() * 2 ** 48)}`;
-    if (!readIndex(token)) return Promise.resolve(false);
     return new Promise((resolve) => {
       const timer = clock.after(timeoutMs, () => this.settle(token, false));
+      const repeat = (): void => {
+        retry = clock.after(READ_RETRY_MS, repeat);
+        readIndex(token);
+      };
+      let retry = clock.after(READ_RETRY_MS, repeat);
       this.waiting.set(token, (isFresh) => {
         timer.cancel();
+        retry.cancel();
         resolve(isFresh);
       });
+      if (!readIndex(token)) this.settle(token, false);
     });
   }
 

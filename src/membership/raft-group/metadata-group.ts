@@ -207,9 +207,11 @@ export class MetadataGroup {
   /** Linearizable read (rule no-leases): waits until all that is committed now is applied. False: no leader in time. */
   refresh(timeoutMs: number): Promise<boolean> {
     if (this.isStopped) return Promise.resolve(false);
-    const isFresh = this.reads.begin((token) => this.raft.readIndex(token).kind !== 'refused', timeoutMs);
-    this.pump();
-    return isFresh;
+    return this.reads.begin((token) => {
+      const { kind } = this.raft.readIndex(token);
+      this.pump();
+      return kind !== 'refused';
+    }, timeoutMs);
   }
 
   /** Returns whether a transfer to another voter, or one of `among`, is in progress. Proposals wait for its end. */

@@ -99,6 +99,32 @@ describe('a proposal', () => {
   });
 });
 
+describe('a read of the cluster state', () => {
+  it('survives the loss of the leader, and leaves time for the change that follows it', async () => {
+    const [first = ''] = followers();
+    await cluster.settle(putBucket(first, 'doomed'));
+    const old = leader();
+    await cluster.crash(old);
+    expect(await cluster.settle(cluster.node(first).api.deleteBucket('doomed', 10_000))).toEqual([old]);
+  });
+
+  it('is repeated if it is lost on its way, but not after its end', async () => {
+    const [first = ''] = followers();
+    await cluster.pass(5000);
+    let sent = 0;
+    cluster.loses = (from, _, message) => from === first && Buffer.from(message).includes('read-index') && ++sent === 1;
+    expect(await cluster.settle(membership(first).refresh(2000))).toBe(true);
+    await cluster.pass(3000);
+    expect(sent).toBe(2);
+  });
+
+  it('fails at its deadline without a majority', async () => {
+    const [first = '', second = ''] = followers();
+    for (const id of [leader(), second]) await cluster.crash(id);
+    expect(await cluster.settle(membership(first).refresh(5000), 5100)).toBe(false);
+  });
+});
+
 describe('at rest', () => {
   it('the leader speaks with its node\u2019s heartbeats, so that nobody is woken up twice', async () => {
     await cluster.pass(3000);
