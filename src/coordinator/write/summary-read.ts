@@ -35,12 +35,14 @@ export class SummaryRead {
   /** The owners whose replies make the read complete: a majority, or fewer if the write's `r` says so. */
   readonly wanted: QuorumRequirement<Member>;
   readonly wantsMinority: boolean;
-  /** The write's `r`, or else its own quorum. Without the wanted owners, the nodes that can meet it are read instead. */
+  /** The write's `r`, or else its own quorum. */
   private readonly quorum: readonly QuorumRequirement<Member>[];
   /** If that is more than a majority, as many are read, so that `w=all` replaces even what `w=1` has written. */
   private readonly exceedsMajority: boolean;
   /** The write's `r`, which is never lowered to fit (rule exact-quorums). Fallbacks count for it, as in a read. */
   private readonly ofRead: readonly QuorumRequirement<Member>[];
+  /** Without the wanted owners, nodes that meet this are read instead. Only an `r` below a majority may fall short of `w`. */
+  private readonly withoutWanted: readonly QuorumRequirement<Member>[];
   private merged: KeySummary | undefined;
   private readonly queried: Queried[] = [];
   /** To owners. */
@@ -64,9 +66,10 @@ export class SummaryRead {
     );
     this.wanted = fewer ?? majority;
     this.wantsMinority = fewer !== undefined;
-    const ofWrite = followsWrite ? plan.requirementsOf({ total: write.w, owners: write.pw }, zone) : [];
-    this.quorum = ofRead.length === 0 ? ofWrite : [...ofWrite, ...ofRead];
-    this.exceedsMajority = exceeds(ofWrite, majority) || exceeds(ofRead, majority);
+    const ofWrite = this.wantsMinority ? [] : plan.requirementsOf({ total: write.w, owners: write.pw }, zone);
+    this.withoutWanted = ofRead.length === 0 ? ofWrite : [...ofWrite, ...ofRead];
+    this.quorum = followsWrite ? this.withoutWanted : ofRead;
+    this.exceedsMajority = (followsWrite && exceeds(ofWrite, majority)) || exceeds(ofRead, majority);
     this.ofRead = ofRead;
     this.message = {
       kind: 'summary',
@@ -135,8 +138,8 @@ export class SummaryRead {
     if (this.count(of, 'complete') >= total) return this.outcomeWithWanted();
     if (this.wantsMajority()) return 'pending';
     const [responders, awaited] = [this.responders(), this.awaited()];
-    if (!this.meetsQuorum([...responders, ...awaited])) return 'failed';
-    if (!this.meetsQuorum(responders) || this.awaitsOwner()) return 'pending';
+    if (!this.meetsQuorum([...responders, ...awaited], this.withoutWanted)) return 'failed';
+    if (!this.meetsQuorum(responders, this.withoutWanted) || this.awaitsOwner()) return 'pending';
     if (this.hasReadOwner || !needsOwner(this.task.write, this.task.isLww)) return 'minority';
     return awaited.some(isOwner) ? 'pending' : 'failed';
   }
@@ -191,7 +194,7 @@ export class SummaryRead {
   }
 
   private awaitsQuorum(): boolean {
-    return !this.meetsQuorum(this.responders()) && this.awaited().some(({ status }) => status === 'up');
+    return !this.meetsQuorum(this.responders(), this.quorum) && this.awaited().some(({ status }) => status === 'up');
   }
 
   private responders(): readonly Contact[] {
@@ -222,7 +225,7 @@ export class SummaryRead {
     return isOwner(contact) && (contact.status === 'down' || (contact.status === 'suspect' && this.hedges > 0));
   }
 
-  private meetsQuorum(contacts: readonly Contact[], quorum = this.quorum): boolean {
+  private meetsQuorum(contacts: readonly Contact[], quorum: readonly QuorumRequirement<Member>[]): boolean {
     return quorum.every(({ of, total, owners }) => {
       const served = of.filter((owner) => contacts.some((contact) => contact.owner === owner));
       const direct = of.filter((owner) => contacts.some(({ node }) => node === owner));

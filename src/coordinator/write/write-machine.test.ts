@@ -7,6 +7,7 @@ import type { Timestamp } from '../../core/causality/timestamp.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
 import { memberNumber, nodeId, objectKey, partition } from '../../core/ids.ts';
+import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { LOWEST_RANK } from '../../core/races/rank.ts';
 import { ALL_ZONES } from '../../core/versions/version.ts';
 import { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
@@ -26,7 +27,7 @@ class Put {
   private readonly machine: WriteMachine;
   private readonly sent = new Map<string, WriteMessage>();
 
-  constructor(at: string, more: Partial<WriteToStore> = {}, isLww = false) {
+  constructor(at: string, more: Partial<WriteToStore> = {}, isLww = false, r?: QuorumLevel) {
     const [first] = createCommand().members;
     const members = [1, 2, 3, 4].flatMap((i) =>
       first ? { ...first, id: nodeId(`n${i}`), number: memberNumber(i) } : [],
@@ -61,7 +62,7 @@ class Put {
         arrivedAt: NO_TIMESTAMP,
         batchSize: 0,
         isLww,
-        r: undefined,
+        r,
         readAt: undefined,
         timeoutMs: 2000,
       },
@@ -153,6 +154,15 @@ describe('at an owner, a blind put', () => {
     ]);
     expect(put.stored).toMatchObject([{ context: [], rank: LOWEST_RANK }]);
     expect(put.stored[0]?.majorityZone).toBeUndefined();
+  });
+
+  it.each([undefined, 'quorum', 2] as const)('reads as many nodes as `w` if it finds no majority: r is %s', (r) => {
+    const put = new Put('n1', { w: 3, sloppy: false }, false, r);
+    put.on('start');
+    put.summary('n1', 1);
+    put.summary('n2', 2, { isPartial: true });
+    expect(put.fails('n3')).toEqual(['fail']);
+    expect(put.error?.details.outcome).toBe('not_applied');
   });
 
   it('is not applied if its deadline comes during the read (honest-outcomes)', () => {

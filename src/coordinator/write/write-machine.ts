@@ -57,6 +57,8 @@ const ENDED: State = { name: 'ended' };
  * blind write     reading -> (confirming) -> storing final     -> replicating if this node stores it, else ended
  * with a context                             storing tentative -> the same, unless an owner objects
  * a retry         reading -> (confirming) -> storing repeat    -> the same, at a node that has the first attempt
+ *
+ * within storing, at the owner:              (key refresh) -> store
  * ```
  *
  * - `reading`: a write that replaces values which its client has not read takes its context and timestamp from a
@@ -67,6 +69,8 @@ const ENDED: State = { name: 'ended' };
  *   followed that attempt. Stored again, the retry would replace that write.
  * - `storing`: this node stores the write if it is an owner. Else it forwards it to one, and after a delay to the next
  *   too: all copies have one context, timestamp and idempotency key, so they count as one (rule hedge-same-write).
+ * - key refresh: an owner that may have missed writes fetches them before it changes a CRDT, or rejects a write for the
+ *   key's type (./key-refresh.ts). The machine sees only a later reply.
  * - `replicating`: this node has stored it, and {@link ReplicationMachine} does the rest.
  */
 export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWrite> {
