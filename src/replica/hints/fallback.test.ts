@@ -7,10 +7,11 @@ import { openTestStore, type TestStore } from '../../../test/support/storage.ts'
 import { dotsOf } from '../../core/causality/container.ts';
 import { type DotSet, dotSetOf, dotsIn, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { type HintedWrites, hintedWrites, mergeHinted } from '../../core/causality/hinted-writes.ts';
-import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
+import { NO_TIMESTAMP, timestampAt } from '../../core/causality/timestamp.ts';
 import { mergedValues } from '../../core/crdt/merged-value.ts';
 import { epoch, memberNumber, nodeId, objectKey, partition } from '../../core/ids.ts';
 import { visible } from '../../core/reduction/reduction.ts';
+import { decodeVersion, encodeVersion } from '../../core/versions/version.ts';
 import { MembershipView } from '../../membership/membership-view.ts';
 import { Replicas } from '../replicas.ts';
 import { counterKey, Fallback } from './fallback.ts';
@@ -88,6 +89,21 @@ describe('a fallback', () => {
     expect(times()).toBe(1);
     for (const hint of hints.hintsOf(address.key)) hints.delivered(hint);
     expect(times()).toBe(0);
+  });
+
+  it('keeps a time for each expiry of a touched value, until the last hint with that expiry is delivered', () => {
+    const times = (): number => disk.store.metaWithPrefix('due/').length;
+    const write = { ...clientWrite(address, 'v'), ttlMs: 1000 };
+    const { filled, sentDots } = fallback.storeWrite(write, memberNumber(1), mine);
+    const touch = { timestamp: timestampAt(1), dot: dot('1.1.1') };
+    const siblings = filled.siblings.map((one) => ({
+      ...one,
+      version: encodeVersion({ ...decodeVersion(one.version), touch, expiresMs: 4e12 }),
+    }));
+    fallback.storeHint(hintFor(2, { dots: sentDots, container: { ...filled, siblings } }));
+    expect(times()).toBe(2);
+    const left = hints.hintsOf(address.key).map((hint) => hints.delivered(hint) && times());
+    expect(left).toEqual([1, 0]);
   });
 
   it('refuses what it has no room for, so that the write fails rather than be lost', () => {

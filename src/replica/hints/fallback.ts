@@ -1,14 +1,21 @@
 import { StoreError, tryStore } from '../../contracts/errors.ts';
 import type { MetaChange, Sequence, Store } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
-import { type Container, EMPTY_CONTAINER, fill, merge } from '../../core/causality/container.ts';
+import { type Container, EMPTY_CONTAINER, fill } from '../../core/causality/container.ts';
 import { type Actor, type Dot, readDot, writeDot } from '../../core/causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
-import { type Difference, difference, LONG_LIST, NO_SIBLINGS } from '../../core/causality/sibling-list.ts';
+import {
+  type Difference,
+  difference,
+  LONG_LIST,
+  NO_SIBLINGS,
+  type Sibling,
+} from '../../core/causality/sibling-list.ts';
 import { contextOfWrite } from '../../core/contexts/write-context.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../core/ids.ts';
-import { arePermanent } from '../../core/reduction/reduction.ts';
+import { arePermanent, dueMsOf } from '../../core/reduction/reduction.ts';
+import { statsOf } from '../../core/versions/sibling-stats.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
 import { type LocalWrite, type Replicas, repeatedWrite } from '../replicas.ts';
 import type { MayContinue, WriteToStore } from '../writes/client-write.ts';
@@ -127,12 +134,10 @@ export class Fallback {
   ): void {
     const { hints, replicas } = this.deps;
     const others = [replicas.of(partition).container(key), ...hints.hintsOf(key, target).map((one) => one.container)];
-    const allWith = (hint: Container): Container => unionOfSiblings([...others, hint]);
-    if (after.siblings.length < LONG_LIST)
-      return replicas.expiryIndex.changed(partition, key, allWith(before), allWith(after));
-    // Merging large values for each write would cost more than some stale entries do.
-    const removed = others.some(({ siblings }) => siblings.length > 0) ? NO_SIBLINGS : changed.removed;
-    replicas.expiryIndex.changed(partition, key, before, after, { removed, added: changed.added });
+    // Reading large values for each write would cost more than some stale entries do.
+    const isLong = after.siblings.length >= LONG_LIST && others.some(({ siblings }) => siblings.length > 0);
+    const own = isLong ? { ...changed, removed: NO_SIBLINGS } : withoutSharedTimes(changed, others);
+    replicas.expiryIndex.changed(partition, key, before, after, own);
   }
 
   private undeliveredDots(partition: Partition): DotSet {
@@ -181,9 +186,12 @@ function noSpace(): StoreError {
   return new StoreError('overloaded', 'no room for more hints for unreachable nodes', details);
 }
 
-/** Merges all siblings, whatever the contexts cover. */
-const unionOfSiblings = (containers: readonly Container[]): Container =>
-  containers.map(({ siblings }) => ({ siblings, context: EMPTY_DOTS })).reduce(merge, EMPTY_CONTAINER);
+/** Omits the siblings that are due when one of the others is. Dots cannot tell: a touch keeps the value's dot. */
+function withoutSharedTimes({ removed, added }: Difference, others: readonly Container[]): Difference {
+  const shared = new Set(others.flatMap(({ siblings }) => statsOf(siblings).collectable.map(dueMsOf)));
+  const isOwn = (one: Sibling): boolean => !shared.has(dueMsOf(one));
+  return { removed: removed.filter(isOwn), added: added.filter(isOwn) };
+}
 
 /** `hint-counter/PARTITION -> actor | counter varint`: the last dot that this node gave there as a fallback. */
 export const COUNTERS = 'hint-counter/';
