@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../core/bytes.ts';
+import { ByteReader, ByteWriter, bufferOf } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { dotSetOf, dotsIn, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
@@ -29,9 +29,12 @@ const ENTRY_BYTES = 200;
  * It is in memory, and may forget any delta at any time.
  */
 export class RecentDeltas {
-  /** Encoded, under each of their dots. When the newer generation is full, it replaces the older one. */
-  private newer = new Map<string, Uint8Array>();
-  private older = new Map<string, Uint8Array>();
+  /**
+   * Encoded, under each of their dots. When the newer generation is full, it replaces the older one. They are byte
+   * strings (latin1), because a small buffer would keep a slab of 8 KiB from Node's pool alive.
+   */
+  private newer = new Map<string, string>();
+  private older = new Map<string, string>();
   private newerBytes = 0;
   private readonly out = new ByteWriter();
   /** How many deltas were passed on, since the start. */
@@ -46,7 +49,7 @@ export class RecentDeltas {
   add(address: KeyAddress, delta: Container, dots: readonly Dot[]): void {
     const writes = hintedWrites(delta, dotSetOf(dots));
     writeHinted(this.out.reset(), writes);
-    const encoded = this.out.copy();
+    const encoded = bufferOf(this.out.view()).toString('latin1');
     this.newerBytes += encoded.length;
     for (const dot of dotsIn(writes.dots)) {
       // A single delta is preferred to a merge of several, which would grow each time that it is passed on.
@@ -59,21 +62,23 @@ export class RecentDeltas {
 
   /** The deltas of these writes to the key, as one. Undefined if one is not kept. */
   merged(address: KeyAddress, dots: readonly Dot[]): HintedWrites | undefined {
-    const found = new Set<Uint8Array>();
+    const found = new Set<string>();
     for (const dot of dots) {
       const encoded = this.get(nameOf(address, dot));
       if (encoded === undefined) return undefined;
       found.add(encoded);
     }
     this.relayed += found.size;
-    return mergeAllHinted([NO_WRITES, ...Array.from(found, (encoded) => readHinted(new ByteReader(encoded)))]);
+    return mergeAllHinted([NO_WRITES, ...Array.from(found, decode)]);
   }
 
-  private get(name: string): Uint8Array | undefined {
+  private get(name: string): string | undefined {
     return this.newer.get(name) ?? this.older.get(name);
   }
 }
 
 const NO_WRITES: HintedWrites = { dots: EMPTY_DOTS, container: EMPTY_CONTAINER };
+
+const decode = (encoded: string): HintedWrites => readHinted(new ByteReader(Buffer.from(encoded, 'latin1')));
 
 const nameOf = ({ epoch, key }: KeyAddress, { actor, counter }: Dot): string => `${epoch} ${actor} ${counter} ${key}`;
