@@ -5,7 +5,7 @@ import type { SiblingsResult } from '../client/results.ts';
 import type { StoredValue } from '../client/stored-value.ts';
 import type { LIMIT_SETTINGS, TIMEOUT_SETTINGS } from '../config/settings.ts';
 import { VOTERS_MAX } from '../core/cluster/metadata-configuration.ts';
-import { type CountLevel, resolveLevel } from '../core/quorum/quorum-spec.ts';
+import { type CountLevel, isByZone, levelWord, resolveLevel } from '../core/quorum/quorum-spec.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 export interface TestClusterOptions {
@@ -98,7 +98,8 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
       timeouts: { request: '10s', ...settings.timeouts },
     },
   });
-  const spareOwners = n - Math.max(resolveLevel(r, n) ?? n, resolveLevel(w, n) ?? n);
+  const levels = [r, w].map((level) => levelWord(level) ?? level);
+  const spareOwners = n - Math.max(...levels.map((level) => (isByZone(level) ? n : (resolveLevel(level, n) ?? n))));
   const spareVoters = Math.floor((Math.min(nodes, VOTERS_MAX) - 1) / 2);
   return new RunningCluster(local, Math.min(spareOwners, spareVoters));
 }

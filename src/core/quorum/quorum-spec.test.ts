@@ -7,6 +7,10 @@ describe('parseLevel', () => {
     expect(parseLevel(word, 1)).toBe(word);
   });
 
+  it('reads words in any letter case', () => {
+    expect(['ONE', 'Local_Quorum'].map((text) => parseLevel(text, 1))).toEqual(['one', 'local_quorum']);
+  });
+
   it('reads whole numbers from 1, and 0 only where it is allowed', () => {
     expect(parseLevel('1', 1)).toBe(1);
     expect(parseLevel('12', 0)).toBe(12);
@@ -14,26 +18,12 @@ describe('parseLevel', () => {
     expect(parseLevel('0', 1)).toBeUndefined();
   });
 
-  it.each([
-    '',
-    ' 2',
-    '2 ',
-    '+2',
-    '-1',
-    '02',
-    '00',
-    '2.0',
-    '1e1',
-    '0x2',
-    'ONE',
-    'Quorum',
-    'quorum ',
-    'most',
-    '２',
-    '2\n',
-  ])('refuses %j', (text) => {
-    expect(parseLevel(text, 0)).toBeUndefined();
-  });
+  it.each(['', ' 2', '2 ', '+2', '-1', '02', '00', '2.0', '1e1', '0x2', 'quorum ', 'most', '２', '2\n'])(
+    'refuses %j',
+    (text) => {
+      expect(parseLevel(text, 0)).toBeUndefined();
+    },
+  );
 });
 
 describe('resolveLevel', () => {

@@ -34,11 +34,13 @@ export interface QuorumProblem {
 export const LEVEL_WORDS = ['one', 'quorum', 'all', 'local_quorum', 'each_quorum'] as const;
 export const LEVEL_NAMES = `${LEVEL_WORDS.slice(0, -1).join(', ')} or ${LEVEL_WORDS.at(-1)}`;
 
+/** The level that this word names in any letter case, if any. */
+export const levelWord = (word: unknown): (typeof LEVEL_WORDS)[number] | undefined =>
+  typeof word === 'string' ? LEVEL_WORDS.find((known) => known === word.toLowerCase()) : undefined;
+
 /** Parses a word, or a plain decimal number of at least `least` (0 for pr and pw). Undefined for anything else. */
 export function parseLevel(text: string, least: 0 | 1): QuorumLevel | undefined {
-  const word = LEVEL_WORDS.find((known) => known === text);
-  if (word !== undefined) return word;
-  return /^[1-9][0-9]*$/.test(text) || (text === '0' && least === 0) ? Number(text) : undefined;
+  return /^[1-9][0-9]*$/.test(text) || (text === '0' && least === 0) ? Number(text) : levelWord(text);
 }
 
 /** The level as a number of replicas, 1..n. Undefined if it is not an integer in that range. */
@@ -113,7 +115,7 @@ export function requiredBy(requirements: readonly QuorumRequirement<unknown>[]):
 
 export const isByZone = (level: QuorumLevel): level is ZoneLevel => level === 'local_quorum' || level === 'each_quorum';
 
-/** Levels by zone are majorities of their own. */
+/** False for `local_quorum` and `each_quorum`: they require a majority of the owners in each zone that they count. */
 export const isBelowMajority = (level: QuorumLevel, n: number): boolean =>
   !isByZone(level) && countOf(level, n) < majorityOf(n);
 

@@ -19,8 +19,8 @@ describe('the properties of a bucket', () => {
     );
   });
 
-  test('are replaced as a whole, and listed', async () => {
-    const first = await http.request('PUT', '/v1/buckets/a', [JSON_TYPE], '{"r":1,"w":"all","valueBytes":10}');
+  test('are replaced as a whole, with levels in lower case, and listed', async () => {
+    const first = await http.request('PUT', '/v1/buckets/a', [JSON_TYPE], '{"r":1,"w":"ALL","valueBytes":10}');
     expect([first.status, first.body.length]).toEqual([204, 0]);
     expect((await http.request('GET', '/v1/buckets/a')).json()).toMatchObject({ r: 1, w: 'all', valueBytes: 10 });
     await http.request('PUT', '/v1/buckets/a?timeout=1s', ['Content-Type: application/json; charset=utf-8'], '{"r":2}');

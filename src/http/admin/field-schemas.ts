@@ -1,6 +1,6 @@
 /** Schemas of fields that the bodies of several routes have. */
 import { z } from 'zod';
-import { LEVEL_NAMES, LEVEL_WORDS } from '../../core/quorum/quorum-spec.ts';
+import { LEVEL_NAMES, LEVEL_WORDS, levelWord } from '../../core/quorum/quorum-spec.ts';
 
 export const NAME = z
   .string({ error: 'expected a name' })
@@ -13,5 +13,6 @@ export function wholeNumber(max: number, min = 1) {
 
 export function quorumLevel(n: number) {
   const error = `expected 1..${n}, ${LEVEL_NAMES}`;
-  return z.union([z.int({ error }).min(1, { error }).max(n, { error }), z.enum(LEVEL_WORDS)], { error });
+  const word = z.preprocess(levelWord, z.enum(LEVEL_WORDS));
+  return z.union([z.int({ error }).min(1, { error }).max(n, { error }), word], { error });
 }

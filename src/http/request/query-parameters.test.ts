@@ -103,7 +103,7 @@ describe('parameters', () => {
 });
 
 const BAD: readonly (readonly [method: string, query: string, field: string])[] = [
-  ...['0', '-1', '+1', '01', '1.0', '1e0', '', '%201', 'two', 'QUORUM', 'all%20'].map(
+  ...['0', '-1', '+1', '01', '1.0', '1e0', '', '%201', 'two', 'all%20'].map(
     (level) => ['GET', `?r=${level}`, 'r'] as const,
   ),
   ['PUT', '?w=0', 'w'],
