@@ -158,7 +158,7 @@ export class WaitQueue implements Queue {
         if (isKnown) waiter.release();
         else waiter.end(this.failureOf(error, true));
       }
-      throw error;
+      if (!this.deps.buckets.isDueToDeletion(this.target.bucket, error)) throw error;
     }
   }
 

@@ -47,6 +47,11 @@ export class Buckets {
     return this.api.consistency(bucket) !== 'eventual';
   }
 
+  /** Whether a write has failed, without any effect, because its bucket was deleted after it had been found ready. */
+  isDueToDeletion(bucket: string, error: unknown): boolean {
+    return error instanceof StoreError && error.code === 'wrong-type' && !this.isLinearizable(bucket);
+  }
+
   /**
    * Waits while the bucket is converting, which rejects all requests. Undefined if it is not. A read creates no bucket,
    * but completes an interrupted conversion: a client that reads before it writes would otherwise never get further.

@@ -234,6 +234,7 @@ export class KeyGroup implements Work {
       this.watch?.onChanged?.();
       return this.end('served');
     }
+    if (this.isWrite && this.queue.deps.buckets.isDueToDeletion(this.target.bucket, error)) return this.start();
     if (this.isDivisible && isOutOfSpace(error)) return this.divide();
     if (!(error instanceof StoreError)) {
       const { logger } = this.queue.deps.service.options;
