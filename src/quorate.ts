@@ -1,4 +1,4 @@
-/** The exports of the package `quorate`: the client, its error, `throwIfFailed`, and the types of all parameters and results. */
+/** The exports of the package `quorate`: the client, its error and helpers, and the types of all parameters and results. */
 
 export type {
   BucketsView,
@@ -29,6 +29,7 @@ export type {
   DeleteOptions,
   KeysOptions,
   ListOptions,
+  PostOptions,
   PutOptions,
   ReadOptions,
   SignalOption,
@@ -43,6 +44,7 @@ export type {
   FieldMap,
   FieldUpdate,
   FieldUpdateOf,
+  IncrementOptions,
   MergedKey,
   MergedReadOptions,
   OperationOptions,
@@ -70,6 +72,7 @@ export type {
   WriteResult,
 } from './client/results.ts';
 export type { StoredValue } from './client/stored-value.ts';
+export { UNCHANGED } from './client/update-key.ts';
 export type { WriteOutcome } from './contracts/errors.ts';
 export type { Accuracy, BucketUsage, UsageOfBucket } from './coordinator/api.ts';
 export type { QuorumLevel } from './core/quorum/quorum-spec.ts';

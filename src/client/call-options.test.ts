@@ -2,15 +2,24 @@ import { describe, expect, it } from 'vitest';
 import { checkOptions } from './call-options.ts';
 
 /** Options as untyped JavaScript may pass them. */
-const check = (options: unknown) => () => checkOptions(options as object);
+const check = (options: unknown) => () => checkOptions(options as object, 'write');
 
 describe('options', () => {
+  it('that are unknown get only advice that suits the call', () => {
+    expect(() => checkOptions({ consistency: 'all' }, 'read')).toThrow(
+      'expected r, pr, dot, timeoutMs, sloppy, signal (',
+    );
+    expect(() => checkOptions({ ifNoneMatch: '*' }, 'touch')).toThrow('"ifNoneMatch": expected ttl');
+  });
+
   it.each([
     [{ contxt: 'C' }, 'there is no option "contxt": did you mean "context"?'],
+    [{ ifNoneMatch: '*' }, 'there is no option "ifNoneMatch": did you mean "ifAbsent"?'],
+    [{ attempts: 0 }, 'attempts: expected a whole number from 1 up, not 0'],
     [{ timeout: 5 }, 'there is no option "timeout": did you mean "timeoutMs"?'],
     [
       { lease: '1h' },
-      'there is no option "lease": expected r, pr, dot, w, pw, context, idempotencyKey, contentType, meta, ttl, expires, ifMatch, ifAbsent, writeR, keep, timeoutMs, sloppy, signal',
+      'there is no option "lease": expected w, pw, contentType, meta, ttl, expires, context, idempotencyKey, ifMatch, ifAbsent, writeR, timeoutMs, sloppy, signal',
     ],
     [{ timeoutMs: '250' }, 'timeoutMs: expected whole milliseconds from 1 to 2000000000, not 250'],
     [null, 'expected an object, not null'],

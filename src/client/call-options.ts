@@ -109,6 +109,11 @@ export interface PutOptions extends DeleteOptions {
   readonly expires?: Date | string | undefined;
 }
 
+export interface PostOptions extends PutOptions {
+  /** What the new key is to begin with, such as the partition key `room-7/`. */
+  readonly prefix?: string | undefined;
+}
+
 /**
  * Ignores the expiry of a result that is passed as options: such programs rely on the bucket's `ttl`. No result has a
  * `Date`. Errors: {@link ClientError} `bad-parameter`.
@@ -139,6 +144,8 @@ export interface UpdateOptions
    * entries of `meta` take precedence. Default false: like a put, the update replaces both.
    */
   readonly keep?: boolean | undefined;
+  /** How often the function is called at most, while other clients keep writing to the key. Default 10. */
+  readonly attempts?: number | undefined;
 }
 
 /** The options of all items of a batch. */
@@ -204,21 +211,22 @@ export function namesOf<Type>() {
 
 const RANGE = ['prefix', 'start', 'end'] as const;
 const EVERY_CALL = ['timeoutMs', 'sloppy', 'signal'] as const;
-const OF_READ = ['r', 'pr', 'dot'] as const;
-const OF_WRITE = ['w', 'pw', 'context', 'idempotencyKey', 'contentType', 'meta', 'ttl', 'expires'] as const;
+const OF_WRITE = ['w', 'pw', 'contentType', 'meta', 'ttl', 'expires'] as const;
 
-/** Reads and writes share one list, since programs pass the same options to both. */
 const OPTIONS = {
   client: namesOf<ClientOptions>()('deadlineMs', 'ringAware', 'batch', 'hedge', 'retryWrites', 'token', 'ca'),
-  call: namesOf<ReadOptions | PutOptions | UpdateOptions>()(
-    ...OF_READ,
+  read: namesOf<ReadOptions>()('r', 'pr', 'dot', ...EVERY_CALL),
+  write: namesOf<PutOptions>()(
     ...OF_WRITE,
+    'context',
+    'idempotencyKey',
     'ifMatch',
     'ifAbsent',
     'writeR',
-    'keep',
     ...EVERY_CALL,
   ),
+  update: namesOf<UpdateOptions>()('r', 'pr', ...OF_WRITE, 'keep', 'attempts', ...EVERY_CALL),
+  batch: namesOf<BatchOptions>()('r', 'pr', 'w', 'pw', 'ttl', ...EVERY_CALL),
   touch: namesOf<TouchOptions>()('ttl', 'expires', 'r', 'w', 'pw', 'ifMatch', ...EVERY_CALL),
   keys: namesOf<KeysOptions>()(...RANGE, 'reverse', 'r', 'timeoutMs', 'partial', 'signal'),
   list: namesOf<ListOptions>()(
@@ -259,20 +267,25 @@ export const RESULT_FIELDS = namesOf<
   'tooLarge',
 );
 
+/** Each call on keys accepts those of the others, since programs pass the same options to reads and writes. */
+const SHARED = [...OPTIONS.read, ...OPTIONS.write, ...OPTIONS.update, ...RESULT_FIELDS];
+
 type FieldsOf<Union> = Union extends unknown ? keyof Union : never;
 
 /** Timers support less than 2^31 ms: a longer one fires immediately. */
 const MS_MAX = 2_000_000_000;
 
 /** Errors: {@link ClientError} `bad-parameter` for an unknown option, and for an invalid time or signal. */
-export function checkOptions(options: object, kind: keyof typeof OPTIONS = 'call'): void {
-  rejectUnknown(options, OPTIONS[kind], kind === 'call' ? RESULT_FIELDS : []);
-  const { deadlineMs, timeoutMs, signal, hedge, retryWrites, keep }: ClientOptions & UpdateOptions = options;
+export function checkOptions(options: object, kind: keyof typeof OPTIONS, more?: readonly string[]): void {
+  rejectUnknown(options, more ? [...more, ...OPTIONS[kind]] : OPTIONS[kind], kind in UNSUPPORTED ? SHARED : []);
+  const { deadlineMs, timeoutMs, signal, hedge, retryWrites, keep, attempts }: ClientOptions & UpdateOptions = options;
   checkDuration('deadlineMs', deadlineMs);
   checkDuration('timeoutMs', timeoutMs);
   checkBoolean('hedge', hedge);
   checkBoolean('retryWrites', retryWrites);
   checkBoolean('keep', keep);
+  if (attempts !== undefined && !(Number.isInteger(attempts) && attempts >= 1))
+    throw badOption(`attempts: expected a whole number from 1 up, not ${String(attempts)}`);
   if (signal !== undefined && !(signal instanceof AbortSignal))
     throw badOption(`signal: expected an AbortSignal, not ${String(signal)}`);
 }
@@ -295,8 +308,8 @@ const UNSUPPORTED = {
 } as const;
 
 /** Checks the options of a call on keys. Errors: those of {@link checkOptions} and {@link checkConditions}. */
-export function checkCall(options: object, kind: keyof typeof UNSUPPORTED): void {
-  checkOptions(options);
+export function checkCall(options: object, kind: keyof typeof UNSUPPORTED, more?: readonly string[]): void {
+  checkOptions(options, kind, more);
   checkConditions(options, kind);
 }
 
@@ -325,7 +338,8 @@ export function rejectUnknown(options: object, known: readonly string[], ignored
   for (const name of Object.keys(options)) {
     if (known.includes(name) || ignored.includes(name)) continue;
     if ((options as Readonly<Record<string, unknown>>)[name] === undefined) continue;
-    const guess = nearestWord(name, known);
+    // The nearest word to `ifNoneMatch` is `ifMatch`, which means the opposite.
+    const guess = /^if.?no/i.test(name) ? known.find((one) => one === 'ifAbsent') : nearestWord(name, known);
     const advice = guess === undefined ? `expected ${known.join(', ')}` : `did you mean "${guess}"?`;
     throw badOption(`there is no option "${name}": ${advice}`);
   }

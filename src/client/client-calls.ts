@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { messageOf } from '../contracts/errors.ts';
+import { levelWord } from '../core/quorum/quorum-spec.ts';
 import { headerBytes } from '../encoding/header-text.ts';
 import { checkOptions, expiryIn, type PutOptions, type SignalOption, type TouchOptions } from './call-options.ts';
 import { badArgument, ClientError } from './client-error.ts';
@@ -20,6 +21,8 @@ export interface KeyTarget {
   readonly bucket: string;
   /** Undefined: the server generates one. */
   readonly key?: string;
+  /** Of a generated key. */
+  readonly prefix?: string | undefined;
   /** Default: only for a write without a causal context, since in a linearizable bucket the first owner proposes it. */
   readonly prefersFirstOwner?: boolean;
 }
@@ -60,7 +63,7 @@ export class ClientCalls {
   /** `returnsValue`: the response is that of a read, with everything that the coordinator holds after the write. */
   async write(
     method: 'PUT' | 'POST' | 'PATCH' | 'DELETE',
-    { path, bucket, key, prefersFirstOwner }: KeyTarget,
+    { path, bucket, key, prefix, prefersFirstOwner }: KeyTarget,
     options: SentOptions,
     value?: EncodedValue,
     returnsValue = false,
@@ -73,7 +76,7 @@ export class ClientCalls {
     const headers = writeHeaders({ context, ifMatch, ifAbsent, idempotencyKey, contentType, meta });
     const r = method === 'PATCH' ? options.r : options.writeR;
     const returnvalue = returnsValue || undefined;
-    const ofValue = { r, w, pw, sloppy, ttl: options.ttl, expires: expiryIn(options), returnvalue };
+    const ofValue = { r, w, pw, sloppy, ttl: options.ttl, expires: expiryIn(options), returnvalue, prefix };
     const response = await this.send({
       method,
       path,
@@ -138,7 +141,7 @@ export class ClientCalls {
 
   send(call: Call, deadlineMs = this.deadlineOf(call)): Promise<NodeResponse> {
     const { path, query = {}, headers = {}, use, timeoutMs } = call;
-    const isLocal = [query.r, query.pr, query.w, query.pw].includes('local_quorum');
+    const isLocal = [query.r, query.pr, query.w, query.pw].some((level) => levelWord(level) === 'local_quorum');
     return this.transport.send({
       method: call.method,
       target: `${path}${queryString(query)}`,
@@ -224,7 +227,8 @@ export interface WriteId {
 }
 
 /** Whether the write may read less than a majority. Nodes could then not recognise a retry, so they reject its key. */
-export const mayReadMinority = ({ writeR }: PutOptions): boolean => typeof writeR === 'number' || writeR === 'one';
+export const mayReadMinority = ({ writeR }: PutOptions): boolean =>
+  typeof writeR === 'number' || levelWord(writeR) === 'one';
 
 /** Retries a write while it may have been applied. The nodes recognise it by its key, and apply it once. */
 export async function writeOnce<Result>(

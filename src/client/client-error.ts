@@ -22,6 +22,8 @@ export interface ProblemFields {
   readonly acked?: readonly string[];
   readonly failed?: readonly { readonly node: string; readonly reason: string }[];
   readonly pending?: readonly string[];
+  /** The current value, if a counter would have left its bounds. Missing if the key has none, which counts as 0. */
+  readonly present?: { readonly value: string };
   /** From `Retry-After`. */
   readonly retryAfterS?: number;
 }

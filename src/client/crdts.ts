@@ -1,11 +1,18 @@
 import type { CrdtType } from '../core/versions/version.ts';
-import type { PutOptions, ReadOptions } from './call-options.ts';
+import { checkCall, type PutOptions, type ReadOptions } from './call-options.ts';
 import { badArgument, badOption, ClientError } from './client-error.ts';
 import { fieldsOf } from './requests/response.ts';
 import type { ReadResult } from './results.ts';
 import { encodeValue } from './stored-value.ts';
 
 export interface OperationOptions extends Omit<PutOptions, 'context' | 'contentType' | 'meta'> {}
+
+export interface IncrementOptions extends OperationOptions {
+  /** The lowest sum that is accepted. Only in linearizable buckets (`conflict: linearizable`). */
+  readonly min?: number | undefined;
+  /** The highest, likewise. */
+  readonly max?: number | undefined;
+}
 
 export interface MergedReadOptions extends Omit<ReadOptions, 'dot'> {}
 
@@ -68,9 +75,15 @@ export abstract class CrdtHandle {
 
 /** A counter for concurrent increments. */
 export class Counter extends CrdtHandle {
-  /** Adds an integer, which may be negative. Returns the sum, without concurrent increments at other nodes. */
-  async increment(by = 1, options: OperationOptions = {}): Promise<number> {
-    return jsonIn<number>(await this.key.operate({ increment: by }, options, /* returnsValue */ true)) ?? 0;
+  /**
+   * Adds an integer, which may be negative. Returns the sum: in an ordinary bucket without concurrent increments at other
+   * nodes, and after a retry with later ones. Errors: `precondition-failed`, if the sum would be out of bounds.
+   */
+  async increment(by = 1, options: IncrementOptions = {}): Promise<number> {
+    checkCall(options, 'write', ['min', 'max']);
+    const { min, max, ...call } = options;
+    const operation = { increment: by, ...(min !== undefined && { min }), ...(max !== undefined && { max }) };
+    return jsonIn<number>(await this.key.operate(operation, call, /* returnsValue */ true)) ?? 0;
   }
 
   /** 0 if the key has no value. */

@@ -234,6 +234,7 @@ describe('the r of a write', () => {
 
   it.each([
     ['put', (client: QuorateClient) => client.put('b', 'k', 'v', { writeR: 1 })],
+    ['put with ONE', (client: QuorateClient) => client.put('b', 'k', 'v', { writeR: 'ONE' as 'one' })],
     ['removal', (client: QuorateClient) => client.set('b', 'k').remove('a', { writeR: 'one' })],
   ])('below a majority makes a %s go once, without an idempotency key', async (_, write) => {
     const server = await answering('cut');

@@ -10,6 +10,7 @@ import {
   type DeleteOptions,
   type KeysOptions,
   type ListOptions,
+  type PostOptions,
   type PutOptions,
   type ReadOptions,
   type ScanOptions,
@@ -75,7 +76,8 @@ import { FixedOrder, type KeyUse, type NodeOrder, nodeUrls } from './routing/nod
 import { fetchRing, RingRouter } from './routing/ring-router.ts';
 import { GivenZones, zoneFetcher } from './routing/zones.ts';
 import { encodeValue, hasBytes, type StoredValue } from './stored-value.ts';
-import { type NextValue, updateKey, valuesOf } from './update-key.ts';
+import { type NextValue, type UpdateCalls, updateKey, valuesOf } from './update-key.ts';
+import { UpdateQueues } from './update-queues.ts';
 
 const LINES_TYPE = 'application/x-ndjson';
 
@@ -96,6 +98,7 @@ export class QuorateClient extends ClusterAdmin {
   private readonly order: NodeOrder;
   private readonly credentials: Credentials;
   private readonly retryWrites: boolean;
+  private readonly updates = new UpdateQueues();
 
   /** `urls` as `https://host:port`. The default scheme is `https` with a token or `ca`, otherwise `http`. */
   constructor(urls: readonly string[], options: ClientOptions = {}) {
@@ -202,10 +205,10 @@ export class QuorateClient extends ClusterAdmin {
 
   /**
    * Read-modify-write: reads a key, and writes what `next` returns for its values: none, one, or siblings to be merged.
-   * `undefined` deletes. After a concurrent write, `next` is called again with all present values, including its own
-   * result: it must be idempotent.
+   * Returning nothing deletes the key; returning `UNCHANGED` writes nothing. After a concurrent write, `next` is called
+   * again with all present values. In an ordinary bucket these include its own result, so it must be idempotent.
    *
-   * Returns what is stored in the end. Errors: `conflict` if there was a concurrent write in each round.
+   * Returns what is stored in the end. Errors: `conflict` if there was a concurrent write in each attempt.
    */
   async update(
     bucket: string,
@@ -214,7 +217,7 @@ export class QuorateClient extends ClusterAdmin {
     options: UpdateOptions = {},
   ): Promise<ReadResult> {
     checkCall(options, 'update');
-    return updateKey(next, {
+    const calls: UpdateCalls = {
       read: () => this.get(bucket, key, { ...options, dot: undefined }),
       write: async (value, replaced, name) => {
         const [method, encoded] = value === undefined ? (['DELETE'] as const) : (['PUT', encodeValue(value)] as const);
@@ -226,10 +229,12 @@ export class QuorateClient extends ClusterAdmin {
         return readResult(response, `${bucket}/${key}`);
       },
       signal: options.signal,
-    });
+      attempts: options.attempts,
+    };
+    return updateKey(next, calls, this.updates, `${bucket}/${key}`);
   }
 
-  /** A counter (CRDT). Errors: `bad-bucket`, `bad-key`. */
+  /** A counter: a CRDT, or a plain number in a linearizable bucket. Errors: `bad-bucket`, `bad-key`. */
   counter(bucket: string, key: string, ...more: readonly never[]): Counter {
     return new Counter(this.merged('counter', bucket, key), handleName('counter', bucket, key, more));
   }
@@ -391,9 +396,9 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   /** Writes a value like `put`, under a key that the server generates. */
-  async post(bucket: string, value: StoredValue, options: PutOptions = {}): Promise<PostResult> {
-    checkCall(options, 'write');
-    const target = { path: bucketPath(bucket), bucket };
+  async post(bucket: string, value: StoredValue, options: PostOptions = {}): Promise<PostResult> {
+    checkCall(options, 'write', ['prefix']);
+    const target = { path: bucketPath(bucket), bucket, prefix: options.prefix };
     const response = await this.calls.write('POST', target, optionsFor(`${bucket}/`, options), encodeValue(value));
     const key = keyOfPath(bucket, response.headers.get('location') ?? '');
     if (key === undefined) throw badResponse(response, 'a new key without its Location');

@@ -7,6 +7,7 @@ import { MemoryStore } from '../testing/memory-store.ts';
 import { QuorateClient } from './quorate-client.ts';
 import { type Content, type ReadResult, withContent } from './results.ts';
 import { updateKey } from './update-key.ts';
+import { UpdateQueues } from './update-queues.ts';
 
 /** Recognises writes by their keys, as the cluster does, and can lose its responses. */
 class ForgetfulStore extends MemoryStore {
@@ -79,13 +80,18 @@ describe('update', () => {
       Object.assign(merged, { kind: 'value', ...common } as const),
     ];
     let writes = 0;
-    const last = await updateKey(adding('milk'), {
-      read: async () => reads.shift() ?? { kind: 'missing', ...common },
-      write: async () => {
-        writes++;
-        return { kind: 'siblings', siblings: [], ...common };
+    const last = await updateKey(
+      adding('milk'),
+      {
+        read: async () => reads.shift() ?? { kind: 'missing', ...common },
+        write: async () => {
+          writes++;
+          return { kind: 'siblings', siblings: [], ...common };
+        },
       },
-    });
+      new UpdateQueues(),
+      'carts/42',
+    );
     expect([writes, last]).toEqual([1, merged]);
   });
 
@@ -146,6 +152,13 @@ describe('update', () => {
       outcome: 'unknown',
       message: /during each of 10 attempts/,
     });
+  });
+
+  it('ends with sibling-limit if the key stays full', async () => {
+    const { client, store } = await start();
+    store.write = () => Promise.reject(new StoreError('sibling-limit', 'too many', { outcome: 'not_applied' }));
+    const full = client.update('b', 'k', () => 'v', { attempts: 2 });
+    await expect(full).rejects.toMatchObject({ code: 'sibling-limit', outcome: 'not_applied' });
   });
 
   it('ends with the error of the function, and writes nothing', async () => {

@@ -6,14 +6,7 @@ import { badOption, ClientError } from '../client-error.ts';
 import { contextOf, optionsFor, sentConditions, valueContext } from '../conditions.ts';
 import { definedFields } from '../defined-fields.ts';
 import { checkBucketAndKey } from '../object-path.ts';
-import {
-  badResponse,
-  type Fields,
-  fieldsOf,
-  missingNodesIn,
-  type NodeResponse,
-  outcomeOf,
-} from '../requests/response.ts';
+import { badResponse, detailsIn, type Fields, fieldsOf, type NodeResponse, outcomeOf } from '../requests/response.ts';
 import {
   contentOf,
   factsOf,
@@ -191,7 +184,7 @@ function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeRes
     throw badResponse(response, 'an item without status or code');
   if (code === 'not-found') return withoutContent({ kind: 'missing', ...common }, path);
   const title = `${code.charAt(0).toUpperCase()}${code.slice(1).replaceAll('-', ' ')}`;
-  const details = { ...definedFields({ outcome: outcomeOf(outcome) }), ...missingNodesIn(problem) };
+  const details = { ...definedFields({ outcome: outcomeOf(outcome) }), ...detailsIn(problem) };
   const error = new ClientError({ code, title, detail: String(detail ?? ''), status, ...details });
   return { kind: 'failed', error };
 }

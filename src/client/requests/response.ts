@@ -57,16 +57,20 @@ export function describedProblem(fields: Fields, response: NodeResponse): Client
       acked: Array.isArray(acked) ? acked.map(String) : undefined,
       retryAfterS: Number.isFinite(retryAfterS) ? retryAfterS : undefined,
     }),
-    ...missingNodesIn(fields),
+    ...detailsIn(fields),
   };
   return new ClientError(problem);
 }
 
-export const missingNodesIn = ({ failed, pending }: Fields): Pick<ProblemFields, 'failed' | 'pending'> =>
-  definedFields({
+/** The details that an item of a batch has too. */
+export function detailsIn({ failed, pending, present }: Fields): Pick<ProblemFields, 'failed' | 'pending' | 'present'> {
+  const { value } = fieldsOf(present);
+  return definedFields({
     pending: Array.isArray(pending) ? pending.map(String) : undefined,
     failed: Array.isArray(failed) ? failed.map(failureOf) : undefined,
+    present: typeof value === 'string' ? { value } : undefined,
   });
+}
 
 export function outcomeOf(outcome: unknown): WriteOutcome | undefined {
   return outcome === 'not_applied' || outcome === 'unknown' ? outcome : undefined;
