@@ -11,6 +11,20 @@ export function filtered<Item extends object>(
   return items[0] === undefined || isKept(items[0]) ? items : NO_ITEMS;
 }
 
+/**
+ * Binary search for the first index below `length` that fails the test, or else `length`. All indexes that pass must
+ * come first. The searches that every request makes have their own loops, which need no closure.
+ */
+export function bisect(length: number, passes: (index: number) => boolean): number {
+  let [low, high] = [0, length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (passes(middle)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
 /** `Map.groupBy`, which Node.js 20 lacks. The groups are in the order of their first items. */
 export function groupedBy<Item, Key>(items: readonly Item[], keyOf: (item: Item) => Key): ReadonlyMap<Key, Item[]> {
   const groups = new Map<Key, Item[]>();

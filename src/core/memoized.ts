@@ -4,7 +4,9 @@ export function memoized<K, V>(
   key: K,
   compute: () => V,
 ): V {
-  const value = values.get(key) ?? compute();
+  const known = values.get(key);
+  if (known !== undefined) return known;
+  const value = compute();
   values.set(key, value);
   return value;
 }

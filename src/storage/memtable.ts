@@ -2,6 +2,7 @@ import type { Sequence } from '../contracts/ports.ts';
 import { copyInto, viewOf } from '../core/bytes.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
+import { bisect } from '../core/lists.ts';
 import { memoized } from '../core/memoized.ts';
 import { PartitionMap } from '../core/partition-map.ts';
 import { NO_WEIGHT, type Weight } from '../core/reduction/weight.ts';
@@ -307,19 +308,7 @@ function joined<Key extends string>(runs: readonly Run<Key>[], added: Run<Key>):
 /** The index at which a scan continues after the key. It is outside the run if no key is left. */
 function firstAfter<Key extends string>(keys: Run<Key>, after: Key | undefined, { isReverse }: KeyOrder): number {
   if (after === undefined) return isReverse ? keys.length - 1 : 0;
-  const above = firstAbove(keys, after);
+  const above = bisect(keys.length, (at) => compareKeys(keys[at] ?? after, after) <= 0);
   if (!isReverse) return above;
   return keys[above - 1] === after ? above - 2 : above - 1;
-}
-
-function firstAbove<Key extends string>(keys: Run<Key>, bound: Key): number {
-  let low = 0;
-  let high = keys.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const key = keys[middle];
-    if (key !== undefined && compareKeys(key, bound) <= 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -40,9 +40,15 @@ interface Derivation extends Difference {
   readonly after: Siblings;
 }
 
-/** More than the steps of one write or merge. */
+/** One write or merge derives several lists in a row. All of them should still be remembered when it is stored. */
 const DERIVATIONS_MAX = 8;
-/** The latest first. A write needs its changes several times, and this saves it comparing the lists. */
+/**
+ * The latest first. A write needs its changes several times, and this saves it comparing the lists.
+ *
+ * It is global state, as an exception: otherwise each step of a merge would have to pass its difference on. Lists are
+ * immutable and found by identity, so it changes no result, even if several nodes share a process. A `WeakMap` would not
+ * do: each list would keep all its predecessors alive.
+ */
 let recent: readonly Derivation[] = [];
 
 /** How {@link replaced} has made a long list, if that was just now. */

@@ -21,6 +21,7 @@ import { coverable, type MaybeVersion } from '../crdt/entries.ts';
 import type { SumState } from '../crdt/sum-states.ts';
 import { hasReceipt, receiptsOf } from '../idempotency/receipts.ts';
 import type { ObjectKey } from '../ids.ts';
+import { bisect } from '../lists.ts';
 import { isCrdtEntry, isPlain } from '../versions/encoded-version.ts';
 import type { EncodedReceipt } from '../versions/receipt.ts';
 import { headWithReceipts, ownReceipt } from '../versions/version.ts';
@@ -155,14 +156,10 @@ function longestThatFits(max: number, setOf: (count: number) => DotSet): DotSet 
 
 /** Binary search for the largest count that fits: a context of thousands of actors must not stall the node. */
 function mostThatFit(max: number, encode: (count: number) => void): number {
-  let [low, high] = [0, max];
-  while (low < high) {
-    const middle = Math.ceil((low + high) / 2);
-    encode(middle);
-    if (scratch.length > BODY_BYTES_MAX) high = middle - 1;
-    else low = middle;
-  }
-  return low;
+  return bisect(max, (index) => {
+    encode(index + 1);
+    return scratch.length <= BODY_BYTES_MAX;
+  });
 }
 
 function newestIncarnationFirst(a: { readonly actor: Actor }, b: { readonly actor: Actor }): number {

@@ -8,7 +8,9 @@
  * as records of fixed size, ascending by fingerprint, for binary search. One byte precedes the records, and makes
  * the length odd. That tells a page from one of 0.5.0, which has no such byte, and whose records lack `since`.
  */
+
 import { bufferOf, DecodeError } from '../bytes.ts';
+import { bisect } from '../lists.ts';
 
 export interface OperationReceipt {
   /** Hash of the `Idempotency-Key`: 53 bits. */
@@ -128,13 +130,7 @@ export class ReceiptList {
   }
 
   private firstFrom(fingerprint: number): number {
-    let [low, high] = [0, this.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.fingerprintAt(middle) < fingerprint) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(this.length, (at) => this.fingerprintAt(at) < fingerprint);
   }
 }
 

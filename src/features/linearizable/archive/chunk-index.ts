@@ -1,4 +1,5 @@
 import { invariant } from '../../../core/invariant.ts';
+import { bisect } from '../../../core/lists.ts';
 import { type ChunkId, isRetryable, type ReceiptChunk } from '../paxos/receipt-chunk.ts';
 
 /** A segment with this many hashes takes no more. A lookup that matches one of them reads all of its chunks. */
@@ -84,11 +85,5 @@ const emptySegment = ({ id }: ReceiptChunk): HashedSegment => ({ latest: id, chu
 
 /** Binary search. */
 function has(sorted: Int32Array, hash: number): boolean {
-  let [low, high] = [0, sorted.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] ?? 0) < hash) low = middle + 1;
-    else high = middle;
-  }
-  return sorted[low] === hash;
+  return sorted[bisect(sorted.length, (at) => (sorted[at] ?? 0) < hash)] === hash;
 }
