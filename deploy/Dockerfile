@@ -23,7 +23,7 @@ WORKDIR /opt/quorate
 VOLUME /opt/quorate/data
 # By number, so that Kubernetes sees that it is not root.
 USER 1000:1000
-ENV NODE_OPTIONS=--max-semi-space-size=64
+ENV NODE_OPTIONS=--max-semi-space-size=64 UV_THREADPOOL_SIZE=16
 EXPOSE 8081 9081
 # No shell in between: signals reach the node.
 ENTRYPOINT ["quorate"]

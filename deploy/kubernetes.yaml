@@ -149,7 +149,8 @@ spec:
               # Delivers this node's hints and transfers its leadership, in a minute at most.
               exec: { command: [quorate, drain] }
           resources:
-            requests: { cpu: 500m, memory: 1Gi }
+            # By the formula in docs/install.md: for three nodes with 10 million keys and 100 GB each.
+            requests: { cpu: 500m, memory: 2Gi }
             limits: { memory: 2Gi }
           securityContext:
             allowPrivilegeEscalation: false

@@ -33,13 +33,19 @@ const WAIT_STEP_MS = 1000;
 
 /**
  * Whether the work ends within this time. If not, it continues, and its result is ignored. The time is counted in
- * steps, so a pause of the process, during which the work cannot proceed either, uses up only one of them.
+ * steps, so a pause of the process, during which the work cannot proceed either, uses up only one of them. A client's
+ * timeout runs on during a pause, and so needs `countsPauses`.
  */
-export async function endsWithin(clock: Pick<Clock, 'after'>, ms: number, work: Promise<unknown>): Promise<boolean> {
+export async function endsWithin(
+  clock: Pick<Clock, 'after'>,
+  ms: number,
+  work: Promise<unknown>,
+  { countsPauses = false } = {},
+): Promise<boolean> {
   let timer: Timer | undefined;
   const late = new Promise<false>((resolve) => {
     const wait = (leftMs: number): void => {
-      const stepMs = Math.min(leftMs, WAIT_STEP_MS);
+      const stepMs = countsPauses ? leftMs : Math.min(leftMs, WAIT_STEP_MS);
       timer = clock.after(stepMs, () => (leftMs > stepMs ? wait(leftMs - stepMs) : resolve(false)));
     };
     wait(ms);
@@ -182,6 +188,20 @@ export interface Store {
    * also if the disk has lost the object.
    */
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined;
+  /** Whether reads have lately waited for the disk. Only then is a prefetch worth its cost. */
+  readonly isCold: boolean;
+  /**
+   * Resolves when a read of the key will probably not wait for the disk. Undefined if that is so already. Those that
+   * wait for one key continue in their order, and the store is cold until then (rule prefetch-keeps-order).
+   */
+  prefetch(partition: Partition, key: ObjectKey, bodyBytes?: number): Promise<void> | undefined;
+  /** The same for a {@link Store.scan}. */
+  readAhead(
+    partition: Partition,
+    after: ObjectKey | undefined,
+    limit: number,
+    bytesMax: number,
+  ): Promise<void> | undefined;
   /**
    * The sequence of the last change that affects the key, or 0 if that is already on disk. It may be a change of the
    * object or its removal, or one of the clock by {@link Store.applyClock}, which may imply that there is no object
@@ -216,8 +236,8 @@ export interface Store {
   readonly lostKeys: LostKeys;
   /**
    * Up to `limit` objects of the partition after the key `after`, in byte order of their keys, as {@link Store.read}
-   * returns them. There are fewer if they would exceed `bytesMax` together with their keys, but at least one: only an
-   * empty result means the end.
+   * returns them. There are fewer if they would exceed `bytesMax` together with their keys. With that limit, the scan
+   * also ends early if it waits for the disk. But there is at least one: only an empty result means the end.
    */
   scan(partition: Partition, after: ObjectKey | undefined, limit: number, bytesMax?: number): readonly StoredObject[];
   /**
@@ -287,9 +307,9 @@ export interface LostKeys {
    * Looks for lost objects among all keys of the partition, and yields between steps. Concurrent callers name different
    * jobs. Errors: storage-failed, if it finds any.
    */
-  verify(partition: Partition, job: string): IterableIterator<undefined>;
+  verify(partition: Partition, job: string): IterableIterator<ReadAhead>;
   /** Run it before each `verifyRange`. The first run is like `verify`, and keeps a few bytes of memory for each key. */
-  prepareRanges(partition: Partition, job: string): Iterable<undefined>;
+  prepareRanges(partition: Partition, job: string): Iterable<ReadAhead>;
   /**
    * Verifies one page of a scan, in one step: the keys after `after`, up to `last`. Without `last` it is the last page,
    * and the memory is freed.
@@ -358,6 +378,9 @@ export interface StoredObject {
   /** The size of the whole object, if that had to be read for the outline. */
   readonly wholeBytes?: number;
 }
+
+/** Brings what the next step of a job needs into memory, as {@link Store.readAhead}. */
+export type ReadAhead = () => Promise<void> | undefined;
 
 export interface OutlineScan {
   readonly limit: number;

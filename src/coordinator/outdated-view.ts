@@ -1,13 +1,14 @@
 /** Keeps a node from serving clients under old bucket properties (rule current-view-first). */
 
 import { StoreError } from '../contracts/errors.ts';
+import { endsWithin } from '../contracts/ports.ts';
 import type { Container } from '../core/causality/container.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey } from '../core/ids.ts';
 import { areLinearizable } from '../core/reduction/linearizable.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { NO_INCARNATION } from '../membership/serving-state.ts';
-import { type ClusterDeps, requireView } from './coordinator-deps.ts';
+import { type ClusterDeps, type CoordinatorDeps, requireView } from './coordinator-deps.ts';
 
 /** The view under which a client's request begins. Errors: not-ready while {@link isUninformed}. */
 export function requireClientView(cluster: ClusterDeps): MembershipView {
@@ -33,24 +34,20 @@ export function whyNoCoordinator({ servingState, currentView, detector, clock }:
  * that is false or late, or if the bucket has another `valueBytes` than the front end has checked.
  */
 export async function afterWait<T extends { readonly bucket: string; readonly timeoutMs: number }>(
-  { clock, currentView }: ClusterDeps,
+  { clock, currentView, store }: CoordinatorDeps,
   current: Promise<boolean>,
   request: T,
 ): Promise<T> {
   const valueBytes = () => currentView()?.state.buckets.get(request.bucket)?.valueBytes ?? Number.POSITIVE_INFINITY;
   const [endMs, checkedBytes] = [clock.monotonicMs() + request.timeoutMs, valueBytes()];
   // A timer may fire a moment early, so the time that is left does not tell which came first.
-  const isCurrent = await new Promise<boolean>((resolve) => {
-    const timer = clock.after(request.timeoutMs, () => resolve(false));
-    void current.then((mayBegin) => {
-      timer.cancel();
-      resolve(mayBegin);
-    });
-  });
+  const isCurrent = (await endsWithin(clock, request.timeoutMs, current, { countsPauses: true })) && (await current);
   const timeoutMs = Math.ceil(endMs - clock.monotonicMs());
   const details = { outcome: 'not_applied', retryable: true } as const;
-  if (!isCurrent || timeoutMs < 1)
-    throw new StoreError('not-ready', 'no peer has confirmed the bucket properties in time', details);
+  if (!isCurrent || timeoutMs < 1) {
+    const disk = store.isCold ? 'the disk has not read the key, or ' : '';
+    throw new StoreError('not-ready', `${disk}no peer has confirmed the bucket properties in time`, details);
+  }
   if ('change' in request && valueBytes() < checkedBytes)
     throw new StoreError('not-ready', `valueBytes of ${request.bucket} has just been lowered`, details);
   return { ...request, timeoutMs };

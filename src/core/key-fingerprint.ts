@@ -1,13 +1,13 @@
 import type { ObjectKey } from './ids.ts';
 
-/** A hash of an object's key: an integer from 1 to 2^48 - 1. Sums of them are stored, so it must never change. */
+/** A hash of an object's key: an integer from 1 to 2^48 - 1. It is stored, so it must never change. */
 export type Fingerprint = number;
 
 export const fingerprintOf = (key: ObjectKey): Fingerprint => fingerprintAt(Buffer.from(key), 0);
 
 /**
  * The fingerprint of the UTF-8 key that fills `bytes` from `start` on. Two multiplicative hashes of 32 bits, each mixed
- * into the other at the end. It takes a fraction of a call into WebAssembly, and a start hashes every key.
+ * into the other at the end. It takes a fraction of a call into WebAssembly, and every lookup hashes its key.
  */
 export function fingerprintAt(bytes: Uint8Array, start: number): Fingerprint {
   let low = 0x811c9dc5;

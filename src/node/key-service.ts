@@ -38,20 +38,20 @@ export class KeyService implements KeyApi {
   ) {}
 
   get(request: GetRequest): Promise<GetResult> {
-    const current = this.eventual.properties.whenCurrent();
+    const current = this.whenReady([request]);
     if (current === undefined) return this.getNow(request);
     return afterWait(this.eventual, current, request).then((rest) => this.getNow(rest));
   }
 
   write(request: WriteRequest): Promise<WriteResult> {
-    const current = this.eventual.properties.whenCurrent();
+    const current = this.whenReady([request]);
     if (current === undefined) return this.writeNow(request, 0);
     return afterWait(this.eventual, current, request).then((rest) => this.writeNow(rest, 0));
   }
 
   /** Each write has its own outcome, but all of them share messages between nodes, flushes and acknowledgements. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
-    const current = this.eventual.properties.whenCurrent();
+    const current = this.whenReady(requests);
     if (current === undefined) return this.writeAllNow(requests);
     const waits = requests.map((request) => afterWait(this.eventual, current, request));
     const begun = Promise.allSettled(waits).then((all) => {
@@ -82,6 +82,19 @@ export class KeyService implements KeyApi {
 
   countKeys(bucket: string, timeoutMs: number): Promise<KeyCount> {
     return countKeys(this.listing, bucket, timeoutMs);
+  }
+
+  /** As `whenCurrent`, but after this node's replicas of the keys are in memory. */
+  private whenReady(requests: readonly (GetRequest | WriteRequest)[]): Promise<boolean> | undefined {
+    const { self, store, properties, currentView, partitionOf } = this.eventual;
+    if (!store.isCold) return properties.whenCurrent();
+    const prefetches = requests.flatMap(({ bucket, key }) => {
+      const object = objectKey(bucket, key);
+      const partition = partitionOf(object);
+      return (currentView()?.owns(self, partition) && store.prefetch(partition, object)) || [];
+    });
+    if (prefetches.length === 0) return properties.whenCurrent();
+    return Promise.all(prefetches).then(() => properties.whenCurrent() ?? true);
   }
 
   private getNow(request: GetRequest): Promise<GetResult> {

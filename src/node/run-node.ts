@@ -110,7 +110,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   const { server, machine } = await serveClients({ config, own, node, secret, authorities }, options);
   const statsd = config.statsd && new StatsdOutput({ to: config.statsd, node: id, metrics, logger });
   withFolderErrors(own.data, () => node.start()).catch(onFatal);
-  const readyTimer = announce(node, config, own, logger);
+  const readyTimer = announce(node, config, own, logger, () => store.warm());
   return {
     left,
     isDrained: () => node.api.isDraining,
@@ -234,7 +234,13 @@ function crash(error: unknown): void {
 }
 
 /** Reports differences between the file and the cluster's settings, and then that the node is ready. */
-function announce(node: Node, config: ClusterConfig, own: NodeConfig, logger: Logger): { cancel(): void } {
+function announce(
+  node: Node,
+  config: ClusterConfig,
+  own: NodeConfig,
+  logger: Logger,
+  onReady: () => void,
+): { cancel(): void } {
   let isCompared = false;
   let admission: string | undefined;
   // The address for clients: the machine's, unless this process was started alone.
@@ -253,6 +259,7 @@ function announce(node: Node, config: ClusterConfig, own: NodeConfig, logger: Lo
     clearInterval(timer);
     process.stdout.write(`ready ${own.id} ${url}\n`);
     logger.info({ url }, 'ready');
+    onReady();
   }, READY_CHECK_MS);
   return { cancel: () => clearInterval(timer) };
 }

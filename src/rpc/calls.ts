@@ -9,8 +9,10 @@ import { batchHandler } from './batch-handler.ts';
 import { ENVELOPE, readError, writeDeadline, writeFailure, writeNotice, writeReply, writeRequest } from './envelope.ts';
 import {
   awaitingEpoch,
+  awaitingKey,
   IncomingRequest,
   type NoticeHandler,
+  type PrefetchDeps,
   type ReplySender,
   type RequestHandler,
   runHandler,
@@ -51,6 +53,8 @@ export interface CallsOptions {
   readonly folder?: UpgradableFolder;
   /** For methods with an epoch. Default: their requests never wait. */
   readonly views?: ViewDeps;
+  /** For methods with a key. Default: their requests never wait. */
+  readonly store?: PrefetchDeps['store'];
   readonly onConnected?: (peer: NodeId) => void;
   /** Called after the calls to the peer have failed. */
   readonly onDisconnected?: (peer: NodeId, reason: string) => void;
@@ -126,8 +130,9 @@ export class Calls implements ReplySender {
 
   /** Registers the handler of a method's requests. It also serves each request of a batch. */
   serve(method: Method, handler: RequestHandler): void {
-    const { views, logger } = this.options;
-    const whole = method.hasEpoch && views !== undefined ? awaitingEpoch(views, handler) : handler;
+    const { views, store, clock, logger } = this.options;
+    const inView = method.hasEpoch && views !== undefined ? awaitingEpoch(views, handler) : handler;
+    const whole = store ? awaitingKey({ store, clock, isStopped: () => this.isStopped }, method, inView) : inView;
     this.requests.set(this.register(method), whole);
     if (method.batch !== undefined) this.serve(method.batch, batchHandler(whole, logger));
   }

@@ -1,8 +1,9 @@
 import { FatalError, messageOf, type PeerError, StoreError } from '../contracts/errors.ts';
-import type { Logger } from '../contracts/ports.ts';
+import type { Clock, Logger, Store } from '../contracts/ports.ts';
 import { ByteReader, DecodeError } from '../core/bytes.ts';
 import { type Epoch, epoch as epochOf, type NodeId } from '../core/ids.ts';
 import { InvariantViolation, invariant } from '../core/invariant.ts';
+import type { Method } from './method.ts';
 
 /** `body` is valid during the call only: copy what is kept. If it throws or rejects, the caller gets a failure. */
 export type RequestHandler = (body: ByteReader, request: IncomingRequest) => void | Promise<void>;
@@ -139,5 +140,37 @@ export function awaitingEpoch(
         await handler(new ByteReader(message), request);
       }
     }
+  };
+}
+
+export interface PrefetchDeps {
+  readonly store: Pick<Store, 'isCold' | 'prefetch'>;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly isStopped: () => boolean;
+}
+
+/**
+ * Serves a request once its key is in memory. Requests for other keys, and heartbeats, do not wait for it (rule
+ * prefetch-keeps-order). The handler checks epoch and ownership, so that happens after the wait.
+ */
+export function awaitingKey(
+  { store, clock, isStopped }: PrefetchDeps,
+  { keyOf, hasDeadline }: Method,
+  handler: RequestHandler,
+): RequestHandler {
+  if (keyOf === undefined) return handler;
+  return (body, request) => {
+    if (!store.isCold) return handler(body, request);
+    const message = body.rest();
+    const { partition, key } = keyOf(new ByteReader(message));
+    const prefetch = store.prefetch(partition, key, message.length);
+    if (prefetch === undefined) return handler(new ByteReader(message), request);
+    // The message's buffer is reused after this call.
+    const copy = Buffer.from(message);
+    return prefetch.then(() => {
+      if (isStopped() || (hasDeadline && clock.monotonicMs() >= request.deadlineMs))
+        throw new StoreError('not-ready', 'the key was not read from the disk in time', { outcome: 'not_applied' });
+      return handler(new ByteReader(copy), request);
+    });
   };
 }

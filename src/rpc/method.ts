@@ -1,4 +1,6 @@
+import type { ByteReader } from '../core/bytes.ts';
 import type { CallKind } from '../core/hedging/peer-lateness.ts';
+import type { ObjectKey, Partition } from '../core/ids.ts';
 
 /** A kind of message between nodes. Each is defined beside its encoding and its handler. */
 export interface Method {
@@ -17,12 +19,16 @@ export interface Method {
    * every healthy node, and waits for no third one.
    */
   readonly latencyOf: CallKind | undefined;
+  /** Set if a request reads one stored key, which is then prefetched. Errors: DecodeError. */
+  readonly keyOf: ((body: ByteReader) => { readonly partition: Partition; readonly key: ObjectKey }) | undefined;
 }
 
-type MethodOptions = Partial<Pick<Method, 'hasEpoch' | 'hasDeadline' | 'latencyOf'>> & { readonly batchId?: number };
+type MethodOptions = Partial<Pick<Method, 'hasEpoch' | 'hasDeadline' | 'latencyOf' | 'keyOf'>> & {
+  readonly batchId?: number;
+};
 
 export function defineMethod(name: string, id: number, { batchId, ...options }: MethodOptions = {}): Method {
-  const { hasEpoch = false, hasDeadline = false, latencyOf } = options;
+  const { hasEpoch = false, hasDeadline = false, latencyOf, keyOf } = options;
   const batch = batchId === undefined ? undefined : defineMethod(`${name}All`, batchId, { hasDeadline, latencyOf });
-  return { name, id, batch, hasEpoch, hasDeadline, latencyOf };
+  return { name, id, batch, hasEpoch, hasDeadline, latencyOf, keyOf };
 }

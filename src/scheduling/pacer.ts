@@ -77,9 +77,10 @@ export class PacedJob {
     return Math.max(minMs, pauseMs, Math.min(PAUSE_MS_MAX, stepMs / share - stepMs), this.pacer.charge(this, stepMs));
   }
 
-  /** Ends a step, pauses, and begins the next. */
-  async rest(minMs = 0): Promise<void> {
+  /** Ends a step, pauses, and begins the next once its data is there. */
+  async rest(minMs = 0, readAhead?: Promise<void>): Promise<void> {
     await sleep(this.pacer.clock, this.endStep(minMs));
+    if (readAhead !== undefined) await readAhead;
     this.beginStep();
   }
 }

@@ -21,7 +21,14 @@ import { fingerprintOf } from '../core/key-fingerprint.ts';
 import { pageKeyOf } from '../core/pages/page-keys.ts';
 import { type Counts, NO_COUNTS, NO_WEIGHT, reweighed, weightOf } from '../core/reduction/weight.ts';
 import type { Version } from '../core/versions/version.ts';
-import { bucketRowKey, CheckedTable, objectStateKey, STALE_COUNTS_KEY, STORE_KEY } from './state/state-format.ts';
+import {
+  bucketRowKey,
+  CheckedTable,
+  marksKey,
+  objectStateKey,
+  STALE_COUNTS_KEY,
+  STORE_KEY,
+} from './state/state-format.ts';
 
 let test: TestStore;
 const [A, B, C] = [objectKey('a', 'k'), objectKey('b', 'k'), objectKey('b', 'l')] as const;
@@ -160,10 +167,14 @@ const LOSSES: Record<string, () => Promise<unknown>> = {
     }),
   'objects have vanished': () =>
     reopen(() => {
+      test.state.spoil(marksKey(p1, 0), undefined);
       for (const key of [A, B]) test.state.spoil(objectStateKey(p1, key), undefined);
     }),
   'a lost object was forgotten': async () => {
     await reopen(() => test.state.spoil(objectStateKey(p1, A), undefined));
+    expect(() => test.store.read(p1, A)).toThrow('lost a record');
+    test.clock.advance(1);
+    await turn();
     test.store.lostKeys.forget(p1, fingerprintOf(A));
   },
   'a damaged object was replaced': async () => {

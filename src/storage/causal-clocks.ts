@@ -22,10 +22,6 @@ export class CausalClocks {
   private readonly clocks = new PartitionMap<DotSet>();
   private readonly collected = new Map<Partition, NewDots>();
 
-  get partitions(): readonly Partition[] {
-    return this.clocks.keys();
-  }
-
   get(partition: Partition): DotSet {
     const causalClock = this.clocks.get(partition) ?? EMPTY_DOTS;
     const dots = this.collected.size === 0 ? undefined : this.collected.get(partition);

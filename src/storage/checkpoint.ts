@@ -12,6 +12,8 @@ import {
   type CheckedTable,
   clockKey,
   clockValue,
+  isMarksKey,
+  keyPartition,
   metaStateKey,
   objectStateKey,
   STORE_KEY,
@@ -35,6 +37,7 @@ export class Checkpointer {
   count = 0;
   bytes = 0;
   private moved = 0;
+  private wasMisled = false;
 
   /** `freeSpace` is called when the disk is full. It frees the disk space that the log can do without. */
   constructor(
@@ -104,7 +107,25 @@ export class Checkpointer {
     this.moved = 0;
     this.completed = through ?? this.completed;
     this.count++;
+    await this.rewriteMarks();
     return true;
+  }
+
+  /**
+   * Rewrites stored marks that need it, in one transaction: about what a checkpoint appends. False if there are none,
+   * or if that could take the space that removals need.
+   */
+  async rewriteMarks(): Promise<boolean> {
+    const { clock, disk, state, limits } = this.settings;
+    const { written, lost } = this.contents;
+    const { partitions, bytes } = written.dueRewrites(limits.batchBytes / 4);
+    if (partitions.length === 0) return false;
+    const freeBytes = (await disk?.space().catch(() => undefined))?.free ?? Infinity;
+    // Pages may be half full.
+    if (freeBytes + state.space().reusable < 2 * (bytes + limits.batchBytes) || this.repair.isNeeded(lost))
+      return false;
+    const pause = (): Promise<void> => sleep(clock, 0);
+    return written.rewrite(partitions, pause, (batch) => this.tryWrite(batch));
   }
 
   /**
@@ -116,7 +137,7 @@ export class Checkpointer {
    * and removed since the last checkpoint needs none.
    */
   private *writes(frozen: Memtable): Generator<readonly StateWrite[]> {
-    const { outlines, buckets, written } = this.contents;
+    const { outlines, buckets, written, unreadable } = this.contents;
     for (const partition of frozen.objects.keys()) {
       for (const { key, entry } of frozen.objectsAfter(partition, undefined)) {
         const { oldRegion, region, value } = entry;
@@ -124,7 +145,9 @@ export class Checkpointer {
         const after = stateKeyAt(region, partition, key);
         const before = oldRegion === region ? after : stateKeyAt(oldRegion, partition, key);
         written.replace(partition, before, after);
-        const writes = after === undefined ? [] : [this.table.entry(after, value)];
+        const onMissing = !unreadable.delete(key) && oldRegion === region ? this.onMisled : undefined;
+        const writes: StateWrite[] =
+          after === undefined ? [] : [{ key: after, value: this.table.entry(after, value).value, onMissing }];
         if (before !== undefined && oldRegion !== region) writes.unshift(this.table.entry(before, undefined));
         writes.push(...outlines.writes(partition, key, region === 'values' ? outlines.of(value) : undefined));
         yield writes;
@@ -138,6 +161,15 @@ export class Checkpointer {
     for (const removal of outlines.outdated()) yield [removal];
   }
 
+  /**
+   * A damaged key has hidden a record from the write that replaces it, so the table has both. A read of the old one
+   * would make the new one look deleted (rule loss-is-noticed).
+   */
+  private readonly onMisled = (): void => {
+    this.wasMisled = true;
+    this.table.damage.needsRebuild = true;
+  };
+
   private lastWrites(clocks: readonly (readonly [Partition, DotSet])[], through: Sequence | undefined): StateWrite[] {
     const { generation } = this.contents.outlines;
     return [
@@ -148,20 +180,15 @@ export class Checkpointer {
 
   /** Writes the chunks in one transaction or, if the disk has no space for that, one at a time, in order. */
   private async commit(chunks: readonly (readonly StateWrite[])[], mayWait: () => boolean): Promise<void> {
-    const { clock, limits, state } = this.settings;
     const batch = chunks.reduce((all, chunk) => all.concat(chunk));
     for (;;) {
       try {
         if (this.table.damage.needsRebuild) await this.repair.duringCheckpoint(this.contents.written);
-        if (!(await endsWithin(clock, limits.commitTimeoutMs, state.write(batch))))
-          throw new StoreError(
-            'storage-failed',
-            `A commit of the state table took longer than ${limits.commitTimeoutMs} ms.`,
-          );
-        for (const bytes of batch.map(bytesOf)) {
-          this.bytes += bytes;
-          this.moved += storedBytes(bytes);
-        }
+        this.wasMisled = false;
+        await (chunks.length === 1 ? this.writeOrOmitMarks(batch) : this.write(batch));
+        // The table has all chunks now, so they must not be repeated one at a time.
+        if (this.wasMisled) return this.commit([batch], mayWait);
+        for (const write of batch) if (!isMarksKey(write.key)) this.moved += storedBytes(bytesOf(write));
         return;
       } catch (error) {
         if (!isNoSpace(error) || (chunks.length === 1 && !mayWait())) throw error;
@@ -171,8 +198,33 @@ export class Checkpointer {
         return;
       }
       await this.freeSpace();
-      await sleep(clock, NO_SPACE_MS);
+      await sleep(this.settings.clock, NO_SPACE_MS);
     }
+  }
+
+  /** Even a removal appends to the stored marks. They can be derived, so they must not block it on a full disk. */
+  private async writeOrOmitMarks(batch: readonly StateWrite[]): Promise<void> {
+    if (await this.tryWrite(batch)) return;
+    await this.write(batch.filter(({ key }) => !isMarksKey(key)));
+    for (const { key } of batch) if (isMarksKey(key)) this.contents.written.storedOf(keyPartition(key)).isStale = true;
+  }
+
+  /** False if the disk is full. */
+  private tryWrite(batch: readonly StateWrite[]): Promise<boolean> {
+    return this.write(batch).then(
+      () => true,
+      (error: unknown) => (isNoSpace(error) ? false : Promise.reject(error)),
+    );
+  }
+
+  private async write(batch: readonly StateWrite[]): Promise<void> {
+    const { clock, limits, state } = this.settings;
+    if (!(await endsWithin(clock, limits.commitTimeoutMs, state.write(batch))))
+      throw new StoreError(
+        'storage-failed',
+        `A commit of the state table took longer than ${limits.commitTimeoutMs} ms.`,
+      );
+    for (const write of batch) this.bytes += bytesOf(write);
   }
 }
 

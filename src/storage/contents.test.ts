@@ -22,7 +22,7 @@ import type { ObjectKey } from '../core/ids.ts';
 import { fingerprintOf } from '../core/key-fingerprint.ts';
 import { DESCENDING } from '../core/key-order.ts';
 import type { StateEntry } from './devices.ts';
-import { CheckedTable, countKey, countValue, objectStateKey, STORE_KEY } from './state/state-format.ts';
+import { CheckedTable, countKey, countValue, marksKey, objectStateKey, STORE_KEY } from './state/state-format.ts';
 
 /** Counts the entries that are read from it, and its open cursors. */
 class CountedTable extends MemoryStateTable {
@@ -107,7 +107,7 @@ describe('a step of a scan', () => {
   });
 });
 
-describe('several objects that vanish from the disk', () => {
+describe('several objects that vanish from the disk with their marks', () => {
   it('are noticed when the store is opened, by their partition', async () => {
     const world = await filled();
     vanish(world, key('a3'), key('a7'));
@@ -175,6 +175,10 @@ describe('several objects that vanish from the disk', () => {
     world.store.apply(p1, key('a3'), undefined, []);
     await checkpointed(world.store, world.clock);
     world.state.spoil(a3, value);
+    const { store } = await reopened(world);
+    expect(store.read(p1, key('a3'))).toBeUndefined();
+    expect(store.scan(p1, key('a2'), 1).map((found) => found.key)).toEqual([key('a4')]);
+    vanish(world);
     expect((await reopened(world)).store.vanished).toEqual([p1]);
   });
 });
@@ -188,7 +192,7 @@ describe('an object that the disk loses (loss-is-noticed)', () => {
     const { store } = world;
     store.apply(p1, key('a1'), undefined, []);
     await checkpointed(store, world.clock);
-    vanish(world, A3);
+    lose(world, A3);
     expect(() => store.read(p1, A3)).toThrow('lost a record');
     expect([store.read(p1, key('a1')), store.read(p1, key('never'))]).toEqual([undefined, undefined]);
     expect([store.lostKeys.byPartition, store.lostKeys.detected]).toEqual([LOST, 1]);
@@ -199,7 +203,7 @@ describe('an object that the disk loses (loss-is-noticed)', () => {
 
   it('is found without a read of it', async () => {
     const world = await filled();
-    vanish(world, A3);
+    lose(world, A3);
     Array.from(world.store.lostKeys.verify(p2, 'test'));
     expect(() => Array.from(world.store.lostKeys.verify(p1, 'test'))).toThrow('lost a record');
     expect(world.store.lostKeys.byPartition).toEqual(LOST);
@@ -207,29 +211,33 @@ describe('an object that the disk loses (loss-is-noticed)', () => {
 
   it('is known after each start, until it is forgotten', async () => {
     const world = await filled();
-    vanish(world, A3);
+    lose(world, A3);
     const second = await reopened(world);
     second.store.apply(p1, key('new'), bytes('1'), []);
     await checkpointed(second.store, second.clock);
     const third = await reopened(second);
+    expect(() => third.store.read(p1, A3)).toThrow('lost a record');
+    third.clock.advance(1);
+    await turn();
     expect([third.store.lostKeys.byPartition, third.store.vanished]).toEqual([LOST, []]);
     third.store.lostKeys.forget(p1, fingerprintOf(A3));
     expect(third.store.read(p1, A3)).toBeUndefined();
     third.store.apply(p2, key('new'), bytes('1'), []);
     await checkpointed(third.store, third.clock);
-    expect((await reopened(third)).store.lostKeys.detected).toBe(0);
+    expect((await reopened(third)).store.read(p1, A3)).toBeUndefined();
   });
 
   it('is not suspected where release 0.7.0 has changed keys without their digests', async () => {
     const world = await filled();
     const table = new CheckedTable(world.state, checksum32);
     const record = new ByteWriter().u8(1).varint(world.store.lastSequence).varint(0).copy();
-    vanish(world, A3);
+    lose(world, A3);
     await world.state.write([table.entry(countKey(p1), countValue(9)), table.entry(STORE_KEY, record)]);
     const upgraded = await reopened(world);
     expect(upgraded.store.lostKeys.detected).toBe(0);
-    vanish(upgraded, key('a4'));
-    expect((await reopened(upgraded)).store.lostKeys.detected).toBe(1);
+    lose(upgraded, key('a4'));
+    const { store } = await reopened(upgraded);
+    expect(() => store.read(p1, key('a4'))).toThrow('lost a record');
   });
 });
 
@@ -249,7 +257,12 @@ async function filled(): Promise<TestStore> {
   return world;
 }
 
-function vanish({ state }: TestStore, ...keys: readonly ObjectKey[]): void {
+function vanish(world: TestStore, ...keys: readonly ObjectKey[]): void {
+  lose(world, ...keys);
+  world.state.spoil(marksKey(p1, 0), undefined);
+}
+
+function lose({ state }: TestStore, ...keys: readonly ObjectKey[]): void {
   for (const one of keys) state.spoil(objectStateKey(p1, one), undefined);
 }
 

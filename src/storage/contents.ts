@@ -12,10 +12,12 @@ import { CausalClocks } from './causal-clocks.ts';
 import { markOf } from './keys/key-set.ts';
 import { LostKeyFinder } from './keys/lost-keys.ts';
 import { verifiedRange } from './keys/verified-range.ts';
-import { type FoundKeys, WrittenKeys } from './keys/written-keys.ts';
+import type { WrittenKeys } from './keys/written-keys.ts';
 import type { LogRecord, ObjectRecord } from './log/log-format.ts';
 import { type Footprint, type KeyedEntry, Memtable, type MemtableEntry, mergeSorted, type Region } from './memtable.ts';
+import type { Prefetcher } from './prefetcher.ts';
 import { spliced, splicesBetween } from './splices.ts';
+import { TABLE_KEY_BYTES_MAX } from './state/lmdb-file.ts';
 import { Outlines } from './state/outlines.ts';
 import {
   ALL_CLOCKS,
@@ -29,6 +31,7 @@ import {
   metaKeyText,
   metaStateKey,
   objectKeyText,
+  objectMark,
   objectStateKey,
   readClock,
   tombstoneBounds,
@@ -57,10 +60,11 @@ interface TableRead {
  * at the active one first, then at the frozen one, then at the state table.
  */
 export class Contents {
-  readonly written: WrittenKeys;
   readonly lost: LostKeyFinder;
   readonly buckets: StoredCounts;
   readonly outlines: Outlines;
+  /** The keys in the memtables whose records in the table could not be read when they were replaced. */
+  readonly unreadable = new Set<ObjectKey>();
   objects: number;
   private readonly splicedBytes: number;
   private readonly clocks = new CausalClocks();
@@ -75,21 +79,22 @@ export class Contents {
     private readonly table: CheckedTable,
     { splicedBytes, outlinedBytes }: Pick<StoreLimits, 'splicedBytes' | 'outlinedBytes'>,
     generation: number,
-    found: FoundKeys,
+    readonly written: WrittenKeys,
+    readonly prefetcher: Prefetcher,
   ) {
-    this.outlines = new Outlines(table, generation, outlinedBytes);
+    this.outlines = new Outlines(table, generation, outlinedBytes, (key) => this.isWritten(keyPartition(key), key));
     this.splicedBytes = splicedBytes;
     for (const { key, value } of table.range(ALL_CLOCKS, 'clocks')) {
       const partition = keyPartition(key);
       if (value === undefined) throw damaged(`the clock of partition ${partition}`);
       this.clocks.set(partition, readClock(value));
     }
-    this.written = new WrittenKeys(table, found, this.clocks.partitions);
     this.buckets = new StoredCounts(table, generation, this.written.partitions);
     for (const partition of this.written.vanished) this.buckets.invalidate(partition);
     this.lost = new LostKeyFinder({
       table,
       written: this.written,
+      prefetcher,
       recentKeys: (partition) =>
         [this.active, this.frozen].flatMap((one) => [...(one?.objects.get(partition)?.keys() ?? [])]),
       onForgotten: (partition) => {
@@ -170,14 +175,36 @@ export class Contents {
     const where = `an object of partition ${partition}`;
     let region: Region = 'values';
     const stateKey = objectStateKey(partition, key);
-    let value = this.table.get(stateKey, where);
+    let value = this.getWritten(partition, stateKey, where);
     if (value === undefined && this.written.hasTombstonesIn(partition)) {
       region = 'tombstones';
-      value = this.table.get(tombstoneStateKey(partition, key), where);
+      value = this.getWritten(partition, tombstoneStateKey(partition, key), where);
     }
     if (value === undefined) this.lost.confirmAbsent(partition, stateKey);
     this.last = { partition, key, region: value === undefined ? 'nowhere' : region, value };
     return this.last;
+  }
+
+  private getWritten(partition: Partition, stateKey: Buffer, where: string): Uint8Array | undefined {
+    const value = this.prefetcher.watch(() => this.table.get(stateKey, where));
+    return value !== undefined && this.isWritten(partition, stateKey) ? value : undefined;
+  }
+
+  /** An intact record without a mark was removed, and the disk has brought it back (rule loss-is-noticed). */
+  private isWritten(partition: Partition, stateKey: Uint8Array): boolean {
+    return this.written.has(partition, objectMark(stateKey));
+  }
+
+  prefetch(partition: Partition, key: ObjectKey, bodyBytes?: number): Promise<void> | undefined {
+    return this.prefetcher.prefetch(this, partition, key, bodyBytes);
+  }
+
+  lookupsOf(partition: Partition, key: ObjectKey): readonly Uint8Array[] {
+    if (this.recent(partition, key) !== undefined) return [];
+    const value = objectStateKey(partition, key);
+    if (value.length > TABLE_KEY_BYTES_MAX) return [];
+    const mayBeTombstone = this.written.hasTombstonesIn(partition) && !this.isWritten(partition, value);
+    return mayBeTombstone ? [value, tombstoneStateKey(partition, key)] : [value];
   }
 
   revision(partition: Partition, key: ObjectKey): Sequence | undefined {
@@ -207,6 +234,7 @@ export class Contents {
     const asOutlines = form === 'outlines';
     const found: StoredObject[] = [];
     let bytes = 0;
+    const shouldYield = bytesMax < Infinity ? this.prefetcher.beginStep() : undefined;
     const recent = this.active.objectsAfter(partition, after, order);
     const older = this.frozen?.objectsAfter(partition, after, order) ?? [];
     const confirmSearch = (key: Uint8Array): void => this.lost.confirmSearch(partition, key);
@@ -229,7 +257,7 @@ export class Contents {
       if (addsOutlines && !isOutline && entry.region === 'values') this.addMissingOutline(partition, key, object);
       if (isOutline) found.push({ key, object, isOutline });
       else found.push(asOutlines ? this.outlined(key, object) : { key, object });
-      if (found.length >= limit) break;
+      if (found.length >= limit || shouldYield?.()) break;
     }
     return found;
   }
@@ -242,7 +270,8 @@ export class Contents {
     region: Region,
   ): Generator<KeyedEntry<ObjectKey>, void> {
     for (const { key, value } of verifiedRange(this.table, this.lost, partition, bounds, order))
-      yield { key: objectKeyText(key), entry: { isRemoved: false, value, region } };
+      if (value === undefined || this.isWritten(partition, key))
+        yield { key: objectKeyText(key), entry: { isRemoved: false, value, region } };
   }
 
   private outlined(key: ObjectKey, object: Uint8Array | undefined): StoredObject {
@@ -355,6 +384,7 @@ export class Contents {
       return { region, weight: weightOf(key, value) };
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
+      this.unreadable.add(key);
       const region = this.writtenRegion(partition, key);
       this.buckets.loseTrack(partition);
       return { region, weight: NO_WEIGHT };

@@ -64,6 +64,28 @@ export interface StateTable {
   close(): Promise<void>;
 }
 
+/** What the next step of a scan will read: the first entries within the bounds, up to either limit. */
+export interface ScanRange {
+  readonly bounds: readonly [start: Uint8Array, end: Uint8Array];
+  readonly keys: number;
+  readonly bytes: number;
+  readonly withValues: boolean;
+}
+
+/** How the pages of a mapped state table get into memory. */
+export interface PageCache {
+  /** Grows whenever any thread of the process reads from the disk. */
+  faults(): number;
+  /** Looks the keys up in another thread. Never rejects: an error shows when they are read. */
+  touch(keys: readonly Uint8Array[]): Promise<void>;
+  /** How many calls of `touch` may run at once. */
+  readonly threads: number;
+  /** Like `touch`, for keys that are not known yet. */
+  readAhead?(range: ScanRange): Promise<void>;
+  /** Reads the whole table, if it fits into memory. Never rejects. */
+  warm?(isStopped?: () => boolean): Promise<void>;
+}
+
 export interface RebuildableTable extends StateTable {
   /**
    * Atomically replaces a damaged table by a sorted one, with the entries that `salvage` returns. A key
@@ -116,6 +138,8 @@ export interface StateWrite {
   readonly value: Uint8Array | undefined;
   /** Whether the key sorts after all others. Appends fill pages: with 1 KB values the file is a third smaller. */
   readonly isLast?: boolean;
+  /** Called before the write resolves, if its search has not found the key. */
+  readonly onMissing?: (() => void) | undefined;
 }
 
 /** Computes a 32-bit checksum, which detects damage, not tampering. */

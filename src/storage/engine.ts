@@ -20,6 +20,7 @@ import type { Dot } from '../core/causality/dot.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
+import { ASCENDING } from '../core/key-order.ts';
 import type { Weight } from '../core/reduction/weight.ts';
 import type { Checkpointer } from './checkpoint.ts';
 import type { Contents, ScanMode } from './contents.ts';
@@ -29,7 +30,7 @@ import type { LogRecord } from './log/log-format.ts';
 import type { WriteAheadLog } from './log/write-ahead-log.ts';
 import type { LogSpace, SpaceMonitor, WatchedStore } from './space-monitor.ts';
 import { storedBytes } from './state/lmdb-file.ts';
-import { damaged } from './state/state-format.ts';
+import { boundsAfter, damaged, valueBounds } from './state/state-format.ts';
 import type { StoreSettings } from './store-options.ts';
 
 /**
@@ -62,6 +63,23 @@ export class StorageEngine implements Store, WatchedStore {
 
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined {
     return this.contents.read(partition, key);
+  }
+
+  get isCold(): boolean {
+    return this.contents.prefetcher.isCold;
+  }
+
+  prefetch(partition: Partition, key: ObjectKey, bodyBytes?: number): Promise<void> | undefined {
+    return this.contents.prefetch(partition, key, bodyBytes);
+  }
+
+  readAhead(partition: Partition, after: ObjectKey | undefined, limit: number, bytesMax: number) {
+    return this.contents.prefetcher.readAhead(boundsAfter(valueBounds(partition), after, ASCENDING), limit, bytesMax);
+  }
+
+  /** Begins to read the state table into memory, if it fits. */
+  warm(): void {
+    void this.settings.pageCache.warm?.(() => this.closing !== undefined);
   }
 
   readOutline(partition: Partition, key: ObjectKey): StoredObject | undefined {

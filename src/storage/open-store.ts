@@ -9,6 +9,7 @@ import { TableRepair } from './keys/table-repair.ts';
 import { GROUP_MAGIC, groupAt, groupStartsAt, type LogGroup, type LogRecord, recordsOf } from './log/log-format.ts';
 import { SegmentRing } from './log/segment-ring.ts';
 import { WriteAheadLog } from './log/write-ahead-log.ts';
+import { Prefetcher } from './prefetcher.ts';
 import { SpaceMonitor } from './space-monitor.ts';
 import { CheckedTable, ownRecordOf, STORE_KEY, storeRecord } from './state/state-format.ts';
 import { type StoreOptions, type StoreSettings, settingsOf } from './store-options.ts';
@@ -29,11 +30,12 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   const { state, checksum32, limits } = settings;
   const segments = await Promise.all((await settings.log.list()).map((number) => settings.log.open(number)));
   const table = new CheckedTable(state, checksum32);
-  const repair = new TableRepair(settings, table);
-  const found = await repair.atStart();
+  const prefetcher = new Prefetcher(settings);
+  const repair = new TableRepair(settings, table, prefetcher);
+  const written = await repair.atStart();
   const { completed, generation } = ownRecordOf(table);
   if (completed !== undefined && segments.length === 0) throw new FatalError(LOG_MISSING);
-  const contents = new Contents(table, limits, generation, found);
+  const contents = new Contents(table, limits, generation, written, prefetcher);
   const mayWrite = async (): Promise<boolean> =>
     !repair.isWaiting && repair.makeWritable(contents.written, contents.lost);
   const counts = (await mayWrite()) ? contents.written.writes([], contents.written.vanished) : [];
@@ -45,7 +47,10 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   const logged = new LoggedWrites();
   const replayedBytesMax = Math.min(limits.memtableBytesMax, REPLAYED_CHECKPOINTS * limits.checkpointBytes);
   const take = async (first: Sequence, records: readonly LogRecord[]): Promise<void> => {
+    if (prefetcher.isCold)
+      await Promise.all(records.map((one) => one.kind === 'object' && contents.prefetch(one.partition, one.key)));
     for (const [i, record] of records.entries()) contents.apply(record, first + i);
+    if (records.some(isDamageNote)) contents.lost.needsRepair = true;
     if (contents.bytes >= replayedBytesMax && (await mayWrite())) await checkpointer.run(undefined, onDisk);
   };
   const { last, replayed, endOffset, tornEnd } = await replayLog(settings, segments, completed ?? 0, take, logged);
@@ -60,6 +65,7 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   // The log is about to be reused, and a killed process may have left its last commit only in the page cache.
   if (!hasWritten && !isReadOnly && completed !== undefined)
     await state.write([table.entry(STORE_KEY, storeRecord(completed, generation))]);
+  for (let hasMore = !isReadOnly; hasMore; ) hasMore = await checkpointer.rewriteMarks();
 
   const full = isDeferred ? replayed.map((segment) => ({ segment, last })) : [];
   const segmentRing = await SegmentRing.adopt(
@@ -71,10 +77,28 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   );
   if (completed === undefined) await state.write([table.entry(STORE_KEY, storeRecord(0, generation))]);
   const log = new WriteAheadLog(settings, segmentRing, last, (error) => engine.fail(error));
+  repair.remember = damageNoter(log, checkpointer);
   const engine = new StorageEngine(settings, contents, log, checkpointer, spaceMonitor, repair, logged.latest);
   if (isDeferred) engine.checkpointLater();
   await spaceMonitor.start(engine);
   return engine;
+}
+
+/** The log notes a damaged table as the removal of this record, which never exists. So a checkpoint ends the note. */
+const DAMAGE_NOTE = 'damaged-state';
+
+const isDamageNote = (record: LogRecord): boolean => record.kind === 'meta' && record.changes[0]?.key === DAMAGE_NOTE;
+
+function damageNoter(log: WriteAheadLog, checkpointer: Checkpointer): () => Promise<void> {
+  let noted: Sequence = 0;
+  return async () => {
+    // A mere check for space can begin a checkpoint. The log must not grow within its caller's step.
+    await Promise.resolve();
+    if (noted > checkpointer.completed) return;
+    log.append([{ kind: 'meta', changes: [{ key: DAMAGE_NOTE, value: undefined }] }]);
+    noted = log.lastSequence;
+    await log.durable(noted, 'flush');
+  };
 }
 
 /** The replay keeps the changes of this many checkpoints in memory. */

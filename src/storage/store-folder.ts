@@ -7,9 +7,11 @@ import type { StorageEngine } from './engine.ts';
 import { lockFolder } from './folder-lock.ts';
 import { FileLogDevice, removeHalfCreated } from './log/file-log-device.ts';
 import { openStore } from './open-store.ts';
+import { Prefetcher } from './prefetcher.ts';
 import { CompactingTable } from './state/compacting-table.ts';
 import { Compactor } from './state/compactor.ts';
 import { LmdbStateTable } from './state/lmdb-state-table.ts';
+import { pageCacheOf } from './state/page-cache.ts';
 import { removeCopy, StateFiles } from './state/state-files.ts';
 import { requireFinished } from './state/state-folders.ts';
 import { STORE_LIMITS, type StoreOptions } from './store-options.ts';
@@ -67,7 +69,7 @@ export async function openStoreFolder(options: StoreFolderOptions): Promise<Stor
 }
 
 export interface StoreFolderOptions
-  extends Omit<StoreOptions, 'log' | 'state' | 'compaction' | 'release' | 'disk' | 'failed'> {
+  extends Omit<StoreOptions, 'log' | 'state' | 'compaction' | 'pageCache' | 'release' | 'disk' | 'failed'> {
   readonly folder: string;
   /** Paces compactions together with the node's other background jobs. Default: a new one. */
   readonly pacer?: Pacer;
@@ -84,13 +86,15 @@ function withCompaction(
   folder: string,
   limits: ReturnType<typeof limitsFor>,
   { clock, logger, pacer = new Pacer(clock) }: StoreFolderOptions,
-): Pick<StoreOptions, 'state' | 'compaction'> {
+): Pick<StoreOptions, 'state' | 'compaction' | 'pageCache'> {
   const files = new StateFiles(folder, table, limits.batchEntries);
-  const state = new CompactingTable(table, () => files.createCopy(), limits);
+  const pageCache = pageCacheOf(files, logger);
+  const state = new CompactingTable(table, () => files.createCopy(), limits, new Prefetcher({ clock, pageCache }));
   const diskFreeBytes = async (): Promise<number> => (await diskSpaceOf(folder)).free;
   // Checkpoints free about this much and soon use it again, so a compaction would gain nothing.
   const gainBytesMin = 2 * limits.checkpointBytes;
-  return { state, compaction: new Compactor({ table: state, clock, pacer, logger, diskFreeBytes, gainBytesMin }) };
+  const compaction = new Compactor({ table: state, clock, pacer, logger, diskFreeBytes, gainBytesMin });
+  return { state, compaction, pageCache };
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { StoreError } from '../contracts/errors.ts';
 import type { Clock, Compaction, Logger } from '../contracts/ports.ts';
-import type { Checksum32, LogDevice, RebuildableTable } from './devices.ts';
+import type { Checksum32, LogDevice, PageCache, RebuildableTable } from './devices.ts';
 import type { DiskSpace } from './disk.ts';
 
 export interface StoreOptions {
@@ -8,6 +8,8 @@ export interface StoreOptions {
   readonly state: RebuildableTable;
   /** Default: the state table is never compacted. */
   readonly compaction?: Compaction | undefined;
+  /** Default: the state table is always in memory. */
+  readonly pageCache?: PageCache | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly checksum32: Checksum32;
@@ -69,11 +71,13 @@ export const STORE_LIMITS: StoreLimits = {
   outlinedBytes: 8192,
 };
 
-export type StoreSettings = StoreOptions & { readonly limits: StoreLimits };
+export type StoreSettings = StoreOptions & { readonly limits: StoreLimits; readonly pageCache: PageCache };
+
+const IN_MEMORY: PageCache = { faults: () => 0, touch: async () => {}, threads: 1 };
 
 export function settingsOf(options: StoreOptions): StoreSettings {
   const limits = { ...STORE_LIMITS, ...options.limits };
   // A small memtable must not be full before its checkpoint is due.
   const checkpointBytes = Math.min(limits.checkpointBytes, limits.memtableBytesMax / 2);
-  return { ...options, limits: { ...limits, checkpointBytes } };
+  return { ...options, pageCache: options.pageCache ?? IN_MEMORY, limits: { ...limits, checkpointBytes } };
 }

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { nodeFlags } from '../cli/start/node-flags.ts';
+import { NODE_DEFAULTS, nodeFlags } from '../cli/start/node-flags.ts';
 import { SUPERVISION } from '../cli/start/stop-signals.ts';
 
 /** What is kept of a process's output, in characters. */
@@ -49,7 +49,7 @@ export function startServer(script: string, args: readonly string[], options: La
       ([name]) => !name.startsWith('QUORATE_') && !(isIsolated && name === 'NODE_OPTIONS'),
     ),
   );
-  const env = { ...inherited, ...(isSupervisor ? {} : SUPERVISION), ...options.env };
+  const env = { ...NODE_DEFAULTS, ...inherited, ...(isSupervisor ? {} : SUPERVISION), ...options.env };
   const usual = nodeFlags({ execArgv: isIsolated ? [] : process.execArgv, env });
   const command = withPriority(process.execPath, [...usual, ...flags, program, ...args], nice);
   const child = spawn(...command, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], env });

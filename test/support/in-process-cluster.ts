@@ -4,6 +4,7 @@ import type { Compaction, Logger, PeerAddress, Random, Store } from '../../src/c
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
 import { createNode, type Node } from '../../src/node/node.ts';
 import type { OwnVersions } from '../../src/rpc/transport/handshake.ts';
+import type { PageCache } from '../../src/storage/devices.ts';
 import { openStore } from '../../src/storage/open-store.ts';
 import { loadHashes } from '../../src/system/hash.ts';
 import { tokenMacs } from '../../src/system/token-mac.ts';
@@ -50,6 +51,8 @@ export class InProcessCluster {
   readonly fatal = new Map<string, Error>();
   /** Which messages are lost. */
   loses: Loses = () => false;
+  /** For nodes whose data does not fit into memory. */
+  readonly pageCaches = new Map<string, PageCache>();
   readonly log: string[] = [];
   /** By how many ms a node's wall clock is ahead of the others'. */
   readonly wallAheadMs = new Map<string, number>();
@@ -125,7 +128,19 @@ export class InProcessCluster {
       space: () => this.disk(id).space(),
     };
     const compaction = this.compactions.get(id);
-    const store = await this.settle(openStore({ log, state, compaction, disk, clock, logger, checksum32, failed }));
+    const store = await this.settle(
+      openStore({
+        log,
+        state,
+        compaction,
+        pageCache: this.pageCaches.get(id),
+        disk,
+        clock,
+        logger,
+        checksum32,
+        failed,
+      }),
+    );
     if (!this.remembersWrites) store.takeLogged();
     const node = createNode(this.configs.get(id) ?? this.config, self, {
       clock,

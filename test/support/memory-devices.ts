@@ -294,7 +294,8 @@ export class MemoryStateTable implements RebuildableTable {
 /** Separates the place of a record from the key that it has by damage. */
 const MISNAMED = '\0\u0100';
 
-const nameOf = (place: string): Buffer => Buffer.from(place.split(MISNAMED).at(-1) ?? place, 'latin1');
+const nameOf = (place: string): Buffer =>
+  Buffer.from(place.includes(MISNAMED) ? (place.split(MISNAMED).at(-1) ?? place) : place, 'latin1');
 
 function textOf(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');

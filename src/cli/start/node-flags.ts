@@ -11,3 +11,6 @@ export function nodeFlags({ execArgv, env }: Pick<NodeJS.Process, 'execArgv' | '
   );
   return isSet ? execArgv : [...execArgv, `--max-${YOUNG_GENERATION}=64`];
 }
+
+/** Defaults for the environment of such a process. Half of Node's threads read keys that are not in memory. */
+export const NODE_DEFAULTS = { UV_THREADPOOL_SIZE: '16' } as const;

@@ -12,7 +12,7 @@ import { EXIT } from '../exit-codes.ts';
 import { ownCommand, sayNonBlocking } from '../terminal.ts';
 import { HangDetector, HEARTBEAT_MS } from './hang-detector.ts';
 import { lockMachines } from './machine-lock.ts';
-import { nodeFlags } from './node-flags.ts';
+import { NODE_DEFAULTS, nodeFlags } from './node-flags.ts';
 import { SharedListener } from './shared-listener.ts';
 import { STOPPED_BY_SIGNAL, SUPERVISION, stopRequest } from './stop-signals.ts';
 
@@ -181,7 +181,7 @@ function startNode({ id, group }: NodeConfig, { file, logLevel }: SuperviseOptio
   const which = file === undefined ? [] : ['--config', file];
   const args = [...nodeFlags(process), script, 'start', ...which, '--node', id, '--log-level', logLevel];
   // The environment has the file's entry, whose settings apply to all of its processes.
-  const env = { ...process.env, ...SUPERVISION, [ID_VARIABLE]: group?.id ?? id };
+  const env = { ...NODE_DEFAULTS, ...process.env, ...SUPERVISION, [ID_VARIABLE]: group?.id ?? id };
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], env });
   if (logLevel === 'info' || logLevel === 'debug')
     sayNonBlocking(`${id} runs as process ${child.pid ?? '(not started)'}`);

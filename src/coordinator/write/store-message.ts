@@ -32,7 +32,12 @@ import {
   type WriteReply,
 } from './write-messages.ts';
 
-export const STORE = defineMethod('store', 38, { batchId: 39, hasEpoch: true, hasDeadline: true });
+export const STORE = defineMethod('store', 38, {
+  batchId: 39,
+  hasEpoch: true,
+  hasDeadline: true,
+  keyOf: (body) => readStoreRequest(body).write,
+});
 
 /** Coordinates writes that other nodes have forwarded. They are never forwarded again. */
 export function storeHandler(deps: RefreshDeps, channels: WriteChannels): RequestHandler {

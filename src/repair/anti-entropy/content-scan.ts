@@ -1,4 +1,4 @@
-import type { Recount, StoredObject } from '../../contracts/ports.ts';
+import type { ReadAhead, Recount, StoredObject } from '../../contracts/ports.ts';
 import { backoffMs } from '../../core/backoff.ts';
 import { tryDecode } from '../../core/bytes.ts';
 import { decodeContainer } from '../../core/causality/container.ts';
@@ -6,7 +6,7 @@ import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { bucketOf, keyOf, type ObjectKey, type Partition } from '../../core/ids.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
-import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
+import { storeErrorOf } from '../../replica/partition/record-errors.ts';
 import { isLastPage } from '../../storage/last-page.ts';
 import type { RepairDeps } from '../repair-deps.ts';
 
@@ -16,8 +16,9 @@ export interface ContentScanDeps
   readonly servingState: Pick<ServingState, 'actor'>;
 }
 
+export const SCANNED_KEYS = 256;
 const STEP_BYTES = 1 << 20;
-const PACE = { pauseMs: 2 };
+const PACE = { pauseMs: 2, share: 1 / 2 };
 /** After this time the scan yields to syncs with other owners, and continues in the next round. */
 const TIME_SLICE_MS = 1000;
 /** Scrubbing: at this interval the next partition is read again, to detect what has vanished from the disk. */
@@ -33,7 +34,9 @@ interface Pass {
   readonly partition: Partition;
   readonly recount: Recount | undefined;
   /** The check for lost keys, which follows the last key. */
-  readonly verification: Iterator<undefined>;
+  readonly verification: Iterator<ReadAhead>;
+  /** For the next step of the verification, once that has begun. */
+  readAhead?: ReadAhead | undefined;
   lastKey: ObjectKey | undefined;
   isIntact: boolean;
 }
@@ -53,6 +56,11 @@ export class ContentScan {
 
   constructor(private readonly deps: ContentScanDeps) {
     this.rescanAtMs = deps.clock.monotonicMs() + RESCAN_MS;
+  }
+
+  /** Whether a time slice has ended within a partition. The next round then follows at once. */
+  get isInterrupted(): boolean {
+    return this.interrupted !== undefined;
   }
 
   stop(): void {
@@ -146,6 +154,9 @@ export class ContentScan {
     const { store, clock, keys, replicas } = this.deps;
     const { partition } = pass;
     const job = this.deps.pacer.job(PACE);
+    const readAhead = () => pass.readAhead?.() ?? store.readAhead(partition, pass.lastKey, keys, STEP_BYTES);
+    const first = readAhead();
+    if (first !== undefined) await job.rest(0, first);
     for (;;) {
       if (this.latest.get(partition) !== pass) return true;
       const found = store.scan(partition, pass.lastKey, keys, STEP_BYTES);
@@ -154,7 +165,7 @@ export class ContentScan {
       for (const one of found) this.purgeIfObsolete(partition, one);
       pass.lastKey = found.at(-1)?.key ?? pass.lastKey;
       if (isLastPage(store, partition, found, keys) && this.verifyNext(pass)) break;
-      await job.rest();
+      await job.rest(0, readAhead());
       if (this.isStopped) {
         replicas.of(partition).content.abortScan();
         return true;
@@ -173,14 +184,15 @@ export class ContentScan {
   }
 
   /** Takes one step of the verification. False if more must follow. Errors: storage-failed. */
-  private verifyNext({ partition, verification }: Pass): boolean {
+  private verifyNext(pass: Pass): boolean {
     let hasEnded = true;
     try {
-      hasEnded = verification.next().done === true;
+      pass.readAhead = pass.verification.next().value;
+      hasEnded = pass.readAhead === undefined;
       return hasEnded;
     } finally {
       // The records that a failed verification has found are known as lost from now on.
-      if (hasEnded) this.deps.replicas.of(partition).scan.end();
+      if (hasEnded) this.deps.replicas.of(pass.partition).scan.end();
     }
   }
 

@@ -8,7 +8,7 @@ import type { Replicas } from '../replicas.ts';
 import { type KeyAddress, readAddress, writeAddress } from './key-address.ts';
 
 /** "Send the deltas of those of these writes that are to this key." The reply is empty unless the owner has them all. */
-export const FETCH_DELTAS = defineMethod('fetchDeltas', 45, { hasEpoch: true });
+export const FETCH_DELTAS = defineMethod('fetchDeltas', 45, { hasEpoch: true, keyOf: readAddress });
 
 export function fetchDeltasHandler(deps: { readonly replicas: Replicas; readonly admit: Admit }): RequestHandler {
   return (body, request) => {

@@ -14,7 +14,7 @@ import type { ReadSnapshot, Replicas } from '../replicas.ts';
 import { type KeyAddress, readAddress, writeAddress } from './key-address.ts';
 
 /** Asks an owner for what it stores of a key. */
-export const READ_KEY = defineMethod('read', 4, { hasEpoch: true, latencyOf: 'reads' });
+export const READ_KEY = defineMethod('read', 4, { hasEpoch: true, latencyOf: 'reads', keyOf: readAddress });
 
 /**
  * The index of a mode is its byte in a request.

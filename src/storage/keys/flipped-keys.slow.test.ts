@@ -1,4 +1,5 @@
 /** A real state file, in which one bit of a key or of a length flips. */
+
 import { mkdtemp, open as openFile, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +13,8 @@ import { fingerprintOf } from '../../core/key-fingerprint.ts';
 import { ASCENDING, DESCENDING } from '../../core/key-order.ts';
 import { loadHashes } from '../../system/hash.ts';
 import type { StorageEngine } from '../engine.ts';
-import { countKey, countValue, metaStateKey, objectStateKey } from '../state/state-format.ts';
+import { openStateFolder } from '../state/state-folders.ts';
+import { countKey, countValue, EVERYTHING, marksKey, metaStateKey, objectStateKey } from '../state/state-format.ts';
 import { openStoreFolder } from '../store-folder.ts';
 
 const { checksum32 } = await loadHashes();
@@ -125,11 +127,14 @@ describe.each([
   ['its kind, so that it is too low', 0, 0, 2],
   ['the last key of its partition', KEYS - 1, 2, 1],
 ])('a bit that flips in %s (loss-is-noticed)', (_, i, byte, bit) => {
-  it('while the store is closed makes this key unreadable, and no other', async () => {
+  it('while the store is closed leaves only this key unreadable after the repair', async () => {
     await flip(i, byte, bit);
     await open();
-    expect(store.lostKeys.byPartition).toEqual(new Map([[p1, new Set([fingerprintOf(name(i))])]]));
+    expect(unreadable(p1)).toContain(i);
+    await close();
+    await open();
     expect([unreadable(p1), unreadable(p2), store.vanished]).toEqual([[i], [], []]);
+    expect(store.lostKeys.byPartition).toEqual(new Map([[p1, new Set([fingerprintOf(name(i))])]]));
     await expectHealed([i]);
   });
 
@@ -157,6 +162,20 @@ describe.each([
     const skipped = found === undefined ? [] : all.filter((one) => one !== i && !found.includes(name(one)));
     expect(skipped).toEqual([]);
   });
+});
+
+// New keys shift a binary search. So a checkpoint can meet a damaged key that the read before the write has not met.
+it.each([700, 701, 702, 703, 704, 705])('a write beside the flipped key %i leaves no old value', async (i) => {
+  await flip(i, -6, 1);
+  await open();
+  for (const one of [key(`account-0${i - 2}-c`), name(i + 1)]) store.apply(p1, one, value(-1), []);
+  await close();
+  const table = await openStateFolder(folder);
+  const stateKey = objectStateKey(p1, name(i + 1));
+  const copies = [...table.keys(...EVERYTHING)].filter((one) => stateKey.equals(one)).length;
+  await table.close();
+  await open();
+  expect([copies, store.read(p1, name(i + 1))]).toEqual([1, value(-1)]);
 });
 
 // LMDB stores both lengths before the key, little-endian. It does not survive every flip of a higher bit.
@@ -233,12 +252,47 @@ it.each(['closed', 'open'])('a count whose key becomes that of an object while t
   expect(places).not.toEqual([]);
   for (const at of places) await flipAt(at, 0);
   if (state === 'closed') await open();
-  // The stray follows the objects of the last partition.
+  // The misnamed record follows the objects of the last partition.
   else expect(() => Array.from(store.lostKeys.verify(p2, 'test'))).toThrow('lost a record');
   await expectHealed([]);
 });
 
-it('several keys that flip while the store is closed make their partition count as vanished', async () => {
+/** Flips a bit in the second record of the partition's marks, at an offset from its key. */
+async function flipInMarks(offset: number, bit: number): Promise<void> {
+  const keyLength = Buffer.of(marksKey(p1, 1).length, 0);
+  const places = placesOf(await readFile(statePath()), Buffer.concat([keyLength, marksKey(p1, 1)]));
+  expect(places).not.toEqual([]);
+  for (const at of places) await flipAt(at + keyLength.length + offset, bit);
+}
+
+it.each([
+  ['kind', 0, 3],
+  ['index', 6, 1],
+  ['key length', -2, 5],
+] as const)('a bit that flips in the %s of a record of marks loses nothing', async (_, offset, bit) => {
+  await flipInMarks(offset, bit);
+  await open();
+  await expectHealed([]);
+});
+
+it.each([0, 1, 3, 10, 20, 40])('object %i hides no record without a mark if its key becomes too low', async (i) => {
+  await open();
+  store.applyMeta([{ key: 'vote', value: value(1) }]);
+  await close();
+  await flip(i, 0, 2);
+  await open();
+  expect(store.meta('vote')).toEqual(value(1));
+});
+
+it('several keys that flip while the store is closed are lost one by one', async () => {
+  for (const i of [5, 900]) await flip(i, -1, 0);
+  await open();
+  expect([unreadable(p1), store.vanished]).toEqual([[5, 900], []]);
+  await expectHealed([5, 900]);
+});
+
+it('several keys that flip along with their marks make their partition count as vanished', async () => {
+  await flipInMarks(6, 4);
   for (const i of [5, 900]) await flip(i, -1, 0);
   await open();
   expect([store.vanished, store.scan(p1, undefined, KEYS).length]).toEqual([[p1], KEYS - 2]);

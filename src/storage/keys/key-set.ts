@@ -68,7 +68,12 @@ export class KeySet {
   readonly digest = new KeyDigest();
   size = 0;
   tombstones = 0;
-  private slots = new Float64Array(SLOTS_MIN);
+  private slots: Float64Array;
+
+  /** It takes `capacity` marks without growing. */
+  constructor(capacity = 0) {
+    this.slots = new Float64Array(Math.max(SLOTS_MIN, Math.ceil(1.5 * capacity)));
+  }
 
   has(mark: KeyMark): boolean {
     return this.slots[this.find(mark, mark)] === mark;
@@ -102,8 +107,11 @@ export class KeySet {
   }
 
   /** In the order of their slots. Added to a smaller set in that order, they would all collide. */
-  *values(): Generator<KeyMark, void> {
-    for (const mark of this.slots) if (mark !== FREE) yield mark;
+  values(): Float64Array {
+    const { slots } = this;
+    const marks = new Float64Array(this.size);
+    for (let at = 0, count = 0; at < slots.length; at++) if (slots[at] !== FREE) marks[count++] = slots[at] ?? FREE;
+    return marks;
   }
 
   /** The first slot from the mark's own on that is free, or holds `wanted`. */

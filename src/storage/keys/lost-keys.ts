@@ -1,9 +1,10 @@
 import { StoreError } from '../../contracts/errors.ts';
-import type { LostKeys } from '../../contracts/ports.ts';
+import type { LostKeys, ReadAhead } from '../../contracts/ports.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { type Fingerprint, fingerprintOf } from '../../core/key-fingerprint.ts';
 import { ASCENDING } from '../../core/key-order.ts';
+import type { Prefetcher } from '../prefetcher.ts';
 import {
   type Bounds,
   boundsAfter,
@@ -20,12 +21,13 @@ import {
   valueBounds,
 } from '../state/state-format.ts';
 import { fingerprintIn, KeyDigest, type KeyMark, markOf } from './key-set.ts';
-import type { PendingKeys, RangeReader } from './range-digests.ts';
+import { KEYS_PER_STEP, type PendingKeys, type RangeReader } from './range-digests.ts';
 import type { WrittenKeys } from './written-keys.ts';
 
 export interface LostKeysDeps {
   readonly table: CheckedTable;
   readonly written: WrittenKeys;
+  readonly prefetcher: Prefetcher;
   /** The keys in the memtables. The table's objects of these no longer matter, or are just being written. */
   readonly recentKeys: (partition: Partition) => Iterable<ObjectKey>;
   readonly onForgotten: (partition: Partition) => void;
@@ -42,9 +44,7 @@ export class LostKeyFinder implements LostKeys {
   private listener: ((partition: Partition) => void) | undefined;
 
   constructor(private readonly deps: LostKeysDeps) {
-    const { missingAtStart, vanished } = deps.written;
-    for (const [partition, mark] of missingAtStart) this.byPartition.set(partition, new Set([fingerprintIn(mark)]));
-    this.detected = new Set([...missingAtStart.keys(), ...vanished]).size;
+    this.detected = deps.written.vanished.size;
   }
 
   /** Sets the one listener, which hears of each new fault. */
@@ -93,7 +93,7 @@ export class LostKeyFinder implements LostKeys {
     throw new StoreError('storage-failed', `Stored data is damaged: keys are out of order (partition ${partition}).`);
   }
 
-  *verify(partition: Partition, job: string): Generator<undefined, void> {
+  *verify(partition: Partition, job: string): Generator<ReadAhead, void> {
     const { written } = this.deps;
     written.dropRanges(partition, job);
     if (this.byPartition.has(partition)) return this.verifyMarks(partition, job);
@@ -101,12 +101,15 @@ export class LostKeyFinder implements LostKeys {
     written.dropRanges(partition, job);
   }
 
-  *prepareRanges(partition: Partition, job: string): Generator<undefined, void> {
-    for (; ; yield) {
+  *prepareRanges(partition: Partition, job: string): Generator<ReadAhead, void> {
+    const { prefetcher } = this.deps;
+    for (;;) {
       if (this.byPartition.has(partition)) throw lostRecord(partition);
       const ranges = this.deps.written.rangesOf(partition, job);
-      if (!ranges.divideNext(this.readerOf(partition))) return this.verifyMarks(partition, job);
-      if (ranges.isDivided) return;
+      if (!ranges.divideNext(this.readerOf(partition), prefetcher.beginStep())) return this.verifyMarks(partition, job);
+      const { undivided } = ranges;
+      if (undivided === undefined) return;
+      yield () => prefetcher.readAhead(undivided, KEYS_PER_STEP);
     }
   }
 
@@ -188,12 +191,12 @@ export class LostKeyFinder implements LostKeys {
    */
   private compare(partition: Partition, missed?: Uint8Array): boolean {
     const { marks, isOrdered } = this.readMarks(partition, missed);
-    const { lost, hasStrays } = this.difference(partition, marks);
+    const { lost, hasMisnamed } = this.difference(partition, marks);
     const isNew = [...lost].some((fingerprint) => !this.isLost(partition, fingerprint));
     if (lost.size > 0) this.byPartition.set(partition, lost);
     else this.byPartition.delete(partition);
     if (isNew) this.detected++;
-    if (isNew || (!this.needsRepair && (hasStrays || !isOrdered))) {
+    if (isNew || (!this.needsRepair && (hasMisnamed || !isOrdered))) {
       this.needsRepair = true;
       this.listener?.(partition);
     }
@@ -218,18 +221,18 @@ export class LostKeyFinder implements LostKeys {
     const lost = new Set<Fingerprint>();
     const digest = new KeyDigest();
     for (const mark of marks) digest.add(mark);
-    if (digest.equals(written.digest)) return { lost, hasStrays: false };
+    if (digest.equals(written.digest)) return { lost, hasMisnamed: false };
     const recent = new Set(Array.from(this.deps.recentKeys(partition), fingerprintOf));
     const surplus = new Map<KeyMark, number>();
     for (const mark of marks) surplus.set(mark, (surplus.get(mark) ?? 0) + 1);
     for (const mark of written.values()) surplus.set(mark, (surplus.get(mark) ?? 0) - 1);
-    let hasStrays = false;
+    let hasMisnamed = false;
     for (const [mark, count] of surplus) {
       if (count === 0 || recent.has(fingerprintIn(mark))) continue;
-      if (count > 0) hasStrays = true;
+      if (count > 0) hasMisnamed = true;
       else lost.add(fingerprintIn(mark));
     }
-    return { lost, hasStrays };
+    return { lost, hasMisnamed };
   }
 }
 

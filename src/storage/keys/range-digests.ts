@@ -1,9 +1,10 @@
+import { bisect } from '../../core/lists.ts';
 import { type Bounds, isBefore, objectMark } from '../state/state-format.ts';
 import { KeyDigest } from './key-set.ts';
 
 /** Reading this many keys takes a fifth of the time that a page of a full comparison takes. */
 const KEYS_PER_RANGE = 128;
-const KEYS_PER_STEP = 2048;
+export const KEYS_PER_STEP = 2048;
 
 /** It ends where the next one starts. */
 interface Range {
@@ -43,8 +44,10 @@ export class RangeDigests {
     this.end = end;
   }
 
-  get isDivided(): boolean {
-    return this.long.size === 0;
+  /** Where the next step reads. Undefined if all ranges are short. */
+  get undivided(): Bounds | undefined {
+    const [range] = this.long;
+    return range && [range.start, this.end];
   }
 
   add(key: Uint8Array): void {
@@ -58,11 +61,11 @@ export class RangeDigests {
   }
 
   /** One step. False if the table differs from the written keys: then the digests are of no further use. */
-  divideNext(reader: RangeReader): boolean {
+  divideNext(reader: RangeReader, shouldYield?: () => boolean): boolean {
     const [range] = this.long;
     if (range === undefined) return true;
     const at = indexAt(this.ranges, range.start);
-    const read = readRanges([range.start, this.ranges[at + 1]?.start ?? this.end], reader, KEYS_PER_STEP);
+    const read = readRanges([range.start, this.ranges[at + 1]?.start ?? this.end], reader, KEYS_PER_STEP, shouldYield);
     if (read === undefined) return false;
     const { found, unread } = read;
     const rest = unread === undefined ? [] : [rangeFrom(unread, range.digest.without(totalOf(found)))];
@@ -74,7 +77,7 @@ export class RangeDigests {
 
   /** Whether the table has exactly the written keys, in order, in all ranges from that of `from` to that of `to`. */
   verify(from: Buffer, to: Buffer, reader: RangeReader): boolean {
-    while (!this.isDivided) if (!this.divideNext(reader)) return false;
+    while (this.long.size > 0) if (!this.divideNext(reader)) return false;
     const { ranges } = this;
     const [first, next] = [indexAt(ranges, from), indexAt(ranges, to) + 1];
     const read = readRanges([ranges[first]?.start ?? from, ranges[next]?.start ?? this.end], reader, Infinity);
@@ -85,15 +88,16 @@ export class RangeDigests {
 const rangeFrom = (start: Buffer, digest = new KeyDigest()): Range => ({ start, digest, added: 0 });
 
 /** Reads about `limit` keys. `unread` is the first one after them. Undefined if they are out of order. */
-function readRanges([start, end]: Bounds, reader: RangeReader, limit: number) {
+function readRanges([start, end]: Bounds, reader: RangeReader, limit: number, shouldYield?: () => boolean) {
   const found = [rangeFrom(start)];
   let unread: Buffer | undefined;
   let last: Uint8Array | undefined;
   let count = 0;
   for (const key of reader.stored([start, end])) {
     if (last === undefined ? isBefore(key, start) : !isBefore(last, key)) return undefined;
+    const isOver = count >= limit || (count === found.length * KEYS_PER_RANGE && shouldYield?.());
     // A damaged key is no place to continue: it may be too long to search for.
-    if (count >= limit && reader.isWritten(key)) {
+    if (isOver && reader.isWritten(key)) {
       unread = Buffer.from(key);
       break;
     }
@@ -117,11 +121,5 @@ const rangeAt = (ranges: readonly Range[], key: Uint8Array): Range | undefined =
 
 /** Binary search for the last range that does not start after the key. */
 function indexAt(ranges: readonly Range[], key: Uint8Array): number {
-  let [low, high] = [0, ranges.length - 1];
-  while (low < high) {
-    const middle = (low + high + 1) >>> 1;
-    if (isBefore(key, ranges[middle]?.start ?? key)) high = middle - 1;
-    else low = middle;
-  }
-  return low;
+  return bisect(ranges.length - 1, (at) => !isBefore(key, ranges[at + 1]?.start ?? key));
 }

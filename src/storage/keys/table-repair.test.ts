@@ -16,11 +16,11 @@ import { fingerprintOf } from '../../core/key-fingerprint.ts';
 import { CheckedTable, EVERYTHING, metaStateKey, objectStateKey, outlineStateKey } from '../state/state-format.ts';
 import { REBUILD_WAITS } from './table-repair.ts';
 
-const STRAY = objectStateKey(p1, key('bb'));
+const MISNAMED = objectStateKey(p1, key('bb'));
 const limits = { memtableBytesMax: 4000, batchBytes: 1e6 };
 
 describe.each(['closed', 'open'] as const)('without space for a copy, a store that is damaged while %s', (when) => {
-  async function damagedStore() {
+  async function damagedStore(written = 'b') {
     const space = { free: limits.batchBytes, total: 2e6 };
     const disk = { name: 'data', keptBytes: 0, space: async () => space };
     const state = new MemoryStateTable();
@@ -29,12 +29,12 @@ describe.each(['closed', 'open'] as const)('without space for a copy, a store th
     let world = await openTestStore({ state, disk, limits });
     for (const name of ['a', 'b', 'c']) await put(world, name);
     await checkpointed(world.store, world.clock);
-    state.misname(objectStateKey(p1, key('b')), STRAY);
+    state.misname(objectStateKey(p1, key('b')), MISNAMED);
     const records = [...state.range(...EVERYTHING)];
     if (when === 'closed') world = await restart(world);
     expect(() => world.store.read(p1, key('b'))).toThrow('lost a record');
     await pass(world);
-    await put(world, 'b');
+    await put(world, written);
     return { world, space, restart, expectUnchanged: () => expect([...state.range(...EVERYTHING)]).toEqual(records) };
   }
 
@@ -50,9 +50,15 @@ describe.each(['closed', 'open'] as const)('without space for a copy, a store th
     expectUnchanged();
     space.free = space.total;
     await checkpointed(next.store, next.clock);
-    expect([...next.state.keys(...EVERYTHING)]).not.toContainEqual(STRAY);
+    expect([...next.state.keys(...EVERYTHING)]).not.toContainEqual(MISNAMED);
     const last = await restart(next);
     expect([valuesIn(last), last.store.lostKeys.detected]).toEqual([['b', 'c'], 0]);
+  });
+
+  it('does not edit its table after a restart, although no change in its log is about the damaged key', async () => {
+    const { world, restart, expectUnchanged } = await damagedStore('c');
+    await pass(await restart(await restart(world)));
+    expectUnchanged();
   });
 
   it('reports a full disk before its memtable is full', async () => {
@@ -76,9 +82,13 @@ describe.each(['closed', 'open'] as const)('without space for a copy, a store th
     };
     const forget = () => world.store.lostKeys.forget(p1, fingerprintOf(key('a')));
     lose('c');
-    const walked = pass(world);
-    lose('a');
-    await walked;
+    const keys = world.state.keys.bind(world.state);
+    world.state.keys = function* (start, end) {
+      yield* keys(start, end);
+      world.state.keys = keys;
+      lose('a');
+    };
+    await pass(world);
     expect(forget()).toBe(false);
     await pass(world);
     expect(forget()).toBe(true);

@@ -2,7 +2,7 @@
  * Repairs of a state table in which a key or a length has changed on disk. A damaged page must not be edited (see
  * `TableDamage`), so the table is rebuilt before anything else is written to it.
  *
- * A *stray* record has a key that was never written. If it still lies between its neighbours, the table can be read, and
+ * A *misnamed* record has a key that was never written. If it still lies between its neighbours, the table can be read, and
  * the rebuild can wait for disk space. Otherwise it misleads the searches of the B+tree, which then miss other records.
  */
 
@@ -12,8 +12,10 @@ import { backoffMs } from '../../core/backoff.ts';
 import { DESCENDING } from '../../core/key-order.ts';
 import { PartitionMap } from '../../core/partition-map.ts';
 import type { StateEntry } from '../devices.ts';
+import type { Prefetcher } from '../prefetcher.ts';
 import { TABLE_KEY_BYTES_MAX } from '../state/lmdb-file.ts';
 import {
+  ALL_OBJECTS,
   type CheckedTable,
   EVERYTHING,
   isBefore,
@@ -23,12 +25,11 @@ import {
   objectBounds,
   objectFingerprint,
   objectMark,
-  ownRecordOf,
 } from '../state/state-format.ts';
 import type { StoreSettings } from '../store-options.ts';
 import { KeySet } from './key-set.ts';
 import type { LostKeyFinder } from './lost-keys.ts';
-import { type FoundKeys, storedDigests, type WrittenKeys, writtenDigest } from './written-keys.ts';
+import { WrittenKeys } from './written-keys.ts';
 
 /** Reading this many keys takes about a millisecond. */
 const KEYS_PER_TICK = 4000;
@@ -36,6 +37,7 @@ const KEYS_PER_TICK = 4000;
 const RETRY = { firstMs: 1000, maxMs: 600_000 };
 
 export const REBUILD_WAITS = 'the state file is damaged, and cannot be rebuilt yet: changes stay in the log';
+export const READS_ALL_KEYS = 'the fingerprints of some keys are missing or outdated: this start reads all keys';
 
 /** Whether a rebuild keeps an object. */
 type Keeps = (key: Uint8Array, isIntact: boolean) => boolean;
@@ -43,32 +45,40 @@ type Keeps = (key: Uint8Array, isIntact: boolean) => boolean;
 export class TableRepair {
   /** Whether a rebuild is needed, and was not possible. The table is read-only meanwhile. */
   isWaiting = false;
+  /** Notes durably that the table is damaged: a start would not see that, and would edit it. Unset during the start. */
+  remember: (() => Promise<void>) | undefined;
   private failures = 0;
   private retryAtMs = 0;
 
   constructor(
-    private readonly settings: Pick<StoreSettings, 'state' | 'disk' | 'limits' | 'clock' | 'logger'>,
+    private readonly settings: Pick<StoreSettings, 'state' | 'disk' | 'limits' | 'clock' | 'logger' | 'pageCache'>,
     private readonly table: CheckedTable,
+    private readonly prefetcher: Prefetcher,
   ) {}
 
   /**
-   * Reads all keys at a start. Which damaged records are strays is unknown then, so a partition whose digest is wrong
-   * loses all of them. Errors: storage-failed.
+   * Loads the written keys, and reads all keys only if that fails. Which damaged records are misnamed is unknown then, so
+   * a partition whose digest is wrong loses all of them. Errors: storage-failed.
    */
-  async atStart(): Promise<FoundKeys> {
+  async atStart(): Promise<WrittenKeys> {
     const { table } = this;
     const keeps: Keeps = (_, isIntact) => isIntact;
-    let walk = this.readKeys();
+    if (!this.isOrderedAroundObjects()) await this.rebuild(keeps);
+    const written = new WrittenKeys(table);
+    if (written.isComplete) return written;
+    const [firstObject] = table.keys(ALL_OBJECTS, 'all keys');
+    if (firstObject !== undefined) this.settings.logger.info({}, READS_ALL_KEYS);
+    await this.settings.pageCache.warm?.();
+    let walk = await this.readKeys();
     if (!walk.isOrdered) {
       await this.rebuild(keeps);
-      walk = this.readKeys();
+      walk = await this.readKeys();
     }
-    const digests = ownRecordOf(table).hasDigests ? storedDigests(table) : undefined;
-    const strays = digests === undefined ? [] : this.damagedWhereDiffering(walk.sets, digests);
-    if (strays?.length === 0) return { sets: walk.sets, digests };
-    if (strays === undefined) await this.rebuild(keeps);
-    else for (const key of strays) table.damage.addStray(key);
-    return { sets: this.readKeys().sets, digests };
+    const misnamed = this.damagedWhereDiffering(walk.sets, written);
+    if (misnamed === undefined) await this.rebuild(keeps);
+    else for (const key of misnamed) table.damage.addMisnamed(key);
+    written.adopt(misnamed?.length === 0 ? walk.sets : (await this.readKeys()).sets);
+    return written;
   }
 
   isNeeded(lost: LostKeyFinder): boolean {
@@ -80,9 +90,10 @@ export class TableRepair {
     const { damage } = this.table;
     // A damaged value stays, so that its key is still known.
     const isWritten = (key: Uint8Array): boolean => written.has(keyPartition(key), objectMark(key));
+    if (this.isNeeded(lost)) await this.remember?.();
     if (lost.needsRepair) {
       const { detected } = lost;
-      const isMisled = !(await this.findStrays(isWritten, lost));
+      const isMisled = !(await this.findMisnamed(isWritten, lost));
       if (isMisled) await this.rebuild(isWritten);
       // A fault that was found during the walk may lie among the keys that had been visited, and hide intact ones.
       if (isMisled || lost.detected === detected) lost.onRepaired();
@@ -99,27 +110,32 @@ export class TableRepair {
    */
   async duringCheckpoint(written: WrittenKeys): Promise<void> {
     const keeps: Keeps = (key, isIntact) => isIntact || written.has(keyPartition(key), objectMark(key));
+    await this.remember?.();
     if (!(await this.tryRebuild(keeps))) throw Object.assign(new Error(REBUILD_WAITS), { code: 'ENOSPC' });
   }
 
   /** False if searches are misled. */
-  private async findStrays(isWritten: (key: Uint8Array) => boolean, lost: LostKeyFinder): Promise<boolean> {
+  private async findMisnamed(isWritten: (key: Uint8Array) => boolean, lost: LostKeyFinder): Promise<boolean> {
     const { damage } = this.table;
-    const strays: Uint8Array[] = [];
+    const misnamed: Uint8Array[] = [];
     let hasHiddenKeys = false;
     const isOrdered = await this.visitKeys((key) => {
       if (!isObjectKey(key)) return;
-      if (!isWritten(key)) strays.push(key);
+      if (!isWritten(key)) misnamed.push(key);
       else if (lost.isLost(keyPartition(key), objectFingerprint(key))) hasHiddenKeys = true;
     });
-    for (const key of strays) damage.addStray(key);
+    for (const key of misnamed) damage.addMisnamed(key);
     return isOrdered && !hasHiddenKeys && !lost.hasHiddenKeys;
   }
 
-  /** Visits all keys, some in each tick of the event loop. False if they are out of order. */
-  private async visitKeys(visit: (key: Uint8Array) => void): Promise<boolean> {
+  /** Visits all keys, with pauses for the event loop. False if they are out of order. */
+  private async visitKeys(
+    visit: (key: Uint8Array) => void,
+    pause = () => sleep(this.settings.clock, 0),
+  ): Promise<boolean> {
     const [start, end] = EVERYTHING;
-    for (let last: Uint8Array | undefined; ; await sleep(this.settings.clock, 0)) {
+    for (let last: Uint8Array | undefined; ; await pause()) {
+      if (last !== undefined) await this.prefetcher.readAhead([last, end], KEYS_PER_TICK);
       let count = 0;
       let hasMore = false;
       for (const key of this.table.keys([last === undefined ? start : Buffer.from(last), end], 'all keys')) {
@@ -135,36 +151,54 @@ export class TableRepair {
         hasMore = count >= KEYS_PER_TICK && key.length <= TABLE_KEY_BYTES_MAX;
         if (hasMore) break;
       }
-      if (!hasMore) return this.endsWith(last);
+      if (!hasMore) return this.endsWith(last, start);
     }
   }
 
-  private readKeys(): { readonly sets: PartitionMap<KeySet>; readonly isOrdered: boolean } {
-    const sets = new PartitionMap<KeySet>();
+  /**
+   * Checks the records that have no mark, since a lookup that misses one does not fail. If an object's key misleads a
+   * search for one of them, it also misleads the search for the nearer end of the objects.
+   */
+  private isOrderedAroundObjects(): boolean {
+    const [[first, end], [objects, afterObjects]] = [EVERYTHING, ALL_OBJECTS];
+    if (ALL_OBJECTS.some((key) => this.table.misleads(key, 'all keys'))) return false;
+    return this.isOrdered(first, objects) && this.isOrdered(afterObjects, end);
+  }
+
+  /** It reads two keys beyond `end`, because the first may be a damaged one from within the range. */
+  private isOrdered(start: Buffer, end: Buffer): boolean {
     let last: Uint8Array | undefined;
-    for (const key of this.table.keys(EVERYTHING, 'all keys')) {
-      if (last !== undefined && !isBefore(last, key)) return { sets, isOrdered: false };
+    for (const key of this.table.keys([start, EVERYTHING[1]], 'all keys')) {
+      if (last !== undefined && !isBefore(last, key)) return false;
+      if (last !== undefined && !isBefore(last, end)) return true;
       last = key;
-      if (!isObjectKey(key)) continue;
+    }
+    return this.endsWith(last, start);
+  }
+
+  private async readKeys(): Promise<{ readonly sets: PartitionMap<KeySet>; readonly isOrdered: boolean }> {
+    const sets = new PartitionMap<KeySet>();
+    const add = (key: Uint8Array): void => {
+      if (!isObjectKey(key)) return;
       const partition = keyPartition(key);
       if (sets.get(partition) === undefined) sets.set(partition, new KeySet());
       sets.get(partition)?.add(objectMark(key));
-    }
-    return { sets, isOrdered: this.endsWith(last) };
+    };
+    return { sets, isOrdered: await this.visitKeys(add, /* pause */ async () => {}) };
   }
 
   /** A walk may end too early: lmdb-js takes a key whose length has become 0 for the end of the table. */
-  private endsWith(key: Uint8Array | undefined): boolean {
+  private endsWith(key: Uint8Array | undefined, start: Buffer): boolean {
     const [last] = this.table.range(EVERYTHING, 'all keys', DESCENDING);
-    return last === undefined || (key !== undefined && Buffer.compare(last.key, key) === 0);
+    return last === undefined || (key === undefined ? isBefore(last.key, start) : Buffer.compare(last.key, key) === 0);
   }
 
-  /** Undefined if a search finds other keys than the walk over all of them: a stray has misled it. */
-  private damagedWhereDiffering(sets: FoundKeys['sets'], digests: NonNullable<FoundKeys['digests']>) {
+  /** Undefined if a search finds other keys than the walk over all of them: a misnamed record has misled it. */
+  private damagedWhereDiffering(sets: PartitionMap<KeySet>, written: WrittenKeys) {
     const damaged: Uint8Array[] = [];
     for (const partition of sets.keys()) {
       const found = sets.get(partition);
-      if (found === undefined || writtenDigest(digests, partition)?.equals(found.digest)) continue;
+      if (found === undefined || !written.hasOtherDigest(partition, found)) continue;
       let count = 0;
       for (const { key, value } of this.table.range(objectBounds(partition), `partition ${partition}`)) {
         count++;
@@ -177,7 +211,7 @@ export class TableRepair {
 
   private salvage(found: StateEntry, keeps: Keeps): StateEntry | undefined {
     const { table } = this;
-    if (table.damage.isStray(found.key)) return undefined;
+    if (table.damage.isMisnamed(found.key)) return undefined;
     const isIntact = table.isIntact(found);
     if (isObjectKey(found.key) && !keeps(found.key, isIntact)) return undefined;
     if (isIntact) return found;
@@ -186,7 +220,7 @@ export class TableRepair {
     // A damaged record that cannot be restored or derived must stay, so that its use fails.
     if (isEssentialKey(entry.key) && corrected === undefined) return found;
     if (!isEssentialKey(entry.key) && !isObjectKey(entry.key)) return undefined;
-    // A stray may have the key of an intact record, and a corrected key may have been written again.
+    // A misnamed record may have the key of an intact record, and a corrected key may have been written again.
     return tryStore(() => table.get(entry.key, 'a record')) === undefined ? entry : undefined;
   }
 

@@ -8,9 +8,10 @@ import type {
   StateSpace,
   StateWrite,
 } from '../devices.ts';
+import type { Prefetcher } from '../prefetcher.ts';
 import type { StoreLimits } from '../store-options.ts';
 import { copySorted } from './sorted-copy.ts';
-import { EVERYTHING, keyAfter } from './state-format.ts';
+import { type Bounds, EVERYTHING, keyAfter } from './state-format.ts';
 
 /**
  * A state table that can move to a new file without free pages, while it is read and written.
@@ -36,6 +37,7 @@ export class CompactingTable implements RebuildableTable {
     private table: CountedTable,
     private readonly createCopy: () => Promise<StateCopy>,
     private readonly limits: BatchLimits,
+    private readonly prefetcher?: Pick<Prefetcher, 'readAhead'>,
   ) {}
 
   get(key: Uint8Array): Uint8Array | undefined {
@@ -126,6 +128,7 @@ export class CompactingTable implements RebuildableTable {
       while (!mirror.isComplete) {
         await mirror.advance(() => pace.shouldYield());
         await pace.rest();
+        await this.prefetcher?.readAhead(mirror.unread, STEP.entries, STEP.bytes);
         await pace.check(copy.table.space().bytes);
       }
       await this.afterWrites(async () => {
@@ -182,6 +185,8 @@ type BatchLimits = Pick<StoreLimits, 'batchEntries' | 'batchBytes'>;
 
 /** The entries of the copy are neighbours, so a transaction takes this many times as many as one of a checkpoint. */
 const BATCHES_PER_COMMIT = 4;
+/** About what one step copies. */
+const STEP = { entries: 500, bytes: 1 << 20 };
 
 /**
  * Fills a copy. Invariant: the copy with the pending writes equals the original up to the cursor, except for a write in
@@ -233,10 +238,14 @@ class Mirror {
     return this.committed;
   }
 
+  get unread(): Bounds {
+    const [first, end] = EVERYTHING;
+    return [this.cursor ? keyAfter(this.cursor) : first, end];
+  }
+
   /** Returns whether it has reached the end. */
   private read(shouldYield: () => boolean): boolean {
-    const [first, end] = EVERYTHING;
-    for (const { key, value } of this.original.range(this.cursor ? keyAfter(this.cursor) : first, end)) {
+    for (const { key, value } of this.original.range(...this.unread)) {
       if (this.hasPassed(key)) throw new Error('the state file is damaged: its keys are out of order');
       this.cursor = key;
       this.add({ key, value, isLast: true });

@@ -83,7 +83,7 @@ export function storedBytes(entryBytes: number): number {
 
 export const TABLE_KEY_BYTES_MAX = 1978;
 const PAGE_BYTES = 4096;
-const PAGE_HEADER_BYTES = 24;
+export const PAGE_HEADER_BYTES = 24;
 const META_PAGES = 2;
 const EMPTY_TREE = { treeBranchPageCount: 0, treeLeafPageCount: 0, overflowPages: 0 };
 const EMPTY_FILE = { ...EMPTY_TREE, free: EMPTY_TREE, pageSize: PAGE_BYTES, lastPageNumber: 1, entryCount: 0 };
@@ -101,6 +101,7 @@ const MAGIC = 0xbeefc0de;
 const PAGE_SIZE_AT = 48;
 const ROOT_AT = 136;
 const LAST_PAGE_AT = 144;
+const TRANSACTION_AT = 152;
 const META_BYTES = 160;
 const NO_ROOT = 0xffff_ffff_ffff_ffffn;
 
@@ -143,7 +144,47 @@ export async function removeHalfCreated(path: string): Promise<void> {
   if (size < META_PAGES * PAGE_BYTES) await rm(path, { force: true });
 }
 
-async function readAt(file: FileHandle, offset: number, length: number): Promise<Buffer> {
+/** The root page of the latest transaction. */
+export async function rootOf(file: FileHandle): Promise<{ readonly root: number; readonly pageBytes: number }> {
+  const first = await readAt(file, 0, META_BYTES);
+  const pageBytes = first.readUInt32LE(PAGE_SIZE_AT);
+  const second = await readAt(file, pageBytes, META_BYTES);
+  const meta = first.readBigUInt64LE(TRANSACTION_AT) > second.readBigUInt64LE(TRANSACTION_AT) ? first : second;
+  return { root: Number(meta.readBigUInt64LE(ROOT_AT)), pageBytes };
+}
+
+export interface PageNode {
+  readonly key: Uint8Array;
+  /** In a branch: the child. In a leaf: the first page of a value that is too large for it. */
+  readonly page: number | undefined;
+  readonly valueBytes: number;
+}
+
+/**
+ * Throws unless it is a page of the tree.
+ *
+ * ```
+ * page   = [18 bytes][u16 kind: 1 branch, 2 leaf][u16 bytes of the offsets][u16][u16 offset of each node]...
+ * branch = [u48 child][u16 key bytes][key]
+ * leaf   = [u32 value bytes][u16 flags: 1 large][u16 key bytes][key][the value, or the u64 page of a large one]
+ * ```
+ */
+export function nodesIn(page: Buffer): { readonly isLeaf: boolean; readonly nodes: readonly PageNode[] } {
+  const kind = page.readUInt16LE(18) & 0xf;
+  if (kind !== 1 && kind !== 2) throw new Error('not a page of the tree');
+  const isLeaf = kind === 2;
+  const nodes = Array.from({ length: page.readUInt16LE(20) / 2 }, (_, i): PageNode => {
+    const at = PAGE_HEADER_BYTES + page.readUInt16LE(PAGE_HEADER_BYTES + 2 * i);
+    const valueAt = at + 8 + page.readUInt16LE(at + 6);
+    const key = page.subarray(at + 8, valueAt);
+    if (!isLeaf) return { key, page: page.readUIntLE(at, 6), valueBytes: 0 };
+    const isLarge = (page.readUInt16LE(at + 4) & 1) !== 0;
+    return { key, page: isLarge ? page.readUIntLE(valueAt, 6) : undefined, valueBytes: page.readUInt32LE(at) };
+  });
+  return { isLeaf, nodes };
+}
+
+export async function readAt(file: FileHandle, offset: number, length: number): Promise<Buffer> {
   const bytes = Buffer.alloc(length);
   await file.read(bytes, 0, length, offset);
   return bytes;

@@ -31,13 +31,15 @@ export const STATE_FILE = 'state.mdb';
  * - `overlappingSync: false`: otherwise a value can be read before it is durable, and stays visible after a failed
  *   flush.
  * - `mapSize`: address space only, the file grows with its content; remapping a growing file would stall readers.
- * - no `useWritemap`: a stray pointer could damage the file. No `noReadAhead`: with read-ahead a restarted node warms
- *   up faster.
+ * - no `useWritemap`: a stray pointer could damage the file.
+ * - `noReadAhead`, unless a tool reads the whole file: a lookup would read 800 KiB instead of 15, and evict as much.
  * - no compression, cache or encoding: values are checksummed bytes, and the memtable is the cache.
  */
 export class LmdbStateTable implements CountedTable {
   /** The number of free pages at the latest {@link releasePages}. */
   private freePages = 0;
+  private readonly prefetches = new Set<Promise<void>>();
+  private mayPrefetch = true;
 
   private constructor(
     /** Must be updated when the file is renamed. */
@@ -53,7 +55,12 @@ export class LmdbStateTable implements CountedTable {
   ) {}
 
   /** `isNew`: nothing was ever stored. A transaction with up to `removals` removals succeeds even on a full disk. */
-  static async open(folder: string, isNew: boolean, removals: number, name = STATE_FILE): Promise<LmdbStateTable> {
+  static async open(
+    folder: string,
+    isNew: boolean,
+    removals: number,
+    { name = STATE_FILE, isReadWhole = false } = {},
+  ): Promise<LmdbStateTable> {
     await mkdir(folder, { recursive: true });
     const path = join(folder, name);
     if (isNew) await removeHalfCreated(path);
@@ -64,6 +71,8 @@ export class LmdbStateTable implements CountedTable {
         encoding: 'binary',
         keyEncoding: 'binary',
         overlappingSync: false,
+        // lmdb-js documents this option, but its types lack it.
+        ...{ noReadAhead: !isReadWhole },
         mapSize: MAP_BYTES,
         maxDbs: 1,
         maxReaders: 32,
@@ -79,6 +88,20 @@ export class LmdbStateTable implements CountedTable {
     const value = Buffer.allocUnsafe(reused.length);
     value.set(reused.subarray(0, reused.length));
     return value;
+  }
+
+  async prefetch(keys: readonly Uint8Array[]): Promise<void> {
+    if (!this.mayPrefetch) return;
+    const done = this.database.prefetch([...keys]);
+    this.prefetches.add(done);
+    await done;
+    this.prefetches.delete(done);
+  }
+
+  /** Call it before the file is truncated: a thread that touched a page beyond its end would kill the process. */
+  async endPrefetches(): Promise<void> {
+    this.mayPrefetch = false;
+    await Promise.all(this.prefetches);
   }
 
   range(start: Uint8Array, end: Uint8Array, isReverse = false): Iterable<StateEntry> {
@@ -111,14 +134,20 @@ export class LmdbStateTable implements CountedTable {
 
   async write(batch: readonly StateWrite[]): Promise<void> {
     await this.preallocate(batch);
+    const checks: Promise<boolean>[] = [];
     try {
-      await this.database.batch(() => {
-        for (const { key, value, isLast } of batch) {
+      const committed = this.database.batch(() => {
+        for (const { key, value, isLast, onMissing } of batch) {
+          if (onMissing !== undefined) checks.push(this.database.ifNoExists(key, doNothing));
           if (value === undefined) this.database.remove(key);
           else if (isLast) this.database.put(key, value, APPEND);
           else this.database.put(key, value);
         }
       });
+      const [, areMissing] = await Promise.all([committed, Promise.all(checks)]);
+      if (!areMissing.includes(true)) return;
+      for (const [i, write] of batch.filter(({ onMissing }) => onMissing).entries())
+        if (areMissing[i]) write.onMissing?.();
     } catch (error) {
       throw await reasonOf(error);
     }
@@ -135,8 +164,9 @@ export class LmdbStateTable implements CountedTable {
     return { bytes, reusable: free * pageBytes, ahead };
   }
 
-  close(): Promise<void> {
-    return this.database.close();
+  async close(): Promise<void> {
+    await this.endPrefetches();
+    await this.database.close();
   }
 
   pages(): PageCounts {
@@ -194,6 +224,8 @@ export class LmdbStateTable implements CountedTable {
     }
   }
 }
+
+function doNothing(): void {}
 
 /** lmdb-js accepts options in place of the version, as for `putSync`. Its types do not say so. */
 const APPEND = { append: true } as unknown as number;

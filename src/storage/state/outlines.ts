@@ -39,6 +39,7 @@ export class Outlines {
     private readonly table: CheckedTable,
     readonly generation: number,
     private readonly objectBytesMin: number,
+    private readonly isWritten: (stateKey: Buffer) => boolean,
   ) {}
 
   isLarge(object: Uint8Array | undefined): object is Uint8Array {
@@ -120,9 +121,9 @@ export class Outlines {
     return isUsed;
   }
 
-  /** An object may have vanished from the disk, and left its outline behind. */
+  /** An object may have vanished from the disk, and left its outline behind. Or both may have come back. */
   private has(stateKey: Buffer): boolean {
-    return this.table.count([stateKey, keyAfter(stateKey)], 'an object') > 0;
+    return this.isWritten(stateKey) && this.table.count([stateKey, keyAfter(stateKey)], 'an object') > 0;
   }
 }
 

@@ -14,7 +14,7 @@ const KEPT_BYTES = 1 << 20;
 
 /** The files of a compaction: the state file, and beside it the copy that replaces it. */
 export class StateFiles {
-  private readonly path: string;
+  readonly path: string;
   private readonly copyPath: string;
 
   /** `removals`: as for {@link LmdbStateTable.open}. */
@@ -25,6 +25,10 @@ export class StateFiles {
   ) {
     this.path = join(folder, STATE_FILE);
     this.copyPath = join(folder, COPY_FILE);
+  }
+
+  prefetch(keys: readonly Uint8Array[]): Promise<void> {
+    return this.table.prefetch(keys);
   }
 
   async createCopy(): Promise<StateCopy> {
@@ -68,7 +72,7 @@ export class StateFiles {
     } finally {
       await file.close();
     }
-    return LmdbStateTable.open(this.folder, false, this.removals, COPY_FILE);
+    return LmdbStateTable.open(this.folder, false, this.removals, { name: COPY_FILE });
   }
 
   private async rename(original: FileHandle): Promise<void> {
@@ -96,6 +100,7 @@ export class StateFiles {
     try {
       // On some file systems the lock files have no names.
       if (existsSync(lockOf(this.copyPath))) await rename(lockOf(this.copyPath), lockOf(this.path));
+      await table.endPrefetches();
       const { size, nlink } = await file.stat();
       for (let left = size - FREED_BYTES; nlink === 0 && left >= KEPT_BYTES; left -= FREED_BYTES) {
         await file.truncate(left);

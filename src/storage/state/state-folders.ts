@@ -68,7 +68,7 @@ export async function requireFinished(folder: string): Promise<void> {
 /** Opens the table of a folder that {@link makeStateFolders} has made. Errors: FatalError, if it cannot be read. */
 export async function openStateFolder(folder: string): Promise<StateTable> {
   try {
-    return await LmdbStateTable.open(join(folder, STATE), false, 0);
+    return await LmdbStateTable.open(join(folder, STATE), false, 0, { isReadWhole: true });
   } catch (error) {
     throw new FatalError(`${folder} cannot be read: ${messageOf(error)}`, 1, { cause: error });
   }
@@ -135,7 +135,7 @@ async function fillTables<T>(folders: readonly string[], fill: Fill<T>): Promise
   const states: StateTable[] = [];
   try {
     await inEach(folders, async (folder) => {
-      states.push(await LmdbStateTable.open(join(folder, INCOMPLETE), true, 0));
+      states.push(await LmdbStateTable.open(join(folder, INCOMPLETE), true, 0, { isReadWhole: true }));
     });
     return await fill(states);
   } catch (error) {

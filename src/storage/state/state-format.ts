@@ -13,6 +13,7 @@
  *     7 | partition | bucket             -> keys | expiring keys | bytes, varints, see `StoredCounts`
  *     8                                  -> generation | the partitions whose counts are stale, varints
  *     9 | partition                      -> the digest of its objects' keys: two varints, see `KeyDigest`
+ *    10 | partition | index u32          -> marks of its objects' keys: big-endian f64s, see `StoredMarks`
  *
  * A partition is a big-endian u16, a generation a u48. Keys are UTF-8, which has no byte 0xff, so tombstones follow
  * all other objects. A checksum follows each value, see `CheckedTable`.
@@ -38,6 +39,7 @@ const OUTLINES = 6;
 const BUCKET_ROWS = 7;
 export const STALE_COUNTS_KEY = Buffer.of(8);
 const DIGESTS = 9;
+const MARKS = 10;
 const STATE_VERSION = 1;
 const HAS_DIGESTS = 1;
 
@@ -45,6 +47,7 @@ export type Bounds = readonly [start: Buffer, end: Buffer];
 
 export const EVERYTHING: Bounds = [Buffer.alloc(0), Buffer.of(0xff)];
 export const ALL_CLOCKS: Bounds = startingWith(Buffer.of(CLOCKS));
+export const ALL_OBJECTS: Bounds = startingWith(Buffer.of(OBJECTS));
 export const ALL_COUNTS: Bounds = startingWith(Buffer.of(COUNTS));
 export const ALL_DIGESTS: Bounds = startingWith(Buffer.of(DIGESTS));
 
@@ -53,6 +56,12 @@ const partitionKey = (kind: number, partition: Partition): Buffer => Buffer.of(k
 export const clockKey = (partition: Partition): Buffer => partitionKey(CLOCKS, partition);
 export const countKey = (partition: Partition): Buffer => partitionKey(COUNTS, partition);
 export const digestKey = (partition: Partition): Buffer => partitionKey(DIGESTS, partition);
+
+export const marksKey = (partition: Partition, index: number): Buffer =>
+  Buffer.of(MARKS, partition >>> 8, partition, index >>> 24, index >>> 16, index >>> 8, index);
+export const marksIndex = (key: Uint8Array): number => bufferOf(key).readUInt32BE(KEY_AT);
+export const marksBounds = (partition: Partition): Bounds => startingWith(partitionKey(MARKS, partition));
+export const isMarksKey = (key: Uint8Array): boolean => key[0] === MARKS;
 
 /** Whether the key has only a kind and a partition. */
 export const isPartitionKey = (key: Uint8Array): boolean => key.length === KEY_AT;
@@ -311,7 +320,7 @@ export class CheckedTable {
     } catch (error) {
       throw unreadable(where, error);
     }
-    if (stored === undefined || this.damage.isStray(key)) return undefined;
+    if (stored === undefined || this.damage.isMisnamed(key)) return undefined;
     const value = this.verified(key, stored);
     if (value === undefined) throw damaged(where);
     return value;
@@ -321,7 +330,7 @@ export class CheckedTable {
   *range([start, end]: Bounds, where: string, order = ASCENDING): Generator<CheckedEntry, void> {
     try {
       for (const { key, value } of this.table.range(start, end, order.isReverse))
-        if (!this.damage.isStray(key)) yield { key, value: this.verified(key, value) };
+        if (!this.damage.isMisnamed(key)) yield { key, value: this.verified(key, value) };
     } catch (error) {
       throw unreadable(where, error);
     }
@@ -330,7 +339,7 @@ export class CheckedTable {
   /** The keys of all entries, including damaged ones. */
   *keys([start, end]: Bounds, where: string): Generator<Uint8Array, void> {
     try {
-      for (const key of this.table.keys(start, end)) if (!this.damage.isStray(key)) yield key;
+      for (const key of this.table.keys(start, end)) if (!this.damage.isMisnamed(key)) yield key;
     } catch (error) {
       throw unreadable(where, error);
     }
@@ -350,7 +359,7 @@ export class CheckedTable {
 
   /** The number of entries, including damaged ones. */
   count([start, end]: Bounds, where: string): number {
-    if (this.damage.hasStrays) return [...this.keys([start, end], where)].length;
+    if (this.damage.hasMisnamed) return [...this.keys([start, end], where)].length;
     try {
       return this.table.count(start, end);
     } catch (error) {

@@ -9,21 +9,21 @@ import type { StateEntry } from '../devices.ts';
  */
 export class TableDamage {
   needsRebuild = false;
-  private readonly strays = new Set<string>();
+  private readonly misnamed = new Set<string>();
 
   constructor(private readonly isIntact: (entry: StateEntry) => boolean) {}
 
-  get hasStrays(): boolean {
-    return this.strays.size > 0;
+  get hasMisnamed(): boolean {
+    return this.misnamed.size > 0;
   }
 
-  /** Reads skip a stray, as if the rebuild had dropped it already. */
-  isStray(key: Uint8Array): boolean {
-    return this.hasStrays && this.strays.has(textOf(key));
+  /** Reads skip a misnamed record, as if the rebuild had dropped it already. */
+  isMisnamed(key: Uint8Array): boolean {
+    return this.hasMisnamed && this.misnamed.has(textOf(key));
   }
 
-  addStray(key: Uint8Array): void {
-    this.strays.add(textOf(key));
+  addMisnamed(key: Uint8Array): void {
+    this.misnamed.add(textOf(key));
     this.needsRebuild = true;
   }
 
@@ -33,7 +33,7 @@ export class TableDamage {
   }
 
   onRebuilt(): void {
-    this.strays.clear();
+    this.misnamed.clear();
     this.needsRebuild = false;
   }
 

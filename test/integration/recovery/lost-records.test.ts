@@ -3,8 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { tryStore } from '../../../src/contracts/errors.ts';
 import { type ObjectKey, objectKey, partition } from '../../../src/core/ids.ts';
 import { ASCENDING, DESCENDING } from '../../../src/core/key-order.ts';
+import { UNREADABLE_MS } from '../../../src/recovery/damage-repair.ts';
 import { LOST_FOR_GOOD } from '../../../src/recovery/lost-key-search.ts';
-import { metaStateKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
+import { marksKey, metaBounds, metaStateKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';
 
@@ -84,7 +85,7 @@ it('a scan does not return a key again from a record whose partition bits have f
   const key = objectKey('b', 'k3');
   const [store, { state }] = [cluster.store('n1'), cluster.disk('n1')];
   state.misname(objectStateKey(only, key), objectStateKey(partition(0x8000), key));
-  // The stray lies behind the key's place. A full comparison would find that the peer's next page lacks the key.
+  // The misnamed record lies behind the key's place. A full comparison would find that the peer's next page lacks the key.
   expect(() => store.scan(only, key, 10)).toThrow('keys are out of order');
   expect(await read(cluster, 'n1', 'k3', 1)).toEqual(['k3']);
 });
@@ -155,9 +156,24 @@ it('with two of five nodes down, the value is never absent, and is restored once
   await expectRestored(cluster, damaged, 'k3');
 });
 
-it.each([false, true])(
-  'a delete that only one owner has left does not return; with a flipped bit there: %s',
-  async (flips) => {
+it('an owner that starts without most of its keys, with two of five nodes down, gets all of them back', async () => {
+  const cluster = await filled({ nodes: 5 });
+  const names = Array.from({ length: 150 }, (_, i) => `m${i}`);
+  await cluster.settle(Promise.all(names.map((key) => cluster.node('n1').api.keys.write(put(key, key, { w: 3 })))));
+  const [damaged = '', intact = '', down = ''] = cluster.ids.filter((id) => has(cluster, id, 'k3'));
+  const away = [down, cluster.ids.find((id) => !has(cluster, id, 'k3')) ?? ''];
+  for (const id of [...away, damaged]) await cluster.stop(id);
+  for (const key of names) lose(cluster, damaged, key, 'record');
+  await cluster.start([damaged]);
+  expect(await read(cluster, damaged, 'm7', 1)).toEqual(['m7']);
+  await cluster.start(away);
+  await cluster.until(() => cluster.node(damaged).recovery.restored === names.length, 'the records to be restored');
+  for (const id of [damaged, intact, down]) expect(names.filter((key) => !has(cluster, id, key))).toEqual([]);
+});
+
+it.each(['nothing', 'a key', 'several keys', 'a key and the fingerprints'])(
+  'a delete that only one owner has left does not return if that owner loses %s',
+  async (loss) => {
     const cluster = await filled();
     await cluster.stop('n3');
     await cluster.settle(cluster.node('n1').api.keys.write(remove('k1')));
@@ -165,8 +181,15 @@ it.each([false, true])(
     cluster.wipe('n2');
     await cluster.stop('n1');
     forgetDotLog(cluster, 'n1');
-    if (flips) lose(cluster, 'n1', 'k3', 'key');
-    await cluster.start();
+    const { state } = cluster.disk('n1');
+    for (const hint of state.keys(...metaBounds('hint/'))) state.spoil(hint, undefined);
+    if (loss !== 'nothing') lose(cluster, 'n1', 'k3', 'key');
+    if (loss === 'several keys') for (const key of ['k4', 'k5']) lose(cluster, 'n1', key, 'record');
+    // As in the first start after an upgrade.
+    if (loss === 'a key and the fingerprints') state.spoil(marksKey(only, 0), undefined);
+    for (const id of cluster.ids) await cluster.launch(id);
+    // No other clock has the delete, so the repair waits for it.
+    await cluster.pass(UNREADABLE_MS);
     await cluster.until(
       () => cluster.ids.every((id) => has(cluster, id, 'k3') && !has(cluster, id, 'k1')),
       'equal keys',

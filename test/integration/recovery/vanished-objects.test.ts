@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { runCount } from '../../../src/core/causality/dot-set.ts';
 import { objectKey, type Partition, partition } from '../../../src/core/ids.ts';
 import { OBJECTS_VANISHED } from '../../../src/membership/membership.ts';
-import { objectStateKey } from '../../../src/storage/state/state-format.ts';
+import { marksKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 
@@ -84,9 +84,10 @@ async function startWithout(cluster: InProcessCluster, id: string, key: string):
   await cluster.start([id]);
 }
 
-/** Another object goes too: a single one would be identified, and restored like a damaged record. */
+/** The fingerprints and another object go too. Otherwise it would be identified, and restored like a damaged record. */
 async function vanish(cluster: InProcessCluster, id: string, key: string): Promise<void> {
   await cluster.stop(id);
+  cluster.disk(id).state.spoil(marksKey(only, 0), undefined);
   for (const one of [key, 'k7']) cluster.disk(id).state.spoil(objectStateKey(only, objectKey('b', one)), undefined);
 }
 

@@ -72,6 +72,18 @@ export class ObservedStore implements Store {
     private readonly writeOf: WriteOf,
   ) {}
 
+  get isCold(): boolean {
+    return this.inner.isCold;
+  }
+
+  readAhead(...scan: Parameters<Store['readAhead']>): Promise<void> | undefined {
+    return this.inner.readAhead(...scan);
+  }
+
+  prefetch(partition: Partition, key: ObjectKey, bodyBytes?: number): Promise<void> | undefined {
+    return this.inner.prefetch(partition, key, bodyBytes);
+  }
+
   get isBehind(): boolean {
     return this.inner.isBehind;
   }

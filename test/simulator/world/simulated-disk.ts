@@ -1,12 +1,20 @@
 import type { Sequence } from '../../../src/contracts/ports.ts';
 import type { Partition } from '../../../src/core/ids.ts';
-import type { RebuildableTable, Salvage, StateEntry, StateSpace, StateWrite } from '../../../src/storage/devices.ts';
+import type {
+  PageCache,
+  RebuildableTable,
+  Salvage,
+  StateEntry,
+  StateSpace,
+  StateWrite,
+} from '../../../src/storage/devices.ts';
 import type { DiskSpace } from '../../../src/storage/disk.ts';
 import {
   CHECKSUM_BYTES,
   completedOf,
   countKey,
   EVERYTHING,
+  isMarksKey,
   isObjectKey,
   objectBounds,
   readCount,
@@ -43,6 +51,7 @@ const OPERATION_MS: Readonly<Record<DeviceOperation, number>> = {
   remove: 0.2,
   commit: 1.5,
 };
+const READ_STEP_MS = 250;
 
 /**
  * A machine's disk: what a process sees of it, and what is left of that after a crash. It outlives processes; a folder
@@ -103,6 +112,28 @@ export class SimulatedDisk {
     return { log: this.log, state: new FaultyReads(this.state, () => this.failsRead()) };
   }
 
+  /** For a state that does not fit into memory: each prefetch takes a random time, mostly short. */
+  pageCache(life: NodeLife): PageCache {
+    let faults = 0;
+    const touch = (): Promise<void> =>
+      new Promise((resolve) => {
+        const usualMs = 0.1 + 10 * roll(this.world.seed, this.machine, this.operations++, 9) ** 8;
+        this.noted('a key was prefetched');
+        this.afterRead(usualMs, () => {
+          if (!life.isOver) life.run(resolve);
+        });
+      });
+    return { faults: () => faults++, touch, readAhead: touch, threads: 2 };
+  }
+
+  /** A long read goes on at the disk's current speed, so that it does not outlast the fault that has slowed it. */
+  private afterRead(usualMs: number, done: () => void): void {
+    const { slowness } = this.weather;
+    const leftMs = usualMs - READ_STEP_MS / slowness;
+    if (leftMs > 0) this.world.schedule(READ_STEP_MS, LABEL.disk, () => this.afterRead(leftMs, done));
+    else this.world.schedule(usualMs * slowness, LABEL.disk, done);
+  }
+
   /** The process is gone, the machine is not: the system still writes what it was given. */
   processEnded(): void {
     this.survive(() => Number.POSITIVE_INFINITY);
@@ -156,6 +187,11 @@ export class SimulatedDisk {
   /** The objects of the state table as they lie there, each under its key of the table. */
   objects(): readonly StateEntry[] {
     return [...(this.state?.range(...EVERYTHING) ?? [])].filter((one) => isObjectKey(one.key) && this.holds(one));
+  }
+
+  /** The records of fingerprints. */
+  marks(): readonly StateEntry[] {
+    return [...(this.state?.range(...EVERYTHING) ?? [])].filter((one) => isMarksKey(one.key) && this.holds(one));
   }
 
   /** A byte of the record is another one from now on. Returns the record as it is then. */

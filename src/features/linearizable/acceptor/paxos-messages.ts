@@ -23,9 +23,19 @@ import { type Ballot, isNack, NO_BALLOT, readBallot, writeBallot } from '../paxo
 import type { Acceptors } from './acceptors.ts';
 
 /** Paxos phase 1. */
-export const PREPARE = defineMethod('promise', 10, { batchId: 14, hasEpoch: true, latencyOf: 'reads' });
+export const PREPARE = defineMethod('promise', 10, {
+  batchId: 14,
+  hasEpoch: true,
+  latencyOf: 'reads',
+  keyOf: readAddress,
+});
 /** Paxos phase 2. */
-export const ACCEPT = defineMethod('accept', 11, { batchId: 15, hasEpoch: true, latencyOf: 'writes' });
+export const ACCEPT = defineMethod('accept', 11, {
+  batchId: 15,
+  hasEpoch: true,
+  latencyOf: 'writes',
+  keyOf: readAddress,
+});
 /** Makes an acceptor reject all lower ballots of a partition. */
 export const RAISE_FLOOR = defineMethod('floor', 23, { hasEpoch: true });
 

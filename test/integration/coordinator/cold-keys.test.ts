@@ -1,0 +1,85 @@
+/** Whole nodes whose keys are not in memory, with a disk that takes as long as the test wants. */
+import { beforeEach, expect, it } from 'vitest';
+import { objectKey, partition } from '../../../src/core/ids.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
+
+let cluster: InProcessCluster;
+let owners: readonly string[];
+let outsider: string;
+/** The nodes whose disks hang, and the prefetches that wait for them. */
+let hanging: readonly string[];
+let held: (() => void)[];
+let hasFaults: boolean;
+
+const keysAt = (id = '') => cluster.node(id).api.keys;
+const isStored = (id: string): boolean => cluster.store(id).read(partition(0), objectKey('b', 'cold')) !== undefined;
+
+function release(): void {
+  hanging = [];
+  for (const end of held.splice(0)) end();
+}
+
+beforeEach(async () => {
+  cluster = new InProcessCluster({ nodes: 4, partitions: 1 });
+  [hanging, held, hasFaults] = [[], [], true];
+  let faults = 0;
+  for (const id of cluster.ids) {
+    const touch = () => new Promise<void>((end) => (hanging.includes(id) ? held.push(end) : end()));
+    cluster.pageCaches.set(id, { faults: () => (hasFaults ? ++faults : faults), touch, threads: 2 });
+  }
+  await cluster.start();
+  ({ owners } = cluster.node('n1').api.ringOf('b', 'cold'));
+  outsider = cluster.ids.find((id) => !owners.includes(id)) ?? '';
+});
+
+it('a hot key does not wait behind cold ones, which take only their share of the threads', async () => {
+  await cluster.settle(keysAt(outsider).get(get('hot', { r: 3 })));
+  hanging = owners;
+  const cold = Promise.all(['a', 'b', 'c', 'd'].map((key) => keysAt(outsider).get(get(key, { r: 3 }))));
+  expect(valuesOf(await cluster.settle(keysAt(outsider).get(get('hot', { r: 3 }))))).toEqual([]);
+  expect(held).toHaveLength(2 * owners.length);
+  release();
+  expect(await cluster.settle(cold)).toHaveLength(4);
+});
+
+it('a request does not overtake a write to its key, even after the last page fault', async () => {
+  hanging = owners.slice(2);
+  await cluster.settle(keysAt(owners[0]).write(put('cold', 'v')));
+  // Anti-entropy must not bring the write meanwhile.
+  cluster.loses = () => true;
+  hasFaults = false;
+  await cluster.pass(3000);
+  expect(hanging.map(isStored)).toEqual([false]);
+  const read = keysAt(owners[2]).get(get('cold', { r: 1 }));
+  await cluster.pass(100);
+  release();
+  expect(valuesOf(await cluster.settle(read))).toEqual(['v']);
+});
+
+it.each(['an owner', 'another node'])('a write at %s is not applied after its deadline', async (at) => {
+  hanging = owners;
+  const node = at === 'an owner' ? owners[0] : outsider;
+  await cluster.settle(errorOf(keysAt(node).write(put('cold', 'late', { r: 1, sloppy: false }))));
+  release();
+  await cluster.pass(5000);
+  expect(owners.filter(isStored)).toEqual([]);
+});
+
+it('nothing is prefetched without page faults', async () => {
+  hasFaults = false;
+  await cluster.settle(keysAt(outsider).get(get('other', { r: 3 })));
+  await cluster.pass(3000);
+  hanging = owners;
+  await cluster.settle(keysAt(outsider).write(put('cold', 'v', { w: 3 })));
+  expect(held).toEqual([]);
+});
+
+it('a pending prefetch causes no others after the last page fault', async () => {
+  hanging = owners.slice(2);
+  await cluster.settle(keysAt(owners[0]).write(put('cold', 'v')));
+  hasFaults = false;
+  await cluster.pass(3000);
+  await cluster.settle(keysAt(outsider).get(get('other', { r: 3, sloppy: false })));
+  expect(held).toHaveLength(1);
+});
