@@ -246,7 +246,7 @@ export class LocalApi implements StoreApi {
   }
 
   putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void> {
-    return this.membership.putSettings(settings, timeoutMs);
+    return this.membership.proposals.putSettings(settings, timeoutMs);
   }
 
   tokens(): readonly AccessToken[] {
@@ -254,11 +254,11 @@ export class LocalApi implements StoreApi {
   }
 
   addToken(token: AccessToken, timeoutMs: number): Promise<void> {
-    return this.membership.changeAccess({ kind: 'add', token }, timeoutMs);
+    return this.membership.proposals.changeAccess({ kind: 'add', token }, timeoutMs);
   }
 
   removeToken(name: string, timeoutMs: number): Promise<void> {
-    return this.membership.changeAccess({ kind: 'remove', name }, timeoutMs);
+    return this.membership.proposals.changeAccess({ kind: 'remove', name }, timeoutMs);
   }
 
   async secureCluster(timeoutMs: number): Promise<void> {
@@ -274,7 +274,7 @@ export class LocalApi implements StoreApi {
       const detail = `these members would be locked out: ${access.waitsFor.join('; ')}. First ${advice}`;
       throw new StoreError('conflict', detail, { retryable: false });
     }
-    if (!access.closed) await this.membership.changeAccess({ kind: 'close' }, timeoutMs);
+    if (!access.closed) await this.membership.proposals.changeAccess({ kind: 'close' }, timeoutMs);
   }
 
   /**

@@ -1,19 +1,7 @@
-import { type ErrorCode, FatalError, messageOf, StoreError } from '../contracts/errors.ts';
-import { type Logger, type PeerRejection, sleep } from '../contracts/ports.ts';
-import { type Timestamp, timestampAt } from '../core/causality/timestamp.ts';
-import type { AccessChange } from '../core/cluster/access.ts';
-import type { BucketProperties, ConversionStage } from '../core/cluster/bucket-properties.ts';
-import type {
-  ClusterSettings,
-  ClusterState,
-  Member,
-  Origin,
-  RunningDeletion,
-  StagedChange,
-} from '../core/cluster/cluster-state.ts';
-import type { Command, RetireCommand } from '../core/cluster/command.ts';
+import { FatalError } from '../contracts/errors.ts';
+import type { Logger, PeerRejection } from '../contracts/ports.ts';
+import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
-import type { OwnershipTable } from '../core/ring/planner.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { RELEASE_MIN } from '../rpc/protocol.ts';
 import { CompactionTurns } from './compaction-turns.ts';
@@ -31,11 +19,11 @@ import type { UpgradeObstacle } from './joining/skipped-release.ts';
 import { MembershipView } from './membership-view.ts';
 import { Peers, withConfigAddresses } from './peers.ts';
 import { PropertySync } from './property-sync.ts';
+import { Proposals } from './proposals.ts';
 import { GroupMembership, type MembershipOptions } from './raft-group/group-membership.ts';
 import type { MetadataGroup } from './raft-group/metadata-group.ts';
 import { RAFT } from './raft-group/metadata-group.ts';
-import { dueReport } from './self-report.ts';
-import { NO_INCARNATION, ServingState } from './serving-state.ts';
+import { ServingState } from './serving-state.ts';
 
 /** How long reads wait for a metadata leader. Then a data folder that is not empty serves them provisionally. */
 const PROVISIONAL_AFTER_MS = 5000;
@@ -45,10 +33,6 @@ const PROVISIONAL_RETRY_MS = 500;
  * longer than this for silent peers, so a node with the wrong folder exits before it can get an incarnation.
  */
 const FIND_OWN_MS = 500;
-/** The timeout of proposals that background work makes, and repeats after a failure. */
-const STEP_MS = 2000;
-const NEXT_REPORT_MS = 50;
-const REPORT_RETRY_MS = 1000;
 
 /** Logged for each partition that has fewer objects on disk than were written. */
 export const OBJECTS_VANISHED =
@@ -58,7 +42,7 @@ export const OBJECTS_VANISHED =
  * What a node knows about its cluster. There are two sources, and neither changes the other:
  *
  * - Members, owners and settings are *agreed*, by Raft (`raft-group/`). Each new cluster state becomes a {@link
- *   MembershipView}, which requests read without waiting for the group. The methods here propose changes.
+ *   MembershipView}, which requests read without waiting for the group. {@link Proposals} changes it.
  * - Which peers are up is *observed*, by each node for itself, from heartbeats (`failure-detection/`). That decides
  *   whom a request asks, but only an operator removes a member.
  *
@@ -73,16 +57,13 @@ export class Membership {
   readonly pauseDetector: PauseDetector;
   readonly vitals: Vitals;
   readonly properties: PropertySync;
+  readonly proposals: Proposals;
   private readonly groupMembership: GroupMembership;
   private readonly peers: Peers;
   private readonly compactionTurns: CompactionTurns;
   private heartbeats: Heartbeats | undefined;
-  /** The session of this node's proposals: its latest start that got an incarnation. */
-  private start: string | undefined;
-  private proposals = 0;
   private isStopped = false;
   private hasSeenQuorums = false;
-  private isReporting = false;
   private isClockRight = true;
   isDraining = false;
   private current: MembershipView | undefined;
@@ -113,9 +94,17 @@ export class Membership {
       state: () => this.current?.state,
       leader: () => this.leader,
       voters: () => this.metadata?.voters ?? [],
-      isStarting: () => this.start === undefined && !this.properties.isInformed,
+      isStarting: () => !this.proposals.hasSession && !this.properties.isInformed,
       waitForEpoch: (epoch, withinMs) => this.waitForEpoch(epoch, withinMs),
       onFetched: () => this.current && this.setView(this.current.state),
+    });
+    this.proposals = new Proposals({
+      ...options,
+      peerClocks: this.peerClocks,
+      properties: this.properties,
+      metadata: () => this.metadata,
+      state: () => this.current?.state,
+      isStopped: () => this.isStopped,
     });
     this.compactionTurns = new CompactionTurns({ ...options, detector: this.detector, peers: () => this.peers.ids });
     this.groupMembership = new GroupMembership({
@@ -124,7 +113,7 @@ export class Membership {
       peers: this.peers,
       onState: (state) => this.onState(state),
       onIncarnation: (incarnation) => this.onIncarnation(incarnation),
-      effectiveAt: () => this.effectiveAt(),
+      effectiveAt: () => this.proposals.effectiveAt(),
       mayLead: (node) => this.detector.mayCoordinate(node, options.clock.monotonicMs()),
     });
   }
@@ -250,6 +239,7 @@ export class Membership {
   private checkClock(): void {
     const { agrees, skewMs } = this.peerClocks;
     if (agrees === this.isClockRight) return;
+    if (!agrees && Math.abs(this.peerClocks.provenSkewMs) <= SKEW_MS_MAX) return;
     this.isClockRight = agrees;
     const { logger } = this.options;
     if (agrees) return logger.info({}, 'the clock of this node agrees with those of most nodes again');
@@ -319,62 +309,6 @@ export class Membership {
     return this.metadata?.refresh(timeoutMs) ?? Promise.resolve(false);
   }
 
-  /** `stage`: set if the bucket is to become linearizable. Errors: as putSettings. */
-  putBucket(bucket: string, properties: BucketProperties, timeoutMs: number, stage?: ConversionStage): Promise<void> {
-    const change = { bucket, properties, stamp: this.effectiveAt(), ...(stage && { stage }) };
-    const command = (origin: Origin): Command => ({ kind: 'bucket', origin, ...change });
-    // A conversion asks every member after this stage anyway.
-    return stage === 'closed' ? this.propose(command, timeoutMs) : this.changeProperties(command, timeoutMs);
-  }
-
-  /** Errors: as putSettings; conflict at the limit of buckets. */
-  markTouched(bucket: string, timeoutMs: number): Promise<void> {
-    const since = this.effectiveAt();
-    return this.propose((origin) => ({ kind: 'touched', origin, bucket, since }), timeoutMs, 'conflict');
-  }
-
-  /**
-   * The timestamp from which a change that is made now takes effect. It is ahead by the largest difference between two
-   * nodes' clocks, so that every write before the change has an earlier one.
-   */
-  private effectiveAt(): Timestamp {
-    return timestampAt(this.peerClocks.nowMs() + 2 * SKEW_MS_MAX);
-  }
-
-  /** Errors: as putSettings; conflict if a member runs an earlier release, or too many deletions are running. */
-  deleteBucket(bucket: string, timeoutMs: number): Promise<void> {
-    return this.propose((origin) => ({ kind: 'deleteBucket', origin, bucket }), timeoutMs, 'conflict');
-  }
-
-  reportPurge({ bucket, since }: RunningDeletion): Promise<void> {
-    return this.propose((origin) => ({ kind: 'purged', origin, bucket, since }), STEP_MS);
-  }
-
-  /** Errors: no-leader; deadline-exceeded if the change is committed, but not yet confirmed by the members. */
-  putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void> {
-    return this.changeProperties((origin) => ({ kind: 'settings', origin, settings }), timeoutMs);
-  }
-
-  /** Errors: as putSettings; conflict if this change of access is impossible. */
-  changeAccess(change: AccessChange, timeoutMs: number): Promise<void> {
-    return this.propose((origin) => ({ kind: 'access', origin, change }), timeoutMs, 'conflict');
-  }
-
-  /** Errors, also of `discard` and `apply`: as putSettings; conflict if the cluster's state forbids it. */
-  stage(change: StagedChange, timeoutMs: number): Promise<void> {
-    return this.propose((origin) => ({ kind: 'stage', origin, change }), timeoutMs, 'conflict');
-  }
-
-  discard(timeoutMs: number, change?: StagedChange): Promise<void> {
-    const only = change === undefined ? {} : { change };
-    return this.propose((origin) => ({ kind: 'discard', origin, ...only }), timeoutMs, 'conflict');
-  }
-
-  /** `ownership`: as planned in that epoch. */
-  apply(planned: Epoch, ownership: OwnershipTable, timeoutMs: number): Promise<void> {
-    return this.propose((origin) => ({ kind: 'apply', origin, epoch: planned, ownership }), timeoutMs, 'conflict');
-  }
-
   /**
    * Handles the loss of a write that this process made. The partition must catch up before it is served (rule
    * catch-up-after-loss), and later writes need a new incarnation, or they could reuse the lost write's dot (rule
@@ -390,11 +324,6 @@ export class Membership {
     this.servingState.noteLostWrite();
     this.heartbeats?.beat();
     this.groupMembership.renewIncarnation().catch(this.options.onFatal);
-  }
-
-  /** Reports that this node has done its part in an ownership change. Errors: no-leader. */
-  step(partitions: readonly (readonly [Partition, Epoch])[], hasLeft: boolean): Promise<void> {
-    return this.propose((origin) => ({ kind: 'step', origin, partitions, hasLeft }), STEP_MS);
   }
 
   /** Whether a message of another node has had a later epoch. If not, the view may still be outdated. */
@@ -416,11 +345,6 @@ export class Membership {
     });
   }
 
-  /** Errors: no-leader; conflict if the cluster has changed since the owners agreed. */
-  retire(retirement: Omit<RetireCommand, 'kind' | 'origin'>, timeoutMs: number): Promise<void> {
-    return this.propose((origin) => ({ kind: 'retire', origin, ...retirement }), timeoutMs);
-  }
-
   /**
    * The owners with which the partition has yet to sync (rule catch-up-after-loss). One that an operator has excepted
    * counts again while it is up, since its writes can then be fetched after all.
@@ -432,30 +356,6 @@ export class Membership {
       if (id === self || state === 'down' || this.catchUp.hasSynced(partition, number)) return false;
       return !this.catchUp.excepted.includes(number) || this.detector.isUp(id, nowMs);
     });
-  }
-
-  /** Proposes this node's machine and address, until the cluster state agrees with its configuration. */
-  private async report(): Promise<void> {
-    const { self, config, clock, hasSharedPort = false } = this.options;
-    const own = config.nodes.find(({ id }) => id === self);
-    const due = () => {
-      if (this.isStopped || this.start === undefined || this.current === undefined || own === undefined)
-        return undefined;
-      return dueReport(this.current.state, own, hasSharedPort);
-    };
-    if (this.isReporting) return;
-    this.isReporting = true;
-    for (let command = due(); command !== undefined; command = due()) {
-      const isDone = await this.propose(command, STEP_MS).then(
-        () => true,
-        (error: unknown) => {
-          this.logger.warn({ reason: messageOf(error) }, "the cluster has yet to hear this node's machine or address");
-          return false;
-        },
-      );
-      if (due() !== undefined) await sleep(clock, isDone ? NEXT_REPORT_MS : REPORT_RETRY_MS);
-    }
-    this.isReporting = false;
   }
 
   /** Asks peers not to choose this node as a coordinator, and transfers the leadership. `false` cancels that. */
@@ -477,39 +377,13 @@ export class Membership {
     this.groupMembership.stop();
   }
 
-  private async changeProperties(command: (origin: Origin) => Command, timeoutMs: number): Promise<void> {
-    const { clock } = this.options;
-    const endMs = clock.monotonicMs() + timeoutMs;
-    await this.propose(command, timeoutMs);
-    await this.properties.confirmChange(endMs - clock.monotonicMs());
-  }
-
-  /** `invalid`: the error code if the command makes no sense in the current state. */
-  private async propose(
-    command: (origin: Origin) => Command,
-    timeoutMs: number,
-    invalid: ErrorCode = 'bad-body',
-  ): Promise<void> {
-    const { metadata, start } = this;
-    if (metadata === undefined || start === undefined) {
-      const leaderless = metadata?.whyNoLeader;
-      const reason = leaderless === undefined ? NO_INCARNATION : `${NO_INCARNATION}: ${leaderless}`;
-      throw new StoreError('no-leader', reason, { retryable: true, retryAfterS: 1 });
-    }
-    const origin = { member: this.options.self, start, sequence: ++this.proposals };
-    const result = await metadata.propose(command(origin), timeoutMs);
-    if (result.kind !== 'refused') return;
-    const code = result.reason === 'invalid' ? invalid : 'conflict';
-    throw new StoreError(code, result.detail, { retryable: false });
-  }
-
   private onIncarnation(incarnation: Incarnation | undefined): void {
     if (incarnation === undefined) this.servingState.revoke();
     else {
-      this.start = incarnation.start;
+      this.proposals.beginSession(incarnation.start);
       this.peers.setMembers(incarnation.state.members, { isCurrent: true });
       this.servingState.setActor(incarnation.actor);
-      void this.report();
+      void this.proposals.reportSelf();
     }
     this.heartbeats?.beat();
   }
@@ -534,7 +408,7 @@ export class Membership {
     this.detector.peerLateness.setPeers(others.map((member) => ({ id: member.id, isDistant: member.zone !== zone })));
     this.setView(state);
     for (const [waiting, epoch] of this.epochWaiters) if (epoch <= state.epoch) waiting();
-    void this.report();
+    void this.proposals.reportSelf();
     if (isFirst) this.heartbeats?.beat();
   }
 

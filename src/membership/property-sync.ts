@@ -12,16 +12,16 @@
 import { pack } from 'msgpackr';
 import { z } from 'zod';
 import { StoreError } from '../contracts/errors.ts';
-import { type Clock, sleep } from '../contracts/ports.ts';
+import { type Clock, endsWithin, sleep } from '../contracts/ports.ts';
 import { type ByteReader, ByteWriter } from '../core/bytes.ts';
 import type { BucketRecord } from '../core/cluster/bucket-properties.ts';
 import { type ClusterState, type QuorumDefaults, quorumDefaults } from '../core/cluster/cluster-state.ts';
 import { type Epoch, epoch as epochOf, type NodeId } from '../core/ids.ts';
+import { unpackAs } from '../encoding/message-pack.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { defineMethod } from '../rpc/method.ts';
 import { type FailureDetector, HEARTBEAT_MS, SUSPECT_AFTER_MS } from './failure-detection/failure-detector.ts';
 import type { PauseDetector } from './failure-detection/heartbeats.ts';
-import { unpackAs } from './raft-group/command-codec.ts';
 
 /** `[epoch][u8 ofAll]`. The reply is empty, and comes once the receiver, or with `ofAll` each member, has the epoch. */
 const CONFIRM_EPOCH = defineMethod('confirmEpoch', 52);
@@ -150,15 +150,7 @@ export class PropertySync {
 
   /** Resolves when a change that this node has applied may be acknowledged. Errors: deadline-exceeded. */
   async confirmChange(withinMs: number): Promise<void> {
-    const { clock } = this.deps;
-    const isConfirmed = await new Promise<boolean>((resolve) => {
-      const timer = clock.after(withinMs, () => resolve(false));
-      void this.confirmAtLeader().then(() => {
-        timer.cancel();
-        resolve(true);
-      });
-    });
-    if (isConfirmed) return;
+    if (await endsWithin(this.deps.clock, withinMs, this.confirmAtLeader(), { countsPauses: true })) return;
     const detail =
       'the change is committed, but a member has not confirmed it in time: repeat it, with a longer timeout';
     throw new StoreError('deadline-exceeded', detail, { retryable: true });

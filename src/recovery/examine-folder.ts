@@ -10,7 +10,7 @@ import { bucketOf, type ObjectKey, type Partition, partition as partitionAt } fr
 import { MembershipView } from '../membership/membership-view.ts';
 import type { RepairDeps } from '../repair/repair-deps.ts';
 import { keyPrefixesOf } from '../replica/deleted-buckets.ts';
-import { decodeStored } from '../replica/partition/damaged-records.ts';
+import { decodeStored } from '../replica/partition/record-errors.ts';
 import { discardStray } from './previous-incarnations.ts';
 
 export interface FolderDeps extends RepairDeps<'self' | 'store' | 'hints' | 'pacer' | 'logger' | 'catchUp'> {

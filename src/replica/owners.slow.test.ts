@@ -295,6 +295,7 @@ describe.each([
       const late: (() => void)[] = [];
       const written: (LocalWrite & { readonly timestamp: Timestamp })[] = [];
       const check = () => {
+        for (const { replicas } of all) replicas.of(address.partition).dropLosers();
         const known = all.map(
           (owner) => [owner.causalClock, owner.replicas.of(address.partition).contentHash()] as const,
         );

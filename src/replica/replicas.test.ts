@@ -317,6 +317,8 @@ describe('where the last write wins', () => {
     for (const text of ['one', 'two']) coordinate(address, mine, text, EMPTY_DOTS);
     expect([siblings(), replicas.of(address.partition).contentHash()]).toEqual([['one', 'two'], undefined]);
     known = LWW_FOREVER;
+    expect([replicas.of(address.partition).contentHash(), siblings()]).toEqual([undefined, ['one', 'two']]);
+    replicas.of(address.partition).dropLosers();
     expect(replicas.of(address.partition).contentHash()).toBeDefined();
     expect(siblings()).toEqual(['two']);
   });
@@ -336,7 +338,7 @@ describe('where the last write wins', () => {
       coordinate(address, mine, text, EMPTY_DOTS);
     }
     expect(siblings()).toEqual(['one', 'two']);
-    replicas.of(address.partition).contentHash();
+    replicas.of(address.partition).dropLosers();
     expect(siblings()).toEqual(['two']);
   });
 });

@@ -14,7 +14,7 @@ import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { PartitionMap } from '../core/partition-map.ts';
 import { isCopyOf } from '../core/races/put-copies.ts';
-import { allDots, ownDotsOf } from '../core/reduction/reconcile.ts';
+import { pendingChange } from '../core/reduction/reconcile.ts';
 import { reduce, visible } from '../core/reduction/reduction.ts';
 import { isTombstone } from '../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../core/versions/kind.ts';
@@ -129,15 +129,17 @@ export class Replicas {
     };
   }
 
-  /** The result of a write that was applied before; undefined if the key lacks its receipt. Errors: as `coordinate`. */
+  /** The result of a write that was applied before; undefined if the key lacks its receipt. Errors: as `storeWrite`. */
   repeat(write: WriteToStore): LocalWrite | undefined {
     if (write.idempotencyKey === undefined) return undefined;
     const { partition, key } = write;
     const replica = this.of(partition);
-    const current = replica.reduceAndMark(key, replica.container(key));
-    const dots = this.deps.versions.dotsOfFirstAttempt(write, current);
+    const current = replica.reduced(key, replica.container(key));
+    const dots = this.deps.versions.dotsOfFirstAttempt(write, current.stored);
+    if (dots === undefined) return undefined;
+    replica.deferOwedWrite(key, current);
     const sequence = this.deps.store.unflushed(partition, key);
-    return dots && repeatedWrite(write, dots, fill(current, replica.causalClock), sequence);
+    return repeatedWrite(write, dots, fill(current.stored, replica.causalClock), sequence);
   }
 
   /**
@@ -155,17 +157,19 @@ export class Replicas {
     const { causalClock } = replica;
     const dot = replica.nextDot(actor);
     // No client has seen the losing siblings, so its context need not cover them.
-    const made = versions.make(write, dot, replica.reduceAndMark(key, before), causalClock, mayContinue, partition);
-    const change = replica.settleAndMark(key, made.stored, made.dots);
-    const { stored } = change;
-    if (write.change.kind !== 'delete') this.checkLimits(replica, key, before, stored);
-    const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, allDots(change)));
+    const current = replica.reduced(key, before);
+    const made = versions.make(write, dot, current.stored, causalClock, mayContinue, partition);
+    const committed = replica.commit(key, before, pendingChange(made.stored, made.dots, current.owesWrite), (after) => {
+      if (write.change.kind !== 'delete') this.checkLimits(replica, key, before, after);
+    });
+    const { stored, ownDeletes } = committed;
+    const sequence = versions.reserveTimestamps(committed.sequence);
     if (write.change.kind === 'operate') replica.ownDots.noteOperationAsOwner(dot);
     const filled = fill(stored, replica.causalClock);
     const { covered, visibleDots: dots, sums, timestamp } = made;
     // If this owner has also deleted the losers of a race, the others need the whole container: a delta lacks that.
-    const delta = change.ownWrites.length === 0 ? made.delta : undefined;
-    const deletes = delta === undefined ? [...ownDotsOf(change), ...replica.unsentDeletes.take(key)] : [];
+    const delta = ownDeletes.length === 0 ? made.delta : undefined;
+    const deletes = delta === undefined ? [...ownDeletes, ...replica.unsentDeletes.take(key)] : [];
     const sentDots = deletes.length === 0 ? dots : [...dots, ...deletes];
     if (delta !== undefined && this.deltas.areKeptFor(stored)) this.deltas.add(write, delta, dots);
     const context = contextOfWrite({ covered, dots, before, causalClock, filled });
@@ -180,23 +184,23 @@ export class Replicas {
     const effect = replica.withoutLosers(key, after);
     this.capacity.checkWrite(key, before, effect);
     if (effect === after) return;
-    const current = replica.reduceAndMark(key, before);
+    const current = replica.reduced(key, before).stored;
     if (valueCount(replica.withoutLosers(key, current).siblings) === valueCount(current.siblings)) return;
     this.deps.lwwProof.request('urgent');
     this.capacity.checkSiblings(valuesIn(current.siblings), valuesIn(after.siblings));
   }
 
-  /** Whether the write would add data to this node's replica of the key. Stores nothing. Errors: as `coordinate`. */
+  /** Whether the write would add data to this node's replica of the key. Stores nothing. Errors: as `storeWrite`. */
   wouldGrow(write: WriteToStore, actor: Actor): boolean {
     const { versions } = this.deps;
     const { partition, key } = write;
     const replica = this.of(partition);
     const before = replica.container(key);
-    const current = replica.reduceAndMark(key, before);
+    const current = replica.reduced(key, before).stored;
     if (versions.dotsOfFirstAttempt(write, current) !== undefined) return false;
     const dot = replica.nextDot(actor);
     const { stored } = versions.make(write, dot, current, replica.causalClock, mayContinue, partition);
-    const settled = replica.settleAndMark(key, stored, [dot]).stored;
+    const settled = replica.settled(key, pendingChange(stored, [dot])).stored;
     return isGrowth(before.siblings, replica.withoutLosers(key, settled).siblings);
   }
 

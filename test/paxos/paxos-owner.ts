@@ -188,7 +188,11 @@ export class Owner {
       container: (key) => this.store.container(key),
       lastOwnCounter: (actor) => lastCounter(causalClock, actor),
       mayHaveSeen: (dot) => hasDot(causalClock, dot),
-      apply: (key, _before, after, dots) => this.put(key, after, addDots(causalClock, dots)),
+      commit: (key, _before, { stored, added }) => ({
+        stored,
+        ownDeletes: [],
+        sequence: this.put(key, stored, addDots(causalClock, added)),
+      }),
       merge: (key, stored, remote, dots) => {
         const merged = mergeRemote(stored, causalClock, remote, dots);
         const siblings = reduce((merged?.stored ?? stored).siblings, NO_TIMESTAMP);

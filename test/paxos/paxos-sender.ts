@@ -10,7 +10,7 @@ import {
   type RequestMessage,
   type RequestReply,
 } from '../../src/features/linearizable/requests/request-machine.ts';
-import { tryRead } from '../../src/replica/partition/damaged-records.ts';
+import { tryRead } from '../../src/replica/partition/record-errors.ts';
 import { Rejection } from '../../src/rpc/transport/rejection.ts';
 import type { Client } from './paxos-clients.ts';
 import { type Owner, PARTITION } from './paxos-owner.ts';

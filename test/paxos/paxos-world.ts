@@ -13,7 +13,7 @@ import { floorAfterLoss } from '../../src/features/linearizable/paxos/acceptor.t
 import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
 import type { PaxosRoundDeps } from '../../src/features/linearizable/proposer/paxos-round.ts';
 import type { AcceptorMessage, AcceptorReply, Voters } from '../../src/features/linearizable/proposer/phase.ts';
-import { tryRead } from '../../src/replica/partition/damaged-records.ts';
+import { tryRead } from '../../src/replica/partition/record-errors.ts';
 import type { Dice } from '../simulator/world/chance.ts';
 import { type Client, Clients } from './paxos-clients.ts';
 import { KEYS, NEW, nameOf, OLD, Owner, type OwnerStore, PARTITION, SIDES } from './paxos-owner.ts';

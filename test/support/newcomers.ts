@@ -39,11 +39,11 @@ export async function change(
   ...changes: readonly StagedChange[]
 ): Promise<void> {
   const { membership } = cluster.node(at);
-  for (const one of changes) await cluster.settle(membership.stage(one, CHANGE_MS));
+  for (const one of changes) await cluster.settle(membership.proposals.stage(one, CHANGE_MS));
   const { view } = membership;
   if (view === undefined) throw new Error(`${at} does not know the cluster`);
   const ownership = view.state.ownership.map(({ owners }) => owners);
-  await cluster.settle(membership.apply(view.epoch, ownership, CHANGE_MS));
+  await cluster.settle(membership.proposals.apply(view.epoch, ownership, CHANGE_MS));
 }
 
 export const memberOf = (cluster: InProcessCluster, id: string, seenBy = 'n1'): Member | undefined =>

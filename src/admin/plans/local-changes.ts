@@ -42,19 +42,19 @@ export class LocalChanges implements ClusterChanges {
       throw new StoreError('bad-body', detail, { field });
     }
     const leave = this.stagedLeave(change);
-    if (leave !== undefined) return membership.discard(leftMs(), leave);
+    if (leave !== undefined) return membership.proposals.discard(leftMs(), leave);
     const blockers = changeWarnings(this.state, change, this.members).filter(({ prevents }) => prevents);
     if (blockers.length > 0) throw conflict(detailsOf(blockers));
-    await membership.stage(this.normalized(change), leftMs());
+    await membership.proposals.stage(this.normalized(change), leftMs());
   }
 
   async discard(timeoutMs: number, change?: StagedChange): Promise<void> {
     const { membership } = this;
-    if (change === undefined) return membership.discard(timeoutMs);
+    if (change === undefined) return membership.proposals.discard(timeoutMs);
     const leftMs = this.countdown(timeoutMs);
     const find = (): StagedChange | undefined => this.state.staged.find((one) => isSameChange(change, one));
     if (find() === undefined) await membership.refresh(timeoutMs);
-    await membership.discard(leftMs(), find() ?? change);
+    await membership.proposals.discard(leftMs(), find() ?? change);
   }
 
   async plan(): Promise<PlanView> {
@@ -83,7 +83,7 @@ export class LocalChanges implements ClusterChanges {
     const losses = warnings.filter(({ code }) => code === 'quorum-loss');
     if (losses.length > 0 && !acceptsQuorumLoss)
       throw conflict(`${detailsOf(losses)}: accept the quorum loss to apply the plan anyway`);
-    await membership.apply(planned, next.ownership, leftMs());
+    await membership.proposals.apply(planned, next.ownership, leftMs());
   }
 
   async transfers(): Promise<TransfersView> {

@@ -48,24 +48,32 @@ export function storeWhenCurrent(
   const isBehind = concernsCrdt(message.write) && mayBeBehind(deps, message);
   const reply = isBehind ? undefined : tryStoring(deps, message);
   if (reply !== undefined) return listener.done(reply);
+  const reason = isBehind ? 'may be behind' : 'wrong type';
+  void refreshAndStore(deps, channels, withOwnValue(message), timeoutMs, reason, listener);
+}
+
+/** Refreshes at most once for each reason. It takes a listener, so that no other write runs before the replication. */
+async function refreshAndStore(
+  deps: RefreshDeps,
+  channels: WriteChannels,
+  message: StoreMessage,
+  timeoutMs: number,
+  firstReason: RefreshReason,
+  listener: OutcomeListener<StoreReply>,
+): Promise<void> {
   const endMs = deps.clock.monotonicMs() + timeoutMs;
-  const kept = withOwnValue(message);
-  const failed = (error: unknown): void => listener.failed(error instanceof StoreError ? notRefreshed(error) : error);
-  const refreshAndStore = (reason: RefreshReason): void => {
-    const store = (): void => {
-      let stored: StoreReply | undefined;
-      try {
-        checkInTime(deps, endMs - deps.clock.monotonicMs());
-        stored = reason === 'wrong type' ? storeHere(deps, kept) : tryStoring(deps, kept);
-      } catch (error) {
-        return listener.failed(error);
-      }
-      if (stored === undefined) refreshAndStore('wrong type');
-      else listener.done(stored);
-    };
-    void refresh(deps, channels, kept, (endMs - deps.clock.monotonicMs()) * REFRESH_SHARE, reason).then(store, failed);
-  };
-  refreshAndStore(isBehind ? 'may be behind' : 'wrong type');
+  const leftMs = (): number => endMs - deps.clock.monotonicMs();
+  let stored: StoreReply | undefined;
+  try {
+    for (let reason = firstReason; stored === undefined; reason = 'wrong type') {
+      await refresh(deps, channels, message, leftMs() * REFRESH_SHARE, reason).catch(rejectWrite);
+      checkInTime(deps, leftMs());
+      stored = reason === 'wrong type' ? storeHere(deps, message) : tryStoring(deps, message);
+    }
+  } catch (error) {
+    return listener.failed(error);
+  }
+  listener.done(stored);
 }
 
 /** After a pause of the process, a write may get here before its timer has run (rule no-late-writes). Errors: Rejection. */
@@ -97,7 +105,8 @@ function mayBeBehind(deps: RefreshDeps, message: StoreMessage): boolean {
 
 /**
  * Whether this node has that owner's writes, except those in flight: it has all that their latest sync has shown,
- * and has since heard from it without a gap. Heartbeats and writes share a connection.
+ * and has since heard from it without a gap. Heartbeats and writes share a connection, and an operation does not
+ * overtake a write to its key that waits for the disk (rule prefetch-keeps-order).
  */
 function keepsUpWith({ clock, detector, replicas }: RefreshDeps, { partition }: WriteToStore, owner: NodeId): boolean {
   const nowMs = clock.monotonicMs();
@@ -168,7 +177,9 @@ async function fetchDeltas(
   const lacking = subtract(known, replicas.of(partition).causalClock);
   if (hasFloor(lacking)) return undefined;
   const { replies } = await askNodes(deps, {
-    ...{ method: FETCH_DELTAS, timeoutMs, hedge },
+    method: FETCH_DELTAS,
+    timeoutMs,
+    hedge,
     nodes: plans.plan(view, partition, false).contacts.flatMap(({ node }) => (node.id === self ? [] : node.id)),
     encode: (out) => writeDeltasRequest(out, { epoch: view.epoch, partition, key }, lacking),
     decode: readDeltasReply,
@@ -178,8 +189,11 @@ async function fetchDeltas(
   return [...replies.values()][0];
 }
 
-const notRefreshed = (cause: StoreError): Rejection =>
-  new Rejection('not-ready', `this node may have missed writes, and cannot read them: ${cause.message}`, {}, { cause });
+function rejectWrite(cause: unknown): never {
+  if (!(cause instanceof StoreError)) throw cause;
+  const detail = `this node may have missed writes, and cannot read them: ${cause.message}`;
+  throw new Rejection('not-ready', detail, {}, { cause });
+}
 
 /** The value of a forwarded put is a view into its message, which is valid during the call only. */
 function withOwnValue(message: StoreMessage): StoreMessage {

@@ -11,7 +11,7 @@ import type { Membership } from '../../membership/membership.ts';
 export class TouchedBuckets {
   private readonly marking = new Map<string, Promise<void>>();
 
-  constructor(private readonly membership: Pick<Membership, 'view' | 'markTouched'>) {}
+  constructor(private readonly membership: Pick<Membership, 'view' | 'proposals'>) {}
 
   /** Errors: no-leader, conflict; nothing was touched. */
   async ensureMarked(bucket: string, timeoutMs: number): Promise<void> {
@@ -22,7 +22,7 @@ export class TouchedBuckets {
   }
 
   private mark(bucket: string, timeoutMs: number): Promise<void> {
-    const marked = this.membership
+    const marked = this.membership.proposals
       .markTouched(bucket, timeoutMs)
       .catch((error: unknown) => {
         if (!(error instanceof StoreError)) throw error;

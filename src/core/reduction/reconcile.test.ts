@@ -13,11 +13,10 @@ import { EncodedReceipt } from '../versions/receipt.ts';
 import { ALL_ZONES, decodeVersion, encodeVersion, type Version } from '../versions/version.ts';
 import {
   type Arrival,
-  addOwnWrite,
-  allDots,
-  type KeyChange,
-  keyChange,
-  type OwnerContext,
+  type OwnerFacts,
+  ownDeletesOf,
+  type PendingChange,
+  pendingChange,
   reconcile,
   settle,
 } from './reconcile.ts';
@@ -25,7 +24,7 @@ import {
 const at = (time: number) => time as Timestamp;
 
 /** An owner of one key, so all dots of its clock are writes to that key. */
-class Owner implements OwnerContext {
+class Owner implements OwnerFacts {
   causalClock = EMPTY_DOTS;
   stored = EMPTY_CONTAINER;
   hasActor = true;
@@ -53,7 +52,7 @@ class Owner implements OwnerContext {
   write(version: Uint8Array | undefined, context: DotSet): void {
     const { nextDot } = this;
     const { stored } = coordinateWrite(this.stored, this.causalClock, nextDot, version, context);
-    this.store(settle(keyChange(stored, [nextDot]), this));
+    this.store(pendingChange(stored, [nextDot]));
   }
 
   touch(timestamp: Timestamp): void {
@@ -62,7 +61,7 @@ class Owner implements OwnerContext {
       dot,
       version: isTombstone(version) ? version : encodeVersion({ ...decodeVersion(version), touch, expiresMs: 2e12 }),
     });
-    this.store(keyChange({ ...this.stored, siblings: this.stored.siblings.map(touched) }, [touch.dot]));
+    this.store(pendingChange({ ...this.stored, siblings: this.stored.siblings.map(touched) }, [touch.dot]));
   }
 
   /** Whether anything has changed. */
@@ -72,8 +71,8 @@ class Owner implements OwnerContext {
     return kind === 'changed';
   }
 
-  private store(made: KeyChange): void {
-    const change = made.dropsLwwLoser ? addOwnWrite(made, { reason: 'upkeep', actor: this.actor }, this) : made;
+  private store(made: PendingChange): void {
+    const change = settle(made, this);
     this.causalClock = addDots(this.causalClock, change.added);
     for (const own of change.ownWrites.flatMap(({ dots }) => dots)) {
       expect(own).toEqual(this.nextDot);
@@ -186,7 +185,8 @@ describe('the own writes of a merge', () => {
     return { container: { siblings, context }, dots: dots.map(dot) };
   };
   const summary = (owner: Owner, theirs: Arrival) => {
-    const { kind, change } = reconcile(owner.stored, theirs, owner);
+    const { kind, change: merged } = reconcile(owner.stored, theirs, owner);
+    const change = settle(merged, owner);
     const ownWrites = change.ownWrites.map(({ reason, dots }) => `${reason} ${dots.map(formatDot)}`);
     return { kind, siblings: names(change.stored), ownWrites };
   };
@@ -226,9 +226,16 @@ describe('the own writes of a merge', () => {
     expect(summary(owner, late)).toEqual({ kind: 'changed', siblings: [], ownWrites: ['late-touch 1.1.1'] });
   });
 
-  it('are owed if last-write-wins drops a value', () => {
+  it('record that last-write-wins has dropped a value, as soon as the owner may write', () => {
     const owner = holding(value('2.1.1', 5), LWW_FOREVER);
-    const { change } = reconcile(owner.stored, arrival([value('3.1.1', 6)], []), owner);
-    expect([names(change.stored), allDots(change), change.dropsLwwLoser]).toEqual([['3.1.1'], [dot('3.1.1')], true]);
+    const winner = arrival([value('3.1.1', 6)], []);
+    expect(summary(owner, winner)).toEqual({ kind: 'changed', siblings: ['3.1.1'], ownWrites: ['upkeep 1.1.1'] });
+    owner.hasActor = false;
+    const owing = settle(reconcile(owner.stored, winner, owner).change, owner);
+    expect(owing).toMatchObject({ owesWrite: true, ownWrites: [] });
+    owner.hasActor = true;
+    const written = settle(owing, owner);
+    expect(written).toMatchObject({ owesWrite: false, ownWrites: [{ dots: [dot('1.1.1')] }] });
+    expect(ownDeletesOf(written)).toEqual([]);
   });
 });

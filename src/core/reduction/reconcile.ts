@@ -1,5 +1,6 @@
 /**
- * What an owner stores when another replica's container of a key arrives (rule one-merge).
+ * What an owner stores when another replica's container of a key arrives (rule one-merge): {@link reconcile}, and then
+ * {@link settle}, which ends every change of a key.
  *
  * The causal merge ({@link mergeRemote}) decides by dots alone. The other steps decide by timestamps, ranks and touches,
  * so their results depend on the order in which writes arrive. An owner therefore records each such decision as a write
@@ -28,7 +29,7 @@ import { valuesIn } from '../versions/sibling-stats.ts';
 import { lacksValueOf, reducedUntil } from './reduction.ts';
 
 /** What an owner knows beside the key's siblings. Most merges need only the clock, so the rest is asked on demand. */
-export interface OwnerContext {
+export interface OwnerFacts {
   readonly causalClock: DotSet;
   /** The timestamp up to which the key's bucket uses last-write-wins (LWW), by this node's view. */
   lwwUntil(): Timestamp;
@@ -49,58 +50,59 @@ export interface Arrival {
 }
 
 export interface OwnWrite {
+  /** The other owners fetch `upkeep` with their next sync. */
   readonly reason: 'late-touch' | 'remnants' | 'race' | 'upkeep';
   /** One for each tombstone that it adds, or one if it adds none. */
   readonly dots: readonly Dot[];
 }
 
 /** A change of one key that is not stored yet. */
-export interface KeyChange {
+export interface PendingChange {
   readonly stored: Container;
   /** The dots that the clock gains, apart from those of `ownWrites`. */
   readonly added: readonly Dot[];
   readonly ownWrites: readonly OwnWrite[];
-  /** Whether LWW has dropped a value. The owner then owes the others a write, so that they fetch the key. */
-  readonly dropsLwwLoser: boolean;
+  /** Whether LWW has dropped a value, and the owner has yet to make the write for it ({@link addOwedWrite}). */
+  readonly owesWrite: boolean;
 }
 
 export interface Reconciled {
   /** `needs-actor`: the merge takes an own write, and the owner has no actor yet. */
   readonly kind: 'changed' | 'unchanged' | 'needs-actor';
-  /** To be stored only if the kind is `changed`. */
-  readonly change: KeyChange;
+  /** To be settled and stored only if the kind is `changed`. */
+  readonly change: PendingChange;
 }
 
 /** Merges `theirs` into `mine`, the owner's stored container. */
-export function reconcile(mine: Container, theirs: Arrival, context: OwnerContext): Reconciled {
-  const current = dropLwwLosers(keyChange(mine, NONE), context);
-  const news = mergeRemote(current.stored, context.causalClock, theirs.container, theirs.dots);
-  const merged = news === undefined ? current : keyChange(news.stored, news.added, current.dropsLwwLoser);
-  const hasLateTouch = revealsLateTouch(current.stored, theirs.container, merged, context.causalClock);
+export function reconcile(mine: Container, theirs: Arrival, facts: OwnerFacts): Reconciled {
+  const current = dropLwwLosers(pendingChange(mine), facts);
+  const news = mergeRemote(current.stored, facts.causalClock, theirs.container, theirs.dots);
+  const merged = news === undefined ? current : pendingChange(news.stored, news.added, current.owesWrite);
+  const hasLateTouch = revealsLateTouch(current.stored, theirs.container, merged, facts.causalClock);
   if (news === undefined && !hasLateTouch) return { kind: 'unchanged', change: current };
 
-  const ended = hasLateTouch ? deleteLateTouch(merged, context) : merged;
-  const kept = ended && keepRemnants(ended, current.stored.siblings, theirs.container.siblings, context);
+  const ended = hasLateTouch ? deleteLateTouch(merged, facts) : merged;
+  const kept = ended && keepRemnants(ended, current.stored.siblings, theirs.container.siblings, facts);
   if (kept === undefined) return { kind: 'needs-actor', change: current };
-  return { kind: 'changed', change: settle(kept, context) };
+  return { kind: 'changed', change: kept };
 }
 
-/** The last steps of each change, also of a client's write: the siblings that lose go. */
-export function settle(change: KeyChange, context: OwnerContext): KeyChange {
-  return deleteRaceLosers(dropLwwLosers(change, context), context);
+/** The last steps of each change, also of a client's write: the siblings that lose go, and writes record that. */
+export function settle(change: PendingChange, facts: OwnerFacts): PendingChange {
+  return addOwedWrite(deleteRaceLosers(dropLwwLosers(change, facts), facts), facts);
 }
 
 /** Drops the siblings that a later one supersedes, as under LWW. Their dots must be in the clock after the change. */
-export function dropLwwLosers(change: KeyChange, context: OwnerContext): KeyChange {
+export function dropLwwLosers(change: PendingChange, facts: OwnerFacts): PendingChange {
   if (change.stored.siblings.length < 2) return change;
-  const stored = reducedUntil(change.stored, context.provenLwwUntil());
-  return { ...change, stored, dropsLwwLoser: change.dropsLwwLoser || lacksValueOf(change.stored, stored) };
+  const stored = reducedUntil(change.stored, facts.provenLwwUntil());
+  return { ...change, stored, owesWrite: change.owesWrite || lacksValueOf(change.stored, stored) };
 }
 
 /** Makes the other owners drop a value that had expired here before its touch arrived (rule latest-touch-wins). */
-function deleteLateTouch(change: KeyChange, context: OwnerContext): KeyChange | undefined {
-  const actor = context.safeActor();
-  return actor === undefined ? undefined : addOwnWrite(change, { reason: 'late-touch', actor }, context);
+function deleteLateTouch(change: PendingChange, facts: OwnerFacts): PendingChange | undefined {
+  const actor = facts.safeActor();
+  return actor === undefined ? undefined : addOwnWrite(change, { reason: 'late-touch', actor }, facts);
 }
 
 /**
@@ -108,32 +110,42 @@ function deleteLateTouch(change: KeyChange, context: OwnerContext): KeyChange | 
  * of a put's other copy (rule latest-touch-wins). Undefined if that takes a write, and the owner has no actor.
  */
 export function keepRemnants(
-  change: KeyChange,
+  change: PendingChange,
   mine: Siblings,
   theirs: Siblings,
-  context: OwnerContext,
-): KeyChange | undefined {
+  facts: OwnerFacts,
+): PendingChange | undefined {
   if (!mine.some(mayLeaveRemnant) && !theirs.some(mayLeaveRemnant)) return change;
   const sides = [...valuesIn(mine), ...valuesIn(theirs)];
-  const siblings = withSharedTouches(change.stored.siblings, sides, () => context.lwwUntil() === LWW_FOREVER);
+  const siblings = withSharedTouches(change.stored.siblings, sides, () => facts.lwwUntil() === LWW_FOREVER);
   const stored = { ...change.stored, siblings };
   const gone = sides.filter(({ dot }) => !hasSibling(stored, dot));
-  const versions = tombstonesOfOrphans(gone, siblings, context.nowMs());
+  const versions = tombstonesOfOrphans(gone, siblings, facts.nowMs());
   if (versions.length === 0 && sameSiblings(stored, change.stored)) return change;
-  const actor = context.safeActor();
+  const actor = facts.safeActor();
   if (actor === undefined) return undefined;
-  return addOwnWrite({ ...change, stored }, { reason: 'remnants', actor, versions }, context);
+  return addOwnWrite({ ...change, stored }, { reason: 'remnants', actor, versions }, facts);
 }
 
 const mayLeaveRemnant = ({ version }: Sibling): boolean => !isPlain(version) || hasTouch(version);
 
 /** Deletes the values that lose by their rank (rule ranked-races). They stay hidden while the owner may not write. */
-function deleteRaceLosers(change: KeyChange, context: OwnerContext): KeyChange {
+function deleteRaceLosers(change: PendingChange, facts: OwnerFacts): PendingChange {
   if (change.stored.siblings.length < 2) return change;
-  const losers = deleteOfLosers(rankedValuesIn(change.stored.siblings), context.lwwUntil(), context.nowMs());
-  const actor = losers && context.writingActor();
+  const losers = deleteOfLosers(rankedValuesIn(change.stored.siblings), facts.lwwUntil(), facts.nowMs());
+  const actor = losers && facts.writingActor();
   if (losers === undefined || actor === undefined) return change;
-  return addOwnWrite(change, { reason: 'race', actor, covered: losers.covered, versions: losers.tombstones }, context);
+  return addOwnWrite(change, { reason: 'race', actor, covered: losers.covered, versions: losers.tombstones }, facts);
+}
+
+/**
+ * Makes the other owners fetch a key of which LWW has dropped a value. They may have stored it under other settings, and
+ * would keep the value although their clocks are equal to this one. The write stays owed while the owner may not write.
+ */
+function addOwedWrite(change: PendingChange, facts: OwnerFacts): PendingChange {
+  const actor = change.owesWrite ? facts.writingActor() : undefined;
+  if (actor === undefined) return change;
+  return addOwnWrite({ ...change, owesWrite: false }, { reason: 'upkeep', actor }, facts);
 }
 
 /** An own write that replaces the siblings `covered` by `versions`. */
@@ -144,28 +156,29 @@ interface PlannedWrite {
   readonly versions?: readonly Uint8Array[];
 }
 
-export function addOwnWrite(change: KeyChange, write: PlannedWrite, context: OwnerContext): KeyChange {
+export function addOwnWrite(change: PendingChange, write: PlannedWrite, facts: OwnerFacts): PendingChange {
   const { reason, actor, covered = NONE, versions = NONE } = write;
-  const counter = Math.max(context.lastOwnCounter(actor), lastCounter(dotSetOf(allDots(change)), actor)) + 1;
+  const counter = Math.max(facts.lastOwnCounter(actor), lastCounter(dotSetOf(allDots(change)), actor)) + 1;
   const added = versions.map((version, i) => ({ dot: { actor, counter: counter + i }, version }));
   const dots = added.length === 0 ? [{ actor, counter }] : added.map(({ dot }) => dot);
   // The covered dots are in the clock after this change, so the stored context need not name them.
-  const { siblings } = replaceCovered(change.stored, context.causalClock, dotSetOf(covered), added);
+  const { siblings } = replaceCovered(change.stored, facts.causalClock, dotSetOf(covered), added);
   const stored = { siblings, context: change.stored.context };
   return { ...change, stored, ownWrites: [...change.ownWrites, { reason, dots }] };
 }
 
-export function keyChange(stored: Container, added: readonly Dot[], dropsLwwLoser = false): KeyChange {
-  return { stored, added, ownWrites: NONE, dropsLwwLoser };
+export function pendingChange(stored: Container, added: readonly Dot[] = NONE, owesWrite = false): PendingChange {
+  return { stored, added, ownWrites: NONE, owesWrite };
 }
 
-export function ownDotsOf({ ownWrites }: KeyChange): readonly Dot[] {
-  return ownWrites.length === 0 ? NONE : ownWrites.flatMap(({ dots }) => dots);
+/** The dots of the own writes that are worth sending before the next sync. */
+export function ownDeletesOf({ ownWrites }: PendingChange): readonly Dot[] {
+  return ownWrites.length === 0 ? NONE : ownWrites.flatMap(({ reason, dots }) => (reason === 'upkeep' ? NONE : dots));
 }
 
 /** All dots that the clock gains. */
-export function allDots(change: KeyChange): readonly Dot[] {
-  return change.ownWrites.length === 0 ? change.added : [...change.added, ...ownDotsOf(change)];
+export function allDots({ added, ownWrites }: PendingChange): readonly Dot[] {
+  return ownWrites.length === 0 ? added : [...added, ...ownWrites.flatMap(({ dots }) => dots)];
 }
 
 const NONE: readonly never[] = [];

@@ -18,7 +18,7 @@ import type { MembershipView } from '../../membership/membership-view.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import type { RepairDeps } from '../../repair/repair-deps.ts';
 import { hintKey } from '../../replica/hints/hint-format.ts';
-import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
+import { storeErrorOf } from '../../replica/partition/record-errors.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { isLastPage } from '../../storage/last-page.ts';
 import type { LogRecord, ObjectRecord } from '../../storage/log/log-format.ts';
@@ -52,7 +52,7 @@ const REPAIR_WAITS_MAX = 60;
 const REPAIR_WAIT_MS = 500;
 const NAMED_KEYS_MAX = 20;
 
-type Step = readonly LogRecord[] | 'awaiting-repair';
+type Step = readonly LogRecord[] | 'awaiting-repair' | Promise<void>;
 
 /** Sent in a step without records, so that the connection is never idle for long. */
 const NO_CHANGE: LogRecord = { kind: 'meta', changes: [] };
@@ -116,6 +116,12 @@ export class BackupSource {
       const copiedIn = { hints: this.epoch, partitions: [], areUpperBounds: actor === undefined };
       const job = this.deps.pacer.job(PACE);
       for (const step of this.steps(incomplete, copiedIn)) {
+        if (step instanceof Promise) {
+          await step;
+          if (this.isStopped) throw new StoreError('not-ready', 'the node stops');
+          job.beginStep();
+          continue;
+        }
         const isWaiting = step === 'awaiting-repair';
         const frame = writer.frame(isWaiting || step.length === 0 ? [NO_CHANGE] : step);
         // The step ends before the frame is sent: waiting for the receiver is not work.
@@ -186,6 +192,8 @@ export class BackupSource {
     try {
       // After the pass each step may read twice as much as the one before, so this converges however fast keys change.
       for (let bytesMax = STEP_BYTES; ; bytesMax *= isVerified ? 2 : 1) {
+        const readAhead = isPassed ? undefined : store.readAhead(partitionId, passed, KEYS_PER_STEP, STEP_BYTES);
+        if (readAhead !== undefined) yield readAhead;
         const records = this.readAgain(partitionId, changed, bytesMax);
         if (!isPassed) {
           const found = store.scan(partitionId, passed, KEYS_PER_STEP, STEP_BYTES);

@@ -8,7 +8,7 @@ import type { PageReference } from '../../core/pages/page.ts';
 import { isPageKey, ownerKeyOf, pageKeyOf, pageNameIn } from '../../core/pages/page-keys.ts';
 import { isLinearizable } from '../../core/versions/encoded-version.ts';
 import { pagedHeadIn } from '../../core/versions/version.ts';
-import { decodeStored } from '../../replica/partition/damaged-records.ts';
+import { decodeStored } from '../../replica/partition/record-errors.ts';
 import { pageIn } from '../collections/pages/page-store.ts';
 import { referencesOfHead, referencesOfPage } from '../collections/tree/page-format.ts';
 

@@ -5,7 +5,7 @@ import { memoized } from '../../core/memoized.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import type { RepairDeps } from '../../repair/repair-deps.ts';
 import { keyPrefixesOf } from '../../replica/deleted-buckets.ts';
-import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
+import { storeErrorOf } from '../../replica/partition/record-errors.ts';
 import type { PacedJob } from '../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import type { KeyHistories } from '../linearizable/acceptor/key-histories.ts';

@@ -43,11 +43,9 @@ export class Buckets {
   /** The bucket's own properties, with those of the cluster and this node as defaults. */
   effectiveProperties(bucket: string) {
     const { state } = requireClientView(this.deps);
-    const defaults = {
-      ...quorumDefaults(state.settings),
-      conflict: 'siblings',
-      valueBytes: this.deps.valueBytes,
-    } as const;
+    const ofNode = { conflict: 'siblings', valueBytes: this.deps.valueBytes } as const;
+    // Every PUT comes here. With a spread instead, this function takes ten times as long.
+    const defaults = Object.assign(quorumDefaults(state.settings), ofNode);
     const own = propertiesIn(state.buckets.get(bucket));
     const waitsFor = deletionWaitsFor(state, bucket);
     const deletion = waitsFor && ({ deleting: true, waitsFor } as const);
@@ -57,7 +55,7 @@ export class Buckets {
   async put(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
     if (properties.conflict === 'refuse' || consistencyOf(requireView(this.deps).state, bucket) === 'linearizable')
       return this.putLinearizable(bucket, properties, timeoutMs);
-    return this.membership.putBucket(bucket, properties, timeoutMs);
+    return this.membership.proposals.putBucket(bucket, properties, timeoutMs);
   }
 
   delete(bucket: string, timeoutMs: number): Promise<readonly NodeId[]> {
@@ -75,8 +73,8 @@ export class Buckets {
    * convert-when-empty). The leader rejects the second step if the bucket was opened in between. It tells conversions
    * apart by their member, so this node runs one at a time for each bucket.
    *
-   * Errors: conflict, which is retryable if a member could not be asked or the bucket has changed; and those of
-   * {@link Membership.putBucket}.
+   * Errors: conflict, which is retryable if a member could not be asked or is catching up, or the bucket has changed;
+   * and those of `Proposals.putBucket`.
    */
   private async putLinearizable(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
     const { clock } = this.deps;
@@ -92,7 +90,7 @@ export class Buckets {
         throw conflictError(
           `${bucket} is linearizable, which cannot be changed: use another bucket, or delete this one`,
         );
-      return this.membership.putBucket(bucket, { ...properties, conflict }, leftMs());
+      return this.membership.proposals.putBucket(bucket, { ...properties, conflict }, leftMs());
     }
     this.converting.add(bucket);
     await this.convert(bucket, properties, leftMs).finally(() => this.converting.delete(bucket));
@@ -105,7 +103,7 @@ export class Buckets {
     const step = (next: BucketProperties, stage?: ConversionStage): Promise<void> => {
       if (mayBeDeleted(requireView(this.deps), { epoch: state.epoch, key: objectKey(bucket, '') }))
         throw conflictError(`${bucket} was deleted meanwhile`, true);
-      return this.membership.putBucket(bucket, next, leftMs(), stage);
+      return this.membership.proposals.putBucket(bucket, next, leftMs(), stage);
     };
     // Checked before the first step too, because that step makes a bucket in use reject its clients.
     const inUse = await this.whyNotEmpty(bucket, leftMs);
@@ -124,14 +122,27 @@ export class Buckets {
     throw found;
   }
 
-  /** Returns an error if some member may have data of the bucket. */
+  /**
+   * Returns an error if some member may have data of the bucket. It is final only if that member has caught up: an older
+   * copy of a data folder may have keys that were deleted since. Such keys cannot be ignored, since they may be live.
+   */
   private async whyNotEmpty(bucket: string, leftMs: () => number): Promise<StoreError | undefined> {
     await this.membership.refresh(leftMs());
+    const caughtUp = requireView(this.deps)
+      .state.members.map(({ id }) => id)
+      .filter((id) => this.hasCaughtUp(id));
     const replies = await firstKeys(this.deps, bucket, leftMs() / 2);
-    const used = replies.find((one) => 'reply' in one && one.reply.key !== undefined);
+    const used = replies.find((one) => 'reply' in one && one.reply.key !== undefined && caughtUp.includes(one.node));
     const why = (used === undefined ? replies : [used]).map(describeReply).find((text) => text !== undefined);
     if (why === undefined) return undefined;
     return conflictError(`${bucket} cannot become linearizable: ${why}`, used === undefined);
+  }
+
+  private hasCaughtUp(node: NodeId): boolean {
+    const { self, detector, clock, servingState } = this.deps;
+    if (node === self) return servingState.mayCoordinate;
+    const { isCatchingUp, awaitsIncarnation } = detector.conditionOf(node);
+    return detector.isUp(node, clock.monotonicMs()) && !isCatchingUp && !awaitsIncarnation;
   }
 }
 

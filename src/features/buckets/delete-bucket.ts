@@ -16,7 +16,7 @@ const QUERY_SHARE = 0.25;
  * timeout, or as soon as only unreachable ones are left: they go on by themselves. Without any, every member serves the
  * name as that of a new bucket.
  *
- * Errors: not-found, if the bucket has neither properties nor keys; those of {@link Membership.deleteBucket}.
+ * Errors: not-found, if the bucket has neither properties nor keys; those of `Proposals.deleteBucket`.
  */
 export async function deleteBucket(
   deps: CoordinatorDeps,
@@ -32,7 +32,7 @@ export async function deleteBucket(
   await membership.refresh(leftMs());
   if (!(await mayExist(deps, bucket, timeoutMs * QUERY_SHARE)))
     throw new StoreError('not-found', `there is no bucket ${bucket}: it has neither properties nor keys`);
-  await membership.deleteBucket(bucket, leftMs());
+  await membership.proposals.deleteBucket(bucket, leftMs());
   await membership.refresh(leftMs());
   for (; ; await sleep(clock, POLL_MS)) {
     const missing = deletionWaitsFor(requireView(deps).state, bucket) ?? (await uninformed(deps, bucket, leftMs()));

@@ -32,8 +32,8 @@ import {
 import { invariant } from '../../core/invariant.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import { hasAllHeads } from '../../core/reduction/outline.ts';
-import { decodeStored } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
+import { decodeStored } from '../../replica/partition/record-errors.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import { fillForClient } from './listed-context.ts';
 import { canList, type ListedKey, listedBytes, readableClock, unlessDamaged } from './owned-keys.ts';

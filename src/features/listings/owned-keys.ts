@@ -24,8 +24,9 @@ import { isPageKey, PAGES_BUCKET } from '../../core/pages/page-keys.ts';
 import { hasAllHeads } from '../../core/reduction/outline.ts';
 import { hasCrdtEntries } from '../../core/versions/encoded-version.ts';
 import { pagedHeadIn } from '../../core/versions/version.ts';
-import { type DamagedKeys, decodeStored } from '../../replica/partition/damaged-records.ts';
+import type { DamagedKeys } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
+import { decodeStored } from '../../replica/partition/record-errors.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import { fillForClient, RUN_BYTES } from './listed-context.ts';
 

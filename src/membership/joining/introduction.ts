@@ -19,9 +19,9 @@ import type { Addresses, ClusterState, WaitingNode } from '../../core/cluster/cl
 import { isMember } from '../../core/cluster/member-status.ts';
 import { memberNumber, type NodeId, nodeId } from '../../core/ids.ts';
 import { raftId } from '../../core/raft/types.ts';
+import { unpackAs } from '../../encoding/message-pack.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
-import { unpackAs } from '../raft-group/command-codec.ts';
 import type { MetadataGroup } from '../raft-group/metadata-group.ts';
 import type { DataFolder, RaftMember } from './data-folder.ts';
 import { type LostFolders, leaderAdvice } from './lost-folders.ts';

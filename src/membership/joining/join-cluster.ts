@@ -29,9 +29,9 @@ import { locationOf } from '../../core/cluster/member-location.ts';
 import { VOTERS_MAX } from '../../core/cluster/metadata-configuration.ts';
 import { memberNumber, type NodeId } from '../../core/ids.ts';
 import { planOwnership } from '../../core/ring/planner.ts';
+import { unpackAs } from '../../encoding/message-pack.ts';
 import type { Calls } from '../../rpc/calls.ts';
 import type { Peers } from '../peers.ts';
-import { unpackAs } from '../raft-group/command-codec.ts';
 import type { CatchUp } from './catch-up.ts';
 import type { DataFolder, FolderCluster, RaftMember } from './data-folder.ts';
 import {

@@ -7,10 +7,10 @@ import { isGone } from '../../core/cluster/member-status.ts';
 import { logIndex, memberNumber, type NodeId, nodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { raftId } from '../../core/raft/types.ts';
+import { unpackAs } from '../../encoding/message-pack.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import type { Peers } from '../peers.ts';
-import { unpackAs } from '../raft-group/command-codec.ts';
 import type { MetadataGroup } from '../raft-group/metadata-group.ts';
 import type { JoinDeps } from './join-cluster.ts';
 

@@ -258,12 +258,3 @@ export function unpackOrFail(bytes: Uint8Array): unknown {
     throw new DecodeError(`not msgpack: ${messageOf(error)}`);
   }
 }
-
-/** Parses msgpack from another node. Undefined if it does not match the schema. */
-export function unpackAs<T>(schema: z.ZodType<T>, body: ByteReader): T | undefined {
-  try {
-    return schema.safeParse(unpack(body.rest())).data;
-  } catch {
-    return undefined;
-  }
-}

@@ -40,7 +40,7 @@ export function createFeatures(
   createListings(listing);
   const { buckets, quotaPolls } = createBuckets(listing, membership);
   const { promises, histories } = linearizable;
-  const report = (deletion: RunningDeletion) => membership.reportPurge(deletion);
+  const report = (deletion: RunningDeletion) => membership.proposals.reportPurge(deletion);
   const purge = new BucketPurge({ ...common, replicas, hints, promises, histories, report });
 
   const backups = new BackupSource({

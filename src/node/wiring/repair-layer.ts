@@ -6,7 +6,7 @@ import { memoized } from '../../core/memoized.ts';
 import { AntiEntropy } from '../../repair/anti-entropy/anti-entropy.ts';
 import { CausalStability } from '../../repair/anti-entropy/causal-stability.ts';
 import { ContentChecks } from '../../repair/anti-entropy/content-checks.ts';
-import { ContentScan } from '../../repair/anti-entropy/content-scan.ts';
+import { ContentScan, SCANNED_KEYS } from '../../repair/anti-entropy/content-scan.ts';
 import { DeletePush } from '../../repair/anti-entropy/delete-push.ts';
 import { InSyncPeers } from '../../repair/anti-entropy/in-sync-peers.ts';
 import { COMPARE, compareHandler } from '../../repair/anti-entropy/messages/compare.ts';
@@ -34,7 +34,7 @@ export function createSyncState({ ports, common }: NodeBase, { replicas }: Repli
   const contents = new ContentChecks({ ...common, replicas });
   const limits = ports.exchange ?? SYNC_LIMITS;
   const runId = new ByteReader(common.random.bytes(4)).u32();
-  const scan = new ContentScan({ ...common, replicas, keys: limits.keys });
+  const scan = new ContentScan({ ...common, replicas, keys: ports.exchange?.keys ?? SCANNED_KEYS });
   const inSync = new InSyncPeers({ ...common, scan });
   return { digest: clockDigest(ports.hash64), contents, limits, runId, scan, inSync };
 }
@@ -85,7 +85,7 @@ export function createRepairLayer(
     ...deps,
     drain: (isDraining) => membership.drain(isDraining),
     drainNoticeMs: config.timeouts.drainNoticeMs,
-    propose: (...done) => membership.step(...done),
+    propose: (...done) => membership.proposals.step(...done),
   });
   const antiEntropy = new AntiEntropy({
     ...deps,

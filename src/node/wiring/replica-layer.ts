@@ -45,7 +45,7 @@ export function createReplicaLayer(base: NodeBase, hooks: Hooks) {
     hints,
     isStopped: hooks.isStopped,
     isLeader: () => membership.raftMetrics?.isLeader ?? false,
-    propose: (...args) => membership.retire(...args),
+    propose: (...args) => membership.proposals.retire(...args),
     pollMs: ports.retirementMs,
   });
   const admit = admission({

@@ -14,8 +14,8 @@ import { type Clock, type Random, sleep } from '../../contracts/ports.ts';
 import { type DotSet, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
+import { storeErrorOf } from '../../replica/partition/record-errors.ts';
 import { PeriodicTask } from '../../scheduling/periodic-task.ts';
 import { isSameSyncPoint, type SyncPoint } from './in-sync-peers.ts';
 import { runOrLog, SyncSession, type SyncSessionDeps } from './sync-session.ts';
@@ -124,8 +124,9 @@ export class AntiEntropy {
 
   private schedule(): void {
     if (this.task.isStopped || this.running !== undefined) return;
-    const { clock } = this.deps;
-    this.task.runAfter(this.hasIncarnation ? Math.max(0, this.peers.nextMs - clock.monotonicMs()) : STARTUP_POLL_MS);
+    const { clock, scan } = this.deps;
+    const pauseMs = scan.isInterrupted ? 0 : Math.max(0, this.peers.nextMs - clock.monotonicMs());
+    this.task.runAfter(this.hasIncarnation ? pauseMs : STARTUP_POLL_MS);
   }
 
   private get hasIncarnation(): boolean {

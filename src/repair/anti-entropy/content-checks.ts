@@ -1,4 +1,5 @@
 import { backoffMs } from '../../core/backoff.ts';
+import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../../core/ids.ts';
 import type { Mismatch } from '../../replica/partition/peer-replica.ts';
 import type { Replicas } from '../../replica/replicas.ts';
@@ -26,19 +27,28 @@ export class ContentChecks {
 
   constructor(private readonly deps: ContentChecksDeps) {}
 
+  /** Drops the losers that would leave the partition without a hash, and returns the clock and hash after that write. */
+  prepare(partition: Partition): { readonly causalClock: DotSet; readonly content: number | undefined } {
+    const replica = this.deps.replicas.of(partition);
+    if (replica.undecidedCount > 0 && replica.damaged.isIntact && this.isCaughtUp(partition)) replica.dropLosers();
+    return { causalClock: replica.causalClock, content: this.hashOf(partition) };
+  }
+
+  /** The hash of the partition's contents, if it may be compared with that of an owner whose clock is equal. */
+  hashOf(partition: Partition): number | undefined {
+    return this.isCaughtUp(partition) ? this.deps.replicas.of(partition).contentHash() : undefined;
+  }
+
   /**
-   * The hash of the partition's contents, if it may be compared with that of an owner whose clock is equal.
-   *
    * Before a restart this node may have stopped while it merged what another owner had. Its keys then reflect writes
    * that its clock lacks, and nothing shows which. So it must first have caught up with every other owner since the
    * start.
    */
-  hashOf(partition: Partition): number | undefined {
+  private isCaughtUp(partition: Partition): boolean {
     const { self, replicas, currentView } = this.deps;
     const replica = replicas.of(partition);
     const owners = currentView()?.allOwnersOf(partition) ?? [];
-    const isCaughtUp = owners.every(({ id }) => id === self || replica.sync.peer(id).completedSync !== undefined);
-    return isCaughtUp ? replica.contentHash() : undefined;
+    return owners.every(({ id }) => id === self || replica.sync.peer(id).completedSync !== undefined);
   }
 
   compared(peer: NodeId, partition: Partition, isSame: boolean): void {
@@ -88,7 +98,7 @@ export class ContentChecks {
     if (mismatch !== undefined) mismatch.dueMs = this.deps.clock.monotonicMs() + POSTPONE_MS;
   }
 
-  /** The number of partitions that cannot be compared now: not scanned, not caught up, or ahead of their clock. */
+  /** How many partitions cannot be compared now: not scanned, not caught up, ahead of their clock, or with losers. */
   get unknown(): number {
     const { self, currentView } = this.deps;
     const owned = currentView()?.partitionsOf(self) ?? [];

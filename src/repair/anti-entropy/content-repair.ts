@@ -17,8 +17,8 @@ import { equalDotSets } from '../../core/causality/dot-set.ts';
 import { keyOf, type NodeId, type ObjectKey, type Partition } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
-import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
+import { storeErrorOf } from '../../replica/partition/record-errors.ts';
 import type { ContentChecks } from './content-checks.ts';
 import type { ContentScan } from './content-scan.ts';
 import { COMPARE, type CompareReply, readCompareReply, writeCompareRequest } from './messages/compare.ts';
@@ -91,8 +91,7 @@ export class ContentRepair {
   }
 
   private async attempt(): Promise<'clocks differ' | 'contents agree' | 'broke off' | 'repaired'> {
-    const { causalClock } = this.replica;
-    const content = this.deps.contents.hashOf(this.partition);
+    const { causalClock, content } = this.deps.contents.prepare(this.partition);
     const changed = this.replica.sync.beginRepair();
     const first = await this.requestPage(undefined);
     if (first === undefined) return 'broke off';

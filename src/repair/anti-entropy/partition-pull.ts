@@ -9,9 +9,9 @@ import { compareKeys, type NodeId, type ObjectKey, type Partition } from '../../
 import type { CatchUp } from '../../membership/joining/catch-up.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
-import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import type { UnfinishedComparisons } from '../../replica/partition/peer-replica.ts';
+import { storeErrorOf } from '../../replica/partition/record-errors.ts';
 import type { FullComparison, Pull } from '../../replica/partition/replica-sync.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { PacedJob } from '../../scheduling/pacer.ts';

@@ -83,7 +83,10 @@ async function query(
     admit: () => {
       if (!hasIncarnation) throw new StoreError('not-ready', 'no grant');
     },
-    contents: { hashOf: () => undefined, compared: () => undefined },
+    contents: {
+      prepare: (partition) => ({ causalClock: replicas.of(partition).causalClock, content: undefined }),
+      compared: () => undefined,
+    },
     hasIncarnation: () => hasIncarnation,
     noteInSync: () => undefined,
     inSync: new InSyncPeers({ store, scan: { mismatches: 0 }, currentView: () => undefined }),

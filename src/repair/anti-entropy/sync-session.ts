@@ -6,7 +6,7 @@ import type { FailureDetector } from '../../membership/failure-detection/failure
 import type { CatchUp } from '../../membership/joining/catch-up.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
-import { storeErrorOf } from '../../replica/partition/damaged-records.ts';
+import { storeErrorOf } from '../../replica/partition/record-errors.ts';
 import type { OwnershipSteps } from '../rebalancing/ownership-steps.ts';
 import type { CausalStability } from './causal-stability.ts';
 import type { ContentChecks } from './content-checks.ts';
@@ -184,8 +184,8 @@ export class SyncSession {
     const begunMs = clock.monotonicMs();
     const current = inSync.current();
     const mine = partitions.map((partition) => {
-      const { causalClock } = replicas.of(partition);
-      return { partition, causalClock, digest: digest(causalClock), content: contents.hashOf(partition) };
+      const { causalClock, content } = contents.prepare(partition);
+      return { partition, causalClock, digest: digest(causalClock), content };
     });
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();

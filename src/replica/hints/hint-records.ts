@@ -2,7 +2,7 @@ import { StoreError } from '../../contracts/errors.ts';
 import type { MetaChange, Sequence, Store } from '../../contracts/ports.ts';
 import { ByteReader } from '../../core/bytes.ts';
 import { type HintDelta, mergeAllHinted, mergeHinted } from '../../core/causality/hinted-writes.ts';
-import { tryRead } from '../partition/damaged-records.ts';
+import { tryRead } from '../partition/record-errors.ts';
 import {
   DELTAS,
   damagedHint,

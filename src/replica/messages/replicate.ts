@@ -10,13 +10,18 @@ import type { Calls } from '../../rpc/calls.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
 import type { Admit } from '../admission.ts';
-import { rethrowIfBug } from '../partition/damaged-records.ts';
+import { rethrowIfBug } from '../partition/record-errors.ts';
 import type { Replicas } from '../replicas.ts';
 import type { ReplicateRequest } from '../writes/replicated-write.ts';
 import { readAddress, writeAddress } from './key-address.ts';
 
 /** Makes an owner merge a write: from its coordinator, a read repair or a hint. */
-export const REPLICATE = defineMethod('replicate', 5, { batchId: 7, hasEpoch: true, latencyOf: 'writes' });
+export const REPLICATE = defineMethod('replicate', 5, {
+  batchId: 7,
+  hasEpoch: true,
+  latencyOf: 'writes',
+  keyOf: readAddress,
+});
 
 /** The reply to a replicate request once the write is durable. */
 export const ACK: Uint8Array = new Uint8Array(0);

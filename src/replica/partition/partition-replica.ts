@@ -13,10 +13,10 @@ import {
   addOwnWrite,
   allDots,
   dropLwwLosers,
-  type KeyChange,
-  keyChange,
-  type OwnerContext,
-  ownDotsOf,
+  type OwnerFacts,
+  ownDeletesOf,
+  type PendingChange,
+  pendingChange,
   reconcile,
   settle,
 } from '../../core/reduction/reconcile.ts';
@@ -27,12 +27,13 @@ import type { ExpiryIndex } from '../expiry/expiry-index.ts';
 import type { RetainedData } from '../expiry/retained-data.ts';
 import type { CapacityGuard } from '../writes/capacity-guard.ts';
 import { ContentHash, type SiblingHash } from './content-hash.ts';
-import { DamagedKeys, type DamageTotals, decodeStored } from './damaged-records.ts';
+import { DamagedKeys, type DamageTotals } from './damaged-records.ts';
 import { DeferredDots } from './deferred-dots.ts';
 import type { DotLog, DotLogs } from './dot-log.ts';
-import { KeyContext, type KeyContextDeps, noActorYet } from './key-context.ts';
+import { KeyFacts, type KeyFactsDeps, noActorYet } from './key-facts.ts';
 import type { OwnDots } from './own-dots.ts';
-import type { ReplicaKeys } from './replica-keys.ts';
+import { decodeStored } from './record-errors.ts';
+import type { Committed, ReplicaKeys } from './replica-keys.ts';
 import { ReplicaScan } from './replica-scan.ts';
 import { ReplicaSync, type ReplicaSyncDeps } from './replica-sync.ts';
 import type { StoredContainers } from './stored-containers.ts';
@@ -59,7 +60,7 @@ export interface SharedParts {
   readonly damaged: DamageTotals;
 }
 
-export interface PartitionReplicaDeps extends ReplicaSyncDeps, KeyContextDeps {
+export interface PartitionReplicaDeps extends ReplicaSyncDeps, KeyFactsDeps {
   readonly hashOf: SiblingHash;
   readonly observer?: ReplicaObserver;
   readonly onUnsentDelete?: (partition: Partition, key: ObjectKey) => void;
@@ -145,27 +146,24 @@ export class PartitionReplica implements ReplicaKeys {
     return this.damaged.track(key, () => this.deps.store.read(this.partition, key));
   }
 
-  contextOf(key: ObjectKey): OwnerContext {
-    return new KeyContext(this, key, this.deps);
+  factsOf(key: ObjectKey): OwnerFacts {
+    return new KeyFacts(this, key, this.deps);
   }
 
-  /**
-   * Drops the siblings that a later one supersedes, as under LWW, and marks the key if that takes a write of this owner,
-   * which {@link PartitionReplica.apply} adds. Their dots must be in the clock after this change.
-   */
-  reduceAndMark(key: ObjectKey, container: Container): Container {
-    if (container.siblings.length < 2) return container;
-    return this.mark(key, dropLwwLosers(keyChange(container, []), this.contextOf(key))).stored;
+  /** The change that drops the siblings which a later one supersedes, as under LWW. */
+  reduced(key: ObjectKey, container: Container): PendingChange {
+    const change = pendingChange(container);
+    return container.siblings.length < 2 ? change : dropLwwLosers(change, this.factsOf(key));
   }
 
-  /** The same, and also deletes the values that lose by their rank, if this node may write. Stores nothing. */
-  settleAndMark(key: ObjectKey, container: Container, added: readonly Dot[]): KeyChange {
-    return this.mark(key, settle(keyChange(container, added), this.contextOf(key)));
+  /** What {@link PartitionReplica.commit} would make of the change. */
+  settled(key: ObjectKey, change: PendingChange): PendingChange {
+    return settle(this.undecided.owesWrite(key) ? { ...change, owesWrite: true } : change, this.factsOf(key));
   }
 
-  private mark(key: ObjectKey, change: KeyChange): KeyChange {
-    if (change.dropsLwwLoser) this.undecided.markOwing(key);
-    return change;
+  /** Leaves the write that a change owes to the key's next commit. Call it if you act on a change without committing it. */
+  deferOwedWrite(key: ObjectKey, { owesWrite }: PendingChange): void {
+    if (owesWrite) this.undecided.markOwing(key);
   }
 
   /** What will be left of a reduced container once its LWW losers may go. Limits judge a change by that. */
@@ -177,26 +175,28 @@ export class PartitionReplica implements ReplicaKeys {
   /** Adds a write of this owner, which replaces `covered` by `versions`. Changes nothing if it may not write. */
   private withUpkeep(
     key: ObjectKey,
-    change: KeyChange,
+    change: PendingChange,
     covered: readonly Dot[] = [],
     versions: readonly Uint8Array[] = [],
-  ): KeyChange {
+  ): PendingChange {
     const actor = this.deps.writingActor(this.partition);
     if (actor === undefined) return change;
-    return addOwnWrite(change, { reason: 'upkeep', actor, covered, versions }, this.contextOf(key));
+    return addOwnWrite(change, { reason: 'upkeep', actor, covered, versions }, this.factsOf(key));
   }
 
-  /** Replaces `before` by `after`, which must be reduced. Adds the write that this owner owes for the key, if it may. */
-  apply(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
-    const writes = this.canMakeOwedWrite(key);
-    const dots = writes ? allDots(this.withUpkeep(key, keyChange(after, added))) : added;
-    if (writes) this.undecided.markWritten(key);
-    const stored = this.deferredDots.prepare(after, dots);
-    return this.replace(key, before, this.contexts.withPinned(before, stored), dots);
-  }
-
-  private canMakeOwedWrite(key: ObjectKey): boolean {
-    return this.undecided.owesWrite(key) && this.deps.writingActor(this.partition) !== undefined;
+  /**
+   * The one way in which an owner changes a key: settles the change, and stores it in place of `before`. `check` gets the settled
+   * container, and may throw to reject it. Nothing has changed then.
+   */
+  commit(key: ObjectKey, before: Container, pending: PendingChange, check?: (after: Container) => void): Committed {
+    const change = this.settled(key, pending);
+    check?.(change.stored);
+    if (change.owesWrite) this.undecided.markOwing(key);
+    else this.undecided.markWritten(key);
+    const dots = allDots(change);
+    const after = this.contexts.withPinned(before, this.deferredDots.prepare(change.stored, dots));
+    const sequence = this.replace(key, before, after, dots);
+    return { stored: change.stored, ownDeletes: ownDeletesOf(change), sequence };
   }
 
   /** Stores the change, and updates everything that is derived from the keys. */
@@ -235,16 +235,18 @@ export class PartitionReplica implements ReplicaKeys {
     for (const dot of dots) this.checkOwnDot(dot);
     for (const { dot } of remote.siblings) this.checkOwnDot(dot);
     const container = this.sync.withoutLateWrites(key, remote, mine);
-    const { kind, change } = reconcile(mine, { container, dots }, this.contextOf(key));
-    this.mark(key, change);
+    const { kind, change } = reconcile(mine, { container, dots }, this.factsOf(key));
+    if (kind !== 'changed') this.deferOwedWrite(key, change);
     if (kind === 'unchanged') return this.deps.store.unflushed(this.partition, key);
     if (kind === 'needs-actor') throw noActorYet();
-    if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, this.withoutLosers(key, change.stored), claim);
-    if (change.ownWrites.length > 0) {
-      this.unsentDeletes.add(key, ownDotsOf(change));
+    const { ownDeletes, sequence } = this.commit(key, mine, change, (after) => {
+      if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, this.withoutLosers(key, after), claim);
+    });
+    if (ownDeletes.length > 0) {
+      this.unsentDeletes.add(key, ownDeletes);
       this.deps.onUnsentDelete?.(this.partition, key);
     }
-    return this.apply(key, mine, change.stored, allDots(change));
+    return sequence;
   }
 
   /** Whether the write may be stored or replaced here. While it catches up, keys are ahead of the clock. */
@@ -265,7 +267,7 @@ export class PartitionReplica implements ReplicaKeys {
   /** The hash of all siblings. Undefined while it is not comparable with that of another owner whose clock is equal. */
   contentHash(): number | undefined {
     // A damaged or lost record stays in the hash, even if the others have deleted it, until its own repair has ended.
-    return this.damaged.isIntact && this.dropLosers() ? this.content.at(this.causalClock) : undefined;
+    return this.damaged.isIntact && this.undecided.size === 0 ? this.content.at(this.causalClock) : undefined;
   }
 
   /** Drops or deletes the losing siblings that could not go when they were stored. False if some must still stay. */
@@ -280,10 +282,11 @@ export class PartitionReplica implements ReplicaKeys {
     const mine = this.container(key);
     // Without its dot in the clock, a sibling that is missing here would come back.
     if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, blockedSinceMs: nowMs, hasValue: true };
-    const reduced = this.reduceAndMark(key, mine).siblings;
-    const { siblings, blockedSinceMs } = withoutExpired(reduced, lwwUntil, nowMs, isStable, hasTouches);
-    const isChanged = !areSame(siblings, mine.siblings);
-    if (isChanged) this.apply(key, mine, { ...mine, siblings }, []);
+    const { stored, owesWrite } = this.reduced(key, mine);
+    const { siblings: live, blockedSinceMs } = withoutExpired(stored.siblings, lwwUntil, nowMs, isStable, hasTouches);
+    const isChanged = !areSame(live, mine.siblings);
+    const change = pendingChange({ ...mine, siblings: live }, [], owesWrite);
+    const { siblings } = isChanged ? this.commit(key, mine, change).stored : mine;
     const hasValue = siblings.some(({ version }) => !isTombstone(version));
     return { isChanged, blockedSinceMs: blockedSinceMs ?? this.deleteOrphans(key, siblings, isStable), hasValue };
   }
@@ -301,9 +304,9 @@ export class PartitionReplica implements ReplicaKeys {
   /** Replaces siblings by a write of this owner, which the others fetch with their next sync. False if it may not write. */
   writeAsOwner(key: ObjectKey, covered: readonly Dot[], versions: readonly Uint8Array[]): boolean {
     const before = this.container(key);
-    const change = this.withUpkeep(key, keyChange(before, []), covered, versions);
+    const change = this.withUpkeep(key, pendingChange(before), covered, versions);
     if (change.ownWrites.length === 0) return false;
-    this.apply(key, before, this.reduceAndMark(key, change.stored), allDots(change));
+    this.commit(key, before, change);
     return true;
   }
 
@@ -325,8 +328,12 @@ export class PartitionReplica implements ReplicaKeys {
   purge(key: ObjectKey): boolean {
     const before = tryStore(() => this.container(key));
     if (before === undefined) this.content.invalidate();
-    const added = before?.siblings.length === 0 ? [] : allDots(this.withUpkeep(key, keyChange(EMPTY_CONTAINER, [])));
-    this.apply(key, before ?? EMPTY_CONTAINER, EMPTY_CONTAINER, added);
+    const removal = pendingChange(EMPTY_CONTAINER);
+    this.commit(
+      key,
+      before ?? EMPTY_CONTAINER,
+      before?.siblings.length === 0 ? removal : this.withUpkeep(key, removal),
+    );
     return this.bytesOf(key) === undefined;
   }
 
@@ -342,9 +349,9 @@ export class PartitionReplica implements ReplicaKeys {
   /** Drops or deletes losing siblings. False if that is not possible yet. Errors: storage-failed. */
   private resolveUndecided(key: ObjectKey): boolean {
     const before = this.container(key);
-    const change = this.settleAndMark(key, before, []);
-    const isChanged = change.ownWrites.length > 0 || !areSame(change.stored.siblings, before.siblings);
-    if (isChanged || this.canMakeOwedWrite(key)) this.apply(key, before, change.stored, allDots(change));
+    const unchanged = pendingChange(before);
+    const { ownWrites, stored } = this.settled(key, unchanged);
+    if (ownWrites.length > 0 || !areSame(stored.siblings, before.siblings)) this.commit(key, before, unchanged);
     else this.noteUndecided(key, before);
     return !this.undecided.has(key);
   }

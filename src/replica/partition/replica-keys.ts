@@ -3,9 +3,17 @@ import type { Container } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
-import type { OwnerContext } from '../../core/reduction/reconcile.ts';
+import type { OwnerFacts, PendingChange } from '../../core/reduction/reconcile.ts';
 import type { ContentHash } from './content-hash.ts';
 import type { DamagedKeys } from './damaged-records.ts';
+
+/** A change of one key that is stored. It may be acknowledged once `sequence` is durable. */
+export interface Committed {
+  readonly stored: Container;
+  /** The writes with which this owner has deleted siblings. Unless the caller sends them, they wait for a sync. */
+  readonly ownDeletes: readonly Dot[];
+  readonly sequence: Sequence;
+}
 
 /** What the parts of a `PartitionReplica` may use of it. That class describes the members. */
 export interface ReplicaKeys {
@@ -14,9 +22,10 @@ export interface ReplicaKeys {
   readonly content: ContentHash;
   readonly damaged: DamagedKeys;
   container(key: ObjectKey): Container;
-  contextOf(key: ObjectKey): OwnerContext;
-  reduceAndMark(key: ObjectKey, container: Container): Container;
-  apply(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence;
+  factsOf(key: ObjectKey): OwnerFacts;
+  reduced(key: ObjectKey, container: Container): PendingChange;
+  deferOwedWrite(key: ObjectKey, change: PendingChange): void;
+  commit(key: ObjectKey, before: Container, change: PendingChange): Committed;
   merge(key: ObjectKey, mine: Container, remote: Container, dots: readonly Dot[]): Sequence;
   checkOwnDot(dot: Dot): void;
 }

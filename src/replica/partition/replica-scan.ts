@@ -3,8 +3,8 @@ import { type Container, EMPTY_CONTAINER, merge, strip } from '../../core/causal
 import type { Dot } from '../../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../core/causality/dot-set.ts';
 import type { ObjectKey } from '../../core/ids.ts';
-import { allDots, keepRemnants, keyChange } from '../../core/reduction/reconcile.ts';
-import { noActorYet } from './key-context.ts';
+import { keepRemnants, pendingChange } from '../../core/reduction/reconcile.ts';
+import { noActorYet } from './key-facts.ts';
 import type { ReplicaKeys } from './replica-keys.ts';
 
 /** Whether all records of a replica have been read since the start, and the replacement of unreadable ones. */
@@ -53,7 +53,7 @@ export class ReplicaScan {
     const readAgain = (): true => {
       const stored = replica.container(key);
       const missing = dotsOutside(replica.causalClock, stored);
-      if (missing.length > 0) replica.apply(key, stored, replica.reduceAndMark(key, stored), missing);
+      if (missing.length > 0) replica.commit(key, stored, pendingChange(stored, missing));
       return true;
     };
     return tryStore(readAgain) ?? false;
@@ -66,15 +66,15 @@ export class ReplicaScan {
   restore(key: ObjectKey, ...copies: readonly Container[]): void {
     const theirs = copies.reduce(merge, EMPTY_CONTAINER);
     const { causalClock } = this.replica;
-    let change = keyChange(strip(theirs, causalClock), dotsOutside(causalClock, theirs));
+    let change = pendingChange(strip(theirs, causalClock), dotsOutside(causalClock, theirs));
     for (const { siblings } of copies) {
-      const kept = keepRemnants(change, [], siblings, this.replica.contextOf(key));
+      const kept = keepRemnants(change, [], siblings, this.replica.factsOf(key));
       if (kept === undefined) throw noActorYet();
       change = kept;
     }
     // The hash contains siblings of the old record, which are not known.
     this.replica.content.invalidate();
-    this.replica.apply(key, EMPTY_CONTAINER, this.replica.reduceAndMark(key, change.stored), allDots(change));
+    this.replica.commit(key, EMPTY_CONTAINER, change);
   }
 }
 

@@ -160,9 +160,10 @@ export class ReplicaSync {
     const mine = this.replica.container(key);
     const both = repairSiblings(mine, theirs, shared);
     const kept = both === mine ? mine : { ...both, siblings: withoutSupersededSums(both.siblings) };
-    const repaired = this.replica.reduceAndMark(key, kept);
-    const isSame = areSame(repaired.siblings, mine.siblings);
-    if (!isSame) this.replica.apply(key, mine, repaired, []);
+    const repaired = this.replica.reduced(key, kept);
+    const isSame = areSame(repaired.stored.siblings, mine.siblings);
+    if (isSame) this.replica.deferOwedWrite(key, repaired);
+    else this.replica.commit(key, mine, repaired);
     return !isSame;
   }
 }

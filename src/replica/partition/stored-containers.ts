@@ -13,7 +13,7 @@ import { LONG_LIST } from '../../core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { weightOfSiblings } from '../../core/reduction/weight.ts';
 import { SecondChanceCache } from '../../core/second-chance-cache.ts';
-import { decodeStored } from './damaged-records.ts';
+import { decodeStored } from './record-errors.ts';
 
 /** In bytes. */
 const CACHE = { sizeMax: 64 * 1024 ** 2, evictedSize: 0 };

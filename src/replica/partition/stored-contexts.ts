@@ -2,6 +2,7 @@ import type { Clock, Store } from '../../contracts/ports.ts';
 import { type Container, strip } from '../../core/causality/container.ts';
 import { isSubset, union } from '../../core/causality/dot-set.ts';
 import type { NodeId, ObjectKey } from '../../core/ids.ts';
+import { pendingChange } from '../../core/reduction/reconcile.ts';
 import { isLastPage } from '../../storage/last-page.ts';
 import type { DotLogs } from './dot-log.ts';
 import type { ReplicaKeys } from './replica-keys.ts';
@@ -90,7 +91,7 @@ export class StoredContexts {
     if (stored.context.length === 0) return false;
     const stripped = strip(stored, replica.causalClock);
     if (stripped.context === stored.context) this.note(key, stored);
-    else replica.apply(key, stored, replica.reduceAndMark(key, stripped), []);
+    else replica.commit(key, stored, pendingChange(stripped));
     return true;
   }
 

@@ -27,11 +27,7 @@ export class UndecidedKeys {
     if (hasLosers || this.owesWrite(key)) this.add(key);
   }
 
-  /**
-   * Whether LWW has dropped a value of the key, and no write of this owner has made the others fetch the key since. They
-   * may have stored it under other settings, and would keep the value although their clocks are equal to this one (rule
-   * replicas-converge).
-   */
+  /** Whether LWW has dropped a value of the key, and no write of this owner has made the others fetch the key since. */
   owesWrite(key: ObjectKey): boolean {
     return this.owingWrite?.has(key) === true;
   }

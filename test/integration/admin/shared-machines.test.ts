@@ -33,7 +33,7 @@ async function ownAsBefore(): Promise<OwnershipTable> {
   const { state, epoch } = viewOf();
   const members = state.members.map(({ number, zone }) => ({ number, zone, machine: `${number}`, weight: 1 }));
   const table = planOwnership({ members, partitions: PARTITIONS, n: 3 });
-  await cluster.settle(cluster.node('n1').membership.apply(epoch, table, TIMEOUT_MS));
+  await cluster.settle(cluster.node('n1').membership.proposals.apply(epoch, table, TIMEOUT_MS));
   await atRest();
   return table;
 }

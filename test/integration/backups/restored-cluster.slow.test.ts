@@ -154,7 +154,7 @@ describe('a cluster that is restored from backups', () => {
     await write('n1', 'k', 'v');
     await write('n1', 'deleted', 'v');
     await cluster.settle(cluster.node('n1').api.keys.write(remove('deleted', { w: 'all' })));
-    await cluster.settle(membershipOf('n1').putBucket('b', { r: 1 }, 5000));
+    await cluster.settle(membershipOf('n1').proposals.putBucket('b', { r: 1 }, 5000));
     const { context } = await write('n2', 'other', 'v');
     const before = stateOf('n1');
     await restoreAll([await backupOf(cluster, 'n3')]);
@@ -204,10 +204,10 @@ describe('a cluster that is restored from backups', () => {
 
   it('has the tokens of the latest backup, removed since or not, unless these are left out', async () => {
     const token = { id: 'one', name: 'web', digest: 'd', rules: { read: [], write: [], metrics: true, admin: false } };
-    await cluster.settle(membershipOf('n1').changeAccess({ kind: 'add', token }, 5000));
+    await cluster.settle(membershipOf('n1').proposals.changeAccess({ kind: 'add', token }, 5000));
     await cluster.until(() => stateOf('n3')?.access.tokens.length === 1, 'n3 to know the token');
     const backup = await backupOf(cluster, 'n3');
-    await cluster.settle(membershipOf('n1').changeAccess({ kind: 'remove', name: 'web' }, 5000));
+    await cluster.settle(membershipOf('n1').proposals.changeAccess({ kind: 'remove', name: 'web' }, 5000));
     expect(restoredCluster([backup], systemRandom()).state.access.tokens).toEqual([token]);
     expect(restoredCluster([backup], systemRandom(), { withoutTokens: true }).state.access.tokens).toEqual([]);
     await restoreAll([backup]);

@@ -179,6 +179,27 @@ describe('the deletion of a bucket (bucket-stays-deleted)', () => {
     expect([await values('k', { r: 1 }, 'n3'), stored()]).toEqual([[], ['b\0new']]);
   });
 
+  it.each(['n1', 'n3'])('lets %s retry a conversion while only an older copy of a folder has a key', async (node) => {
+    const { cluster, api, write, remove } = await started();
+    await write('k', { w: 'all' });
+    await cluster.stop('n3');
+    const copy = cluster.disk('n3').copy();
+    await cluster.start(['n3']);
+    await remove();
+    await cluster.stop('n3');
+    cluster.restore('n3', copy);
+    const repairs: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare];
+    cluster.loses = (_from, _to, message) => repairs.includes(requestMethod(message));
+    await cluster.launch('n3');
+    await cluster.until(() => cluster.node('n3').membership.servingState.actor !== undefined, 'an incarnation');
+    const convert = () => cluster.settle(api(node).putBucket('b', { conflict: 'refuse' }, 2000));
+    const refusal = { message: expect.stringContaining('n3 has the key k'), details: { retryable: true } };
+    expect(await errorOf(convert())).toMatchObject(refusal);
+    cluster.loses = () => false;
+    await cluster.until(() => cluster.node('n3').membership.catchUp.isDone, 'n3 to catch up');
+    await convert();
+  });
+
   it('shows in the change feed as deletes', async () => {
     const { cluster, api, write, remove } = await started();
     const request = { bucket: 'b', prefix: undefined, since: 'now' };

@@ -9,7 +9,7 @@ async function duringConversion() {
   const world = await startWithBucket({});
   const { cluster } = world;
   const step = (node: string, stage: 'closed' | 'opened') =>
-    cluster.settle(cluster.node(node).membership.putBucket('b', LINEARIZABLE, 2000, stage));
+    cluster.settle(cluster.node(node).membership.proposals.putBucket('b', LINEARIZABLE, 2000, stage));
   await step('n2', 'closed');
   return { ...world, step };
 }

@@ -32,8 +32,9 @@ it('nodes that have replaced most owners serve the key', async () => {
   }
   await cluster.pass(5000);
   const { membership } = cluster.node('n1');
-  for (const id of newcomers) await cluster.settle(membership.stage({ kind: 'join', id: nodeId(id) }, 5000));
-  for (const id of ['n2', 'n3']) await cluster.settle(membership.stage({ kind: 'leave', id: nodeId(id) }, 5000));
+  for (const id of newcomers) await cluster.settle(membership.proposals.stage({ kind: 'join', id: nodeId(id) }, 5000));
+  for (const id of ['n2', 'n3'])
+    await cluster.settle(membership.proposals.stage({ kind: 'leave', id: nodeId(id) }, 5000));
   await cluster.settle(api('n1').changes.apply(api('n1').cluster().epoch, 5000));
   await cluster.pass(30_000);
   expect([...api('n1').ringOf('b', 'k').owners].sort()).toEqual(['n1', 'n4', 'n5']);

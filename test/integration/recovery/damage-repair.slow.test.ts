@@ -103,7 +103,7 @@ it('from a former owner that has yet to drop its copy, where nobody else has one
   if (state === undefined) throw new Error('a view');
   const owners = state.members.filter(({ id }) => id === next).map(({ number }) => number);
   const ownership = state.ownership.map((present) => present.owners).with(partition, owners);
-  await cluster.settle(membership.apply(state.epoch, ownership, 5000));
+  await cluster.settle(membership.proposals.apply(state.epoch, ownership, 5000));
   const isFormer = (): boolean => membership.view?.state.ownership[partition]?.former !== undefined;
   await cluster.until(isFormer, 'the partition to have its next owner');
   // After a restart it has to ask again whether the next owner has everything, and gets no answer.

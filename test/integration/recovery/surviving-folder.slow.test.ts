@@ -54,7 +54,7 @@ describe('a cluster that is recovered from one folder', () => {
 
   it('keeps the tokens that the folder knows, unless they are left out', async () => {
     const token = { id: 'one', name: 'web', digest: 'd', rules: { read: [], write: [], metrics: true, admin: false } };
-    await cluster.settle(membershipOf('n3').changeAccess({ kind: 'add', token }, 5000));
+    await cluster.settle(membershipOf('n3').proposals.changeAccess({ kind: 'add', token }, 5000));
     for (const [access, tokens] of [
       [undefined, [token]],
       [{ isClosed: false, tokens: [] }, []],
@@ -95,7 +95,7 @@ describe('a cluster that is recovered from one folder', () => {
 
   it('has on all nodes what was written to all, survives the loss of any two disks, and is the same cluster', async () => {
     for (let i = 0; i < 20; i++) await write('n1', `k${i}`, `v${i}`);
-    await cluster.settle(membershipOf('n1').putBucket('b', { r: 1 }, 5000));
+    await cluster.settle(membershipOf('n1').proposals.putBucket('b', { r: 1 }, 5000));
     const before = stateOf('n3');
     await lose('n1', 'n2');
     await cluster.crash('n3');

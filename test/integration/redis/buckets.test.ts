@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { StoreError } from '../../../src/contracts/errors.ts';
 import { Buckets } from '../../../src/redis/keys/buckets.ts';
+import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf } from '../../support/requests.ts';
 
@@ -58,11 +59,30 @@ it('rejects a write that has waited for a conversion, if that was reverted', asy
   const cluster = new InProcessCluster({ partitions: 2 });
   await cluster.start();
   const { api, membership } = cluster.node('n2');
-  await cluster.settle(membership.putBucket('cache', { conflict: 'refuse' }, 2000, 'closed'));
+  await cluster.settle(membership.proposals.putBucket('cache', { conflict: 'refuse' }, 2000, 'closed'));
   const buckets = new Buckets(api, cluster.clock);
   const rejection = errorOf(buckets.whenWritable('cache'));
   await cluster.settle(api.putBucket('cache', {}, 2000));
   expect(await cluster.settle(rejection)).toMatchObject({ code: 'conflict', details: { retryable: true } });
   await cluster.settle(buckets.whenWritable('cache'));
   expect(buckets.isReady('cache')).toBe(true);
+});
+
+it('keeps a blocked client waiting if the bucket is deleted just before its item is taken', async () => {
+  const cluster = new InProcessCluster({ partitions: 2 });
+  await cluster.start();
+  const [producer, consumer] = [connectRedis(cluster, 'n1'), connectRedis(cluster, 'n2')];
+  await cluster.settle(producer('RPUSH', 'jobs', 'old'));
+  await cluster.pass(1000);
+  const { api } = cluster.node('n2');
+  const { write } = api.keys;
+  api.keys.write = async (request) => {
+    api.keys.write = write;
+    await api.deleteBucket('redis', 5000);
+    return api.keys.write(request);
+  };
+  const popped = consumer('BLPOP', 'jobs', '0');
+  await cluster.pass(6000);
+  await cluster.settle(producer('RPUSH', 'jobs', 'new'));
+  expect(await cluster.settle(popped)).toBe('*2\r\n$4\r\njobs\r\n$3\r\nnew\r\n');
 });

@@ -7,7 +7,7 @@ import { get, put, valuesOf } from '../../support/requests.ts';
 it('a hint stays until its owner has flushed it, also where writes are acknowledged unflushed (hint-until-durable)', async () => {
   const cluster = new InProcessCluster({ nodes: 3, n: 1 });
   await cluster.start();
-  await cluster.settle(cluster.node('n1').membership.putSettings({ durability: 'os' }, 5000));
+  await cluster.settle(cluster.node('n1').membership.proposals.putSettings({ durability: 'os' }, 5000));
   const kept = (): number => cluster.node('n1').hints.count + cluster.node('n2').hints.count;
   const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
   const key = keys.find((each) => cluster.node('n1').api.ringOf('b', each).owners[0] === 'n3') ?? '';

@@ -268,7 +268,10 @@ export class Faults {
     }
     this.ledger.loses(machine);
     machine.crash(false, false);
-    for (const one of chosen) machine.disk.vanish(one);
+    const marks = machine.disk
+      .marks()
+      .filter(({ key }) => chosen.some((one) => keyPartition(one.key) === keyPartition(key)));
+    for (const one of [...chosen, ...marks]) machine.disk.vanish(one);
     this.simulation.tally.note('an object vanished from a disk');
     machine.loseFolder();
     machine.start();
@@ -344,9 +347,9 @@ export class Faults {
       return numbers.toSorted((a, b) => (order.get(a) ?? 0) - (order.get(b) ?? 0)).slice(0, n);
     });
     try {
-      if (n !== state.n) await node.membership.stage({ kind: 'replication', n }, MOVE_MS);
+      if (n !== state.n) await node.membership.proposals.stage({ kind: 'replication', n }, MOVE_MS);
       const { epoch } = node.membership.view?.state ?? state;
-      await node.membership.apply(epoch, ownership, MOVE_MS);
+      await node.membership.proposals.apply(epoch, ownership, MOVE_MS);
       tally.note(n === state.n ? 'a move began' : 'a change of N began');
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;

@@ -9,6 +9,7 @@ import type { Siblings } from '../../../core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import type { Page } from '../../../core/pages/page.ts';
 import { pageKeyOf } from '../../../core/pages/page-keys.ts';
+import { pendingChange } from '../../../core/reduction/reconcile.ts';
 import { contentBytes } from '../../../core/versions/sibling-stats.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/versions/version.ts';
 import { checkBackpressure } from '../../../replica/admission.ts';
@@ -106,7 +107,7 @@ export class PageStore {
     const dot = { actor, counter: replica.lastOwnCounter(actor) + 1 };
     const siblings = version === undefined ? [] : [{ dot, version }];
     const covered = dotsOf(before);
-    replica.apply(key, before, replaceCovered(before, replica.causalClock, covered, siblings), [dot]);
+    replica.commit(key, before, pendingChange(replaceCovered(before, replica.causalClock, covered, siblings), [dot]));
     return { name, dot, container: { siblings, context: union(covered, dotSetOf([dot])) } };
   }
 

@@ -8,7 +8,7 @@ import type { ObjectKey } from '../../../core/ids.ts';
 import { pageKeyOf, pageNameIn } from '../../../core/pages/page-keys.ts';
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
 import { pagedHeadIn } from '../../../core/versions/version.ts';
-import { decodeStored, rethrowIfBug } from '../../../replica/partition/damaged-records.ts';
+import { decodeStored, rethrowIfBug } from '../../../replica/partition/record-errors.ts';
 import type { Pacer } from '../../../scheduling/pacer.ts';
 import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
 import { type Ballot, ballotOf, compareBallots, maxBallot, NO_BALLOT } from '../../linearizable/paxos/ballot.ts';

@@ -8,6 +8,7 @@ import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
+import { pendingChange } from '../../../core/reduction/reconcile.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import type { ServingState } from '../../../membership/serving-state.ts';
 import { type Admit, checkBackpressure } from '../../../replica/admission.ts';
@@ -31,7 +32,7 @@ import type { PromiseStore } from './promise-store.ts';
 
 export type AcceptorReplica = Pick<
   PartitionReplica,
-  'causalClock' | 'container' | 'lastOwnCounter' | 'mayHaveSeen' | 'apply' | 'merge'
+  'causalClock' | 'container' | 'lastOwnCounter' | 'mayHaveSeen' | 'commit' | 'merge'
 >;
 
 export interface AcceptorsDeps {
@@ -153,7 +154,7 @@ export class Acceptors {
   ): Sequence {
     const after = { siblings: [version], context: before.context };
     this.deps.replicas.capacity.checkDisk(before, after, this.spaceClaimOf(before, version));
-    return replica.apply(key, before, after, dots);
+    return replica.commit(key, before, pendingChange(after, dots)).sequence;
   }
 
   /**

@@ -6,7 +6,7 @@ import { DecodeError, tryDecode } from '../../../core/bytes.ts';
 import type { Actor } from '../../../core/causality/dot.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { decodedObjectKey, type NodeId, type ObjectKey } from '../../../core/ids.ts';
-import { unpackAs } from '../../../membership/raft-group/command-codec.ts';
+import { unpackAs } from '../../../encoding/message-pack.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { defineMethod } from '../../../rpc/method.ts';
 import { type ChunkId, ReceiptChunk } from '../paxos/receipt-chunk.ts';

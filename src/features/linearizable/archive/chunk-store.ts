@@ -3,7 +3,7 @@ import { formatDot } from '../../../core/causality/dot.ts';
 import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
 import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
-import { rethrowIfBug } from '../../../replica/partition/damaged-records.ts';
+import { rethrowIfBug } from '../../../replica/partition/record-errors.ts';
 import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
 import { type ChunkId, ReceiptChunk } from '../paxos/receipt-chunk.ts';
 

@@ -8,7 +8,7 @@ import { MissingPages } from '../../../core/pages/page.ts';
 import { checkBackpressure } from '../../../replica/admission.ts';
 import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
 import type { KeyAddress } from '../../../replica/messages/key-address.ts';
-import { storeErrorOf } from '../../../replica/partition/damaged-records.ts';
+import { storeErrorOf } from '../../../replica/partition/record-errors.ts';
 import { Rejection } from '../../../rpc/transport/rejection.ts';
 import type { Acceptors } from '../acceptor/acceptors.ts';
 import type { KeyHistories } from '../acceptor/key-histories.ts';

@@ -8,7 +8,7 @@ import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partitio
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
 import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
-import { rethrowIfBug, tryRead } from '../../../replica/partition/damaged-records.ts';
+import { rethrowIfBug, tryRead } from '../../../replica/partition/record-errors.ts';
 import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
 import { RAISE_FLOOR, writeFloorRequest } from '../acceptor/paxos-messages.ts';
 import type { PromiseStore } from '../acceptor/promise-store.ts';

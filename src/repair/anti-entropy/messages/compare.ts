@@ -16,7 +16,7 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../../../core/ids.ts';
-import { decodeStored } from '../../../replica/partition/damaged-records.ts';
+import { decodeStored } from '../../../replica/partition/record-errors.ts';
 import type { Replicas } from '../../../replica/replicas.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { defineMethod } from '../../../rpc/method.ts';
@@ -69,15 +69,14 @@ export function compareHandler(deps: SyncHandlerDeps): RequestHandler {
     const { epoch, partition, after, mode } = readCompareRequest(body);
     admit('compare', { epoch, partition });
     const job = deps.pacer.job(PACE);
-    for (const _ of mode === 'keys only' ? [] : store.lostKeys.prepareRanges(partition, request.from)) {
-      await job.rest();
+    for (const readAhead of stepsBefore(deps, partition, after, mode === 'keys only' ? undefined : request.from)) {
+      await job.rest(0, readAhead());
       if (deps.calls.isStopped) return;
       admit('compare', { epoch, partition });
     }
     const replica = replicas.of(partition);
     const shrunkContexts = replica.contexts.pin(request.from);
-    const { causalClock } = replica;
-    const content = contents.hashOf(partition);
+    const { causalClock, content } = contents.prepare(partition);
     const seen = mode === 'all versions' ? undefined : replica.sync.peer(request.from).theirs;
     const keys: readonly ComparedKey[] =
       mode === 'keys only'
@@ -95,6 +94,12 @@ export function compareHandler(deps: SyncHandlerDeps): RequestHandler {
     writeCompareReply(out, { runId: (runId + shrunkContexts) >>> 0, causalClock, content, keys, isLast });
     request.reply(out.view());
   };
+}
+
+/** The steps that precede a page. `job`: set if the page will be verified. */
+function* stepsBefore({ store, limits }: SyncHandlerDeps, partition: Partition, after?: ObjectKey, job?: string) {
+  if (store.isCold) yield () => store.readAhead(partition, after, limits.keys, limits.bytes);
+  if (job !== undefined) yield* store.lostKeys.prepareRanges(partition, job);
 }
 
 /** As many keys as fit into one reply, and into one step. Errors: storage-failed. */

@@ -24,7 +24,7 @@ export interface SyncHandlerDeps extends RepairDeps<'store' | 'replicas' | 'pace
   /** Distinguishes this process from earlier ones (rule sync-within-one-run). Any 32 bits. */
   readonly runId: number;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly contents: Pick<ContentChecks, 'hashOf' | 'compared'>;
+  readonly contents: Pick<ContentChecks, 'prepare' | 'compared'>;
   /** Called when a peer's request has shown that nothing differs, which saves this node a sync. */
   readonly noteInSync: (peer: NodeId) => void;
   readonly inSync: InSyncPeers;

@@ -51,8 +51,8 @@ export function syncHandler(deps: SyncHandlerDeps): RequestHandler {
       if (!mayShareClock(replicas, epoch, partition) || !mayShareWith(replicas, request.from, partition))
         rejected.push(partition);
       else {
-        const { causalClock } = replicas.of(partition);
-        clocks.push({ partition, digest: theirs.digest, content, causalClock, ownContent: contents.hashOf(partition) });
+        const { causalClock, content: ownContent } = contents.prepare(partition);
+        clocks.push({ partition, digest: theirs.digest, content, causalClock, ownContent });
       }
     }
     await store.durable(store.lastSequence, 'flush');

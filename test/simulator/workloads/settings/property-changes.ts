@@ -168,7 +168,8 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
 
   /**
    * By the cluster's setting in any epoch since that of the node's properties when the request arrived. The epoch in
-   * the response can be too late: a forwarded write has that of the node that stored it.
+   * the response can be too late: a forwarded write has that of the node that stored it. A change is promised only to
+   * requests that begin after its acknowledgement (docs/buckets.md).
    */
   private mayBeSloppy(since: number): boolean {
     const { simulation } = this;

@@ -3,10 +3,10 @@ import type { Actor } from '../../core/causality/dot.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
-import type { OwnerContext } from '../../core/reduction/reconcile.ts';
+import type { OwnerFacts } from '../../core/reduction/reconcile.ts';
 import type { LwwProof } from '../expiry/lww-proof.ts';
 
-export interface KeyContextDeps {
+export interface KeyFactsDeps {
   /** The timestamp up to which the key's bucket uses last-write-wins (LWW). */
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   readonly lwwProof: Pick<LwwProof, 'until' | 'request'>;
@@ -18,16 +18,16 @@ export interface KeyContextDeps {
   readonly nowMs: () => number;
 }
 
-interface Replica extends Pick<OwnerContext, 'causalClock' | 'lastOwnCounter'> {
+interface Replica extends Pick<OwnerFacts, 'causalClock' | 'lastOwnCounter'> {
   readonly partition: Partition;
 }
 
 /** What this node knows about one key of a replica. A class, so that a merge allocates one object and no closures. */
-export class KeyContext implements OwnerContext {
+export class KeyFacts implements OwnerFacts {
   constructor(
     private readonly replica: Replica,
     private readonly key: ObjectKey,
-    private readonly deps: KeyContextDeps,
+    private readonly deps: KeyFactsDeps,
   ) {}
 
   get causalClock(): DotSet {
